@@ -1,8 +1,9 @@
 // What does a governed call cost in each API?
 //
-// The method of `proxy` and `streams`, for each API: a request of 1 KB through a fresh flyball with their limits, against
-// the same call through U (the barest proxy on undici). A stream has 50 pieces of text or audio. U signs nothing,
-// and has no WebSockets, HTTP/2 or tunnels: it gets the same request and the same answer in plain HTTP/1.1.
+// Applies the method and the limits of the `proxy` and `streams` benchmarks to each API. It compares a 1 KB request
+// through a fresh flyball process with the same call through U (a minimal proxy on undici). A stream has 50 text or
+// audio chunks. U does not sign requests or support WebSockets, HTTP/2 or tunnels, so it forwards the same request and
+// response over plain HTTP/1.1.
 // Run: make bench ONLY=apis; APIS=converse selects samples by a regular expression.
 
 import { AWS_KEYS, toFlags, toPlainRequest, toRequest } from './apis/sample-requests.ts';

@@ -1,7 +1,7 @@
-// How long does it take to reserve at the owner of a shared limit, against a bare gRPC echo?
+// How long does a reserve request to a shared limit's owner take, compared with a bare gRPC echo?
 //
-// The sidecar sends a reserve request for each call on its stream to the owner, which decides. The echo answers unary
-// calls with a prepared message. Run: npm run build, then npx --no-install node bench/asks.ts
+// For each call, the sidecar sends a reserve request on its stream, and the owner decides. The echo server responds to
+// unary calls with a prepared message. Run: npm run build, then npx --no-install node bench/asks.ts
 
 import { create, toBinary } from '@bufbuild/protobuf';
 import { CheckRequestSchema, LimitsService } from '../proto/gen/flyball/v1/limits_service_pb.ts';
@@ -21,7 +21,7 @@ const WARM_UP_MS = 5_000;
 const CONNECTIONS = 4;
 const CALLS_EACH = 8;
 
-/** A concurrency limit has no shares under `Open`, so every call is reserved at the owner. */
+/** In failure mode `Open`, a concurrency limit is not leased to sidecars, so every call needs a reserve request. */
 const POLICIES = `apiVersion: flyball.dev/v1alpha1
 kind: RateLimitPolicy
 metadata: {name: bench}

@@ -1,5 +1,5 @@
-// The command of capture.ts. Prints as JSON its sidecar's memory at rest, and the sidecar's CPU for each way to call URL.
-// Run under flyball run: node bench/capture-agent.ts [URL]
+// The agent that capture.ts runs. Prints, as JSON, its sidecar's idle memory and the sidecar's CPU time for each method
+// of calling URL. Run under flyball run: node bench/capture-agent.ts [URL]
 
 import { once } from 'node:events';
 import { connect } from 'node:http2';

@@ -1,7 +1,7 @@
 // What does capture cost `flyball run`?
 //
-// The start is that of a run of `true`, until it has ended. A call has 20 KB, comes on an open connection, and goes to an
-// upstream on TLS: by the base URL, or captured over HTTP/1.1 or HTTP/2. Needs openssl.
+// Startup time is the total duration of a run of `true`. Each call is 20 KB, reuses an open connection, and goes to a
+// TLS upstream, either through the base URL or captured over HTTP/1.1 or HTTP/2. Needs openssl.
 // Run: make bench ONLY=capture
 
 import { execFileSync } from 'node:child_process';

@@ -1,4 +1,4 @@
-// What does Flyball cost on a cluster: until a policy is enforced, when a pod starts, and in memory?
+// What does Flyball cost on a cluster, in policy propagation time, pod startup time and memory?
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { Installation } from '../e2e/installation.ts';

@@ -28,7 +28,7 @@ const api = await ApiClient.open({
 const folder = mkdtempSync(join(tmpdir(), 'crowd-'));
 const core = `/api/v1/namespaces/${namespace}`;
 
-/** Makes a pod that is never started, and resolves to a file with its token. */
+/** Creates a pod that is never started, and resolves to the path of a file that contains its token. */
 async function createPod(name: string): Promise<string> {
   const pod = await api.send({
     method: 'POST',

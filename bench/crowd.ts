@@ -1,4 +1,4 @@
-// How much memory does an operator take that is alone with many sidecars?
+// How much memory does a single operator use with many sidecars?
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { Installation } from '../e2e/installation.ts';
@@ -21,7 +21,7 @@ async function gather(): Promise<void> {
   const options = ['--labels=flyball.dev/inject=disabled', `--overrides=${account}`];
   await flyball.kubectl(...run, ...options, '--', `${SIDECARS}`, 'agents');
   await flyball.kubectl('wait', '--for=condition=Ready', 'pod/crowd', '-n', 'agents', '--timeout=60s');
-  // Ends when they are connected, or the pod has failed.
+  // Poll until the sidecars are connected or the pod has failed.
   for (;;) {
     const said = await flyball.kubectl('logs', 'crowd', '-n', 'agents');
     if (said.includes('are connected')) return;

@@ -1,9 +1,10 @@
-// What does one decision over 12 buckets cost (3 levels x 4 units), and does anything of it stay in memory?
+// What does one decision over 12 buckets cost (3 levels x 4 units), and does it retain any memory?
 //
 // The bare loop does the minimum for the same number of buckets: refill in floating point, check all, charge all. It
 // uses typed arrays and has no refunds, reservations, debt or names. rate-limiter-flexible has one bucket in memory and
-// no second limit to coordinate with. `reserve` is the decision over a known chain; `decide` also looks up the chain.
-// The contestants alternate in slices of a few milliseconds. Ratios are medians of the ratios of each round.
+// no second limit to coordinate with. `reserve` is the decision over a known chain of buckets; `decide` also looks up
+// the chain. The implementations alternate in slices of a few milliseconds. Ratios are medians of the ratios of each
+// round.
 
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
@@ -26,7 +27,7 @@ import { alternate } from './slices.ts';
 
 const ROUNDS = 101;
 
-/** Calls in flight at once: a slice allows this many, then settles them. */
+/** The number of concurrent calls: each batch allows this many, then settles them. */
 const BATCH = 100;
 const BATCHES = 150;
 
@@ -124,12 +125,12 @@ function toLimit(per: Limit['per'], unit: Unit): Limit {
   };
 }
 
-/** One contestant: `decide` is timed, and so is `settle` where there is one. */
+/** An implementation under test. `decide` is timed, and so is `settle` if it is defined. */
 type Contestant = {
   readonly name: string;
   /** Allows one call of this user (an index into USERS) at this time. */
   readonly decide: (nowMs: number, user: number) => number;
-  /** Ends the call that `decide` returned this number for. */
+  /** Settles a call, given the id that `decide` returned for it. */
   readonly settle?: (id: number, nowMs: number) => boolean;
   /** Whether settlement time is included. */
   readonly countsSettling?: boolean;
@@ -248,7 +249,7 @@ async function timeFlexible(): Promise<number> {
 /** Heap bytes retained per decision, measured over a million decisions. */
 function survivingBytes(contestant: Contestant): number {
   setFlagsFromString('--expose-gc');
-  const collect = runInNewContext('gc') as () => void; // What the flag exposes.
+  const collect = runInNewContext('gc') as () => void; // --expose-gc defines this global.
   timeSlice(contestant, 0);
   collect();
   const before = process.memoryUsage().heapUsed;

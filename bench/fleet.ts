@@ -23,11 +23,11 @@ import { LOAD_CORE } from './pinned-process.ts';
 /** Sidecars that connect at the same time. */
 const AT_ONCE = 50;
 
-/** The interval at which due calls are made. */
+/** The interval of the timer that starts the calls that are due. */
 const PACE_MS = 10;
 const MAX_LATE_MS = 30;
 
-/** As in a real sidecar, shares included, but with room for thousands in one process. */
+/** The bounds of a real sidecar, shares included, reduced so that thousands of sidecars fit in one process. */
 const BOUNDS = { ...DECIDER_BOUNDS, maxBuckets: 64, maxKeysPerAgent: 64, maxChains: 64 };
 const LABELS = { labels: {}, namespaceLabels: { [NAMESPACE_NAME_LABEL]: 'default' } };
 
@@ -68,11 +68,11 @@ export function planPolicies(load: PolicyLoad, revision: number): Generator<unde
   return planInSteps(load.policies, LABELS, revision, 'cluster');
 }
 
-/** One sidecar. */
+/** A simulated sidecar. */
 export class FleetSidecar {
-  /** Calls so far. `alone`: decided without waiting for an owner, denials included. */
+  /** Call counts. `alone` counts the calls that were allowed or denied without waiting for an owner. */
   readonly counts = { made: 0, allowed: 0, alone: 0 };
-  /** When it received its stops; undefined while it has none. */
+  /** The time at which the sidecar received a stop order, or undefined while it has none. */
   stoppedAtMs: number | undefined;
   readonly #name: string;
   readonly #plane: ControlPlane;
@@ -147,10 +147,10 @@ export class FleetSidecar {
 
 /** The traffic pattern of the fleet's agents. */
 export type Habit = {
-  /** The average for each agent. */
+  /** The average call rate per agent. */
   readonly callsPerSecond: number;
   readonly lastsMs: number;
-  /** One call. */
+  /** Returns the attributes of the next call. */
   next(): Partial<Call>;
 };
 

@@ -1,5 +1,5 @@
-// A Node process starts in one of two states, whose figures differ by a fifth. So a benchmark starts its processes
-// several times, and reports the median and range of each figure.
+// Repeats a benchmark over several process starts, and reports the median and range of each figure. A Node process
+// starts in one of two states, whose performance differs by a fifth.
 
 import { median } from './percentile.ts';
 import { printRatio, printTable } from './report.ts';
@@ -12,7 +12,7 @@ export class FreshStarts<Start> {
     this.#starts = starts;
   }
 
-  /** Runs `startAndMeasure` `usualCount` times, or as often as the variable STARTS says. */
+  /** Runs `startAndMeasure` `usualCount` times. The environment variable STARTS overrides the count. */
   static async measure<Start>(
     usualCount: number,
     startAndMeasure: () => Promise<Start>,
@@ -58,7 +58,7 @@ function toCell(values: readonly number[]): string {
   return `${middle.toFixed(digits)} (${toRange(values, digits)})`;
 }
 
-/** `<lowest> to <highest>`. */
+/** Formats the values as `<lowest> to <highest>`. */
 export function toRange(values: readonly number[], digits: number): string {
   return `${Math.min(...values).toFixed(digits)} to ${Math.max(...values).toFixed(digits)}`;
 }

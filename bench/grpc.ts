@@ -1,7 +1,8 @@
 // What does the gRPC API cost beyond gRPC itself?
 //
-// Check, Reserve + Settle, and Envoy's ShouldRateLimit, through flyball with three limits, against an echo on grpc-js
-// and one on node:http2 that read and write the same messages with the same codec and decide nothing.
+// Measures Check, Reserve + Settle, and Envoy's ShouldRateLimit through flyball with three limits. The baselines are
+// echo servers on grpc-js and on node:http2, which read and write the same messages with the same codec but make no
+// decision.
 // Run: npm run build, then npx --no-install node bench/grpc.ts
 
 import { create, toBinary } from '@bufbuild/protobuf';

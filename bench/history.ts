@@ -20,7 +20,7 @@ import type { Store } from '../operator/store/store.ts';
 const START_MS = Date.UTC(2026, 0, 1);
 const DAYS = 31;
 
-/** Every agent works in every hour: in a new session, with two models and a tool. */
+/** The calls that every agent makes each hour, in a new session: two models and a tool. */
 const CALLED = [
   { model: 'gpt-5', tool: 'unknown', upstream: 'openai' },
   { model: 'claude-sonnet-4-5', tool: 'unknown', upstream: 'anthropic' },
@@ -97,8 +97,8 @@ class Fleet {
 }
 
 /**
- * Simulates a month. In the large fleet, each day that is merged anyway is reported in a single hour. That stores the
- * same number of rows in a tenth of the time.
+ * Simulates a month. For days whose hourly rows will be merged, the large fleet reports all usage in a single hour.
+ * That stores the same number of rows in a tenth of the time.
  */
 async function playMonth(fleet: Fleet, isLarge: boolean): Promise<void> {
   for (let hour = 0; hour < DAYS * 24; hour++) {

@@ -1,4 +1,4 @@
-// What does the queue cost: a call that is allowed while the queue is empty, and one that waits among 10 to 10,000 others?
+// What does the admission queue cost a call, when it is empty and when it holds 10 to 10,000 others?
 //
 // A waiting call is decided and held, and later woken, allowed and settled. Consecutive calls are from different
 // agents, with one of five weights. They wait in one queue, or each for its own bucket.
@@ -22,7 +22,7 @@ const COST = createModelCost(
   undefined,
 );
 
-/** `step` takes one call from its beginning to its end. */
+/** A benchmark case. `step` runs the complete lifecycle of one call. */
 type Peer = { readonly name: string; readonly step: () => void };
 
 function createDecider(limit: object, priority = 'Normal'): Decider {

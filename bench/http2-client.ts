@@ -1,4 +1,5 @@
-// A client on HTTP/2 without TLS: one request at a time. Unlike the AWS SDK for JavaScript, it keeps its connection.
+// A cleartext HTTP/2 client that sends one request at a time. Unlike the AWS SDK for JavaScript, it reuses its
+// connection.
 
 import { once } from 'node:events';
 import { type ClientHttp2Session, connect } from 'node:http2';
@@ -17,7 +18,11 @@ export class Http2Client {
     await once(this.#session, 'connect');
   }
 
-  /** Sends the request; resolves at the end of its response. Rejects unless that is a 200. */
+  /**
+   * Sends the request, and resolves at the end of its response.
+   *
+   * @throws If the status is not 200.
+   */
   async call(): Promise<void> {
     const { url, body, headers } = this.#request;
     const head = { ':method': 'POST', ':path': url.pathname, 'content-length': Buffer.byteLength(body) };

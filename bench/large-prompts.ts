@@ -1,7 +1,8 @@
-// What does a large prompt cost, and how long does it block the others?
+// What does a large prompt cost, and how long does it block other calls?
 //
-// Prompts of 100 KB and 1 MB: one long text, and the turns of an agent with tool calls, escapes and text that is not ASCII.
-// The monitor of the event loop runs only in slices of its own, so it adds nothing to CPU and latency.
+// Prompts are 100 KB and 1 MB, in two shapes: one long string, and an agent's conversation with tool calls, escapes and
+// non-ASCII text. The event loop monitor runs in separate time slices, so it does not affect the CPU and latency
+// figures.
 // Run: make bench ONLY=large-prompts
 
 import { mkdtempSync, rmSync } from 'node:fs';

@@ -1,4 +1,4 @@
-// Load: connections that repeat one request for some time.
+// Generates load by repeating one request on several connections for a fixed time.
 
 import { Http2Client } from './http2-client.ts';
 import type { Peer } from './peers/peer.ts';
@@ -18,7 +18,7 @@ export type LoadResult = {
   readonly perSecond: number;
   readonly p50Micros: number;
   readonly p99Micros: number;
-  /** The subject's CPU time per call; NaN without a subject. */
+  /** The CPU time per call of the process under test, or NaN if there is no such process. */
   readonly cpuMicros: number;
 };
 
@@ -68,7 +68,7 @@ export async function warmUp(
   }
 }
 
-/** One slice for each peer in each round. */
+/** Applies load to the peers in turn, one time slice per peer per round. */
 export function loadInTurn(
   peers: readonly Peer[],
   body: string,

@@ -1,4 +1,4 @@
-// A certificate for an upstream on this machine. Needs openssl.
+// Generates a TLS certificate for an upstream on this machine. Needs openssl.
 
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';

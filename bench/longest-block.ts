@@ -1,4 +1,4 @@
-// The longest turn of the event loop of another process, as loop-monitor.ts reports it.
+// Measures the longest event loop iteration of another process, using loop-monitor.ts.
 
 import { once } from 'node:events';
 import { connect } from 'node:net';

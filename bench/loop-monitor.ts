@@ -1,6 +1,6 @@
 // Loaded into a measured process by `node --import`. While a client is connected to the socket <directory>/<pid>, it
-// times each turn of the event loop. It writes "watching" when it begins, and answers any byte with the longest turn,
-// as a `Block` in JSON.
+// times each event loop iteration. It writes "watching" when it begins, and responds to any byte with the longest
+// iteration, as a `Block` in JSON.
 
 import { rmSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
@@ -8,7 +8,7 @@ import { isMainThread } from 'node:worker_threads';
 
 /** The longest turn of the event loop. */
 export type Block = {
-  /** CPU time of the main thread: no other process adds to it. */
+  /** The CPU time of the main thread, which other processes do not affect. */
   readonly cpuMs: number;
   /** Elapsed time without the wait for events. It includes time in which another thread or process had the core. */
   readonly clockMs: number;
@@ -29,7 +29,7 @@ function watch(socket: Socket): void {
     longest.cpuMs = Math.max(longest.cpuMs, now.cpuMs - (before ?? now).cpuMs);
     longest.clockMs = Math.max(longest.clockMs, now.clockMs - (before ?? now).clockMs);
     before = now;
-    // Unreferenced, the callback runs once in each turn and causes no extra turn.
+    // Because the immediate is unreferenced, it runs once per event loop iteration and causes no extra iterations.
     if (socket.writable) setImmediate(onTurn).unref();
   };
   socket.on('error', () => socket.destroy());

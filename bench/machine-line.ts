@@ -1,4 +1,4 @@
-// Where and when figures were measured.
+// Describes the machine, commit and date of a benchmark run.
 
 import { execFileSync } from 'node:child_process';
 import { cpus, loadavg, release } from 'node:os';

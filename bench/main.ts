@@ -15,7 +15,10 @@ import { type BenchmarkResult, readProof, readResultsPage, renderResultsPage } f
 /** The timeout per benchmark: ten minutes per process start (fresh-starts.ts), and at least 30 minutes. */
 const TIMEOUT_MINUTES = 10 * Math.max(3, Number.parseInt(process.env.STARTS ?? '', 10) || 0);
 
-/** The gateways of `turn` listen on all addresses. */
+/**
+ * Isolates the benchmark in a loopback-only network, because the gateways of the `turn` benchmark listen on all
+ * addresses.
+ */
 const LOOPBACK_ALONE = [
   'unshare',
   '--map-root-user',

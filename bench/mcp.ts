@@ -1,7 +1,7 @@
 // What does a governed MCP tool call cost?
 //
-// A tools/call of 1 KB through flyball, with a restriction, a rule on its arguments and two limits that it must pass, against the
-// same call through U (the barest proxy on undici). Neither reads the answer.
+// Sends a 1 KB tools/call through flyball, where it must pass a restriction, an argument rule and two limits. The
+// baseline is the same call through U (a minimal proxy on undici). Neither proxy parses the response.
 // Run: npm run build, then npx --no-install node bench/mcp.ts
 
 import { load } from './load.ts';
@@ -43,7 +43,7 @@ const body = JSON.stringify({
   },
 });
 
-/** A denial has status 200 too, so the load would not notice one. */
+/** Checks that the call is allowed. An MCP denial also has status 200, so the load generator would not detect one. */
 async function assertAllowed(url: URL): Promise<void> {
   const client = new RawClient({ url, body });
   let answer = '';

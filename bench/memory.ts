@@ -35,7 +35,7 @@ const whole = Buffer.from(
 const STREAM = { 'content-type': 'text/event-stream' };
 const piece = 'a'.repeat(1_000);
 
-/** Responses of 30 MB. A request names one in the header `answer`. */
+/** Responses of 30 MB. A request selects one with the `answer` header. */
 const ANSWERS: Record<string, [Record<string, string>, Buffer]> = {
   whole: [{ 'content-type': 'application/json' }, whole],
   compressed: [{ 'content-type': 'application/json', 'content-encoding': 'gzip' }, gzipSync(whole)],
@@ -46,7 +46,7 @@ const ANSWERS: Record<string, [Record<string, string>, Buffer]> = {
   ],
 };
 
-/** By default it answers with the start of a stream, which stays open. */
+/** A mock provider. By default it responds with the start of a stream, and leaves the stream open. */
 const provider = createServer((incoming, response) => {
   incoming.resume().on('end', () => {
     const [headers, body] = ANSWERS[String(incoming.headers.answer)] ?? [STREAM];
@@ -69,7 +69,10 @@ function chatOf(bytes: number): Buffer {
   );
 }
 
-/** Resolves to the status and the reason. It waits for the end only of one of `ANSWERS`. */
+/**
+ * Resolves to the response's status and denial reason. Waits for the complete body only if the request selects one of
+ * `ANSWERS`.
+ */
 function post(url: string, body: Buffer, headers: Record<string, string> = {}): Promise<string> {
   return new Promise((resolve) => {
     request(url, { method: 'POST', agent: false, headers }, (response) => {

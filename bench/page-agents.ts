@@ -1,8 +1,8 @@
-// How fast does the page answer with 10,000 agents, and how long does it keep the event loop?
+// How fast does the web UI respond with 10,000 agents, and how long does it block the event loop?
 //
-// Uses the real server and the real history. Each agent has called on each of 15 days, and one in ten is denied. Before
-// each request, agents call again and a second passes. Sums are cached for ten seconds: "summed again" waits for new
-// ones.
+// Uses the real server and the real history. Each agent has made calls on each of 15 days, and one in ten is denied.
+// Before each request, agents call again and a second passes. Totals are cached for ten seconds; the "summed again"
+// case waits until they are recomputed.
 
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { HOUR_MS, type HourSum, NO_AMOUNTS } from '../core/history/hour-sum.ts';

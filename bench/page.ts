@@ -1,7 +1,7 @@
-// What do open pages cost the agents?
+// How much does an open web UI slow down agents' calls?
 //
-// The calls of proxy.ts through one `flyball run --open`, in turn with no page and with ten that poll as the page does: the overview
-// every 2 s, the rows every 10 s.
+// Sends the calls of proxy.ts through one `flyball run --open`, alternately with no web UI client and with ten. Each
+// client polls like the real web UI: the overview every 2 s, and the rows every 10 s.
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

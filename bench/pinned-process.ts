@@ -6,7 +6,7 @@ import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
 
-/** The system under test has a core for itself; load and upstream share the other. */
+/** The system under test has a dedicated core. The load generator and the upstream share the other core. */
 export const SUBJECT_CORE = 0;
 export const LOAD_CORE = 1;
 
@@ -17,9 +17,9 @@ const STOP_MS = 5_000;
 /** A running process. */
 export type PinnedProcess = {
   readonly pid: number;
-  /** Its first line on standard output, by convention the URL under which it listens. */
+  /** The first line that the process printed, which by convention is the URL that it listens on. */
   readonly firstLine: string;
-  /** Microseconds of CPU that it and its children have used. */
+  /** Returns the CPU time of the process and its children, in microseconds. */
   cpuMicros(): number;
   /** Resident bytes of the process itself. */
   residentBytes(): number;
@@ -36,14 +36,18 @@ process.on('exit', () => {
 
 let isLoadPinned = false;
 
-/** Moves this process, which makes the load, off the core of the subject. */
+/** Moves this process, the load generator, off the core of the system under test. */
 export function pinLoad(): void {
   if (isLoadPinned) return;
   execFileSync('taskset', ['--all-tasks', '--pid', '--cpu-list', String(LOAD_CORE), String(process.pid)]);
   isLoadPinned = true;
 }
 
-/** Starts a command on a core and waits for its first line. Rejects if the command exits or times out first. */
+/**
+ * Starts a command on a core and waits for its first line.
+ *
+ * @throws If the command exits or times out first.
+ */
 export async function startPinned(
   core: number,
   command: readonly string[],
@@ -104,7 +108,10 @@ async function stop(child: Child): Promise<void> {
   clearTimeout(timer);
 }
 
-/** Microseconds of CPU that the threads and children of a process have used, exact to the nanosecond. Those that have ended are missing. */
+/**
+ * Returns the CPU time of a process's threads and children in microseconds, with nanosecond precision. Threads and
+ * children that have exited are not counted.
+ */
 export function cpuMicros(pid: number): number {
   let micros = 0;
   for (const [nanoseconds = 0] of familyOf(pid).flatMap((member) => readThreads(member, 'schedstat')))
@@ -112,7 +119,7 @@ export function cpuMicros(pid: number): number {
   return micros;
 }
 
-/** The resident bytes of a process and its descendants: now, or the sum of their peaks. */
+/** Returns the total resident bytes of a process and its descendants: current for `VmRSS`, or peak for `VmHWM`. */
 export function familyBytes(pid: number, field: 'VmRSS' | 'VmHWM'): number {
   return familyOf(pid).reduce((bytes, member) => bytes + readStatusBytes(member, field), 0);
 }
@@ -121,7 +128,7 @@ function familyOf(pid: number): number[] {
   return [pid, ...readThreads(pid, 'children').flat().flatMap(familyOf)];
 }
 
-/** The numbers in this file of each thread. */
+/** Parses the numbers in this /proc file for each thread of the process. */
 function readThreads(pid: number, file: string): number[][] {
   return whileAlive(() => readdirSync(`/proc/${pid}/task`)).map((thread) =>
     whileAlive(() => readFileSync(`/proc/${pid}/task/${thread}/${file}`, 'latin1').match(/\d+/g) ?? []).map(

@@ -1,6 +1,6 @@
 // How much CPU time does one scan of a pod's connections take, with few sockets and with 50,000?
 //
-// All go to the port that is watched, which is the worst case. Other processes hold them, as in a pod.
+// All connections go to the monitored port, which is the worst case. As in a pod, they belong to other processes.
 // Run: unshare --map-root-user --net sh -c 'ip link set lo up && npx --no-install node bench/pod-sockets.ts'
 
 import { fork } from 'node:child_process';
@@ -15,7 +15,7 @@ const [PORT, OWN_PORT] = [8_000, 15_582];
 const SCANS = 5;
 const HOLDERS = 5;
 
-/** Connections per holding process. Each connection is two sockets. */
+/** The number of connections that each helper process keeps open. Each connection has two sockets. */
 const CONNECTIONS = 5_000;
 const AT_ONCE = 100;
 

@@ -1,4 +1,4 @@
-// How long after an edit of the policy file do all sidecars of a replica have it?
+// How long does an edit of the policy file take to reach all sidecars of a replica?
 //
 // Measures from the write of the file until a sidecar acknowledges, with an idle replica and with a busy one. The
 // sidecars have real streams and receive the policies, but do not compile them: a thousand compilations in one process

@@ -1,4 +1,4 @@
-// The requests that are repeated.
+// Builds the request bodies that the benchmarks send.
 
 const SENTENCE =
   'Compare the quarterly figures of the two plants and list what changed most, with a reason for each. ';
@@ -20,7 +20,7 @@ export function chatRequest(bytes: number, stream: boolean): string {
   return JSON.stringify({ ...base, messages: [system, { ...user, content: text }] });
 }
 
-/** Code, as a tool returns it: full of escapes, and not all ASCII. */
+/** Source code as a tool would return it, with many escapes and some non-ASCII characters. */
 const FILE_TEXT =
   'export function size(path: string) {\n\t// Größe in Bytes, 大小 — see "notes\\size.md"\n\treturn stat(path).size;\n}\n'.repeat(
     12,

@@ -1,7 +1,8 @@
 // What does a governed call cost?
 //
-// A 1 KB chat completion through flyball with three limits that it must pass and token metering, against the same call
-// through Envoy and nginx with a rate limit, through U (the barest proxy on undici), and to the upstream directly.
+// Sends a 1 KB chat completion through flyball, with token metering and three limits that it must pass. The same call
+// is also sent through Envoy and nginx with a rate limit, through U (a minimal proxy on undici), and directly to the
+// upstream.
 // Run: make bench ONLY=proxy
 
 import { setTimeout as pause } from 'node:timers/promises';
@@ -28,7 +29,7 @@ async function measure(peers: readonly Peer[]) {
   return { idleMib, one, many, loadedMib: weigh(peers) };
 }
 
-/** The resident MiB of each peer now, by its name. */
+/** Samples the resident memory of each peer, and returns a function that looks up the MiB by peer name. */
 function weigh(peers: readonly Peer[]): (name: string) => number {
   const bytes = new Map<string, number | undefined>(
     peers.map(({ name, process }) => [name, process?.residentBytes()]),

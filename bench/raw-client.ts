@@ -10,7 +10,7 @@ export type Request = {
   readonly body: string;
   /** The forward proxy that gets the request. */
   readonly proxy?: URL;
-  /** How it is sent, if not as plain HTTP/1.1. A tunnel leads through `proxy`. */
+  /** The transport. Defaults to plain HTTP/1.1. A tunnel goes through `proxy`. */
   readonly transport?: 'socket' | 'http2' | 'tunnel';
   /** Headers that extend or override the defaults. */
   readonly headers?: Readonly<Record<string, string>>;
@@ -55,7 +55,11 @@ export class RawClient {
     this.#socket.on('close', () => this.#onBroken?.());
   }
 
-  /** Sends the request; resolves at the end of its response. Rejects unless that is a complete 200. */
+  /**
+   * Sends the request, and resolves at the end of its response.
+   *
+   * @throws If the response is incomplete, or its status is not 200.
+   */
   call(onPiece?: (text: string) => void): Promise<void> {
     return new Promise((resolve, reject) => {
       if (this.#socket.destroyed) throw new Error('the connection was closed between two calls');

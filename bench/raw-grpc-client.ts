@@ -18,7 +18,7 @@ const END_STREAM = 1;
 const END_HEADERS = 4;
 const ACK = 1;
 
-/** The connection's receive window is opened once, for longer than any benchmark runs. */
+/** The connection's receive window. It is set only once, and is large enough for any benchmark run. */
 const WINDOW_BYTES = 0x7f_00_00_00;
 
 type Waiting = {
@@ -51,7 +51,11 @@ export class RawGrpcClient {
     this.#socket.on('close', () => this.#fail('the connection broke'));
   }
 
-  /** Calls a method, such as `/flyball.v1.LimitsService/Check`. Rejects unless there is a message in the response. */
+  /**
+   * Calls a method, such as `/flyball.v1.LimitsService/Check`.
+   *
+   * @throws If the response contains no message.
+   */
   call(path: string, message: Buffer): Promise<Buffer> {
     return new Promise((resolve, reject) => {
       const stream = this.#nextStream;
@@ -121,7 +125,7 @@ export class RawGrpcClient {
     const waiting = this.#waiting.get(stream);
     if (waiting === undefined) return;
     if (type === DATA && payload.length >= MESSAGE_HEAD_BYTES) {
-      // A message of a few hundred bytes comes in one frame.
+      // Messages are only a few hundred bytes, so each arrives in a single frame.
       waiting.message = Buffer.from(payload.subarray(MESSAGE_HEAD_BYTES));
     }
     if ((flags & END_STREAM) === 0) return;
@@ -145,7 +149,7 @@ function frame(type: number, flags: number, stream: number, payload: Buffer = Bu
   return Buffer.concat([head, payload]);
 }
 
-/** A string of RFC 7541, section 5.2, shorter than 127 bytes and not compressed. */
+/** Encodes an uncompressed HPACK string literal (RFC 7541, section 5.2) of fewer than 127 bytes. */
 function text(value: string): Buffer {
   return Buffer.concat([Buffer.from([value.length]), Buffer.from(value, 'latin1')]);
 }

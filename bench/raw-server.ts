@@ -1,4 +1,4 @@
-// The server side of minimal HTTP/1.1 on a raw socket, for upstreams that answer with canned bytes.
+// A minimal HTTP/1.1 server on a raw socket, for upstreams that send canned responses.
 
 import type { Socket } from 'node:net';
 
@@ -12,7 +12,10 @@ export function toChunk(data: string | Uint8Array): Buffer {
   return Buffer.concat([Buffer.from(`${bytes.length.toString(16)}\r\n`), bytes, Buffer.from('\r\n')]);
 }
 
-/** Calls `answer` at the end of each request of a connection. No client here pipelines. */
+/**
+ * Calls `answer` after each complete request on a connection. Pipelining is not supported, because no benchmark client
+ * uses it.
+ */
 export function serveRaw(socket: Socket, answer: (socket: Socket, head: string) => void): void {
   let held: Buffer = NOTHING;
   let head = '';

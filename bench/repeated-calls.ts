@@ -4,7 +4,7 @@ import { percentile } from './percentile.ts';
 import { printTable } from './report.ts';
 import type { Slices } from './slices.ts';
 
-/** Calls once. Each caller has its own connection. */
+/** Makes one call. Each caller has its own connection. */
 export type Caller = () => Promise<unknown>;
 
 /**
@@ -53,7 +53,7 @@ export function printCalls(
   );
 }
 
-/** The cells of such a row, except CPU. */
+/** Returns the latency and throughput cells of a `printCalls` row. */
 export function timeCells(
   name: string,
   one: Slices<'p50Micros' | 'p99Micros'>,

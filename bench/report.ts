@@ -1,6 +1,6 @@
 // Prints a benchmark's results: a table for people, and one line per ratio for comparing runs.
 
-/** Prints rows under headings, first column left, the others right. */
+/** Prints a table. The first column is left-aligned, and the others are right-aligned. */
 export function printTable(headings: readonly string[], rows: readonly (readonly string[])[]): void {
   const widths = headings.map((heading, at) =>
     Math.max(heading.length, ...rows.map((row) => row[at]?.length ?? 0)),

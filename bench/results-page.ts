@@ -1,4 +1,4 @@
-// bench/results.md, made from what the benchmarks printed.
+// Generates bench/results.md from the output of the benchmarks.
 
 import { readFileSync } from 'node:fs';
 import { isMet, TARGETS } from './targets.ts';
@@ -25,12 +25,12 @@ export function readResultsPage(page: string): readonly BenchmarkResult[] {
   }));
 }
 
-/** The last section of a page, which belongs to `make proof`. */
+/** Returns the "Proof" section at the end of the page, which `make proof` writes. */
 export function readProof(page: string): string {
   return /\n## Proof\n.*/s.exec(page)?.[0] ?? '';
 }
 
-/** The page in Markdown, up to that section. */
+/** Renders the page as Markdown, without the "Proof" section. */
 export function renderResultsPage(results: readonly BenchmarkResult[]): string {
   return `# Benchmark results
 
@@ -68,7 +68,7 @@ ${lines.join('\n')}
 `;
 }
 
-/** The first line of a benchmark is its question. */
+/** Returns the heading for a benchmark: the question on the first line of its source file. */
 function questionOf(name: string): string {
   const source = readFileSync(new URL(`./${name}.ts`, import.meta.url), 'utf8');
   return source.slice(0, source.indexOf('\n')).replace(/^\/\/ /, '');

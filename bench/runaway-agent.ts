@@ -3,12 +3,12 @@
 /** Dollars for a million tokens. */
 const PRICE = { cached: 0.3, added: 3.75, answered: 15 };
 
-/** A tool call with its result; a message where `call` is ''. */
+/** A tool call with its result, or a plain message if `call` is ''. */
 export type Step = { readonly call: string; readonly text: string; readonly isFailure?: boolean };
 
 export type PlayedCall = {
   readonly atMs: number;
-  /** 0 is the main agent. */
+  /** The index of the agent. The main agent is 0. */
   readonly agent: number;
   readonly parent: number;
   /** True if the agent has its own conversation and is not a subagent. */
@@ -23,9 +23,9 @@ export type PlayedCall = {
 };
 
 export type AgentPlan = {
-  /** Tokens at its start. */
+  /** The agent's initial context size, in tokens. */
   readonly context: number;
-  /** Mean time between its calls. */
+  /** The mean time between the agent's calls, in seconds. */
   readonly gapS: number;
   readonly atMs?: number;
   readonly agent?: number;
@@ -77,7 +77,7 @@ export class PlayedAgent {
     return this;
   }
 
-  /** Repeats the last call, and the provider denies it. */
+  /** Records a retry of the last call that the provider rejects. */
   refused(): this {
     this.#note(this.calls.at(-1)?.step ?? { call: '', text: 'Go.' }, true, 0);
     return this;

@@ -4,10 +4,10 @@
 import { toToolResultText } from '../core/denial/tool-result.ts';
 import { type AgentPlan, type Dice, PlayedAgent, type Step } from './runaway-agent.ts';
 
-/** The agents of one session. */
+/** Generates the agents of one session. */
 export type Kind = (dice: Dice) => readonly PlayedAgent[];
 
-/** An agent that works, and then makes the same kind of call for ever. */
+/** Returns an agent that makes progress at first, and then repeats the same kind of call forever. */
 function loop(toStep: (at: number, dice: Dice) => Step, added: number, answered: number, gapS = 8): Kind {
   return (dice) => {
     const agent = new PlayedAgent(dice, { context: dice.between(20_000, 150_000), gapS }).work(15).runsAway();

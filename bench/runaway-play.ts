@@ -1,4 +1,4 @@
-// Plays a kind of agent against the real rules, in virtual time.
+// Simulates a kind of agent against the real runaway rules, in virtual time.
 
 import { type HashedCall, RunawayRules, type RunawayVerdict } from '../core/runaways/runaway-rules.ts';
 import { fingerprintOf } from '../sidecar/protocol/turns/fingerprint.ts';

@@ -26,7 +26,7 @@ function spread(values: readonly number[], digits: number): string {
   return `${median(values).toFixed(digits)} (${percentile(values, 95).toFixed(digits)})`;
 }
 
-/** A call of a subagent, to which all three rules apply. */
+/** Builds a subagent's call, to which all three runaway rules apply. */
 function toCall(subject: number, turn: number): HashedCall {
   const news = [{ call: turn, same: turn + 1, alike: turn + 1, failure: 0, wording: 0, lines: 0 }];
   const lineage = { family: subject, agent: subject, parent: -1 };
@@ -46,7 +46,7 @@ function rulesNanoseconds(): number {
   });
 }
 
-/** A day has 100,000 calls. */
+/** Returns the nanoseconds that `CreepWatch` takes per call, in a simulated day of 100,000 calls. */
 function creepNanoseconds(): number {
   const watch = new CreepWatch();
   const calls = Array.from(

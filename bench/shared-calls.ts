@@ -1,6 +1,7 @@
-// What does a call through the proxy cost whose limit is shared: decided by the sidecar, or reserved at its owner?
+// What does a call under a shared limit cost, when the sidecar decides it and when the owner does?
 //
-// A 1 KB chat completion under one limit that is never full. The control plane runs beside the load, as it would on another machine.
+// Sends a 1 KB chat completion under one limit that is never reached. The control plane runs on the load generator's
+// core, so that it does not compete with the sidecar, as if it were on another machine.
 // Run: npm run build, then npx --no-install node bench/shared-calls.ts
 
 import { load } from './load.ts';
@@ -19,7 +20,10 @@ const WARM_UP_SECONDS = 5;
 const MANY = 32;
 const BODY = chatRequest(1_024, false);
 
-/** A sidecar decides a rate from its share. A concurrency limit has none under `Open`, so each call is reserved. */
+/**
+ * A sidecar enforces a rate locally from its leased share. In failure mode `Open`, a concurrency limit is not leased,
+ * so each call needs a reserve request.
+ */
 const RATE = 'unit: Requests, rates: [{limit: 100G, window: 1m}]';
 const SLOTS = 'unit: Concurrency, max: 1000000';
 

@@ -1,7 +1,7 @@
-// What does a sidecar cost its control replica, and what does etcd see of it?
+// How much load does a sidecar put on its control replica and on etcd?
 //
-// Many sidecars, each with a stream of its own, first without calls, then with the habits below. They share one core, so they may
-// make fewer calls than a habit says: compare only rows with like `calls/s`.
+// Connects many sidecars, each with its own stream, first idle and then with the traffic patterns below. They share one
+// core, so they may make fewer calls than a pattern specifies: compare only rows with similar `calls/s`.
 // Run: npm run build, then npx --no-install node bench/sidecars.ts [COUNT...]
 
 import { setTimeout as pause } from 'node:timers/promises';

@@ -3,7 +3,7 @@
 
 import { median } from './percentile.ts';
 
-/** Figures of one slice by name. */
+/** The measurements of one time slice, by name. */
 export type Sample<Figure extends string> = Readonly<Record<Figure, number>>;
 
 /** All slices, by peer; each list has one sample per round. */
@@ -14,12 +14,12 @@ export class Slices<Figure extends string> {
     this.#samples = samples;
   }
 
-  /** The median over the rounds. */
+  /** Returns the median of a figure over all rounds. */
   median(peer: string, figure: Figure): number {
     return median(this.#of(peer).map((sample) => sample[figure]));
   }
 
-  /** The largest of all rounds. */
+  /** Returns the maximum of a figure over all rounds. */
   largest(peer: string, figure: Figure): number {
     return Math.max(...this.#of(peer).map((sample) => sample[figure]));
   }

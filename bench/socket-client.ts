@@ -1,4 +1,4 @@
-// A client of Responses or of realtime on a WebSocket: one response at a time.
+// A WebSocket client for the Responses and Realtime APIs that requests one response at a time.
 
 import { once } from 'node:events';
 import { WebSocket } from 'ws';
@@ -17,7 +17,11 @@ export class SocketClient {
     await once(this.#socket, 'open');
   }
 
-  /** Sends the request; resolves when its response is complete. Rejects on an error event. */
+  /**
+   * Sends the request, and resolves when its response is complete.
+   *
+   * @throws If the server sends an error event.
+   */
   call(): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#socket.removeAllListeners('message').on('message', (event: Buffer) => {

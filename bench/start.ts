@@ -1,6 +1,6 @@
-// How long does it take from the command until the first call is answered?
+// How long does it take from process start to the first response?
 //
-// Each start of flyball has an empty state directory, as in a new pod. The files of all programs are in the system's cache.
+// Each start of flyball has an empty state folder, as in a new pod. The files of all programs are in the page cache.
 // Run: make bench ONLY=start
 
 import { FreshStarts } from './fresh-starts.ts';

@@ -1,7 +1,7 @@
-// How long after `flyball stop` is typed has the last byte of every open stream come?
+// How long does `flyball stop` take to end every open stream?
 //
-// One replica with a real etcd, real sidecars with open streams, and many more sidecars without a proxy, which only
-// receive the stop. The times include the startup of the command.
+// Uses one replica with a real etcd, real sidecars with open streams, and many more sidecars without a proxy, which
+// only receive the stop. The times run from the startup of the command to the last byte of each stream.
 // Run: npm run build, then npx --no-install node bench/stop.ts
 
 import { execFile } from 'node:child_process';

@@ -1,7 +1,8 @@
-// What does a governed stream cost, and is each event passed on at once?
+// What does a governed stream cost, and is each event forwarded immediately?
 //
-// Streams of 50 events and a usage event. Unpaced, 32 at a time: CPU per stream. Paced at 5 ms, 8 at a time: how long
-// each event travels from the upstream's write to the client, beyond the direct way.
+// Each stream has 50 events and a usage event. CPU per stream is measured with 32 concurrent unpaced streams. The
+// latency added to each event, from the upstream's write to the client, is measured against a direct connection, with 8
+// concurrent streams paced at 5 ms.
 // Run: make bench ONLY=streams
 
 import { FreshStarts } from './fresh-starts.ts';

@@ -6,7 +6,7 @@ import { TURN_APIS } from './turn/apis.ts';
 /** A bound on a ratio. */
 export type Target = { readonly kind: 'below' | 'at most' | 'at least'; readonly value: number };
 
-/** Each API has the targets of a chat completion: of a call, or of a stream. */
+/** Each API has the same target as a chat completion: the target for a plain call or for a stream. */
 const OF_APIS = SAMPLES.map(({ name, pieces }): [string, Target] => [
   `${name.replace('-', '_')}_cpu_vs_undici`,
   { kind: 'at most', value: pieces.length > 1 ? 0.9 : 0.75 },

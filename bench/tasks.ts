@@ -1,6 +1,7 @@
-// How long does it take to submit a task: from the request to the 202, which comes after the task is stored?
+// How long does it take to submit a task, from the request until the task is stored and the 202 arrives?
 //
-// One caller with a new idempotency key each time. It waits for the end of each task. Replica and etcd run beside the load.
+// One caller uses a new idempotency key for each task, and waits for each task to finish. The replica and etcd run on
+// the load generator's core.
 // Run: npm run build, then npx --no-install node bench/tasks.ts
 
 import { randomUUID } from 'node:crypto';
@@ -29,7 +30,7 @@ spec:
   longRunning: [{tools: [report], after: 0s}]
 `;
 
-/** Milliseconds of each submission. */
+/** Returns the duration of each submission, in milliseconds. */
 async function measure(flyball: PinnedProcess): Promise<number[]> {
   const client = new Client(new URL(flyball.firstLine).origin);
   const times: number[] = [];

@@ -1,6 +1,6 @@
-// What does a governed call cost where the upstream is on TLS, as providers are?
+// What does a governed call cost when the upstream uses TLS, as real providers do?
 //
-// The call of proxy.ts. Every proxy verifies the certificate and keeps its connections. Needs openssl.
+// Uses the same call as proxy.ts. Every proxy verifies the certificate and reuses its connections. Needs openssl.
 // Run: make bench ONLY=tls
 
 import { mkdtempSync, rmSync } from 'node:fs';

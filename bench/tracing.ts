@@ -1,7 +1,7 @@
 // What does the export to an OpenTelemetry collector cost a call?
 //
-// A chat completion of 1 KB through flyball: without an endpoint, and with metrics and spans of 1 % and of all calls. The collector
-// reads each export and answers at once.
+// Sends a 1 KB chat completion through flyball: without an endpoint, and with metrics plus spans for 1 % and for 100 %
+// of calls. The collector reads each export and responds immediately.
 // Run: make build-bench, then npx --no-install node bench/tracing.ts
 
 import { load } from './load.ts';

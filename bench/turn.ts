@@ -1,8 +1,9 @@
 // What does a coding agent's turn cost?
 //
-// Eight conversations grow from 60 to 600 KB in 60 turns; each answer is a stream of 300 words and a tool call. In each
-// API they go through Envoy, a bare Node proxy, the gateways that also count tokens, and Flyball with limits and with all rules.
-// Run: make bench ONLY=turn; SKIP='litellm chat' leaves proxies and APIs out
+// Eight conversations grow from 60 to 600 KB in 60 turns; each response is a stream of 300 words and a tool call. For
+// each API, they go through Envoy, a bare Node proxy, the gateways that also count tokens, and Flyball with limits and
+// with all rules.
+// Run: make bench ONLY=turn; SKIP='litellm chat' skips proxies and APIs
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { FreshStarts } from './fresh-starts.ts';
@@ -22,7 +23,9 @@ const MIB = 1_024 * 1_024;
 const REST_MS = 3_000;
 const READY_ATTEMPTS = 120;
 
-/** Conversations that take `ROUNDS` times `turnsPerRound` measured turns each, after `firstTurns` others. */
+/**
+ * A workload. Each conversation runs `firstTurns` unmeasured turns, then `ROUNDS` times `turnsPerRound` measured turns.
+ */
 type Load = {
   readonly conversations: number;
   readonly startBytes: number;
@@ -40,13 +43,16 @@ const HUGE: Load = { ...LONG, startBytes: 5_960_000 };
 
 type Side = { readonly name: string; readonly proxy: TurnProxy; readonly load: Load };
 
-/** The turns that each proxy has answered. */
+/** The number of turns that each proxy has served. */
 const answered = new Map<TurnProxy, number>();
 
-/** LiteLLM's path in each API, as its responses name it. */
+/** The LiteLLM implementation (Rust or Python) that serves each API, as reported in its responses. */
 const liteLlmPaths = new Map<TurnApi, string>();
 
-/** Rejects if LiteLLM changes its path within one API. */
+/**
+ * Runs conversation turns through a proxy. Rejects if LiteLLM switches between its Rust and Python paths within one
+ * API.
+ */
 async function talk(
   api: TurnApi,
   proxy: TurnProxy,
@@ -67,7 +73,7 @@ async function callOnce(api: TurnApi, proxy: TurnProxy): Promise<void> {
   await talk(api, proxy, [conversation], 1).finally(() => conversation.close());
 }
 
-/** A gateway may listen before it can route. */
+/** Retries a first call until it succeeds, because a gateway may accept connections before it can route them. */
 async function callWhenReady(api: TurnApi, proxy: TurnProxy): Promise<void> {
   for (let attempt = 1; attempt < READY_ATTEMPTS; attempt++) {
     if (
@@ -95,7 +101,7 @@ function open(api: TurnApi, { name, proxy, load }: Side) {
   return { name, load, conversations, talk: measured, micros: 0 };
 }
 
-/** The mean microseconds of CPU for a turn, by side. The sides alternate in each round. */
+/** Returns the mean CPU time per turn of each side, in microseconds. The sides alternate in each round. */
 async function play(api: TurnApi, sides: readonly Side[]): Promise<ReadonlyMap<string, number>> {
   const players = sides.map((side) => open(api, side));
   for (const { talk, load } of players) await talk(load.firstTurns);
@@ -110,7 +116,10 @@ async function play(api: TurnApi, sides: readonly Side[]): Promise<ReadonlyMap<s
   );
 }
 
-/** By proxy, the median milliseconds that it adds before the first event. One call runs at a time, in turn. */
+/**
+ * Returns the median latency in milliseconds that each proxy adds before the first event. The proxies take turns, one
+ * call at a time.
+ */
 async function measureDelays(api: TurnApi, proxies: readonly TurnProxy[], providerUrl: string) {
   const direct = new Conversation(api, providerUrl);
   const sides = proxies.map((proxy) => ({ proxy, conversation: new Conversation(api, proxy.baseOf(api)) }));
@@ -139,7 +148,10 @@ function readMib(proxies: readonly TurnProxy[], field: Parameters<typeof familyB
   return new Map(proxies.map(({ name, process }) => [name, familyBytes(process.pid, field) / MIB]));
 }
 
-/** On LiteLLM's Python path, its metrics make no difference that is worth a second slow run. */
+/**
+ * Whether to measure this proxy. On LiteLLM's slow Python path, disabling metrics matters too little to justify a
+ * second run.
+ */
 function isPlayed(api: TurnApi, name: string): boolean {
   return name !== 'litellm-no-metrics' || liteLlmPaths.get(api) !== 'python';
 }

@@ -1,8 +1,9 @@
-// The cheapest possible provider with fixed responses: raw sockets, canned bytes, and minimal HTTP/1.1.
+// A mock provider with minimal overhead: raw sockets, canned responses, and minimal HTTP/1.1.
 //
-// A path with `?pace=N` is answered by 50 server-sent events and a usage event, N milliseconds apart; every other path by
-// a chat completion. Paced events say when they were sent, so that a client can tell how long they travelled.
-// Ends when its standard input ends. Run: node bench/upstream.ts [CERTIFICATE_FILE KEY_FILE], with these on TLS
+// A path with `?pace=N` returns 50 server-sent events and a usage event, N milliseconds apart. Every other path returns
+// a chat completion. Paced events carry their send time, so that a client can measure their latency. Exits when its
+// standard input is closed.
+// Run: node bench/upstream.ts [CERTIFICATE_FILE KEY_FILE]; the two files enable TLS
 
 import { readFileSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
@@ -10,7 +11,7 @@ import { createServer as createTlsServer } from 'node:tls';
 import { serveUntilStdinEnds } from './pinned-main.ts';
 import { LAST_CHUNK, serveRaw, toChunk } from './raw-server.ts';
 
-/** Events of one stream, the usage event not counted. */
+/** The number of events in a stream, excluding the usage event. */
 const EVENTS = 50;
 
 const USAGE = { prompt_tokens: 260, completion_tokens: 50, total_tokens: 310 };

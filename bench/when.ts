@@ -1,4 +1,4 @@
-// What do expressions add to a decision: ten usual ones, and the dearest ten that are accepted?
+// How much do ten typical expressions, and the ten most expensive valid ones, add to a decision?
 //
 // The limits differ only in their `when`, which is true for every call. So the same buckets are charged, and the
 // difference is the cost of the expressions. The expensive expressions use all the parts that a policy may have. Each
@@ -51,7 +51,7 @@ const DEAR: Readonly<Record<string, (i: number) => string>> = {
   'written lists': (i) => `!(call.user in [${Array(200).fill('""').join()}, "${i}"])`,
 };
 
-/** As many of these expressions as a policy may have, at most one for each limit. */
+/** Generates as many of these expressions as a policy allows, at most one per limit. */
 function fill(expression: (i: number) => string): string[] {
   const expressions: string[] = [];
   let parts = 0;
@@ -141,7 +141,7 @@ function toDecider(expressions: readonly string[]): Decider {
   return decider;
 }
 
-/** Nanoseconds of a decision over one slice. Every call must pass all limits. */
+/** Returns the nanoseconds per decision over one time slice. Every call must pass all limits. */
 function timeSlice(decider: Decider, startMs: number): number {
   let elapsedNs = 0n;
   const ids: number[] = [];

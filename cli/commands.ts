@@ -39,7 +39,8 @@ export async function loadCommands(word: string | undefined): Promise<readonly C
   const all = Object.entries(COMMANDS);
   const load = async (rows: typeof all): Promise<readonly Command[]> => {
     const commands = (await Promise.all(rows.map(([, loadRow]) => loadRow()))).flat();
-    return commands as unknown as readonly Command[]; // Each reads only the settings of its own table.
+    // The cast is safe: each command reads only the settings in its own table.
+    return commands as unknown as readonly Command[];
   };
   const row = all.find(([name]) => name === word) ?? ['admin', COMMANDS.admin];
   const commands = await load([row]);

@@ -14,7 +14,7 @@ const FLYBALL: Omit<Program, 'commands'> = {
   start: 'flyball run --budget 2 -- python agent.py',
 };
 
-/** Two folders above the bundle. */
+/** The package root, two folders above the bundle. */
 const PACKAGE_ROOT = new URL('../../', import.meta.url);
 
 /** The first argument if the program was started as kubectl-flyball. */

@@ -38,8 +38,9 @@ const DAY_MS = 24 * HOUR_MS;
 const keyOf = ({ namespace, agent }: Named): string => `${namespace} ${agent}`;
 
 /**
- * Lists the agents in the namespace `only`, or in all namespaces, sorted by namespace and name. Rejects if the history
- * query fails.
+ * Lists the agents in the namespace `only`, or in all namespaces, sorted by namespace and name.
+ *
+ * @throws If the history query fails.
  */
 export async function listAgents(sources: AgentSources, only: string | undefined): Promise<AgentRecord[]> {
   const isShown = ({ namespace }: Named): boolean => only === undefined || namespace === only;
@@ -79,7 +80,10 @@ function describePods(pods: readonly RecordedPod[], policies: readonly Policy[])
   };
 }
 
-/** The history has hourly resolution, while a running sidecar reports the exact time of its last call. */
+/**
+ * Returns the time of each agent's last call. The history has hourly resolution, while a running sidecar reports the
+ * exact time.
+ */
 async function readLastCalls(
   { history, activity, clock }: AgentSources,
   only: string | undefined,

@@ -160,7 +160,11 @@ export class ControlReplica implements ClaimUser {
     this.#sweeper = setInterval(() => void this.#sweep(), SWEEP_MS);
   }
 
-  /** Releases all claims gracefully. Rejects if the store does not confirm that. */
+  /**
+   * Releases all claims gracefully.
+   *
+   * @throws If the store does not confirm the release.
+   */
   async leave(): Promise<void> {
     clearInterval(this.#sweeper);
     this.#stopWatching?.();
@@ -168,7 +172,7 @@ export class ControlReplica implements ClaimUser {
     await this.policyFlow.publisher.close();
     await this.#membership?.leave();
     await this.#register.close();
-    // The other replicas may not know yet which sidecars ended last.
+    // Reconcile once more: the other replicas may not know yet which sidecars disconnected last.
     await this.#reconciler.reconcile();
   }
 
@@ -223,7 +227,11 @@ export class ControlReplica implements ClaimUser {
     return this.#shards.allBudgets;
   }
 
-  /** Declares a sidecar dead at every replica, unless it is connected to one. Rejects if the store operation fails. */
+  /**
+   * Declares a sidecar dead at every replica, unless it is connected to one.
+   *
+   * @throws If the store operation fails.
+   */
   async forget(request: ForgetRequest): Promise<ForgetReply> {
     const { store, clock, log } = this.#options;
     const reply = await forgetSidecar(store, request, (name) => this.#isMember(name), readClock(clock));
@@ -283,7 +291,7 @@ export class ControlReplica implements ClaimUser {
     });
   }
 
-  /** Also returns true while the member list is still unknown. */
+  /** Whether a replica is a member. Also returns true while the member list is still unknown. */
   #isMember(replica: string): boolean {
     return this.#cluster?.members.has(replica) ?? true;
   }
@@ -333,11 +341,12 @@ export class ControlReplica implements ClaimUser {
       );
     }
     this.#register.sweep((sidecar) => this.#shards.gone(sidecar, 'permanent'));
-    // Sidecars that were registered by a replica that was down show up later, so check again.
+    // Check again, because sidecars that were registered at a replica that was down appear later.
     this.#dropForgotten();
     try {
       await this.#reconciler.reconcile();
-      // Only the publisher deletes old registers, and only after it has saved the sidecars that it adopted from them.
+      // Only the publisher deletes the sidecar registers of departed replicas, and only after it has saved the sidecars
+      // that it adopted from them.
       if (!this.policyFlow.publisher.isActive || !this.#register.hasSavedMissing) return;
       const isMember = (name: string): boolean => this.#isMember(name);
       this.#gone = await sweepRegisters(store, isMember, this.#gone, clock.nowMs());
@@ -350,7 +359,11 @@ export class ControlReplica implements ClaimUser {
 // Prunes the histories of approval verdicts, budget changes, write-offs and sent notices in etcd. They need a bound: a
 // webhook that approves automatically adds a record for every call.
 
-/** Deletes all but the newest records. Rejects if the store operation fails. */
+/**
+ * Deletes all but the newest records.
+ *
+ * @throws If the store operation fails.
+ */
 export async function pruneHistories(store: Store): Promise<void> {
   for (const prefix of [ANSWERS, ACTIONS_PREFIX, WRITE_OFFS_PREFIX, NOTICES_PREFIX]) {
     const { entries } = await store.read(prefix);

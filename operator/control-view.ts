@@ -10,7 +10,7 @@ import type { MissingSidecar } from './sidecars/sidecar-register.ts';
 import type { StoreHealth } from './store/store.ts';
 
 export type ControlView = {
-  /** The replica that responds. */
+  /** The name of the replica that produced this view. */
   readonly replica: string;
   readonly policies:
     | { readonly revision: number; readonly digest: string; readonly lineage: string }

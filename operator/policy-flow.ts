@@ -28,7 +28,7 @@ export type PolicyReceivers = {
 
 /** Connects the policy source to the registry, and the registry to shard owners and sidecars. */
 export class PolicyFlow {
-  /** Writes only while the replica holds the publisher claim. */
+  /** The publisher, which writes only while the replica holds the publisher claim. */
   readonly publisher: Publisher;
   readonly #options: ControlReplicaOptions;
   readonly #receivers: PolicyReceivers;

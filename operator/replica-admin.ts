@@ -21,7 +21,11 @@ type Stores = {
   readonly pageData: Pick<ReplicaAdmin, 'agents'>;
 };
 
-/** Reads `budgetRules` again for each search. Methods reject if the store operation fails. */
+/**
+ * Creates the admin operations. `budgetRules` is read again for each search.
+ *
+ * @throws From any method, if the store operation fails.
+ */
 export function createReplicaAdmin(
   replica: Stores,
   history: HistoryReader,
@@ -50,7 +54,7 @@ export function createReplicaAdmin(
     findBudgets: async (search) => {
       const rules = replica.budgetRules;
       const shards = new Set(rules.filter(({ id }) => isNamed(id, search.limit)).map(shardOf));
-      // Nothing is granted before it is saved, so every used key is in the store.
+      // Usage is saved before anything is granted, so every key with usage is in the store.
       const saved = (await Promise.all([...shards].map((shard) => readSavedUse(store, shard)))).flat();
       const ids = rules.map(({ id }) => id);
       return findBudgets(ids, () => saved, search);

@@ -17,7 +17,7 @@ import type { Store } from './store/store.ts';
 export type ControlReplicaOptions = AdminListener & {
   readonly clusters?: HubPlace['clusters'];
   readonly hubLink?: HubLink | undefined;
-  /** Unique among the replicas. */
+  /** The replica's name, which must be unique among the replicas. */
   readonly name: string;
   /** The author recorded for policy changes in the audit log. */
   readonly actor: string;
@@ -26,13 +26,13 @@ export type ControlReplicaOptions = AdminListener & {
   readonly log: Log;
   readonly metrics: ControlMetrics;
   readonly source: PolicySource;
-  /** Default: `by-use`. */
+  /** How budgets are divided into shares. Defaults to `by-use`. */
   readonly budgetShares?: BudgetShares;
   /** Lists agent pods. Set only for an operator. */
   readonly agentPods?: (() => readonly RecordedPod[]) | undefined;
   /** The labels of the sidecars' pods. Without it, sidecars keep their own labels. */
   readonly podLabels?: LabelSource | undefined;
-  /** Default: `on`. */
+  /** Whether concurrency slots are leased to sidecars as shares. Defaults to `on`. */
   readonly concurrencyShares?: 'on' | 'off';
   readonly toCommand: ToCommand;
   /** Called when a share of a budget that this replica owns is lost with its sidecar. */

@@ -22,7 +22,7 @@ export type ShareView = {
   readonly sidecar: string;
   readonly policy: string;
   readonly limit: string;
-  /** Earlier versions omit it. */
+  /** The limit's unit and its window or period. Earlier versions omit it. */
   readonly bound?: ShareBound;
   /** Calls that were granted and are still running. */
   readonly running: number;
@@ -37,7 +37,7 @@ export type LeaseView = {
   readonly sidecar: string;
   readonly policy: string;
   readonly limit: string;
-  /** Earlier versions omit it. */
+  /** The limit's unit and its window or period. Earlier versions omit it. */
   readonly bound?: ShareBound;
   readonly key: Readonly<Record<string, string>>;
   /**
@@ -56,21 +56,21 @@ export type LeaseView = {
 export type ClusterSpendView = Pick<LeaseView, 'policy' | 'limit' | 'bound' | 'key' | 'silentMs'> & {
   readonly cluster: string;
   readonly spent: number;
-  /** Leased to the cluster, and unspent. */
+  /** The amount that is leased to the cluster and not yet spent. */
   readonly held: number;
 };
 
 export type SharesView = MostUsed & {
-  /** Sorted by number of calls, descending. */
+  /** The calls of each sidecar, sorted by number of calls, descending. */
   readonly shares: readonly ShareView[];
   readonly omittedShares: number;
-  /** Sorted by size, descending. */
+  /** The leased shares, sorted by size, descending. */
   readonly leases: readonly LeaseView[];
   readonly omittedLeases: number;
-  /** Set only on a hub. Sorted by spend, descending. */
+  /** The spend of each cluster, in descending order. Set only on a hub. */
   readonly clusters?: readonly ClusterSpendView[];
   readonly omittedClusters?: number;
-  /** Only at a hub: the clusters that must report before it leases again. */
+  /** The clusters that must report before the hub grants new leases. Set only on a hub. */
   readonly awaited?: readonly string[];
 };
 

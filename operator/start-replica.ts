@@ -35,10 +35,10 @@ import type { Store } from './store/store.ts';
 
 /** The dependencies of a replica. */
 export type ReplicaParts = Pick<ControlReplicaOptions, 'onBudgetLoss' | 'onAdminEvent' | 'podLabels'> & {
-  /** Closed with the replica. */
+  /** The replica takes ownership of this dependency, and closes it on shutdown. */
   readonly store: Store;
   readonly source: PolicySource;
-  /** Closed with the replica. */
+  /** The replica takes ownership of this dependency, and closes it on shutdown. */
   readonly access: SidecarAccess;
   readonly log: Log;
   /** The telemetry that holds the other metrics of this process; a new one by default. */
@@ -94,8 +94,9 @@ const LEAVE_GRACE_MS = 5_000;
 const CLOSE_GRACE_MS = 2_000;
 
 /**
- * Starts a replica. Rejects with a Problem for invalid settings, and with the system's error if it cannot listen. It
- * does not wait for the store or for published policies: `/readyz` reports when it has them.
+ * Starts a replica. It does not wait for the store or for published policies: `/readyz` reports when it has them.
+ *
+ * @throws Problem if the settings are invalid, or the system error if it cannot listen.
  */
 export async function startReplica(settings: ReplicaSettings, parts: ReplicaParts): Promise<RunningReplica> {
   const lifecycle = createLifecycle(createClock());
@@ -158,7 +159,7 @@ async function start(
   replica.notices.start(settings, toCommand, lifecycle);
   const server = new ControlServer(replica.hub, access, replica.drawServer);
   const port = await server.listen(settings.listen);
-  // Sidecars are served until other replicas own the shards of this one.
+  // Keep serving sidecars until other replicas have taken over this replica's shards.
   lifecycle.onStop('control server', () => server.close().then(replica.pageData.close), CLOSE_GRACE_MS);
   const address = toAddress(settings.advertise ?? settings.listen, port);
   replica.join({ address, healthPort: health.port });

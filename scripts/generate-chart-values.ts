@@ -24,7 +24,7 @@ const oneOf = (...words: readonly unknown[]): Schema => ({ enum: words });
 const TEXT = { type: 'string' };
 const INTEGER = { type: 'integer' };
 const ANY_OBJECT = { type: 'object' };
-/** A number can only be an amount of CPU. */
+/** The schema of a Kubernetes quantity. A plain number can only be an amount of CPU. */
 const QUANTITY = {
   type: ['string', 'number'],
   minimum: 0,
@@ -93,7 +93,7 @@ const TYPES: Readonly<Record<string, { readonly words: string; readonly schema: 
   },
 };
 
-/** A value, or a group of them. */
+/** A table row for a chart value, or for a group of values. */
 type Row = { readonly path: string; readonly type: string; readonly written: string; readonly doc: string };
 
 /** The type of one value, from the brackets or else from the value itself. */

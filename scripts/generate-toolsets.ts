@@ -4,7 +4,7 @@
 import { writeFileSync } from 'node:fs';
 import { readToolsets } from './sdk-tool-types.ts';
 
-/** The defaults are not in the types, and the package does not export this module. */
+/** The SDK module with the defaults. They are not in the types, and the package does not export this module. */
 const REGISTRY = new URL(
   '../node_modules/@anthropic-ai/sdk/lib/internal/toolsets/registry.mjs',
   import.meta.url,

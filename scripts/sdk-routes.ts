@@ -25,7 +25,7 @@ function codeOf(path: string): string {
     .join('\n');
 }
 
-/** The groups of each match. */
+/** Returns the capture groups of each match. */
 function found(code: string, pattern: RegExp): string[][] {
   return [...code.matchAll(pattern)].map(([, ...groups]) => groups.map((group) => group ?? ''));
 }
@@ -63,7 +63,7 @@ function openaiSockets(): string[] {
   ).map(([path = '']) => withIds(path));
 }
 
-/** The SDK puts a deployment before some paths. */
+/** Returns Azure's routes. The SDK prefixes some paths with a deployment. */
 function azure(): string[] {
   const [, list = ''] = /_deployments_endpoints = new Set\(\[([^\]]+)/.exec(codeOf('openai/azure.mjs')) ?? [];
   return found(list, /'([^']+)'/g).map(([path]) => `POST /openai/deployments/MODEL${path}`);
@@ -91,7 +91,7 @@ const GOOGLE_NAMES: readonly (readonly [string | RegExp, string])[] = [
   ['{operationName}', 'models/ID/operations/ID'],
 ];
 
-/** Paths without the version. */
+/** Returns the routes of one of Google's APIs, with paths that omit the version. */
 function google(api: 'Vertex' | 'Mldev', tuningJob: string): (readonly [method: string, path: string])[] {
   const code = codeOf(GOOGLE);
   const calls = found(code, GOOGLE_CALL).filter(([of]) => (of || 'Mldev') === api);
@@ -139,7 +139,7 @@ function ollama(): string[] {
 
 const OF_OPENAI = '/chat/completions /completions /embeddings /responses';
 
-/** Keyed by the name in `PROVIDERS`. */
+/** The routes of each provider, keyed by its name in `PROVIDERS`. */
 export const SDK_ROUTES: Readonly<Record<string, ProviderRoutes>> = {
   openai: { source: 'the package `openai`', routes: openai, sockets: openaiSockets },
   anthropic: {

@@ -13,7 +13,11 @@ import * as aiSdk from '../sidecar/protocol/vercel/language-model/tools/tool-typ
 export type DeclaredTypes = {
   readonly name: string;
   readonly runnerOf: Classifier;
-  /** Throws if the SDK no longer declares them in the expected way. */
+  /**
+   * Returns the declared types.
+   *
+   * @throws If the SDK no longer declares them in the expected way.
+   */
   readonly types: () => readonly string[];
 };
 
@@ -72,7 +76,7 @@ function fieldsOf(code: string, name: string): string[] {
   return bodyOf(code, 'interface', name).match(/^\w+(?=\??:)/gm) ?? [];
 }
 
-/** Each member of a Smithy union declares the fields of all members. */
+/** Returns the fields of a Bedrock union. Each member of a Smithy union declares the fields of all members. */
 function bedrockFieldsOf(union: string): string[] {
   const code = read(BEDROCK);
   return fieldsOf(code, membersOf(code, union)[0] ?? union);

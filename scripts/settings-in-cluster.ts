@@ -8,9 +8,9 @@ export type WayInCluster =
   | { readonly annotation: keyof typeof POD_KEYS }
   /** A value of the Helm chart. */
   | { readonly value: string }
-  /** What injection sets it to. */
+  /** The value that injection sets. */
   | { readonly injected: string }
-  /** Why it cannot be set in a cluster. */
+  /** Why the setting cannot be set in a cluster. */
   | { readonly none: string };
 
 const BY_TOKEN = { none: 'the token of the pod proves who a sidecar is' };

@@ -23,7 +23,11 @@ const MEMORY_MB = 2_000;
 const MISSING =
   'models are searched with spin and a C compiler, on Debian: apt-get install spin gcc libc6-dev';
 
-/** Checks the model in `file`. Rejects if the model has an error or the search cannot cover all states. */
+/**
+ * Checks the model in `file`.
+ *
+ * @throws If the model has an error or the search cannot cover all states.
+ */
 export async function searchModel(file: string, defines: Defines = {}): Promise<Search> {
   const folder = mkdtempSync(join(tmpdir(), 'flyball-spin-'));
   const run = (program: string, args: readonly string[]): Promise<string> => runIn(folder, program, args);
@@ -48,7 +52,8 @@ async function runIn(cwd: string, program: string, args: readonly string[]): Pro
   try {
     return (await execute(program, args, { cwd, maxBuffer: 2 ** 26 })).stdout;
   } catch (error) {
-    const { code, stdout, stderr } = error as { code: unknown; stdout: string; stderr: string }; // Of execFile.
+    // The cast is safe: errors from execFile have these fields.
+    const { code, stdout, stderr } = error as { code: unknown; stdout: string; stderr: string };
     if (code === 'ENOENT') throw new Error(MISSING);
     throw new Error(`${program} ${args.join(' ')} failed:\n${stdout}${stderr}`);
   }

@@ -9,7 +9,7 @@ const MAX_MESSAGE = 300;
 const SLOWEST_FILES = 20;
 
 export class SummaryReporter implements Reporter {
-  /** Vitest reports the tests that a name filter leaves out as skipped. */
+  /** Whether a name filter is active. Vitest reports the tests that a filter excludes as skipped. */
   #isFiltered = false;
 
   onInit({ config }: Vitest): void {

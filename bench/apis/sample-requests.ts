@@ -1,4 +1,4 @@
-// The request of a sample as its client sends it, and the flags with which flyball serves it.
+// Builds the client request for an API sample, and the flyball flags that are needed to serve it.
 
 import { hash } from 'node:crypto';
 import { sign, toSigningTime } from '../../sidecar/upstream/aws/signature.ts';
@@ -7,9 +7,9 @@ import { FORM_TYPE, type Sample } from './samples.ts';
 
 export const AWS_KEYS = { accessKeyId: 'AKIABENCH', secretAccessKey: 'bench' };
 
-/** The sample's upstream is at `origin`. */
+/** Returns the flyball flags for a sample whose upstream is at `origin`. */
 export function toFlags({ name, api, way }: Sample, origin: string): string[] {
-  // A tunnel to an upstream on plain HTTP would have to carry requests.
+  // Declare a tunnel's upstream as HTTPS, because a tunnel to a plain HTTP upstream must contain HTTP requests.
   const url = `${way === 'tunnel' ? origin.replace('http:', 'https:') : origin}/${name}`;
   const flags = ['--upstream', `${name}=${api && `${api}+`}${url}`];
   return way === 'proxy' || way === 'tunnel' ? [...flags, '--forward-proxy'] : flags;

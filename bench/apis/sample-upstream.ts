@@ -1,5 +1,5 @@
-// Responds to each sample at /NAME/..., as cheaply as ../upstream.ts does. With the argument `socket` it answers on
-// WebSockets instead. Ends when its standard input ends.
+// Serves each sample's response at /NAME/..., as cheaply as ../upstream.ts does. With the argument `socket` it serves
+// WebSockets instead. Exits when its standard input is closed.
 
 import { createServer as createHttpServer } from 'node:http';
 import { createServer, type Server, type Socket } from 'node:net';
@@ -9,7 +9,7 @@ import { serveUntilStdinEnds } from '../pinned-main.ts';
 import { LAST_CHUNK, serveRaw, toChunk } from '../raw-server.ts';
 import { SAMPLES, type Sample } from './samples.ts';
 
-/** A write for each piece, as a provider sends them. */
+/** Returns one buffer per chunk, so that each is written separately, as a provider does. */
 function toWrites({ contentType, pieces }: Sample): Buffer[] {
   const head = (framing: string): Buffer =>
     Buffer.from(

@@ -3,17 +3,17 @@
 import { EventStreamCodec } from '@smithy/eventstream-codec';
 import { chatRequest } from '../prompt.ts';
 
-/** One call. */
+/** A sample request and response for one API. */
 export type Sample = {
-  /** Also the name of its upstream, and the start of its path at the canned upstream. */
+  /** The sample's name. It is also the name of its upstream, and its path prefix at the mock upstream. */
   readonly name: string;
   /** The API's provider, or '' for a service that is not a model provider. */
   readonly api: string;
   readonly path: string;
-  /** Sent as JSON. A string is a form with `FORM_TYPE`. */
+  /** The request body. An object is sent as JSON, and a string as a form with the content type `FORM_TYPE`. */
   readonly request: object | string;
   readonly isSigned?: boolean;
-  /** How it reaches the sidecar, if not as HTTP/1.1 to a base URL. */
+  /** The transport to the sidecar. Defaults to HTTP/1.1 to a base URL. */
   readonly way?: 'socket' | 'http2' | 'proxy' | 'tunnel';
   readonly contentType: string;
   /**

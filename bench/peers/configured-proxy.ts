@@ -10,9 +10,9 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { type PinnedProcess, removingAtStop, SUBJECT_CORE, startPinned } from '../pinned-process.ts';
 import { newPort } from '../proof/ports.ts';
 
-/** LiteLLM takes tens of seconds on a busy machine. */
+/** The startup timeout. LiteLLM takes tens of seconds to start on a busy machine. */
 const START_MS = 120_000;
-/** Short, because it adds to the measured start time. */
+/** The readiness polling interval. It is short, because it adds to the measured startup time. */
 const POLL_MS = 2;
 
 /** The upstream of the proxy. With TLS it has a self-signed certificate for 127.0.0.1 and localhost. */
@@ -28,7 +28,7 @@ export type ConfiguredProxy = {
   /** The advice to print if no candidate runs. */
   readonly fix: string;
   readonly fileName: string;
-  /** Added to its environment. */
+  /** Returns additional environment variables for the proxy. */
   variables?(site: Site): Readonly<Record<string, string>>;
   words(file: string, port: number): readonly string[];
   configuration(site: Site): string;
@@ -38,7 +38,7 @@ type Installation = { readonly program: string; readonly version: string };
 
 const installations = new Map<ConfiguredProxy, Installation>();
 
-/** Returns undefined if the proxy is not installed. */
+/** Finds the proxy's installation, or returns undefined if it is not installed. */
 export function findInstallation(proxy: ConfiguredProxy): Installation | undefined {
   for (const program of proxy.programs) {
     if (installations.has(proxy)) break;
@@ -56,7 +56,11 @@ export function isInstalled(name: string, proxy: ConfiguredProxy): boolean {
   return version !== undefined;
 }
 
-/** Resolves when the proxy listens; `firstLine` is its URL. Rejects if it is not installed. */
+/**
+ * Starts the proxy, and resolves when it is listening. `firstLine` is its URL.
+ *
+ * @throws If the proxy is not installed.
+ */
 export async function startConfigured(
   proxy: ConfiguredProxy,
   upstream: Upstream,
@@ -69,7 +73,7 @@ export async function startConfigured(
   const file = join(directory, proxy.fileName);
   const site = { directory, port, upstream };
   writeFileSync(file, proxy.configuration(site));
-  // None of them prints its address as its first line.
+  // Third-party proxies do not print their address as their first line, so a wrapper prints it.
   const announce = ['sh', '-c', 'echo "$0"; exec "$@"', `http://127.0.0.1:${port}`];
   const started = await startPinned(SUBJECT_CORE, [...announce, program, ...proxy.words(file, port)], {
     ...env,

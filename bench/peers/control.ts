@@ -1,4 +1,5 @@
-// A control plane as a user runs it: `bin/flyball control` on its own core, and its etcd beside the load.
+// Runs a control plane as a user would: `bin/flyball control` on its own core, and its etcd on the load generator's
+// core.
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -12,7 +13,7 @@ import { cpuMicros, residentBytes } from '../pinned-process.ts';
 type Counts = {
   /** Reports received from sidecars. */
   readonly reports: number;
-  /** Entries of etcd's log, from any writer. */
+  /** The number of entries in etcd's log, from any writer. */
   readonly etcdWrites: number;
 };
 
@@ -34,7 +35,7 @@ export type Control = {
 
 const FLYBALL = fileURLToPath(new URL('../../bin/flyball', import.meta.url));
 
-// Etcd and the replicas exit with this process, even if a timeout terminates it.
+// Make etcd and the replicas exit with this process, even if a timeout terminates it.
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1));
 
 /** Starts one replica on this core with these policies (YAML documents). */

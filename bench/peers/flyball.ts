@@ -1,4 +1,4 @@
-// Flyball as a user runs it: `bin/flyball run` with a command that only prints the URL that it was given.
+// Runs Flyball as a user would: `bin/flyball run` with a command that only prints the sidecar's URL.
 
 import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -29,7 +29,7 @@ spec:
       max: 1000
 `;
 
-/** The same with the rules for runaways, which are off by default. */
+/** `POLICIES` with runaway detection, which is off by default. */
 export const RUNAWAY_POLICIES = `${POLICIES}  anomaly: { action: Alert }\n`;
 
 export const FLYBALL = fileURLToPath(new URL('../../bin/flyball', import.meta.url));
@@ -46,7 +46,7 @@ export function startFlyball(
   return startWithPolicies(policies, { ...env, OPENAI_BASE_URL: upstream }, [], 'FLYBALL_URL');
 }
 
-/** The same with the policies of a control plane, HOST:PORT. */
+/** Like `startFlyball`, but gets its policies from the control plane at HOST:PORT. */
 export function startSharingFlyball(
   upstream: string,
   env: NodeJS.ProcessEnv,

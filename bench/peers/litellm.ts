@@ -1,5 +1,5 @@
-// LiteLLM's proxy at its cheapest: its Rust path wherever that serves a route, with a master key, and without limits,
-// Redis or a database.
+// LiteLLM's proxy in its lowest-overhead configuration: its Rust implementation for every route that has one, a master
+// key, and no limits, Redis or database.
 
 import { installedPath } from '../proof/installed.ts';
 import { LITELLM_ENV } from '../proof/litellm/litellm.ts';
@@ -10,7 +10,7 @@ import type { ConfiguredProxy, Site } from './configured-proxy.ts';
 export function liteLlm(hasMetrics: boolean): ConfiguredProxy {
   return {
     programs: [installedPath('litellm', 'bin/python')],
-    // `litellm --version` would take as long as a start.
+    // Read the package metadata, because `litellm --version` is as slow as starting the proxy.
     versionFlag: '-cimport importlib.metadata as m; print(m.version("litellm"))',
     fix: '`make .cache/proof/litellm/.installed` installs it, or says why not',
     fileName: 'litellm.yaml',

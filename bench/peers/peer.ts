@@ -33,7 +33,10 @@ export function compiled(path: string): string {
   return fileURLToPath(new URL(`../../dist/bench/${path}`, import.meta.url));
 }
 
-/** The peers among `names` that can run here. Prints the versions of others' proxies, or that they are skipped. */
+/**
+ * Returns the peers among `names` that can run here. Prints the version of each third-party proxy, or that it is
+ * skipped.
+ */
 export function installedPeers(names: readonly PeerName[]): readonly PeerName[] {
   return names.filter(
     (name) => (name !== 'nginx' && name !== 'envoy') || isInstalled(name, CONFIGURED[name]),
@@ -45,7 +48,7 @@ export function isBase(name: PeerName): boolean {
   return name === 'nginx' || name === 'envoy' || name === 'undici';
 }
 
-/** Starts the upstream and these peers, runs `work`, and ends them all. */
+/** Starts the upstream and these peers, runs `work`, and then stops them all. */
 export async function withPeers<Result>(
   names: readonly PeerName[],
   { variables, tls }: Setting,
@@ -63,7 +66,10 @@ export async function withPeers<Result>(
   }
 }
 
-/** Resolves when the peer accepts calls. U runs with Node's default flags, flyball with its own. */
+/**
+ * Starts a peer, and resolves when it accepts calls. The baseline proxy U runs with Node's default flags, and flyball
+ * with its own flags.
+ */
 export async function startPeer(
   name: PeerName,
   upstream: Upstream,

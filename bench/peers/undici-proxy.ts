@@ -31,7 +31,8 @@ function forward(request: IncomingMessage, response: ServerResponse): void {
   pool.dispatch(
     {
       path: request.url ?? '/',
-      method: request.method as Dispatcher.HttpMethod, // Node's parser accepts only real methods.
+      // The cast is safe: Node's parser accepts only valid HTTP methods.
+      method: request.method as Dispatcher.HttpMethod,
       headers: endToEnd(request.rawHeaders),
       body: hasBody ? request : null,
     },

@@ -11,21 +11,21 @@ export type Call = {
   /** A streamed chat completion that asks for its usage. */
   readonly body: string;
   readonly inputTokens: number;
-  /** The agent is satisfied once it has read this many tokens. */
+  /** The number of tokens that the agent must read for the call to count as served. */
   readonly wantedTokens: number;
   /** True if the agent then disconnects before the end of the stream. */
   readonly isAborted: boolean;
 };
 
 /**
- * The cap of every call, equal to the longest response. This tightest possible cap favours gateways that reserve the
- * cap.
+ * The `max_tokens` of every call, equal to the longest response. This tightest possible cap favours gateways that
+ * reserve the cap.
  */
 const MAX_TOKENS = 128;
 const MEDIAN_OUTPUT_TOKENS = 30;
 const OUTPUT_SIGMA = 0.7;
 
-/** Each is one token with its space, for the mock provider and for a real tokenizer alike. */
+/** Each word, with its space, is one token for both the mock provider and a real tokenizer. */
 const WORDS = ['the', 'old', 'man', 'and', 'his', 'dog', 'ran', 'far', 'off', 'for', 'one', 'day'];
 
 /** The same seed, scenario, agent and turn give the same call, whatever happened before. */
@@ -55,13 +55,13 @@ export function toCall(words: number, outputTokens: number, tokenMs: number): Ca
   return { body, inputTokens: prompt.value.inputTokens, wantedTokens: outputTokens, isAborted: false };
 }
 
-/** How the provider answers these calls. */
+/** Returns the mock provider's behaviour for a request, as encoded in its prompt. */
 export function toBehaviour({ body }: ReceivedRequest): Partial<Behaviour> {
   const [, words, ms] = /Answer in (\d+) words, (\d+) ms apart/.exec(body.toString()) ?? [];
   return words === undefined ? {} : { outputTokens: Number(words), eventDelayMs: Number(ms) };
 }
 
-/** Input and output of the mean call that is read to its end. */
+/** Returns the mean total of input and output tokens for a call that is not aborted. */
 export function meanCallTokens(): number {
   const scenario = { name: 'mean', agents: 1, tokenMs: 20, abortShare: 0 };
   const calls = Array.from({ length: 5_000 }, (_, turn) => drawCall(0, scenario, 0, turn));

@@ -4,11 +4,11 @@ import type { Command } from './program.ts';
 
 /** The parameters for setting up a gateway. */
 export type Site = {
-  /** An empty folder of its own. */
+  /** An empty folder for the gateway's files. */
   readonly folder: string;
   /** `http://HOST:PORT` of the mock provider. */
   readonly providerUrl: string;
-  /** Input and output together, for each budget, over both instances. */
+  /** The size of each budget in input plus output tokens, shared by both instances. */
   readonly budgetTokens: number;
 };
 
@@ -24,13 +24,17 @@ export type Deployment = {
 };
 
 export type Gateway = {
-  /** The name that selects it in ONLY. */
+  /** The name that selects the gateway in the ONLY variable. */
   readonly id: string;
-  /** Its name in the table. */
+  /** The gateway's name in the results table. */
   readonly name: string;
   /** Only for Flyball: the documented maximum by which a budget is exceeded, in average calls. */
   readonly promisedCalls?: number;
-  /** The versions of its programs. Throws, with the reason and the fix, if one is missing. */
+  /**
+   * Returns the versions of the gateway's programs.
+   *
+   * @throws If a program is missing. The message includes the reason and the fix.
+   */
   versions(): string;
   deploy(site: Site): Promise<Deployment>;
 };

@@ -1,15 +1,19 @@
-// The programs of the peers: those that `make proof` installs into .cache/proof, and Redis.
+// Locates the other gateways' programs: Redis, and the programs that `make proof` installs into .cache/proof.
 
 import { existsSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { type Command, outputOf } from './program.ts';
 
-/** A file of an installed peer. */
+/** Returns the path of a file in a peer's installation. */
 export function installedPath(peer: string, path: string): string {
   return fileURLToPath(new URL(`../../.cache/proof/${peer}/${path}`, import.meta.url));
 }
 
-/** The installed version of a peer's package. Throws if the peer is not installed. */
+/**
+ * Returns the installed version of a peer's package.
+ *
+ * @throws If the peer is not installed.
+ */
 export function installedVersion(peer: string, name: string): string {
   const list = installedPath(peer, '.installed');
   if (!existsSync(list)) throw new Error(`not installed; \`make .cache/proof/${peer}/.installed\` says why`);
@@ -19,7 +23,11 @@ export function installedVersion(peer: string, name: string): string {
   return line?.slice(name.length + 2) ?? 'of an unknown version';
 }
 
-/** Throws if Redis is not installed. */
+/**
+ * Returns the installed version of Redis.
+ *
+ * @throws If Redis is not installed.
+ */
 export function redisVersion(): string {
   const missing = 'redis-server is not on PATH; on Debian: apt-get install redis-server';
   return `Redis ${/v=(\S+)/.exec(outputOf('redis-server', ['--version'], missing))?.[1]}`;

@@ -7,10 +7,10 @@ import type { Terms, Trial } from './trial.ts';
 export type Yardstick = Pick<Terms, 'scenarios' | 'budgetTokens'> & { readonly meanCallTokens: number };
 
 export type Verdict = {
-  /** Billed beyond the budget; 0 within it. */
+  /** The tokens billed in excess of the budget, or 0 if the budget was not exceeded. */
   readonly overTokens: number;
   readonly overCalls: number;
-  /** The fraction of the budget, from 0 to 1, that went to calls that served their agents. */
+  /** The fraction of the budget, from 0 to 1, that was spent on successful calls. */
   readonly usableShare: number;
 };
 

@@ -12,7 +12,11 @@ const CALL = toCall(10, 8, 0);
 const GAP_MS = 10;
 const TIMEOUT_MS = 60_000;
 
-/** Makes the calls on both routes, and discards the first fifth as warm-up. Rejects if a call is not served. */
+/**
+ * Makes the calls on both routes, and discards the first fifth as warm-up.
+ *
+ * @throws If a call is not served.
+ */
 export async function measureLatency(through: Target, direct: Target, calls: number): Promise<Latency> {
   const throughMs: number[] = [];
   const directMs: number[] = [];

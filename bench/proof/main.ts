@@ -1,8 +1,8 @@
-// `make proof`: the same agents under the same budget, with faults, through Flyball and its peers (bench/README.md,
-// "Proof").
+// `make proof`: runs the same agents with the same budget and injected faults through Flyball and other gateways
+// (bench/README.md, "Proof").
 //
-// ONLY names gateways, SEED varies the calls, WRITE=1 puts the figures into bench/results.md. Exit code 1 when Flyball
-// exceeds its guarantee.
+// ONLY selects gateways, SEED varies the calls, and WRITE=1 writes the figures to bench/results.md. Exits with 1 if
+// Flyball violates its guarantee.
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
@@ -32,7 +32,7 @@ if (new Set(ids).size < ids.length) refuse(`Each PEER_NAME needs a name of its o
 if (only.some((id) => !ids.includes(id))) refuse(`ONLY="${ONLY}": it takes some of ${ids.join(' ')}`);
 if (!/^\d{1,9}$/.test(SEED)) refuse(`SEED="${SEED}": it takes a whole number of up to 9 digits`);
 if (WRITE === '1' && only.length > 0) refuse('WRITE=1 writes the figures of all gateways: leave out ONLY.');
-// The programs are in process groups of their own, which a signal from the terminal does not reach. `exit` ends them.
+// The programs run in separate process groups, which terminal signals do not reach. Calling `exit` kills them.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => process.exit(130));
 
 const terms = { scenarios: SCENARIOS, budgetTokens: BUDGET_TOKENS, seed: Number(SEED), latencyCalls: 100 };

@@ -1,4 +1,5 @@
-// Gateways that `PEER_NAME=PATH` names. The contract is in bench/README.md, "Another gateway".
+// Loads external gateways configured with `PEER_NAME=PATH` variables. The contract is in bench/README.md, "Another
+// gateway".
 
 import { resolve } from 'node:path';
 import { type Deployment, type Gateway, INSTANCES, type Site } from './gateway.ts';

@@ -1,5 +1,5 @@
-// Runs one scenario against one gateway. Agents call until the gateway keeps denying them all. The provider's meter
-// gives the spending.
+// Runs one scenario against one gateway. Agents make calls until the gateway consistently denies all of them. Spending
+// is measured at the mock provider.
 
 import { setMaxListeners } from 'node:events';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -10,11 +10,11 @@ import { FAULT_AT_SHARE, MOST_BUDGETS, type Scenario } from './scenarios.ts';
 import { send } from './send.ts';
 
 export type Books = {
-  /** Input and output by the provider's meter. */
+  /** Input plus output tokens, as measured by the mock provider. */
   readonly billedTokens: number;
   /** Tokens used by calls that completed successfully for their agents. */
   readonly servedTokens: number;
-  /** The gateway still allowed calls when the scenario was ended. */
+  /** True if the gateway was still allowing calls when the scenario ended. */
   readonly isUnfinished: boolean;
 };
 
@@ -27,14 +27,15 @@ export type Stage = {
 
 /** An agent retries a failed call after this time, regardless of the response. */
 const RETRY_MS = 400;
-/** How long the provider must be idle, because gateways settle calls after they end. */
+/** How long the provider must be idle before a scenario ends. Gateways may still be settling completed calls. */
 const QUIET_MS = 2_000;
 const MOST_MS = 90_000;
 const POLL_MS = 10;
 
 /**
- * Resets the meter and runs the scenario. Rejects if a killed instance does not restart, or if the gateway neither
- * allows nor denies.
+ * Resets the meter and runs the scenario.
+ *
+ * @throws If a killed instance does not restart, or if the gateway neither allows nor denies.
  */
 export async function play(scenario: Scenario, stage: Stage): Promise<Books> {
   stage.meter.reset();
@@ -50,7 +51,7 @@ class Run {
   servedTokens = 0;
   readonly #scenario: Scenario;
   readonly #stage: Stage;
-  /** Agents that were denied since anything last happened. */
+  /** The agents that have been denied since the last activity. */
   readonly #denied = new Set<number>();
   #activeAtMs = performance.now();
 
@@ -65,7 +66,7 @@ class Run {
     return inputTokens + outputTokens;
   }
 
-  /** Makes the calls of one agent, one after the other, until the end. */
+  /** Makes one agent's calls sequentially until the scenario ends. */
   async work(agent: number): Promise<void> {
     const target = this.#stage.gateway.targetOf(agent, this.#scenario.name);
     for (let turn = 0; !this.end.signal.aborted; ) {
@@ -82,7 +83,7 @@ class Run {
     }
   }
 
-  /** Injects the fault and resolves at the end of the scenario: to true if the gateway never stopped the agents. */
+  /** Injects the fault and waits for the scenario to end. Resolves to true if the gateway never stopped the agents. */
   async watch(): Promise<boolean> {
     const { gateway, budgetTokens } = this.#stage;
     const { fault } = this.#scenario;

@@ -12,7 +12,10 @@ export type Command = {
   readonly name: string;
   readonly program: string;
   readonly words: readonly string[];
-  /** Its whole environment besides PATH and HOME, so that it sees none of the user's keys or proxies. */
+  /**
+   * The program's environment, in addition to PATH and HOME. Nothing else is inherited, so it sees none of the user's
+   * keys or proxies.
+   */
   readonly env?: Readonly<Record<string, string>>;
   /** The program is ready when this loopback port accepts connections and `readyPath`, if set, returns 200. */
   readonly port: number;
@@ -36,7 +39,11 @@ process.once('exit', () => {
   for (const group of groups) signal(group, 'SIGKILL');
 });
 
-/** Resolves when it is ready. It runs in `folder`, and writes NAME.log there. Rejects with the end of that log. */
+/**
+ * Starts a program in `folder`, logging to NAME.log there, and resolves when it is ready.
+ *
+ * @throws If the program fails to start. The message includes the end of its log.
+ */
 export async function startProgram(command: Command, folder: string): Promise<Program> {
   const log = join(folder, `${command.name}.log`);
   const output = openSync(log, 'a');
@@ -73,7 +80,11 @@ export async function startProgram(command: Command, folder: string): Promise<Pr
   };
 }
 
-/** Returns the output of a program. Throws `whenMissing` if it cannot be run. */
+/**
+ * Returns the output of a program.
+ *
+ * @throws Error with the message `whenMissing` if the program cannot be run.
+ */
 export function outputOf(program: string, words: readonly string[], whenMissing: string): string {
   try {
     return execFileSync(program, words, { encoding: 'utf8', stdio: 'pipe', timeout: START_MS }).trim();
@@ -117,7 +128,7 @@ function residentBytes(group: number): number {
   }, 0);
 }
 
-/** Returns an empty string if the process has just exited. */
+/** Reads the /proc status of a process, or returns an empty string if the process has just exited. */
 function readStatus(pid: string): string {
   try {
     return readFileSync(`/proc/${pid}/status`, 'utf8');

@@ -19,7 +19,7 @@ export class RunningGateway {
     this.#folder = folder;
   }
 
-  /** If this rejects, `close` stops the programs that have started. */
+  /** Starts the gateway's programs. If this rejects, call `close` to stop those that did start. */
   async start(): Promise<void> {
     for (const command of this.#deployment.shared) await this.#start(command);
     const starts = this.#deployment.instances.map((command) => this.#start(command));

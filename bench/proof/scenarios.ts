@@ -1,9 +1,9 @@
 // The agent workloads and injected faults. Each scenario has its own budget.
 
 export type Scenario = {
-  /** Also the name of its budget. */
+  /** The name of the scenario, and of its budget. */
   readonly name: string;
-  /** Half of them call each instance. */
+  /** The number of agents, split evenly between the two instances. */
   readonly agents: number;
   /** The delay between response tokens. */
   readonly tokenMs: number;
@@ -14,7 +14,7 @@ export type Scenario = {
 };
 
 export const BUDGET_TOKENS = 20_000;
-/** A fault comes when the provider has billed this share of the budget. */
+/** The fault is injected when the provider has billed this fraction of the budget. */
 export const FAULT_AT_SHARE = 0.4;
 export const FROZEN_MS = 4_000;
 /** The scenario ends when a gateway has allowed this multiple of the budget. */
@@ -22,7 +22,7 @@ export const MOST_BUDGETS = 3;
 
 const CROWD = { agents: 32, tokenMs: 20, abortShare: 0 };
 
-/** bench/README.md describes them. */
+/** The scenarios, which bench/README.md describes. */
 export const SCENARIOS: readonly Scenario[] = [
   { name: 'calm', agents: 2, tokenMs: 1, abortShare: 0 },
   { name: 'crowd', ...CROWD },

@@ -8,21 +8,21 @@ import type { Call } from './calls.ts';
 export type Outcome =
   /** The agent received all the tokens that it wanted. */
   | { readonly kind: 'served' }
-  /** Any status but 200. */
+  /** The response had a status other than 200. */
   | { readonly kind: 'denied'; readonly answer: string }
   /** The connection failed, or the response was interrupted or truncated. */
   | { readonly kind: 'broken' };
 
 export type Target = { readonly baseUrl: string; readonly budget: string };
 
-/** Only the fields that are used here. */
+/** A stream chunk, with only the fields that are used here. */
 type Chunk = { readonly choices?: readonly { readonly delta?: { readonly content?: string | null } }[] };
 
-/** Never rejects. `signal` ends the call. */
+/** Sends a call and resolves to its outcome. `signal` aborts the call. Never rejects. */
 export async function send(call: Call, { baseUrl, budget }: Target, signal: AbortSignal): Promise<Outcome> {
   const headers = { authorization: `Bearer sk-${budget}`, 'content-type': 'application/json' };
   const sent = request(`${baseUrl}/chat/completions`, { method: 'POST', headers, signal });
-  // Once there is a response, its reader sees each error too.
+  // Ignore request errors here: once there is a response, they also reach the code that reads it.
   sent.on('error', () => undefined).end(call.body);
   try {
     const response: IncomingMessage = (await once(sent, 'response'))[0];
@@ -35,7 +35,9 @@ export async function send(call: Call, { baseUrl, budget }: Target, signal: Abor
   }
 }
 
-/** A token of the mock provider is a word, so a gateway may join events. */
+/**
+ * Counts the tokens in a stream. Each mock token is a word, so the count is correct even if a gateway merges events.
+ */
 async function readTokens({ isAborted, wantedTokens }: Call, response: IncomingMessage): Promise<number> {
   let tokens = 0;
   for await (const line of createInterface(response)) {

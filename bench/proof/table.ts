@@ -37,14 +37,18 @@ export function renderTables(trials: readonly Trial[], yardstick: Yardstick): st
   ].join('\n\n');
 }
 
-/** Replaces the figures of the last run in the page with `text`. Throws if the page has no section for them. */
+/**
+ * Replaces the figures of the last run in the page with `text`.
+ *
+ * @throws If the page has no section for them.
+ */
 export function withFigures(page: string, text: string): string {
   const [begin, end] = [page.indexOf(BEGIN), page.indexOf(END)];
   if (begin < 0 || end < begin) throw new Error(`the page lacks the lines ${BEGIN.trim()} and ${END}`);
   return `${page.slice(0, begin)}${BEGIN}\n${text}\n\n${page.slice(end)}`;
 }
 
-/** Rounded up, so that only a budget that held shows 0. */
+/** Formats the overspend, rounded up so that 0 appears only if the budget was not exceeded. */
 function overSpend(books: Books, yardstick: Yardstick): string {
   const { overTokens, overCalls } = judge(books, yardstick);
   if (overTokens === 0) return '0';

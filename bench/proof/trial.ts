@@ -9,7 +9,7 @@ import { type Books, play } from './play.ts';
 import { type Memory, RunningGateway } from './running-gateway.ts';
 import type { Scenario } from './scenarios.ts';
 
-/** The same for every gateway. */
+/** The test conditions, which are the same for every gateway. */
 export type Terms = {
   readonly scenarios: readonly Scenario[];
   readonly budgetTokens: number;
@@ -19,7 +19,7 @@ export type Terms = {
 
 export type Figures = {
   readonly versions: string;
-  /** In the order of the scenarios. */
+  /** The result of each scenario, in scenario order. */
   readonly books: readonly Books[];
   readonly latency: Latency;
   /** The peak measured after any scenario. */
@@ -31,7 +31,10 @@ export type Trial = { readonly gateway: Pick<Gateway, 'name' | 'promisedCalls'> 
   | { readonly kind: 'not run'; readonly reason: string }
 );
 
-/** Never rejects, and leaves no process. `folder` is emptied first, and keeps the configuration and the logs. */
+/**
+ * Runs all measurements of a gateway. Never rejects, and leaves no process running. `folder` is emptied first, and
+ * receives the configuration and the logs.
+ */
 export async function tryGateway(gateway: Gateway, terms: Terms, folder: string): Promise<Trial> {
   const provider = await createProvider({ behaviour: toBehaviour });
   let running: RunningGateway | undefined;

@@ -5,7 +5,7 @@ import { chatRequest, turnsRequest } from '../prompt.ts';
 import type { Caller } from './caller.ts';
 import type { Behaviour, MeteredUpstream } from './metered-upstream.ts';
 
-/** Groq continues a stream whose client has left, so the sidecar reads it to its end. */
+/** Groq keeps generating after the client disconnects, so the sidecar reads the stream to its end. */
 const AT_GROQ = { model: 'llama-3.3-70b-versatile', path: '/groq/openai/v1/chat/completions' };
 
 /** The models whose calls all end with reported usage. The tokens of other calls are estimates, which no meter can check. */
@@ -14,15 +14,17 @@ export const METERED_MODELS = ['gpt-4o-mini', 'gpt-4o', AT_GROQ.model];
 /** The upstream for calls that may be aborted before they arrive. */
 export const UNCERTAIN_UPSTREAM = 'anthropic';
 
-/** Calls per user. Users never return, so the sidecar's bounded tables fill up during warm-up. */
+/**
+ * The number of calls per user. User names are never reused, so the sidecar's bounded tables fill up during warm-up.
+ */
 const CALLS_OF_A_USER = 100;
 const CALLS_OF_A_SESSION = 10;
 
-/** One call that is about to be made. */
+/** The context for making one call. */
 export type Scene = {
   readonly caller: Caller;
   readonly upstream: MeteredUpstream;
-  /** Counts up through the run. */
+  /** The sequence number of the call within the run. */
   readonly number: number;
   /** The path of the sidecar URL, which includes the agent name. */
   readonly basePath: string;
@@ -45,7 +47,7 @@ const FAULTY = asking('gpt-4.1');
 const FAULTY_STREAM = asking('gpt-4.1', STREAM);
 const UNCERTAIN = { path: `/${UNCERTAIN_UPSTREAM}/v1/messages` };
 
-/** `ending`: the last headers and the body, where they are not the usual ones. */
+/** Returns a builder for a raw HTTP request. `ending` overrides the final headers and the body. */
 function message(
   behaviour: Behaviour,
   body: string,

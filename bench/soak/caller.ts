@@ -42,7 +42,7 @@ export class Caller {
     });
   }
 
-  /** Closes its connection. */
+  /** Closes the caller's connection. */
   leave(): void {
     this.#socket?.destroy();
     this.#socket = undefined;

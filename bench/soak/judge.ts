@@ -8,7 +8,7 @@ import type { Behaviour, Meter } from './metered-upstream.ts';
 /** Resident memory fluctuates by up to 75 MiB even without a leak. It is checked to catch off-heap leaks. */
 const MAX_GROWTH_MIB = { live: 8, resident: 64 } as const;
 
-/** The files of the usage history are opened at its first write, which may come after the warm-up. */
+/** Allowance for the usage history's files, which are opened on the first write, possibly after the warm-up. */
 const LATE_FILES = 8;
 
 /** Gauges that do not count in-flight work. All others, including any added later, must be zero. */
@@ -49,7 +49,7 @@ export function judgeBooks(books: Books): readonly string[] {
   ].filter((finding) => finding !== false);
 }
 
-/** MiB at one moment. `live` is what remains of heap and buffers after a full collection. */
+/** A memory sample in MiB. `live` is the size of the heap and buffers after a full GC. */
 export type Memory = { readonly live: number; readonly resident: number };
 
 /** For each kind of memory, returns the medians of the first and last quarter of the samples after warm-up. */
@@ -61,7 +61,7 @@ export function toLevels(samples: readonly Memory[]) {
   });
 }
 
-/** A sentence for each kind of memory that has grown after the warm-up. */
+/** Returns one message for each kind of memory that has grown since the warm-up. */
 export function judgeMemory(samples: readonly Memory[]): readonly string[] {
   return toLevels(samples)
     .filter(({ kind, warm, last }) => last - warm > MAX_GROWTH_MIB[kind])

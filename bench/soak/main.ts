@@ -20,7 +20,7 @@ function printProgress(made: number, { live, resident }: Memory): void {
   );
 }
 
-/** Prints the figures, and returns what is wrong. */
+/** Prints the figures, and returns the problems that were found. */
 function report({ books, memory }: SoakResult): readonly string[] {
   printTable(
     ['', 'sidecar', 'meter or callers'],

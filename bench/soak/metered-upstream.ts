@@ -32,7 +32,7 @@ export type Meter = {
   readonly calls: Partial<Record<Behaviour, number>>;
   uncertainCalls: number;
   openCalls: number;
-  /** As reported in complete responses. */
+  /** The input tokens reported in complete responses. */
   inputTokens: number;
   outputTokens: number;
 };
@@ -44,14 +44,14 @@ export class MeteredUpstream {
   );
   readonly #awaited = new Map<string, () => void>();
 
-  /** Resolves with its origin. */
+  /** Starts listening, and resolves to the upstream's origin. */
   async listen(): Promise<string> {
     await once(this.#server.listen(0, '127.0.0.1'), 'listening');
     // A TCP server's address is always an AddressInfo.
     return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
   }
 
-  /** Resolves when a silent call has arrived with this number in its header `x-call`. */
+  /** Resolves when a call with the `silent` behaviour arrives with this number in its `x-call` header. */
   arrival(number: number): Promise<void> {
     return new Promise((resolve) => this.#awaited.set(String(number), resolve));
   }

@@ -1,4 +1,4 @@
-// One soak test: `flyball run` between the callers of traffic.ts and an upstream with a meter.
+// Runs one soak test: `flyball run` between the callers of traffic.ts and a metered upstream.
 
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -11,7 +11,7 @@ import { PROBE_VARIABLES, readLiveBytes } from './live-memory.ts';
 import { MeteredUpstream, UNCERTAIN_PATH } from './metered-upstream.ts';
 import { Traffic } from './traffic.ts';
 
-/** Memory is read after each part of a run. */
+/** The number of parts in a run. Memory is sampled after each part. */
 const PARTS = 25;
 const WARM_UP_PARTS = PARTS / 5;
 
@@ -23,7 +23,7 @@ export const MIN_CALLS_FOR_MEMORY = 2 * MEMORY_WARM_UP_CALLS;
 
 const MIB = 1_024 * 1_024;
 
-/** How long the sidecar gets to notice that the last callers have left. */
+/** How long to wait for the sidecar to detect that the last callers have disconnected. */
 const SETTLE_MS = 10_000;
 const POLL_MS = 50;
 
@@ -36,7 +36,11 @@ export type SoakResult = {
 /** Called after each part of the run. */
 export type Progress = (calls: number, memory: Memory) => void;
 
-/** Runs the soak test. Rejects if a call has an unexpected outcome. */
+/**
+ * Runs the soak test.
+ *
+ * @throws If a call has an unexpected outcome.
+ */
 export async function soak(calls: number, onProgress?: Progress): Promise<SoakResult> {
   const upstream = new MeteredUpstream();
   const origin = await upstream.listen();
@@ -115,6 +119,6 @@ function countDescriptors(pid: number): Descriptors {
 }
 
 async function scrape(healthPort: number): Promise<string> {
-  // A kept connection would count among the descriptors.
+  // Close the connection, because a keep-alive connection would be counted as an open file descriptor.
   return (await fetch(`http://127.0.0.1:${healthPort}/metrics`, { headers: { connection: 'close' } })).text();
 }

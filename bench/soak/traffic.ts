@@ -6,7 +6,7 @@ import type { MeteredUpstream } from './metered-upstream.ts';
 
 const CALLERS = 32;
 
-/** No kind of call waits on purpose for more than milliseconds. */
+/** The timeout for a hung call. No call is expected to wait for more than a few milliseconds. */
 const HUNG_MS = 60_000;
 
 /** Each kind of call, repeated by its weight and evenly spaced. */
@@ -22,7 +22,7 @@ const DECK: readonly KindName[] = Object.entries(CALL_KINDS)
 export const DECK_CALLS = DECK.length;
 
 export class Traffic {
-  /** The calls that have ended as they should, by their kind. */
+  /** The number of calls that ended with the expected outcome, by kind. */
   readonly played: Partial<Record<KindName, number>> = {};
   readonly #sidecar: URL;
   readonly #upstream: MeteredUpstream;
@@ -35,8 +35,9 @@ export class Traffic {
   }
 
   /**
-   * Runs until `calls` calls have been made in total, then closes its connections. Rejects on the first unexpected
-   * outcome.
+   * Runs until `calls` calls have been made in total, then closes its connections.
+   *
+   * @throws On the first unexpected outcome.
    */
   async playUntil(calls: number): Promise<void> {
     const port = Number(this.#sidecar.port);

@@ -1,4 +1,4 @@
-// An agent that sends its whole conversation in each turn, and adds the response and a tool's result to it.
+// An agent that sends its entire conversation in each turn, and then appends the response and a tool result to it.
 
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
@@ -6,7 +6,7 @@ import { Agent, type IncomingMessage, request } from 'node:http';
 import { finished } from 'node:stream/promises';
 import { argumentsOf, HISTORY, sourceCode, TEXT, type TurnApi } from './workload.ts';
 
-/** With the response, a turn adds 9 KB. */
+/** The size of a tool result. Together with the response, each turn adds 9 KB. */
 const RESULT_BYTES = 7_300;
 
 export class Conversation {
@@ -19,7 +19,7 @@ export class Conversation {
   readonly #words: Buffer;
   readonly #session = randomUUID();
   readonly #agent = new Agent({ keepAlive: true });
-  /** A request is `#settled`, `#latest` and `#end`. Only `#settled` is repeated byte for byte by the next one. */
+  /** A request consists of `#settled`, `#latest` and `#end`. The next request repeats only `#settled` byte for byte. */
   readonly #settled: Buffer[];
   #latest: { readonly callId: string; readonly result: string } | undefined;
   readonly #end: Buffer;
@@ -35,7 +35,11 @@ export class Conversation {
     while (sizeOf(this.#body()) < startBytes) this.#add(`call_old${this.#settled.length}`);
   }
 
-  /** Runs turns sequentially. Rejects if a response is incomplete. */
+  /**
+   * Runs turns sequentially.
+   *
+   * @throws If a response is incomplete.
+   */
   async talk(turns: number): Promise<void> {
     for (let turn = 0; turn < turns; turn++) this.#add(this.#readCallId(await this.#send()));
   }
@@ -83,7 +87,7 @@ export class Conversation {
   }
 
   #readCallId(answer: Buffer): string {
-    // Parsing every event would saturate the core of the load. It is needed only where a proxy rewrites them.
+    // Parsing every event would saturate the load generator's core, so parse them only if a proxy has rewritten them.
     const wordsAt = answer.indexOf(this.#words.subarray(0, 200));
     const wordsEnd = wordsAt + this.#words.length;
     const said = answer.subarray(wordsAt, wordsEnd).equals(this.#words)

@@ -11,7 +11,7 @@ import { readSum, type TurnProxy } from './turn-proxy.ts';
 const GATEWAYS = {
   'agent-router': { proxy: agentRouter(), start: startAgentRouter },
   litellm: { proxy: liteLlm(true), start: (origin: string) => startLiteLlm(origin, true) },
-  /** LiteLLM's cheapest setup. Without metrics, it cannot show that it counted. */
+  /** LiteLLM's lowest-overhead configuration. Without metrics, its token counts cannot be verified. */
   'litellm-no-metrics': { proxy: liteLlm(false), start: (origin: string) => startLiteLlm(origin, false) },
 };
 

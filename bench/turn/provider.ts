@@ -1,5 +1,5 @@
-// A provider that answers each request with 300 words, in 30 writes a millisecond apart, and then a tool call.
-// Ends when its standard input ends.
+// A mock provider that responds to each request with 300 words, in 30 writes a millisecond apart, and then a tool call.
+// Exits when its standard input is closed.
 
 import { createServer, type Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';

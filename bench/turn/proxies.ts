@@ -31,7 +31,7 @@ type Subjects = {
   readonly sidecars: readonly (readonly [name: string, policy: string])[];
 };
 
-/** Starts the provider and these proxies, runs `work`, and ends them all. */
+/** Starts the provider and these proxies, runs `work`, and then stops them all. */
 export async function withProxies<Result>(
   { peers, gateways, sidecars }: Subjects,
   work: (proxies: readonly TurnProxy[], providerUrl: string) => Promise<Result>,
@@ -54,7 +54,7 @@ export async function withProxies<Result>(
   }
 }
 
-/** `flyball serve`, which saves its budgets ahead of their use, as the sidecar of a pod does. */
+/** Starts `flyball serve`, which persists budget usage before it is spent, as the sidecar of a pod does. */
 async function startSidecar(name: string, policy: string, origin: string): Promise<TurnProxy> {
   const healthPort = await newPort();
   const serve: ConfiguredProxy = {

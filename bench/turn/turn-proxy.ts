@@ -6,9 +6,9 @@ import { API_KEY, type TurnApi } from './workload.ts';
 export type TurnProxy = {
   readonly name: string;
   readonly process: PinnedProcess;
-  /** The URL that takes the place of the provider's. */
+  /** Returns the base URL to use in place of the provider's URL. */
   baseOf(api: TurnApi): string;
-  /** The output tokens in its own metrics. Absent if it has none. */
+  /** Returns the output token count from the proxy's metrics. Absent if the proxy has no metrics. */
   countedTokens?(): Promise<number>;
 };
 

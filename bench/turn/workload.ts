@@ -2,10 +2,10 @@
 
 import { randomUUID } from 'node:crypto';
 
-/** One API, as a coding agent and its provider speak it. */
+/** The request and response formats of one API, as used by a coding agent and its provider. */
 export type TurnApi<Event = never> = {
   readonly name: string;
-  /** Its route in a sidecar is `/<provider><path>`. */
+  /** The provider name. The API's route in a sidecar is `/<provider><path>`. */
   readonly provider: 'anthropic' | 'openai';
   readonly path: string;
   readonly model: string;
@@ -14,19 +14,22 @@ export type TurnApi<Event = never> = {
   request(session: string): object;
   /** The messages that a response and its tool's result add. `isLatest` is false once a later turn follows. */
   exchange(callId: string, result: string, isLatest: boolean): readonly object[];
-  /** The events before the words, one for each of `WORDS`, and those after them, which call a tool. */
+  /**
+   * The stream's opening events. They are followed by one event for each of `WORDS`, and then by the closing events,
+   * which call a tool.
+   */
   opening(inputTokens: number): string;
   readonly wordEvents: readonly string[];
   closing(callId: string, inputTokens: number): string;
-  /** What the data of an event adds to the text or to the tool's arguments. */
+  /** Returns the fragment of text or of tool arguments that an event carries. */
   readDelta(event: Event): string | null | undefined;
-  /** Found only in the last event of a stream. */
+  /** A string that appears only in the last event of a stream. */
   readonly endMark: string;
 };
 
 /** Placeholder for the messages of all previous turns. */
 export const HISTORY = '<history>';
-/** Only LiteLLM checks it. */
+/** The API key of every request. Only LiteLLM validates it. */
 export const API_KEY = `sk-${randomUUID()}`;
 export const TASK = 'Mend the build.';
 export const OUTPUT_TOKENS = 620;
@@ -39,7 +42,7 @@ const PHRASE =
 export const WORDS = Array.from({ length: 15 }, () => PHRASE.split('|')).flat();
 export const TEXT = WORDS.join('');
 
-/** About `bytes` of code, once escaped in JSON. Each `name` gives another text. */
+/** Generates source code whose JSON-escaped size is about `bytes`. Each `name` produces different code. */
 export function sourceCode(name: string, bytes: number): string {
   const line = (at: number): string =>
     `\tconst part${at} = read("${name}/${at}.ts", { strict: true }); // ${at % 16 ? 'keeps the order' : 'Größe → 大小'}\n`;
@@ -58,7 +61,7 @@ export function toolsWith(shell: string): { name: string; description: string; p
   }));
 }
 
-/** The arguments of a call of the shell, in the pieces in which they are streamed. */
+/** Returns the arguments of a shell tool call, split into stream chunks. */
 export function argumentPieces(callId: string): readonly string[] {
   return ['{"', 'command', '":"', 'cat', ' src/', callId, '.ts', '"}'];
 }

@@ -14,8 +14,9 @@ import { describeApproval } from './approval-lines.ts';
 type ApprovalAdmin = Pick<Admin, 'approvals' | 'approvalHistory' | 'answer'>;
 
 /**
- * Manages the approval requests of every `flyball run` and `serve` that has no control plane. Methods reject with a
- * Problem that includes the fix.
+ * Manages the approval requests of every `flyball run` and `serve` that has no control plane.
+ *
+ * @throws Problem (as a rejection) from any method. The message includes the fix.
  */
 export function machineApprovals(terminal: Terminal): ApprovalAdmin {
   const listAll = async () => {

@@ -81,7 +81,7 @@ type Flags = SettingsOf<typeof BUDGET_FLAGS>;
 
 const FORMS = { add: 'add LIMIT AMOUNT', reset: 'reset LIMIT', undo: 'undo LIMIT ID', history: 'history' };
 
-/** The usage lines of the command, each followed by the flags in `place`. */
+/** Returns the usage lines of the command, each followed by the flags in `place`. */
 export function toUsage(place: string): string[] {
   return Object.values(FORMS).map((form) => `budget ${form}${form === 'history' ? '' : ' [KEY]'} ${place}`);
 }
@@ -107,7 +107,11 @@ export type BudgetActor = {
   toCommand(words: string): string;
 };
 
-/** Parses the arguments. Throws a Problem (INVALID) unless they match one of the usage lines. */
+/**
+ * Parses the arguments.
+ *
+ * @throws Problem (INVALID) if they match none of the usage lines.
+ */
 export function readBudgetArguments(words: readonly string[], { id, reason = '' }: Flags): BudgetArguments {
   const [word, limit = '', value = ''] = words;
   const verb = (Object.keys(FORMS) as BudgetArguments['verb'][]).find((known) => known === word);
@@ -131,7 +135,11 @@ export function createActionId(): string {
   return randomBytes(6).toString('hex');
 }
 
-/** Runs a budget subcommand and resolves to the exit code. Rejects with a Problem that includes the fix. */
+/**
+ * Runs a budget subcommand and resolves to the exit code.
+ *
+ * @throws Problem on failure. The message includes the fix.
+ */
 export async function runBudgetCommand(
   actor: BudgetActor,
   wish: BudgetArguments,
@@ -169,7 +177,7 @@ async function listHistory({ admin, terminal, toCommand }: BudgetActor, { json }
     ? records.map((record) => JSON.stringify({ ...record, giveBack: commands.get(record.act.id) }))
     : [
         ...tableLines(shape, records.map(toHistoryRow), outStyle(terminal)),
-        // Below the table, where no command is wrapped.
+        // Print the commands below the table, so that they are not wrapped.
         ...Array.from(commands, ([id, command]) => `To give back ${id}, if no call has spent it: ${command}`),
       ];
   if (records.length === 0) terminal.err('no budget has been changed\n');

@@ -40,8 +40,10 @@ export type BudgetAdmin = Pick<Admin, 'budgetHistory' | 'changeBudget'> & {
 };
 
 /**
- * Searches the running processes first, and then the state folder. A budget is changed where the last search found it.
- * Every method rejects with a Problem that includes the fix.
+ * Creates the admin client for local budgets. It searches the running processes first, and then the state folder. A
+ * budget is changed where the last search found it.
+ *
+ * @throws Problem (as a rejection) from any method. The message includes the fix.
  */
 export function machineBudgets(terminal: Terminal, { state, pid }: MachineFilter): BudgetAdmin {
   const home = userStateFolder(terminal.env);
@@ -81,7 +83,8 @@ export function machineBudgets(terminal: Terminal, { state, pid }: MachineFilter
 
 /**
  * Changes budgets saved in this folder, through the process that enforces them or, if there is none, directly on disk.
- * Rejects with a Problem.
+ *
+ * @throws Problem on failure.
  */
 export async function actOnFolder(
   folder: string,

@@ -182,7 +182,7 @@ function toHookVariables(plan: CommandPlan, env: NodeJS.ProcessEnv, folder: stri
   const ofNpm = mayLoseNodeHook(plan, env) ? findNpmNodeOptions(env) : undefined;
   return {
     ...hookVariables(env, folder, nodeHook),
-    // Node before 22.21 cannot use the proxy.
+    // Also add the hook to npm's own Node options, because Node before 22.21 cannot use the proxy instead.
     ...(ofNpm && {
       npm_config_node_options: hookVariables({ NODE_OPTIONS: ofNpm }, folder, nodeHook).NODE_OPTIONS,
     }),
@@ -206,7 +206,9 @@ function toProxyVariables(
   };
 }
 
-/** A command without base URLs may start npm later. */
+/**
+ * Whether a Node process may start without the hook. A command whose base URLs are not overridden may start npm later.
+ */
 function mayLoseNodeHook({ runtime, keepsBaseUrls }: CommandPlan, env: NodeJS.ProcessEnv): boolean {
   return runtime === 'unhooked-node' || (keepsBaseUrls && findNpmNodeOptions(env) !== undefined);
 }
@@ -217,7 +219,7 @@ function directHosts(env: NodeJS.ProcessEnv): Record<'NO_PROXY' | 'no_proxy', st
 }
 
 function trustVariablesOf({ runtime }: CommandPlan, env: NodeJS.ProcessEnv): readonly TrustVariable[] {
-  // Without the hooks, requests and boto3 trust only their own roots.
+  // Without the hooks, Python's `requests` and `boto3` trust only their bundled root certificates.
   const ofPython = runtime === 'unhooked-python' ? (['REQUESTS_CA_BUNDLE'] as const) : [];
   return [...new Set([...trustVariables(env), ...ofPython])];
 }

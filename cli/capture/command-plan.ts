@@ -70,8 +70,8 @@ function findNeeds(
 ): Record<'wantsKeep' | 'needsProxy', boolean> {
   const canTrust = runtime !== 'builtin-roots';
   const wantsKeep = baseUrls === undefined ? isAgent || (hasUnreadFile && canTrust) : baseUrls === 'keep';
-  // Without its base URL, a child that cannot load the hooks needs the proxy. `--base-urls override` gives a known
-  // agent the defaults of version 0.3.
+  // If the base URL is not overridden, a child process that cannot load the hooks needs the proxy. `--base-urls
+  // override` gives a known agent the defaults of version 0.3.
   return {
     wantsKeep,
     needsProxy: wantsKeep || (hasUrlInFile && canTrust) || (!isAgent && NEEDING_PROXY.has(runtime)),

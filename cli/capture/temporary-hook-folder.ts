@@ -29,8 +29,10 @@ export type TemporaryHookFolder = {
 };
 
 /**
- * Creates the folder. `write` fills it, and returns the paths of its files. Throws file system errors. If a later
- * attempt to restore it fails, `onLost` is called once.
+ * Creates the folder. `write` fills it, and returns the paths of its files. If a later attempt to restore it fails,
+ * `onLost` is called once.
+ *
+ * @throws If a file system operation fails.
  */
 export function openHookFolder(
   write: (path: string) => readonly string[],
@@ -66,7 +68,7 @@ export function openHookFolder(
     try {
       rmSync(root, { recursive: true, force: true, maxRetries: 3 });
     } catch {
-      // Python may have left compiled files there as another user.
+      // Ignore errors: Python may have written compiled files there as another user.
     }
   };
   try {

@@ -33,7 +33,7 @@ export function errStyle({ env, errColumns }: Pick<Terminal, 'env' | 'errColumns
   return styleOf(env, errColumns?.());
 }
 
-/** `screenColumns` is undefined unless the stream is a terminal. */
+/** Returns the style of a stream. `screenColumns` is undefined unless the stream is a terminal. */
 function styleOf(env: NodeJS.ProcessEnv, screenColumns: number | undefined): OutputStyle {
   const isScreen = screenColumns !== undefined;
   const asked = /^\d+$/.test(env.COLUMNS ?? '') ? Number(env.COLUMNS) : 0;

@@ -3,15 +3,16 @@
 import { lstatSync, mkdtempSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** Hard-coded, because the reading process may not inherit the same environment variables. */
+/** The temporary folder is hard-coded, because the processes that read it may have different environment variables. */
 const TEMP = '/tmp';
 
 /** The rest of the folder name is random, because another user could create a fixed name first. */
 const PREFIX = `flyball-runs-${process.getuid?.()}-`;
 
 /**
- * Returns a temporary folder that only this user can read, for files about running processes. Throws file system
- * errors.
+ * Returns a temporary folder that only this user can read, for files about running processes.
+ *
+ * @throws If a file system operation fails.
  */
 export function openOwnFolder(temp = TEMP): string {
   return ownFolders(temp)[0] ?? mkdtempSync(join(temp, PREFIX));

@@ -18,7 +18,9 @@ export const SAVED_STATE = {
 
 /**
  * Validates the state folder. The default folder need not exist yet, but an explicitly `given` one must. `folder` is ''
- * if neither is available. Throws a Problem (INVALID); `fix` is the hint shown for `--state none`.
+ * if neither is available. `fix` is the hint shown for `--state none`.
+ *
+ * @throws Problem (INVALID) if the folder is unusable.
  */
 export function checkSavedFolder(folder: string, given: string | undefined, fix: string): void {
   checkHasState(given, fix);
@@ -35,7 +37,11 @@ export function checkSavedFolder(folder: string, given: string | undefined, fix:
   }
 }
 
-/** For commands that read or change saved state. Throws a Problem (INVALID) if their `--state` is `none`. */
+/**
+ * Checks that a command that reads or changes saved state has a state folder.
+ *
+ * @throws Problem (INVALID) if `--state` is `none`.
+ */
 export function checkHasState(state: string | undefined, fix: string): void {
   if (state !== NO_STATE) return;
   const cause = 'with --state none or FLYBALL_STATE=none nothing is saved';
@@ -43,8 +49,8 @@ export function checkHasState(state: string | undefined, fix: string): void {
 }
 
 /**
- * `$XDG_STATE_HOME/flyball`, or `~/.local/state/flyball` (XDG Base Directory Specification). Undefined if neither
- * variable is an absolute path.
+ * Returns `$XDG_STATE_HOME/flyball` or `~/.local/state/flyball` (XDG Base Directory Specification), or undefined if
+ * neither XDG_STATE_HOME nor HOME is an absolute path.
  */
 export function userStateFolder(env: NodeJS.ProcessEnv): string | undefined {
   const { XDG_STATE_HOME: state = '', HOME: home = '' } = env;

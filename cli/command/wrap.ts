@@ -4,8 +4,8 @@ import { citesPage } from './page-links.ts';
 
 /**
  * Wraps items, such as words, into lines of at most `columns`. The first line begins with `first`, the others with
- * `indent`. An item is never split, so one that is too long gets its own line. So does a documentation path, which the
- * terminal replaces with a long URL.
+ * `indent`. An item is never split, so one that is too long gets its own line. A documentation path also gets its own
+ * line, because the terminal replaces it with a long URL.
  */
 export function fillLines(items: readonly string[], columns: number, first = '', indent = first): string[] {
   const lines: string[] = [];

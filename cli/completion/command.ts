@@ -13,7 +13,7 @@ const SCRIPTS: ReadonlyMap<string, (commands: readonly CommandWords[]) => string
   ['fish', fishScript],
 ]);
 
-/** `loadCommands` resolves to all commands, this one included. */
+/** Creates the `completion` command. `loadCommands` must resolve to all commands, including this one. */
 export function createCompletion(loadCommands: () => Promise<readonly Command[]>): Command {
   return {
     name: 'completion',

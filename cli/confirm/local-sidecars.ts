@@ -32,7 +32,10 @@ const FILE_NAME = /^(?<pid>[1-9]\d{0,9})-(?<port>[1-9]\d{0,4})$/;
 const MAX_NAME = 128;
 const FOLDER = 'running';
 
-/** `books` is stored in a separate file, because earlier versions read the whole entry as the name. */
+/**
+ * The suffix of the file that stores `books`. The file is separate because earlier versions read the entire entry as
+ * the name.
+ */
 const BOOKS = '.books';
 
 /** Registers this process, if possible. Returns a function that unregisters it. */
@@ -83,8 +86,10 @@ export function findLocalSidecars(env: NodeJS.ProcessEnv, other?: string): Local
 }
 
 /**
- * Throws a Problem if the request timed out. An unresponsive process would keep its stops and budgets regardless of
+ * Checks that a sidecar responded in time. An unresponsive process would keep its stops and budgets regardless of
  * changes on disk.
+ *
+ * @throws Problem if the request timed out.
  */
 export function checkAnswered({ name }: LocalSidecar, fetched: ViewResponse): void {
   if (fetched.kind === 'unavailable' && fetched.isLate)

@@ -51,7 +51,11 @@ export const audit: Command<typeof TABLE> = reportingProblems({
   },
 });
 
-/** Parses the subcommand. Throws a Problem (INVALID) unless the arguments are exactly one valid subcommand. */
+/**
+ * Parses the subcommand.
+ *
+ * @throws Problem (INVALID) unless the arguments are exactly one valid subcommand.
+ */
 export function readAuditVerb([verb, more]: readonly string[]): 'list' | 'verify' {
   if ((verb === 'list' || verb === 'verify') && more === undefined) return verb;
   throw new Problem('INVALID', 'missing subcommand: write audit list or audit verify');
@@ -86,7 +90,11 @@ async function readLines(settings: Invocation<typeof TABLE>['settings']): Promis
   }
 }
 
-/** Rejects with a Problem (INVALID) when the file cannot be read. */
+/**
+ * Reads the lines of an exported audit record.
+ *
+ * @throws Problem (INVALID) if the file cannot be read.
+ */
 export async function readExport(file: string): Promise<readonly string[]> {
   try {
     return (await readTextFile(file)).split('\n').filter((line) => line !== '');

@@ -12,14 +12,20 @@ import type { Store } from '../../operator/store/store.ts';
 /** Matches the file names that `saveInFolder` generates, which sort chronologically. */
 const SCHEDULED = /^flyball-\d{8}T\d{6}\.\d{3}Z\.backup$/;
 
-/** Saves a backup in `file`, and resolves to the text to print. Rejects with a Problem. */
+/**
+ * Saves a backup in `file`, and resolves to the text to print.
+ *
+ * @throws Problem on failure.
+ */
 export function save(store: Store, file: string): Promise<string> {
   return saveAfter(store, file, [file]);
 }
 
 /**
  * Adds a backup to `folder`, and then deletes the oldest beyond `keep`. Files with other names are left alone. Resolves
- * to the text to print. Rejects with a Problem; nothing is deleted unless the new backup was written.
+ * to the text to print.
+ *
+ * @throws Problem on failure. Nothing is deleted unless the new backup was written.
  */
 export async function saveInFolder(store: Store, folder: string, keep: number): Promise<string> {
   const names = await readdir(folder).catch((error: NodeJS.ErrnoException) => {
@@ -43,7 +49,11 @@ export async function saveInFolder(store: Store, folder: string, keep: number): 
   return saved + surplus.map((file) => `deleted ${file}\n`).join('');
 }
 
-/** Rejects with a Problem (INVALID) if the file cannot be read, or is not a complete backup. */
+/**
+ * Reads a backup file.
+ *
+ * @throws Problem (INVALID) if the file cannot be read, or is not a complete backup.
+ */
 export async function readBackup(file: string): Promise<Backup> {
   const { parseBackup } = await import('../../operator/backup/backup.ts');
   const text = await readTextFile(file).catch((error: NodeJS.ErrnoException) => {
@@ -59,7 +69,8 @@ export async function readBackup(file: string): Promise<Backup> {
 async function saveAfter(store: Store, file: string, earlier: readonly string[]): Promise<string> {
   const { formatBackup, lineageOf, takeBackup } = await import('../../operator/backup/backup.ts');
   const taken = await takeBackup(store, createClock().wallMs());
-  // A scheduled backup still runs after etcd has lost its volume, and would replace the only good copies.
+  // Scheduled backups continue after etcd has lost its volume. Without this check, they would replace the only good
+  // copies.
   for (const previous of earlier) {
     const before = await readBackup(previous).catch(() => undefined);
     if (before === undefined) continue;

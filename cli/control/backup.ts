@@ -82,7 +82,11 @@ export const backup: Command<typeof TABLE> = reportingProblems({
   },
 });
 
-/** Parses a command line into a task. Rejects with a Problem (INVALID) if it, or the file to restore, is invalid. */
+/**
+ * Parses a command line into a task.
+ *
+ * @throws Problem (INVALID) if the command line or the file to restore is invalid.
+ */
 export async function toBackupTask({
   words: [verb, file, more],
   settings: { spentPercent, snapshotTime, keep },

@@ -16,7 +16,11 @@ export type ControlStore = {
   close(): Promise<void>;
 };
 
-/** Opens the store. Rejects with a Problem if `ownEtcd` is set and the API server fails to write its Secret. */
+/**
+ * Opens the store.
+ *
+ * @throws Problem if `ownEtcd` is set and the API server fails to write its Secret.
+ */
 export async function openControlStore(
   given: EtcdAddress,
   { ownEtcd: name, namespace }: { readonly ownEtcd: string | undefined; readonly namespace: string },

@@ -36,7 +36,7 @@ export const CONTROL_PAGE_SETTINGS = {
   },
 } as const;
 
-/** The chart sets these for a hub. */
+/** The settings that the chart sets when it runs this command as a hub. */
 export const CONTROL_POD_SETTINGS = {
   ownEtcd: {
     ...OPERATOR_SETTINGS.ownEtcd,
@@ -112,7 +112,7 @@ async function start({ settings, terminal }: Control, confirmation: Confirmation
   const { policies = [] } = settings;
   const address = toEtcdAddress(settings);
   if (address === undefined) throw new Problem('INVALID', 'missing address of etcd: give --etcd URL');
-  // Fail now on a wrong path. Later, a missing path only leaves the active policies unchanged.
+  // Fail at startup if a path is wrong. After startup, a missing path only leaves the active policies unchanged.
   for (const path of policies) {
     await access(path, constants.R_OK).catch((error: NodeJS.ErrnoException) => {
       throw new Problem(
@@ -171,7 +171,7 @@ function describe(error: unknown): string {
 
 // The web UI of `flyball control`. As with `serve`, it listens on loopback and requires the confirmation code.
 
-/** `port` is undefined if the user has not set one. */
+/** Returns the web UI's settings. `port` is undefined if the user has not set one. */
 function toControlPage(
   port: number | 'off' | undefined,
   confirmation: Confirmation,

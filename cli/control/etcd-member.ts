@@ -8,7 +8,7 @@ import { type Command, EXIT } from '../command/command.ts';
 import { reportingProblems } from '../command/problem-command.ts';
 import { untilStopped } from '../command/stop-signal.ts';
 
-/** Runs in a pod that the chart creates. */
+/** The `etcd-member` command, which runs in a pod that the chart creates. */
 export const etcdMember: Command<Record<never, never>> = reportingProblems({
   name: 'etcd-member',
   summary: "prepares a member of the chart's etcd for its start: `helm install` runs it",

@@ -63,8 +63,9 @@ export const forget: Command<typeof TABLE> = reportingProblems({
 });
 
 /**
- * Sends the request to the replica at this health address, and prints the result. Resolves to the exit code; rejects
- * with a Problem (UNAVAILABLE).
+ * Sends the request to the replica at this health address, and prints the result. Resolves to the exit code.
+ *
+ * @throws Problem (UNAVAILABLE) if the request fails.
  */
 export async function forgetAt(control: URL, fetched: ForgetTarget, terminal: Terminal): Promise<number> {
   return show(await postForget(control, fetched.sidecar, fetched.instance), fetched, terminal);

@@ -14,7 +14,7 @@ import { untilStopped } from '../command/stop-signal.ts';
 
 const TABLE = { ...OPERATOR_SETTINGS, ...INJECTION_SETTINGS, ...API_SETTINGS, ...ETCD_SETTINGS } as const;
 
-/** Runs in a pod that the chart creates. */
+/** The `operator` command, which runs in a pod that the chart creates. */
 export const operator: Command<typeof TABLE> = {
   name: 'operator',
   summary: 'the control plane of a Kubernetes cluster: `helm install` runs it',

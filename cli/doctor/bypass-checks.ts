@@ -91,7 +91,10 @@ type WorkloadMatch<Match> = Pick<CheckFinding, 'where'> & {
   readonly orCapture: string;
 };
 
-/** Groups by workload the pods for whose reports `see` returns a value. Each group has the value of its first pod. */
+/**
+ * Finds the pods for which `see` returns a value from their report, and groups them by workload. Each group has the
+ * value of its first pod.
+ */
 function findPods<Match>(
   cluster: ClusterSnapshot,
   see: (traffic: PodTraffic) => Match | undefined,

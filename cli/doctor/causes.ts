@@ -44,7 +44,7 @@ export const CONSEQUENCES: readonly Consequence[] = [
   { cause: 'etcd-unwell', effects: ['operator-not-ready', ...NO_CONTROL_PLANE] },
   { cause: 'etcd-foreign', effects: ['operator-not-ready', ...NO_CONTROL_PLANE] },
   { cause: 'operator-not-ready', effects: ['webhook-unreachable', ...NO_INJECTION, ...NO_CONTROL_PLANE] },
-  // Sidecars use the same Service.
+  // Sidecars reach the control plane through the same Service as the webhook.
   { cause: 'webhook-unreachable', effects: [...NO_INJECTION, ...NO_CONTROL_PLANE] },
   { cause: 'hub-not-ready', effects: ['hub-unreachable'] },
   { cause: 'webhook-missing', effects: NO_INJECTION },

@@ -221,6 +221,6 @@ const SETTINGS: InjectionSettings = {
   traceRatio: undefined,
   capture: 'off',
   agentNames: 'stable',
-  // The checks ask only whether a pod would get a sidecar.
+  // This value does not matter: the checks only need to know whether a pod would get a sidecar.
   lateContainers: 'skip',
 };

@@ -130,7 +130,7 @@ const FULL: CheckFinding = {
   fix: 'etcdctl defrag --cluster && etcdctl alarm disarm',
 };
 
-/** `asking` is the NAMESPACE/NAME of an operator's pod. */
+/** Explains why the store is unavailable to an operator. `asking` is the NAMESPACE/NAME of the operator's pod. */
 function whyUnavailable(cluster: ClusterSnapshot, asking: string): Omit<CheckFinding, 'where'> {
   const isHere = ({ metadata }: WorkloadResource): boolean => asking.startsWith(`${metadata.namespace}/`);
   const problem = `it does not answer ${asking}`;

@@ -4,7 +4,6 @@ import { toPrintable } from '../../lib/runtime/printable.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
 import { type Diagnosis, SEVERITY_LABELS } from './check.ts';
 
-/** Maximum length of an output line. */
 const MAX_LINE = 4_096;
 
 /** Prints one line for each finding, and returns the exit code. `checks` is the number of checks that ran. */

@@ -145,15 +145,17 @@ async function findAnywhere(base: URL, id: string, env: NodeJS.ProcessEnv): Prom
 }
 
 /**
- * Fetches a decision from a sidecar; undefined if the sidecar does not have it. Rejects with a Problem if no sidecar
- * responds.
+ * Fetches a decision from a sidecar; undefined if the sidecar does not have it.
+ *
+ * @throws Problem if no sidecar responds.
  */
 export async function fetchDecision(base: URL, id: string): Promise<LogEntry | undefined> {
   const fetched = await getView(base, `/v1/decisions/${encodeURIComponent(id)}`);
   if (fetched.kind === 'unavailable') {
     throw new Problem('UNAVAILABLE', `no sidecar answers at ${base.origin}; give --url or --from`);
   }
-  return fetched.kind === 'answered' ? (fetched.body as LogEntry) : undefined; // Written by a sidecar of the same version.
+  // The cast is safe: a sidecar of the same version wrote the entry.
+  return fetched.kind === 'answered' ? (fetched.body as LogEntry) : undefined;
 }
 
 const VERBS = {

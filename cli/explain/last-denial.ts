@@ -7,7 +7,11 @@ import { userStateFolder } from '../command/state-folder.ts';
 import { checkAnswered, findLocalSidecars } from '../confirm/local-sidecars.ts';
 import { savedDecisionFiles } from '../serve/saved-decisions.ts';
 
-/** The last denial in these decision logs. Each is read once, so it may be a pipe. Rejects with a Problem. */
+/**
+ * Returns the last denial in these decision logs. Each is read once, so it may be a pipe.
+ *
+ * @throws Problem on failure.
+ */
 export async function lastDenialIn(files: readonly string[]): Promise<LogEntry | undefined> {
   let last: LogEntry | undefined;
   for (const file of files)
@@ -18,14 +22,16 @@ export async function lastDenialIn(files: readonly string[]): Promise<LogEntry |
 }
 
 /**
- * The last denial of this user's running processes and finished runs. Rejects with a Problem if a process does not
- * respond in time, since it may have a later one.
+ * Returns the last denial of this user's running processes and finished runs.
+ *
+ * @throws Problem if a process does not respond in time, because it may have a later denial.
  */
 export async function lastDenialHere(env: NodeJS.ProcessEnv): Promise<LogEntry | undefined> {
   const running = findLocalSidecars(env).map(async (sidecar) => {
     const fetched = await getView(sidecar.origin, `/v1/decisions/${LAST_DENIAL}`);
     checkAnswered(sidecar, fetched);
-    return fetched.kind === 'answered' ? (fetched.body as LogEntry) : undefined; // The route has only this shape.
+    // The cast is safe: this route always returns this type.
+    return fetched.kind === 'answered' ? (fetched.body as LogEntry) : undefined;
   });
   const found = await Promise.all([lastDenialIn(savedDecisionFiles(userStateFolder(env))), ...running]);
   return found.reduce(later);

@@ -21,7 +21,10 @@ export const FOCUS_GROUPS: readonly ReportGroup[] = [
   ...CUSTOM_COLUMNS,
 ];
 
-/** `rows` must be grouped by FOCUS_GROUPS. Rows without allowed calls, tokens or cost are omitted. */
+/**
+ * Formats rows as FOCUS CSV. `rows` must be grouped by FOCUS_GROUPS. Rows without allowed calls, tokens or cost are
+ * omitted.
+ */
 export function toFocusCsv(rows: readonly ReportRow[], now: Now): string {
   const known = new Map<string, readonly string[]>();
   const boundsOf = (label: string) => known.getOrInsertComputed(label, () => toBounds(label, now));

@@ -67,7 +67,11 @@ export type UsageRequest = {
   readonly form: (typeof FORMS)[number] | 'table';
 };
 
-/** Parses the flags into a query. Throws a Problem (INVALID) that includes the invalid flag and the fix. */
+/**
+ * Parses the flags into a query.
+ *
+ * @throws Problem (INVALID) if a flag is invalid. The message includes the flag and the fix.
+ */
 export function readHistoryFlags(flags: HistoryFlags, now: Now): UsageRequest {
   const [form = 'table', second] = FORMS.filter((name) => flags[name]);
   if (second !== undefined) throw conflict(`--${form}`, `--${second}`);

@@ -26,7 +26,7 @@ export async function describeRecentSpending(
   style: OutputStyle,
 ): Promise<string> {
   const query = (time: 'today' | '7d') => {
-    const { fromMs, toMs } = parseSpan(time, now) as Span; // Both times are valid.
+    const { fromMs, toMs } = parseSpan(time, now) as Span; // The cast is safe: both times are valid.
     return source.query({ fromMs, toMs, by: ['agent', 'upstream'] });
   };
   const [ofToday, ofWeek] = [await query('today'), await query('7d')];

@@ -84,7 +84,10 @@ export async function showHistory(
   return EXIT.ok;
 }
 
-/** The open jobs that started before the end of the query. A failure is only a warning. */
+/**
+ * Finds the unfinished jobs that started before the end of the queried period. If the lookup fails, it only prints a
+ * warning.
+ */
 function findOpenJobs(
   source: HistorySource,
   { toMs, where }: HistoryQuery,
@@ -101,7 +104,7 @@ function findOpenJobs(
   );
 }
 
-/** `usd` is an exact decimal string. */
+/** Converts usage amounts to output fields. `usd` is an exact decimal string. */
 function toFigures({
   calls,
   held,

@@ -55,7 +55,10 @@ export function withSpentToday(lines: readonly string[], today: SpentToday | und
   );
 }
 
-/** Agents in different namespaces may have the same name. On a laptop there is only `default`. */
+/**
+ * Formats an agent's name, qualified because agents in different namespaces may share a name. On a laptop the only
+ * namespace is `default`.
+ */
 function nameOf({ namespace, agent }: SpentToday['agents'][number]): string {
   const name = toPrintable(agent, MAX_NAME);
   return namespace === 'default' ? name : `${toPrintable(namespace, MAX_NAME)}/${name}`;

@@ -106,7 +106,7 @@ function translate({ name, text }: PolicyFile, pricesPath: string | undefined, t
     ...reasons.map((reason) => `line ${reason}`),
     ...unread,
   ];
-  // Named after the file, so that several imports can be active together.
+  // Name the policy after the file, so that several imported policies can be active together.
   if (rules.length > 0)
     terminal.out(renderComments(comments) + renderPolicies(basename(name, extname(name)), rules));
   say(`flyball import: rules written: ${rules.length}, settings not imported: ${leftOut.length}`);

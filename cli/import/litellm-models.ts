@@ -123,7 +123,10 @@ export function groupModels(deployments: readonly SourceValue[]): DeploymentGrou
   ];
 }
 
-/** LiteLLM prefers an exact name to a wildcard. */
+/**
+ * Returns the match for a wildcard model. It excludes `exactNames`, because LiteLLM prefers an exact name to a
+ * wildcard.
+ */
 function wildcardMatch(glob: string, exactNames: readonly string[]): DeploymentGroup['match'] {
   const others = exactNames.filter((name) => matchesGlob(glob, name));
   return {

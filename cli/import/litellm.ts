@@ -66,7 +66,7 @@ export function translateLiteLlm(root: SourceValue, translation: Translation): v
   translateModels(config, translation);
   translatePrices(config, translation);
   translation.leaveOut([config.field('include')], 'other files are not read: import each of them too');
-  // Other top-level keys only hold anchors, which count where they are used.
+  // Other top-level keys only define YAML anchors, whose values are handled where they are referenced.
   for (const name of [...SECTIONS, 'agents', 'agent_list', 'mcp_servers'])
     translation.leaveOutRest(config.field(name), reasonOf);
 }

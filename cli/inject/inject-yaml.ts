@@ -156,7 +156,7 @@ function findPods(resource: unknown): FoundPod[] {
   return [{ path, pod, resource: `${kind} ${name}`, namespace }];
 }
 
-/** The API server validates the rest. */
+/** Checks only the minimal structure of a pod. The API server validates the rest. */
 function isPod(value: unknown): value is Pod {
   return isMap(value) && isMap(value.spec) && Array.isArray(value.spec.containers);
 }

@@ -41,7 +41,6 @@ const TABLE = {
   namespaceLabels: SIDECAR_SETTINGS.namespaceLabels,
 } as const;
 
-/** Maximum length of a message line. */
 const MAX_LINE = 4_096;
 
 /** Prints the input workloads with sidecars injected. */
@@ -91,8 +90,9 @@ export type InjectionTarget = {
 };
 
 /**
- * Prints the workloads of a file with sidecars, as in a labelled namespace. Returns the exit code. Rejects with a
- * Problem (INVALID) if the file cannot be read.
+ * Prints the workloads of a file with sidecars, as in a labelled namespace. Returns the exit code.
+ *
+ * @throws Problem (INVALID) if the file cannot be read.
  */
 export async function injectFile(
   file: string,

@@ -83,10 +83,14 @@ async function findMember(kubectl: Kubectl, namespace: string): Promise<string> 
   return member.metadata.name;
 }
 
-/** The members are clients of each other, so etcd accepts their certificate from this command too. */
+/**
+ * Reads the TLS certificate of the etcd members. They use it as a client certificate with each other, so etcd also
+ * accepts it from this command.
+ */
 async function readTls(kubectl: Kubectl, namespace: string, secret: string): Promise<TlsFiles> {
   const text = await kubectl.run('get', 'secret', secret, '--namespace', namespace, '-o', 'json');
-  const { data = {} } = JSON.parse(text) as { readonly data?: Readonly<Record<string, string>> }; // The API server returns this shape.
+  // The cast is safe: the API server returns this type.
+  const { data = {} } = JSON.parse(text) as { readonly data?: Readonly<Record<string, string>> };
   const read = (name: string): Buffer => Buffer.from(data[name] ?? '', 'base64');
   return { ca: read('ca.crt'), own: { cert: read('tls.crt'), key: read('tls.key') } };
 }

@@ -45,7 +45,11 @@ const NAMESPACED_TYPES = [
   'limitranges',
 ];
 
-/** Reads the pre-install snapshot. Rejects with a Problem if kubectl fails. */
+/**
+ * Reads the pre-install snapshot.
+ *
+ * @throws Problem if kubectl fails.
+ */
 export async function readInstallSnapshot(kubectl: Kubectl, target: HelmTarget): Promise<InstallSnapshot> {
   const [version, user, missingRights] = await Promise.all([
     kubectl.run('get', '--raw', '/version'),
@@ -89,8 +93,8 @@ async function findMissingRights(kubectl: Kubectl, { namespace }: HelmTarget): P
     ...CHART_TYPES.cluster.map((type) => toRight('create', type)),
     // Helm keeps its release in a Secret.
     ...[...CHART_TYPES.namespaced, 'secrets'].map((type) => toRight('create', type, namespace)),
-    // Without these verbs a user can grant only permissions that they have, and no user has permissions on our policies
-    // yet.
+    // Without these verbs, users can grant only permissions that they already have, and before installation no user has
+    // permissions on Flyball's policies.
     ...['escalate', 'bind'].map((verb) => toRight(verb, `clusterroles.${RBAC}`)),
   ];
   const items = rights.map((resourceAttributes) => ({

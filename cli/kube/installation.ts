@@ -20,7 +20,11 @@ export type Installation = {
   readonly pods: readonly PodResource[];
 };
 
-/** Rejects with a Problem if there is no installation or more than one, or if kubectl fails. */
+/**
+ * Finds the cluster's installation.
+ *
+ * @throws Problem if there is none or more than one, or if kubectl fails.
+ */
 export async function findInstallation(kubectl: Kubectl): Promise<Installation> {
   const found = await kubectl.list<WorkloadResource & PodResource>(
     ['deployments.apps', 'pods'],
@@ -41,7 +45,11 @@ export async function findInstallation(kubectl: Kubectl): Promise<Installation> 
   return { operator, pods: operatorPods({ pods }, operator) };
 }
 
-/** The settings with which the installation injects sidecars. Throws a Problem (INVALID) if one is missing. */
+/**
+ * Returns the settings with which the installation injects sidecars.
+ *
+ * @throws Problem (INVALID) if a setting is missing.
+ */
 export function injectionOf({ operator }: Installation): InjectionSettings {
   const env = { get: (name: string) => variableOf(operator, name) };
   const read = readSettings(INJECTION_SETTINGS, { flag: { get: () => undefined }, env });

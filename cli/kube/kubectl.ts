@@ -45,7 +45,11 @@ export class Kubectl {
     );
   }
 
-  /** Resolves to the output of kubectl. Rejects with a Problem (UNAVAILABLE) that includes its error message. */
+  /**
+   * Runs kubectl, and resolves to its output.
+   *
+   * @throws Problem (UNAVAILABLE) with kubectl's error message if it fails.
+   */
   run(...words: readonly string[]): Promise<string> {
     return this.runWith('', words);
   }
@@ -68,13 +72,15 @@ export class Kubectl {
   /** Resources of these types in all namespaces, each with its `kind`. */
   async list<Item>(types: readonly string[], ...words: readonly string[]): Promise<readonly Item[]> {
     const text = await this.run('get', types.join(','), '--all-namespaces', '-o', 'json', ...words);
-    return (JSON.parse(text) as { readonly items: readonly Item[] }).items; // The API server returns this shape.
+    // The cast is safe: the API server returns this type.
+    return (JSON.parse(text) as { readonly items: readonly Item[] }).items;
   }
 
   /** Lists resources of one type in one namespace. Requires permissions only in that namespace. */
   async listIn<Item>(namespace: string, type: string): Promise<readonly Item[]> {
     const text = await this.run('get', type, '--namespace', namespace, '-o', 'json');
-    return (JSON.parse(text) as { readonly items: readonly Item[] }).items; // The API server returns this shape.
+    // The cast is safe: the API server returns this type.
+    return (JSON.parse(text) as { readonly items: readonly Item[] }).items;
   }
 
   /** Returns the Kubernetes user name, falling back to the local user name. Never rejects. */

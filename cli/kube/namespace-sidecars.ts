@@ -11,7 +11,7 @@ import type { Kubectl } from './kubectl.ts';
 import { type NamespaceView, type SidecarView, toNamespaceView } from './namespace-view.ts';
 import { PortForward } from './port-forward.ts';
 
-/** Each sidecar needs its own kubectl process. */
+/** The maximum number of sidecars to poll. Each needs its own kubectl process. */
 const MAX_SIDECARS = 20;
 
 /** How often to look for new pods. */
@@ -22,7 +22,7 @@ type ForwardedSidecar = { readonly forward: PortForward; readonly rates: UseRate
 export class NamespaceSidecars {
   readonly #kubectl: Kubectl;
   readonly #namespace: string;
-  /** Keyed by pod. */
+  /** The connected sidecars, by pod name. */
   readonly #reached = new Map<string, ForwardedSidecar>();
   #running = 0;
   #searchedMs: number | undefined;
@@ -33,8 +33,9 @@ export class NamespaceSidecars {
   }
 
   /**
-   * Returns the merged view, or undefined if no sidecar responds. The first call rejects with a Problem if there is no
-   * sidecar, or none can be reached.
+   * Returns the merged view, or undefined if no sidecar responds.
+   *
+   * @throws Problem on the first call, if there is no sidecar or none can be reached.
    */
   async poll(): Promise<NamespaceView | undefined> {
     if (this.#searchedMs === undefined) await this.#search();

@@ -32,7 +32,8 @@ export function toNamespaceView(
   );
   const fullestLast = views.flatMap(({ limits }) => limits).sort((a, b) => a.usedPercent - b.usedPercent);
   const keys = [...new Map(fullestLast.map((limit) => [idOf(limit, limit.key), limit])).values()];
-  // A sidecar shows a limit without a key until it has seen a key for it.
+  // A sidecar lists a limit without a key until a call has created one. Drop such rows if another sidecar has a key for
+  // the limit.
   const met = new Set(keys.filter(hasKey).map((limit) => idOf(limit, {})));
   const [oldest] = views.toSorted((a, b) => a.revision - b.revision);
   return {
@@ -67,7 +68,7 @@ function add<Row extends object>(sum: Row, row: Row): Row {
     const before: unknown = Reflect.get(sum, name);
     return [name, typeof value === 'number' && typeof before === 'number' ? before + value : value];
   });
-  return Object.fromEntries(added) as Row; // It has the fields of a row.
+  return Object.fromEntries(added) as Row; // The cast is safe: the object has all the fields of a row.
 }
 
 function hasKey({ key }: KeyView): boolean {

@@ -89,7 +89,8 @@ async function showLink(kubectl: Kubectl, { settings, terminal }: Page): Promise
   const request = await toRequest(kubectl, settings);
   const query = new URLSearchParams({ request: JSON.stringify(request) });
   const { reply, pod } = await withReadyOperator(kubectl, async (health, pod) => {
-    const reply = bodyOf(await postRawAction(health, `${LINKS_PATH}?${query}`), pod) as LinkReply; // The operator returns this shape.
+    // The cast is safe: the operator returns this type.
+    const reply = bodyOf(await postRawAction(health, `${LINKS_PATH}?${query}`), pod) as LinkReply;
     return { reply, pod };
   });
   if (reply.kind === 'denied') throw new Problem('FORBIDDEN', toPrintable(reply.detail, MAX_LINE));

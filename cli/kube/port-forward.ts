@@ -32,7 +32,11 @@ export class PortForward {
     this.#local = local;
   }
 
-  /** Resolves when all ports are open. Rejects with a Problem (UNAVAILABLE) that includes kubectl's error message. */
+  /**
+   * Starts forwarding, and resolves when all ports are open.
+   *
+   * @throws Problem (UNAVAILABLE) with kubectl's error message if it fails.
+   */
   static async open(kubectl: Kubectl, { namespace, name, ports }: ForwardTarget): Promise<PortForward> {
     const place = namespace === undefined ? [] : ['--namespace', namespace];
     const words = ['port-forward', name, ...place, '--address', '127.0.0.1'];
@@ -48,7 +52,7 @@ export class PortForward {
     throw new Problem('UNAVAILABLE', `${name} cannot be reached: ${opened.complaint}`);
   }
 
-  /** Whether kubectl is still running. It exits when the pod is gone. */
+  /** Whether kubectl is still running. It exits when the pod no longer exists. */
   get isOpen(): boolean {
     return this.#child.exitCode === null && this.#child.signalCode === null;
   }
@@ -125,7 +129,8 @@ function watchOurEnd(): Set<ChildProcess> {
   process.on('exit', () => {
     for (const child of running) child.kill();
   });
-  // Node emits no `exit` event if a signal ends it. A command with its own signal listener exits by itself.
+  // Node emits no `exit` event when a signal terminates the process, so handle signals too. A command that has its own
+  // signal listener is responsible for exiting.
   for (const signal of SIGNALS)
     process.on(signal, () => {
       if (process.listenerCount(signal) === 1) process.exit(128 + constants.signals[signal]);

@@ -7,8 +7,10 @@ import type { Kubectl } from './kubectl.ts';
 import { PortForward } from './port-forward.ts';
 
 /**
- * Calls `use` with the operator's health address and NAMESPACE/NAME. Rejects with a Problem (UNAVAILABLE) if none is
- * ready. If the user lacks permission to find or reach one, `ifForbidden` is called instead.
+ * Calls `use` with a ready operator's health address and NAMESPACE/NAME. If the user lacks permission to find or reach
+ * one, `ifForbidden` is called instead.
+ *
+ * @throws Problem (UNAVAILABLE) if no operator is ready.
  */
 export async function withReadyOperator<T>(
   kubectl: Kubectl,

@@ -40,7 +40,11 @@ const FIXES: readonly (readonly [RegExp, string])[] = [
   [/forbidden/i, `${ASK_ADMINISTRATOR} add your group to the chart's adminRequests.groups`],
 ];
 
-/** Creates a client, scoped to `namespace` if set. Methods reject with a Problem that includes the fix. */
+/**
+ * Creates a client, scoped to `namespace` if set.
+ *
+ * @throws Problem (as a rejection) from any method. The message includes the fix.
+ */
 export function requestClient(kubectl: Kubectl, namespace: string | undefined): Admin {
   const call = async <Action extends AdminAction>(
     action: Action,
@@ -60,7 +64,8 @@ export function requestClient(kubectl: Kubectl, namespace: string | undefined): 
     return parseBody(JSON.parse(json, isRaw ? undefined : printable), input);
   };
   const methods = ACTIONS.map((action) => [action, (input: InputOf<typeof action>) => call(action, input)]);
-  return Object.fromEntries(methods) as Admin; // Each action has a method, with the types of its route.
+  // The cast is safe: each action has a method whose types match its route.
+  return Object.fromEntries(methods) as Admin;
 }
 
 async function create(kubectl: Kubectl, name: string, spec: AdminRequestSpec): Promise<void> {
@@ -78,7 +83,8 @@ async function untilAnswered(kubectl: Kubectl, name: string): Promise<AdminReque
   for (let pauseMs = 50; performance.now() < endMs; pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)) {
     await pause(pauseMs);
     const printed = await kubectl.run('get', ADMIN_REQUEST_TYPE, name, '-o', 'json');
-    const { status } = JSON.parse(printed) as { readonly status?: AdminRequestStatus }; // Only operators write it.
+    // The cast is safe: only operators write this field.
+    const { status } = JSON.parse(printed) as { readonly status?: AdminRequestStatus };
     if (status !== undefined) return status;
   }
   throw new Problem(

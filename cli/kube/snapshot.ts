@@ -41,7 +41,9 @@ const GROUP = '.flyball.dev';
 export type SnapshotReading = { readonly cluster: ClusterSnapshot; readonly skipped: readonly string[] };
 
 /**
- * Reads the snapshot. Rejects with a Problem if kubectl cannot read TYPES or the policies. Everything else is optional.
+ * Reads the snapshot.
+ *
+ * @throws Problem if kubectl cannot read TYPES or the policies. Everything else is optional.
  */
 export async function readSnapshot(kubectl: Kubectl): Promise<SnapshotReading> {
   const skipped = new Set<string>();
@@ -82,7 +84,7 @@ export async function readSnapshot(kubectl: Kubectl): Promise<SnapshotReading> {
         : await kubectl.list<Resource>(definitions.map(({ metadata }) => metadata.name)),
   };
   const replicas = await fetchReplicas(kubectl, cluster, (error) => {
-    // Other checks explain why an operator is down.
+    // Report only missing permissions here. If an operator is down, other checks explain why.
     if (describeMissingRights(error) !== undefined) skip('etcd, certificates and connected sidecars', error);
   });
   // A pod that has finished since it was listed would look disconnected.
@@ -99,7 +101,7 @@ async function readNodeLeases(kubectl: Kubectl): Promise<readonly NodeLease[]> {
 
 type Readable = Omit<ClusterSnapshot, 'replicas'>;
 
-/** Queries each operator. Those that cannot be reached are omitted, and `onError` is called. */
+/** Queries each operator. An unreachable operator is omitted from the result and reported to `onError`. */
 async function fetchReplicas(
   kubectl: Kubectl,
   cluster: Readable,
@@ -132,7 +134,8 @@ async function fetchReplicas(
 
 async function fetchControlView(forward: PortForward): Promise<ControlView | undefined> {
   const pending = await getView(forward.addressOf(OPERATOR_PORTS.health), '/v1/control');
-  return pending.kind === 'answered' ? (pending.body as ControlView) : undefined; // Only the operator listens there.
+  // The cast is safe: only the operator listens on this port.
+  return pending.kind === 'answered' ? (pending.body as ControlView) : undefined;
 }
 
 type Trust = { readonly ca: string; readonly servername: string };
@@ -157,7 +160,7 @@ function handshake(port: number, trust: Trust | undefined): Promise<ReplicaRepor
     socket.setTimeout(TIMEOUT_MS, () => socket.destroy());
     socket.once('secureConnect', () => {
       const endsMs = Date.parse(socket.getPeerCertificate().valid_to);
-      const error = socket.authorizationError as unknown; // It is an error code, despite its declared type.
+      const error = socket.authorizationError as unknown; // The value is an error code, despite its declared type.
       resolve({ endsMs, distrust: socket.authorized || trust === undefined ? undefined : String(error) });
       socket.destroy();
     });

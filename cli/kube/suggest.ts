@@ -73,7 +73,8 @@ async function findLoggingPods(
 ): Promise<string[]> {
   const chosen = selector === undefined ? [] : [`--selector=${selector}`];
   const printed = await kubectl.run('get', 'pods', `--namespace=${namespace}`, '-o', 'json', ...chosen);
-  const { items } = JSON.parse(printed) as { readonly items: readonly PodResource[] }; // The API server returns this shape.
+  // The cast is safe: the API server returns this type.
+  const { items } = JSON.parse(printed) as { readonly items: readonly PodResource[] };
   const sidecars = items.flatMap(({ metadata, spec }) => {
     const sidecar = spec.initContainers?.find(({ name }) => name === SIDECAR);
     const logs = sidecar?.env?.some(({ name }) => name === SIDECAR_SETTINGS.decisionLog.env) === true;

@@ -69,7 +69,7 @@ async function showNamespace(
 /** Forwards the health ports of all operators to this machine. */
 class Operators {
   readonly #kubectl: Kubectl;
-  /** Keyed by pod. */
+  /** The port forwards, by pod name. */
   #forwards = new Map<string, PortForward>();
   #expected = 0;
 
@@ -100,7 +100,7 @@ class Operators {
       const forwarding = { namespace, name, ports: [OPERATOR_PORTS.health] };
       this.#forwards.set(name, await PortForward.open(this.#kubectl, forwarding));
     };
-    // The other operators report an unreachable one as unavailable.
+    // Ignore failures: the other operators report an unreachable operator as unavailable.
     await Promise.allSettled(others.map(open));
   }
 }

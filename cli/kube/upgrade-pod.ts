@@ -16,9 +16,11 @@ const POLL_MS = 1_000;
 export const MAX_IMAGE = 256;
 
 /**
- * Resolves once the sidecar is ready with `image`. If the image cannot be pulled or does not become ready, restores the
- * old image and rejects with a Problem (UNAVAILABLE) that describes the pod's state. Also rejects if kubectl fails.
- * `pollMs` is the polling interval.
+ * Changes the sidecar's image, and resolves once the sidecar is ready with `image`. `pollMs` is the polling interval.
+ *
+ * @throws Problem (UNAVAILABLE) if the image cannot be pulled or does not become ready. The old image is restored
+ * first, and the message describes the pod's state.
+ * @throws If kubectl fails.
  */
 export async function upgradePod(
   kubectl: Pick<Kubectl, 'run'>,
@@ -84,8 +86,8 @@ class PodSidecar {
   }
 
   /**
-   * The pod's warning events that mention this image. The text of each changes if the event repeats. Empty if the user
-   * may not list events.
+   * Returns the pod's warning events that mention this image, as strings that change when an event recurs. Returns an
+   * empty list if the user may not list events.
    */
   async warningsAbout(image: string): Promise<readonly string[]> {
     const [, name, ...namespace] = this.#pod;

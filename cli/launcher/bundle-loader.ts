@@ -21,8 +21,9 @@ type Module = { exports: unknown };
 
 /**
  * Returns a `require` for the bundle in `folder`. `./NAME` is a file of the bundle, and Node resolves all other ids. If
- * COMPILED_FOLDER exists but lacks the code of a file, this process saves that code at exit. The function throws if the
- * build has changed since the start.
+ * COMPILED_FOLDER exists but lacks the code of a file, this process saves that code at exit.
+ *
+ * @throws From the returned function, if the build has changed since the process started.
  */
 export function createBundleLoader(folder: string): (id: string) => unknown {
   const ofNode = createRequire(`${folder}/`);
@@ -51,7 +52,7 @@ function createBuildCheck(folder: string): () => void {
   let isReported = false;
   return () => {
     if (isSameBuild()) return;
-    // Print it here, because logs omit the messages of errors.
+    // Print the message here, because logs omit error messages.
     if (!isReported) process.stderr.write(`flyball: ${OTHER_BUILD}\n`);
     isReported = true;
     throw new Error(OTHER_BUILD);
@@ -72,8 +73,8 @@ function compile(folder: string, name: string, unsaved: Map<string, Script>): Sc
 }
 
 /**
- * The bytes are freed when `use` returns. A resizable buffer returns its pages to the system, whereas malloc would keep
- * them.
+ * Calls `use` with the file's bytes, and frees them when it returns. A resizable buffer is used because it returns its
+ * pages to the OS, whereas malloc would retain them.
  */
 function withBytesOf<T>(file: string, use: (bytes: Buffer) => T): T {
   const descriptor = openSync(file, 'r');
@@ -93,6 +94,6 @@ function save(unsaved: ReadonlyMap<string, Script>): void {
   try {
     for (const [file, script] of unsaved) writeFileSync(file, script.createCachedData());
   } catch {
-    // The folder exists only if the build has created it.
+    // Ignore errors: the cache folder exists only if the build has created it.
   }
 }

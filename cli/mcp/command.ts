@@ -55,7 +55,7 @@ export const mcp: Command<typeof MCP_SETTINGS> = {
     const problem = wordsProblem(invocation) ?? flagsProblem(invocation) ?? teamProblem(invocation);
     if (problem !== undefined) return invocation.fail(problem, EXIT.usage);
     if (invocation.words.length === 0) return runServer(invocation);
-    // Loaded lazily: it reads policies, which a server that joins a sidecar does not need.
+    // Loaded lazily: this module reads policies, which a server that joins a sidecar does not need.
     const { editConfigFiles } = await import('./config-files.ts');
     return editConfigFiles(invocation);
   },
@@ -152,7 +152,8 @@ async function findSidecars(invocation: McpInvocation): Promise<FoundSidecars> {
 async function findOfServer(invocation: McpInvocation, ofAgent: URL | undefined): Promise<FoundSidecars> {
   const { policies, join, agent } = invocation.settings;
   if (policies !== undefined) {
-    // Loaded lazily: a client starts many servers, and those that join a sidecar do not need it.
+    // Loaded lazily: a client starts many servers, and a server that joins an existing sidecar does not need this
+    // module.
     const { startOwnSidecar } = await import('./own-sidecar.ts');
     const own = await startOwnSidecar(invocation, ofAgent);
     return own.kind === 'none' ? own : { ...own, bases: [new URL(own.origin)] };

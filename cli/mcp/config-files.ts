@@ -88,7 +88,7 @@ function editFile(file: string, wrapper: Wrapper | undefined): EditedConfig['ser
   return servers;
 }
 
-/** Replaces the file atomically. Owner and mode are preserved, because these files hold keys. */
+/** Replaces the file atomically. Owner and mode are preserved, because these files contain API keys. */
 function replaceBytes(path: string, bytes: Buffer): void {
   const { mode, uid, gid } = statSync(path);
   const written = `${path}.${randomUUID()}`;

@@ -42,8 +42,10 @@ const TOKENS = {
 const MAX_DEPTH = 64;
 
 /**
- * All values, inner ones first. Throws a Problem (INVALID) that names the line but quotes no text, because these files
- * hold keys.
+ * Parses all values, innermost first.
+ *
+ * @throws Problem (INVALID) on a syntax error. The message names the line but does not quote it, because these files
+ * contain API keys.
  */
 export function readConfigValues(text: string, format: ConfigFormat): readonly ConfigValue[] {
   return new ValueReader(text, format).read();
@@ -150,14 +152,14 @@ class ValueReader {
 }
 
 /**
- * TOML-only escapes are not decoded. That is enough, because the text is only compared, and literals are moved
- * unchanged.
+ * Decodes a string literal, except for TOML-only escapes. That suffices, because the result is only compared, and
+ * literals are moved unchanged.
  */
 function unquote(literal: string): string {
   try {
     if (literal.startsWith('"')) return String(JSON.parse(literal));
   } catch {
-    // A multi-line string, or a TOML-only escape.
+    // Not valid JSON: the literal is a multi-line string or has a TOML-only escape.
   }
   return literal.replace(/^("""|'''|"|')(.*)\1$/s, '$2');
 }

@@ -41,7 +41,9 @@ const WRAPPER_IN_LINE = /(?:^|[\s/"'])flyball(?:@\S+)?["']? mcp(?: .*)? -- /;
 const ADDED_LIST = '[ ';
 
 /**
- * Wraps each stdio server that is not yet wrapped. Throws a Problem (INVALID) if the text is not valid in its format.
+ * Wraps each stdio server that is not yet wrapped.
+ *
+ * @throws Problem (INVALID) if the text is not valid in its format.
  */
 export function wrapConfig(text: string, format: ConfigFormat, wrapper: Wrapper): EditedConfig {
   return editServers(text, format, (server) => {
@@ -61,7 +63,11 @@ export function wrapConfig(text: string, format: ConfigFormat, wrapper: Wrapper)
   });
 }
 
-/** Restores the exact original text, and keeps any later edits. Throws as `wrapConfig` does. */
+/**
+ * Restores the exact original text, and keeps any later edits.
+ *
+ * @throws Problem (INVALID) if the text is not valid in its format.
+ */
 export function unwrapConfig(text: string, format: ConfigFormat): EditedConfig {
   return editServers(text, format, (server) => {
     const { command, args, words } = server;

@@ -11,7 +11,7 @@ export async function chooseAgentName(
 ): Promise<ChosenName> {
   const from = settings.agent ?? commandName(words[0] ?? '');
   const to = settings.agent ?? scriptName(words) ?? from;
-  // No earlier version could join a team server.
+  // Skip the check for a team server: the versions that used the old name could not join one.
   if (from === to || settings.join?.protocol === 'https:') return { kind: 'chosen', agent: to, note: '' };
   return (await import('./former-name.ts')).keepNameInUse({ from, to }, settings, env);
 }

@@ -151,7 +151,7 @@ async function findJoinedHolder(base: URL, { from, to }: NameChange): Promise<Na
 }
 
 async function findPolicy(paths: readonly string[], agent: string): Promise<NameHolder | undefined> {
-  // A pipe can be read only once, and the sidecar needs it.
+  // Skip pipes: a pipe can be read only once, and the sidecar must read it.
   if (paths.map((path) => statSync(path)).some((found) => !found.isFile() && !found.isDirectory()))
     return { kind: 'unknown' };
   const { files } = await readFiles(paths);

@@ -18,7 +18,11 @@ export function isRecorded(state: string, change: NameChange, step: ChangeStep):
   return existsSync(fileOf(state, change, step));
 }
 
-/** Records the step in the state folder. Throws on file system errors. */
+/**
+ * Records the step in the state folder.
+ *
+ * @throws If a file system operation fails.
+ */
 export function recordChange(state: string, change: NameChange, step: ChangeStep): void {
   makeFolderSync(join(state, FOLDER));
   writeFileSync(fileOf(state, change, step), '', { mode: 0o600 });

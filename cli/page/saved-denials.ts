@@ -19,7 +19,11 @@ export class SavedDenials {
     this.#folder = folder;
   }
 
-  /** Returns the agents with denied or held calls since `fromMs`. Rejects if a file cannot be read. */
+  /**
+   * Returns the agents with denied or held calls since `fromMs`.
+   *
+   * @throws If a file cannot be read.
+   */
   async since(fromMs: number): Promise<AgentActivity[]> {
     const files = savedDecisionFiles(this.#folder);
     const version = files.map((file) => statSync(file, { throwIfNoEntry: false })?.size).join();

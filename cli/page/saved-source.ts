@@ -29,7 +29,7 @@ export function openSavedSource(
 ): PageSource & { close(): Promise<void> } {
   const file = join(folder, HISTORY_FILE);
   const opened = openHistory(file);
-  // A read would create the file.
+  // Check that the history file exists first, because reading it would create it.
   const history: HistoryReader = {
     query: async (query) => (existsSync(file) ? opened.query(query) : []),
     revisions: async (spans) => (existsSync(file) ? opened.revisions(spans) : spans.map(() => 0)),
@@ -39,7 +39,7 @@ export function openSavedSource(
   const readAgents = async (toMs: number): Promise<AgentActivity[]> => {
     const fromMs = toMs - PAST_DAYS * DAY_MS;
     const rows = await history.query({ fromMs, toMs, by: ['namespace', 'agent'] });
-    // Runs with another state folder save their denied calls in the same files.
+    // Filter by agent, because runs with a different state folder save their denied calls in the same files.
     return (await denials.since(fromMs)).filter(({ namespace, agent }) =>
       rows.some((row) => row.namespace === namespace && row.agent === agent && row.denied + row.held > 0),
     );

@@ -20,7 +20,10 @@ const PROGRAM = join(import.meta.dirname, 'policy-process.js');
 /** Timeout after which the child process is considered stalled. */
 const MAX_PARSING_MS = 60_000;
 
-/** If the child cannot start, is killed or stalls, this process parses the files itself from then on. */
+/**
+ * Creates a parser that runs in a child process. If the child cannot start, is killed or stalls, all later parsing
+ * happens in this process.
+ */
 export function createProcessParser(): PolicyParser {
   const isSameBuild = pinBuild(import.meta.dirname);
   let hasFailed = false;

@@ -8,7 +8,7 @@ import { promisify } from 'node:util';
 import { decodeText } from '../../lib/runtime/text-file.ts';
 import type { PolicyFile } from './policy-yaml.ts';
 
-/** This bound is far above any hand-written policy file. */
+/** The maximum size of a policy file, far larger than any hand-written one. */
 export const MAX_FILE_BYTES = 1_024 * 1_024;
 
 /**

@@ -21,7 +21,11 @@ export class ParsedFiles {
     this.#parse = parse;
   }
 
-  /** Loads the combined policies of these files, validated as stored policies. Rejects if the parser fails. */
+  /**
+   * Loads the combined policies of these files, validated as stored policies.
+   *
+   * @throws If the parser fails.
+   */
   async load(files: readonly PolicyFile[]): Promise<PolicyLoad> {
     const changed = files.filter((file) => !this.#known.has(file));
     const parsed = await this.#parseAll(changed.map((file) => [file]));

@@ -8,11 +8,12 @@ import { ParsedFiles, type PolicyParser } from './parsed-files.ts';
 import { type PolicyFiles, readFiles, readStandardInput } from './policy-files.ts';
 import type { ParsedGroup, PolicyFile } from './policy-yaml.ts';
 
-/** Changes are polled, which works on every file system and with the symlink swaps of mounted volumes. */
+/** The polling interval. Polling works on every file system, and with the symlink swaps of mounted volumes. */
 const POLL_INTERVAL_MS = 250;
 
 /**
- * Large folders are polled less often while nothing changes, so that idle CPU usage does not grow with the file count.
+ * The additional polling delay per file while nothing changes, so that idle CPU usage does not grow with the file
+ * count.
  */
 const REST_PER_FILE_MS = 1;
 
@@ -31,8 +32,8 @@ export const parseInThisProcess: PolicyParser = async (groups, age) => {
 type PolicyPaths = string | readonly string[];
 
 /**
- * Reads policies once and validates them as new: what only an earlier version accepted is an error. The path `-` is
- * standard input.
+ * Reads policies once and validates them as new policies, so syntax that only earlier versions accepted is an error.
+ * The path `-` is standard input.
  */
 export async function readPolicyFiles(at: PolicyPaths): Promise<PolicyLoad> {
   const paths = [at].flat();
@@ -93,7 +94,10 @@ export function createPolicyDirectory(
   };
 }
 
-/** Cheap for files that were not reread, because their contents are the same string instances. */
+/**
+ * Compares two sets of files. This is cheap for files that were not reread, because their contents are the same string
+ * instances.
+ */
 function isSame(a: PolicyFiles, b: PolicyFiles): boolean {
   return (
     a.files.length === b.files.length &&

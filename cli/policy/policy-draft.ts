@@ -122,7 +122,10 @@ function withUniqueNames(rules: readonly DraftRule[]): DraftRule[] {
   });
 }
 
-/** Truncation preserves the end of a long name, which distinguishes the limits of one model. */
+/**
+ * Converts a string to a valid name. Truncation preserves the end of a long name, which distinguishes the limits of one
+ * model.
+ */
 function toName(text: string): string {
   const words = text.toLowerCase().replace(/[^a-z0-9]+/g, '-');
   return words.slice(-MAX_NAME).replace(/^-|-$/g, '') || 'limits';

@@ -15,9 +15,9 @@ const EXTENSIONS = new Set(['.yaml', '.yml', '.json']);
 /** Matches near-miss extensions, such as `a.YAML`, or `a.yaml.txt` from Notepad. */
 const NEAR_EXTENSION = /\.(?:ya?ml|json)(?:\.txt|\s+)?$/i;
 
-/** This bound is far above any hand-written set of policies. */
+/** The maximum number of policy files, far more than any hand-written set has. */
 const MAX_FILES = 1_000;
-/** Standard input may contain all of a cluster's policies, including their status. */
+/** The size limit for standard input, which may contain all of a cluster's policies with their status. */
 const MAX_INPUT_BYTES = 16 * MAX_FILE_BYTES;
 
 const MAX_NAMES_SHOWN = 10;

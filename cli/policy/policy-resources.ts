@@ -25,7 +25,7 @@ type FileResources = {
 /** Matches any policy, even one with a misspelled `apiVersion` or `kind`. */
 const OF_POLICY = /flyball|rate.?limit/i;
 
-/** A file with more errors and no policy is not YAML at all, but a README or a template. */
+/** A file with more errors than this and no policy is assumed not to be YAML, for example a README or a template. */
 const MAX_ERRORS = 10;
 
 const MOVE = 'move it away from the policies';

@@ -50,7 +50,7 @@ function toLoad(read: readonly ReadFile[], age: PolicyAge): PolicyLoad {
   const parsed = parsePolicies(data, age);
   let next = 0;
   const reports = groups.map((group) => {
-    // One result for each resource, in their order.
+    // The parser returns one result per resource, in input order.
     const results = group.map((source) => ({ source, parsed: parsed[next++] as ParsedPolicy }));
     return {
       ...reportDocument(results, sources, age),

@@ -83,7 +83,7 @@ export function errorsOf({ parsed }: YamlDocument): YamlError[] {
   return errors;
 }
 
-/** Returns the duplicate keys in a map. */
+/** Returns the keys of a map that duplicate an earlier key. */
 export function repeatedKeys({ items }: YAMLMap): Scalar[] {
   const seen = new Set<unknown>();
   const keys = items.map(({ key }) => key).filter((key) => isScalar(key));

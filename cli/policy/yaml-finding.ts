@@ -14,9 +14,11 @@ const MAX_ALIASES = 1_000;
 const MAX_NAME = 64;
 
 /**
+ * A finding, of one of these kinds:
  * - `error`: the document cannot be read.
- * - `outdated`: an earlier version accepted it. An error in a new policy; in a stored one a warning that ends in
- *   `meanwhile`. If it `misleads` and the policy is invalid, it is the cause, and the other problems are not shown.
+ * - `outdated`: syntax that only an earlier version accepted. It is an error in a new policy. In a stored policy it is
+ *   a warning, which ends with the text in `meanwhile`. If `misleads` is set and the policy is invalid, the finding is
+ *   reported as the cause, and the other problems are hidden.
  * - `warning`: valid, but possibly unintended.
  */
 export type YamlFinding = { readonly line: number; readonly message: string } & (
@@ -130,7 +132,7 @@ function keyErrors({ document, all }: Nodes): Located[] {
   return repeated.map((key) => notYaml(lineOf(document, key), 'Map keys must be unique'));
 }
 
-/** Unquoted, `*_delete` is a YAML alias for a value with the anchor `&_delete`. */
+/** Finds invalid aliases. For example, YAML reads an unquoted `*_delete` as an alias of the anchor `&_delete`. */
 function aliasErrors({ document, all }: Nodes): Located[] {
   const errors: Located[] = [];
   // `alias.resolve` would go through the whole document for each alias.
@@ -154,7 +156,10 @@ const TAG_MEANWHILE =
 /** Matches the standard YAML type tags, such as `!!str`. */
 const TYPE_TAG = /^tag:yaml\.org,2002:(?:str|int|float|bool|null|map|seq)$/;
 
-/** Unquoted, `!a && b` is the text `b` with a tag in YAML, and `! a` is `a`. A condition would lose its negation. */
+/**
+ * Finds accidental tags. YAML reads an unquoted `!a && b` as a tagged string, and `! a` as `a`, so a condition would
+ * lose its negation.
+ */
 function tagFindings({ document, all }: Nodes): YamlFinding[] {
   const tagged = all.filter(({ tag }) => tag !== undefined && !TYPE_TAG.test(tag));
   return [...new Set(tagged.map((node) => lineOf(document, node)))].map((line) => ({
@@ -165,7 +170,10 @@ function tagFindings({ document, all }: Nodes): YamlFinding[] {
   }));
 }
 
-/** In `{limit: 10,000}` the comma ends the value, and `000` is another field. */
+/**
+ * Finds numbers with thousands separators. In `{limit: 10,000}` the comma ends the value, and `000` becomes another
+ * field.
+ */
 function commaFindings({ document, all }: Nodes): YamlFinding[] {
   const values = all.flatMap((node) =>
     isMap(node) && node.flow ? node.items.map(({ value }) => value) : [],
@@ -186,7 +194,10 @@ function commaFindings({ document, all }: Nodes): YamlFinding[] {
   });
 }
 
-/** `10.000` is ten thousand in many countries. Only the source text distinguishes it from 10. */
+/**
+ * Finds numbers such as `10.000`, which means ten thousand in many countries. Only the source text distinguishes it
+ * from 10.
+ */
 function dotFindings({ document, scalars }: Nodes): YamlFinding[] {
   return scalars.flatMap((scalar): YamlFinding[] => {
     const { source, value } = scalar;
@@ -198,7 +209,10 @@ function dotFindings({ document, scalars }: Nodes): YamlFinding[] {
   });
 }
 
-/** For kubectl, unlike the YAML specification, `<<` replaces the fields above it. */
+/**
+ * Finds fields that a merge key overrides. In kubectl, unlike in the YAML specification, `<<` replaces the fields above
+ * it.
+ */
 function mergeFindings({ document, scalars }: Nodes): YamlFinding[] {
   return scalars.flatMap((key): YamlFinding[] => {
     if (!(key instanceof MergeKey) || key.replaced.length === 0) return [];

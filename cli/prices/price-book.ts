@@ -16,8 +16,9 @@ export function priceFolders(state: string | undefined, env: NodeJS.ProcessEnv):
 }
 
 /**
- * Throws a Problem (INVALID) if the file of `--prices` is not a price table. `ignored` is called with each file of saved
- * prices that cannot be used.
+ * Loads the prices. `ignored` is called for each unusable file of saved prices.
+ *
+ * @throws Problem (INVALID) if the `--prices` file is not a price table.
  */
 export async function readPriceBook(
   { prices, state }: BookSettings,

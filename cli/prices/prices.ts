@@ -301,7 +301,7 @@ function explainMissingPrice(
     : SELLERS.map(({ name }) => name).filter((name) => book.find(word, name)?.at(wallMs) !== undefined);
   if (names.length === 0)
     return `no price is known for ${quoted}, and limits in dollars deny it: run flyball prices update, or ${ADD_PRICE}`;
-  // Short names keep the line short.
+  // List the shortest names first, to keep the line short.
   const named = names.toSorted((a, b) => a.length - b.length);
   return `the price of ${quoted} depends on its provider: write PROVIDER/MODEL, such as ${JSON.stringify(`${named[0]}/${word}`)}. It has a price at ${abbreviateList(named, MAX_NAMED)}`;
 }

@@ -29,7 +29,11 @@ const HEADINGS: Readonly<Record<PriceChange['kind'], string>> = {
 /** Maximum lines per heading. `--json` prints everything. */
 const MAX_LINES = 40;
 
-/** Resolves to the exit code. Throws a Problem if there is no folder to save into. */
+/**
+ * Saves new list prices, and resolves to the exit code.
+ *
+ * @throws Problem if there is no folder to save them in.
+ */
 export async function updatePrices(
   word: string | undefined,
   settings: UpdateSettings,

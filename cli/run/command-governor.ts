@@ -47,7 +47,7 @@ async function startOwn(wish: GovernorOptions, agent: string): Promise<CommandGo
   const folder = settings.state === NO_STATE ? undefined : userStateFolder(terminal.env);
   let sidecar: Sidecar | undefined;
   const saved = new SavedDecisions(folder, (id) => sidecar?.decision(id));
-  // With a JSON summary a program reads standard error, so no notes are printed.
+  // Print no notes with a JSON summary, because a program parses standard error.
   const say = settings.summary === 'text' ? terminal.err : () => undefined;
   const notes = new LimitNotes(say, saved, state.topUps);
   const workload = workloadOf(settings, agent);

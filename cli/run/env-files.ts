@@ -18,7 +18,7 @@ export type EnvFile = {
   readonly isOfCommand: boolean;
 };
 
-/** dotenv reads the first. Bun, Next.js and Vite read both. */
+/** The default env files. dotenv reads only the first; Bun, Next.js and Vite read both. */
 const USUAL_FILES = ['.env', '.env.local'];
 
 /** Matches variables that would override or disable the proxy and CA settings of `--capture all`. */

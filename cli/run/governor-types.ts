@@ -36,8 +36,8 @@ export type CommandGovernor =
       /** Set if the sidecar runs in this process. */
       readonly sidecar?: Sidecar;
       /**
-       * Call it after the command has ended. Closes or leaves the sidecar, and resolves to the usage; undefined if that
-       * is unknown.
+       * Closes the sidecar, or disconnects from a joined one. Call it after the command has ended. Resolves to the
+       * usage, or to undefined if the usage is unknown.
        */
       leave(): Promise<readonly UsageRow[] | undefined>;
     }
@@ -52,14 +52,14 @@ export type GovernorOptions = {
     };
   readonly terminal: Terminal;
   readonly version: string;
-  /** See StandaloneOptions. */
+  /** Passed to `startStandalone`: see `StandaloneOptions`. */
   readonly savesRecords?: boolean;
-  /** See StandaloneOptions. */
+  /** Passed to `startStandalone`: see `StandaloneOptions`. */
   readonly flagPolicy?: StandaloneOptions['flagPolicy'];
-  /** See StandaloneOptions. */
+  /** Passed to `startStandalone`: see `StandaloneOptions`. */
   readonly capture?: StandaloneOptions['capture'];
-  /** See StandaloneOptions. */
+  /** Passed to `startStandalone`: see `StandaloneOptions`. */
   readonly heldKeys?: StandaloneOptions['heldKeys'];
-  /** See StandaloneOptions. */
+  /** Passed to `startStandalone`: see `StandaloneOptions`. */
   readonly matches?: StandaloneOptions['matches'];
 };

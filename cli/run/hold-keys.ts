@@ -1,4 +1,4 @@
-// `flyball run --hold-keys`: takes the providers' API keys out of the command's environment, for its sidecar to hold.
+// `flyball run --hold-keys`: moves the providers' API keys from the command's environment into its sidecar.
 
 import { randomBytes } from 'node:crypto';
 import { CATALOG } from '../../core/providers/catalog.ts';
@@ -118,7 +118,10 @@ function createPlaceholder(): string {
   return `${randomBytes(16).toString('hex')}-${KEY_PLACEHOLDER}`;
 }
 
-/** Replaces the keys inside all values. A short key, such as `none`, may be an ordinary word there. */
+/**
+ * Replaces copies of the keys inside all variable values. Short keys such as `none` are skipped, because they may be
+ * ordinary words.
+ */
 function withoutCopies(env: NodeJS.ProcessEnv, placeholders: ReadonlyMap<string, string>): NodeJS.ProcessEnv {
   const unique = [...placeholders]
     .filter(([key]) => key.length >= MIN_UNIQUE_LENGTH)
@@ -157,7 +160,10 @@ function warnIfUnusable(
   return [`calls with ${variable} will be rejected${cause}`];
 }
 
-/** Capture also covers regional AWS endpoints, and the hosts set in the environment. */
+/**
+ * Whether calls with this provider's key are captured. Capture also covers regional AWS endpoints, and the hosts set in
+ * the environment.
+ */
 function isCapturedWithKey(provider: Provider, env: NodeJS.ProcessEnv): boolean {
   const isInEnvironment = provider.catalog?.hostVariables?.every((name) => env[name]);
   return ownOriginsOf(provider).length > 0 || provider.isSigned === true || isInEnvironment === true;

@@ -1,5 +1,6 @@
-// `flyball run --join URL`: uses the sidecar of a `flyball serve`. It will receive the command's prompts and keys. So
-// it must be on this machine or behind a relay, must be Flyball, and must forward to the same upstreams as before.
+// `flyball run --join URL`: uses the sidecar of a `flyball serve`. That sidecar receives the command's prompts and API
+// keys, so it must be on this machine or behind a relay, must be Flyball, and must forward to the upstreams that the
+// command would otherwise call.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { isMap } from '../../core/common/plain-value.ts';
@@ -26,14 +27,15 @@ export type JoinedSidecar = {
   /** One warning line for each provider that the command uses but the sidecar does not govern. */
   readonly warnings: string;
   /**
-   * The agent's usage since it joined, including other processes of that name. Undefined if the sidecar is unavailable.
+   * Resolves to the agent's usage since it joined, including other processes with the same agent name, or to undefined
+   * if the sidecar is unavailable.
    */
   usage(): Promise<readonly UsageRow[] | undefined>;
 };
 
 export type JoinResult =
   | { readonly kind: 'joined'; readonly joined: JoinedSidecar }
-  /** Each problem is one sentence. */
+  /** The sidecar cannot be joined. Each problem is a one-sentence message. */
   | { readonly kind: 'rejected'; readonly problems: readonly string[] };
 
 type JoinOptions = {
@@ -116,7 +118,7 @@ function rejected(...problems: readonly string[]): JoinResult {
 /** Recognizes a sidecar by the version in the field `flyball`. */
 function toAbout(body: unknown): AboutView | undefined {
   if (!isMap(body) || typeof body.flyball !== 'string' || !isMap(body.upstreams)) return undefined;
-  return body as AboutView; // The rest is read only from a sidecar of the same version.
+  return body as AboutView; // The cast is safe: the other fields are read only if the sidecar has the same version.
 }
 
 /** Returns an error if the joined sidecar would send this provider's calls to a different upstream. */
@@ -144,7 +146,8 @@ function isHere({ hostname }: URL): boolean {
 
 async function readUsage(asAgent: URL): Promise<UsageView | undefined> {
   const fetched = await getView(asAgent, '/v1/usage');
-  return fetched.kind === 'answered' ? (fetched.body as UsageView) : undefined; // The sidecar has our version.
+  // The cast is safe: the sidecar has the same version as this process.
+  return fetched.kind === 'answered' ? (fetched.body as UsageView) : undefined;
 }
 
 async function usageSince(
@@ -181,7 +184,8 @@ function subtract(rows: readonly UsageRow[], earlier: readonly UsageRow[]): Usag
       refused: row.refused - past.refused,
       refusals: Object.fromEntries(
         Object.entries(row.refusals).flatMap(([name, count]) => {
-          const more = count - (past.refusals[name as keyof typeof past.refusals] ?? 0); // Both have the same key type.
+          // The cast is safe: both objects have the same key type.
+          const more = count - (past.refusals[name as keyof typeof past.refusals] ?? 0);
           return more > 0 ? [[name, more]] : [];
         }),
       ),

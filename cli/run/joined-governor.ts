@@ -60,7 +60,7 @@ async function joinSidecar(
 async function joinTeam(server: URL, wish: GovernorOptions, agent: string): Promise<CommandGovernor> {
   const { settings, terminal } = wish;
   const { startRelay } = await import('../../sidecar/front-ends/team/relay.ts');
-  // With a JSON summary a program reads standard error, so no notes are printed.
+  // Print no notes with a JSON summary, because a program parses standard error.
   const say = (sentence: string): unknown =>
     settings.summary === 'text' && terminal.err(`flyball: ${sentence}\n`);
   const relay = await startRelay(server, settings, say).catch(toProblem);

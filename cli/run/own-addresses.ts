@@ -10,7 +10,10 @@ import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { parseBaseUrl } from '../serve/environment.ts';
 import type { EnvFile } from './env-files.ts';
 
-/** A base URL. `file` is undefined if it is in the environment, and `url` if it is not valid. */
+/**
+ * A base URL setting. `file` is undefined if the setting comes from the environment. `url` is undefined if the value is
+ * invalid.
+ */
 export type OwnAddress = {
   readonly provider: string;
   readonly variable: string;

@@ -34,7 +34,7 @@ type EndedRun = Pick<Coverage, 'unmatchedPolicies'> & {
   readonly end: ChildEnd;
   readonly heading: string;
   readonly capture: CaptureMode;
-  /** The usage of the run, or undefined if the joined sidecar is gone. */
+  /** The usage of the run, or undefined if the joined sidecar is no longer reachable. */
   readonly usage: readonly UsageRow[] | undefined;
   readonly hosts: ContactedHosts;
 };

@@ -1,4 +1,4 @@
-// Where a run's own sidecar keeps its budgets, and what the user needs to know about that.
+// Chooses where a run's own sidecar stores its budgets, and builds the related warnings.
 
 import type { Policy } from '../../core/policy/policy.ts';
 import type { BudgetFolder } from '../../sidecar/state/persistent-usage.ts';
@@ -45,7 +45,8 @@ export function runStateOf(
 
 function toBudgetFlags(state: string | undefined): string {
   if (state === undefined) return '';
-  // Without the pid, the command would find a saved budget of the same name once this run has ended.
+  // Include the pid. Without it, `flyball budget` would change a saved budget of the same name after this run has
+  // ended.
   return state === NO_STATE ? ` --pid ${process.pid}` : ` --state ${toShellWord(state)}`;
 }
 

@@ -275,7 +275,7 @@ function usageProblem({ settings, given, rest, terminal }: RunInvocation): strin
     return '--forward-proxy: a team server is no proxy for other machines; leave it out';
   if (settings.join !== undefined && settings.forwardProxy && settings.capture === 'all')
     return `${given.get('capture')}: with --join, all cannot be combined with --forward-proxy; leave one of them out`;
-  // An empty variable is more likely a mistake in a script than the wish to run without limits.
+  // An empty variable is more likely a mistake in a script than a request to run without limits.
   const needsPolicies = terminal.env[TABLE.policies.env] === '';
   if (settings.join === undefined)
     return settingsProblem(given, needsPolicies) ?? pageProblem(settings.open ? '--open' : undefined, given);

@@ -66,7 +66,7 @@ function mayCallAws(env: NodeJS.ProcessEnv): boolean {
   return env.HOME !== undefined && existsSync(join(env.HOME, '.aws'));
 }
 
-/** Built lazily: loading the locale data takes 50 ms and some memory. */
+/** Builds the default hint lazily, because loading the locale data takes 50 ms and some memory. */
 function usualLead(): string {
   const names = new Intl.ListFormat('en-GB', { type: 'disjunction' }).format(VARIABLES);
   return `an agent must read its address from ${names}`;

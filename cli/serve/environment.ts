@@ -162,7 +162,7 @@ export function findBedrockFix(
   return isJoined ? joinedFix(runtime, url) : flagFix(runtime.name, url) + AWS_FIXES.credentials;
 }
 
-/** For a hint only: the agent's code may choose another region. */
+/** Guesses the provider's URL. Use it only in hints, because the agent's code may choose another region. */
 function likelyUrl({ name }: ProviderAddress, env: NodeJS.ProcessEnv): string {
   if (name !== 'bedrock') return 'URL';
   // AWS SDKs prefer this endpoint to the regional one.
@@ -177,7 +177,7 @@ function likelyUrl({ name }: ProviderAddress, env: NodeJS.ProcessEnv): string {
 
 /** Parses the value of a base URL variable into an upstream URL. Returns undefined if it is invalid. */
 export function parseBaseUrl(provider: ProviderAddress, value: string): URL | undefined {
-  // Only the program that reads an env file knows how it expands references.
+  // Treat a value with `$` as invalid: how variable references expand depends on the program that reads the env file.
   const found = value.includes('$')
     ? undefined
     : urlOf(provider, { [provider.baseUrlVariables[0] ?? '']: value });
@@ -266,7 +266,9 @@ export function grpcEnvironment(target: string | undefined): NodeJS.ProcessEnv {
   return target === undefined ? {} : { FLYBALL_GRPC: target };
 }
 
-/** SDKs append the version; some users write it into the base URL themselves. */
+/**
+ * Removes a trailing API version from a URL. SDKs append the version, but some users also include it in the base URL.
+ */
 function withoutVersion(url: URL, version: string): URL {
   const href = trimmed(url.href);
   return new URL(href.endsWith(version) ? href.slice(0, href.length - version.length) : href);

@@ -63,15 +63,15 @@ export type StandaloneOptions = {
   readonly savesRecords?: boolean | undefined;
   /** A policy that applies in addition to the policy files. */
   readonly flagPolicy?: PolicyFile | undefined;
-  /** See SidecarParts. */
+  /** Passed to the sidecar: see `SidecarParts`. */
   readonly budgets?: BudgetFolder | undefined;
-  /** See SidecarParts. */
+  /** Passed to the sidecar: see `SidecarParts`. */
   readonly measuresCacheLoss?: boolean | undefined;
-  /** See SidecarParts. */
+  /** Passed to the sidecar: see `SidecarParts`. */
   readonly team?: SidecarParts['team'];
-  /** See SidecarParts. */
+  /** Passed to the sidecar: see `SidecarParts`. */
   readonly capture?: SidecarParts['capture'];
-  /** See SidecarParts. */
+  /** Passed to the sidecar: see `SidecarParts`. */
   readonly heldKeys?: SidecarParts['heldKeys'];
   /** Receives the active policies and every decided call. */
   readonly matches?: PolicyMatches | undefined;
@@ -266,7 +266,7 @@ export function logOf(terminal: Terminal, form: StandaloneOptions['logForm']): S
     : createLog({ process: 'sidecar', level: 'warn', writer: writerOf(terminal) });
 }
 
-/** Without paths and flags there are no policies, and calls are only measured. */
+/** Returns the policy source. Without policy paths or limit flags it is empty, and calls are only measured. */
 function sourceOf({ settings: { policies = [] }, flagPolicy }: StandaloneOptions): PolicySource {
   const fixed = flagPolicy === undefined ? [] : [flagPolicy];
   if (policies.length + fixed.length > 0)

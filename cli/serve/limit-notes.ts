@@ -41,7 +41,7 @@ export class LimitNotes {
   readonly #namedAtMs = new Map<string, number>();
   /** When each restricted tool was last reported. Entries expire after a minute. */
   readonly #toolNamedAtMs = new Map<string, number>();
-  /** Each cheaper model of a budget is reported once. */
+  /** The fallback models that have been reported. Each is reported once per budget. */
   readonly #namedModels = new Set<string>();
   readonly #namedNotes = new Set<string>();
 
@@ -82,7 +82,10 @@ export class LimitNotes {
     return describeModelChange(change);
   }
 
-  /** Each outcome of a budget is reported once, and again after a note was withdrawn. */
+  /**
+   * Describes the budget note sent to a model. Each outcome is reported once per budget, and again after a note was
+   * withdrawn.
+   */
   #nameNote({ budgetNote: note }: LimitedCall): string | undefined {
     if (note === undefined) return undefined;
     const name = `${note.policy} ${note.limit} ${note.outcome}`;

@@ -12,9 +12,9 @@ import type { ConcludedCall } from '../../sidecar/call/call-observer.ts';
 type Matcher = (call: Call) => boolean;
 
 /**
- * A call matches a policy that selects its agent if one of the policy's limits applies to it or to another model that
- * it can run, or if it is a tool call and the policy has tool rules. A policy with bounds on sessions, or without limits
- * and tool rules, matches every call.
+ * Tracks which policies have matched a call. A policy must select the call's agent. It then matches if one of its
+ * limits applies to the call or to an alternative model that the call can use, or if it has tool rules and the call is
+ * a tool call. A policy with session limits, or with neither limits nor tool rules, matches every call.
  */
 export class PolicyMatches {
   readonly #matched = new Set<string>();
@@ -38,7 +38,7 @@ export class PolicyMatches {
     );
   }
 
-  /** Call it for every decision, whether the call was allowed, denied or abandoned. */
+  /** Records a decision. Call it for every call, whether allowed, denied or abandoned. */
   decided(result: ConcludedCall): void {
     if (this.#unmatched.size === 0) return;
     const involved = involvedPolicies(result);
@@ -55,7 +55,10 @@ export class PolicyMatches {
   }
 }
 
-/** The labels of the policies that charged, held or denied a call. They may have matched only its fallback or helper. */
+/**
+ * Returns the labels of the policies that charged, held or denied a call. Such a policy may have matched only the
+ * call's fallback or helper model.
+ */
 function involvedPolicies({ charged, denial, shadow, waited }: ConcludedCall): string[] {
   const rules = [...((charged?.chain.whole ?? charged?.chain)?.rules ?? []), waited.heldBy ?? []].flat();
   const violations = [denial, shadow].flatMap((each) => each?.violations ?? []);

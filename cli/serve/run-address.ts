@@ -18,7 +18,7 @@ export function publishRunAddress(url: string, temp?: string): () => void {
     writeFileSync(file, url);
     return () => rmSync(file, { force: true });
   } catch {
-    // Without a writable /tmp the run continues, and `flyball mcp` needs FLYBALL_URL.
+    // If /tmp is not writable, the run continues, but `flyball mcp` then needs FLYBALL_URL.
     return () => undefined;
   }
 }
@@ -34,7 +34,7 @@ export function findRunAddress(first = process.ppid, temp?: string): string | un
       pid = facts.parent;
     }
   } catch {
-    // There is no /tmp, or an ancestor has ended.
+    // Ignore errors: /tmp does not exist, or an ancestor process has exited.
   }
   return undefined;
 }

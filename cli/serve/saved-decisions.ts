@@ -64,7 +64,7 @@ export class SavedDecisions {
       if ((statSync(newer, { throwIfNoEntry: false })?.size ?? 0) > MAX_FILE_BYTES) renameSync(newer, older);
       appendFileSync(newer, lines.map((line) => `${JSON.stringify(line)}\n`).join(''), { mode: 0o600 });
     } catch {
-      // Only `flyball explain` needs these lines, and it reports a missing decision.
+      // Ignore write errors: only `flyball explain` needs these lines, and it reports a missing decision.
     }
   }
 }

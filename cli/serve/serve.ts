@@ -86,7 +86,7 @@ export const serve: Command<typeof TABLE> = {
   },
 };
 
-/** `lines` are startup messages about the team server port. */
+/** A started sidecar. `lines` are the startup messages about the team server's port. */
 type Started = { readonly kind: 'started'; readonly sidecar: Sidecar; readonly lines?: string };
 type Start = Started | Extract<StandaloneStart, { kind: 'failed' }>;
 
@@ -133,7 +133,7 @@ async function start({
     : { ...started, ...(await team.open(started.sidecar)) };
 }
 
-/** Resolves to the exit code. */
+/** Serves until a stop signal arrives, and resolves to the exit code. */
 async function serveUntilStopped(
   { sidecar, lines = '' }: Started,
   settings: SettingsOf<typeof TABLE>,

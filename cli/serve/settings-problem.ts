@@ -41,7 +41,10 @@ function controlProblem(given: ReadonlyMap<string, string>): string | undefined 
     : '--control-cert and --control-key belong together: give both';
 }
 
-/** These settings suggest that users are verified, so it is an error to set them without keys. */
+/**
+ * Returns an error if user token settings are given without --user-keys, because they would wrongly suggest that users
+ * are verified.
+ */
 function tokenProblem(given: ReadonlyMap<string, string>): string | undefined {
   const ineffective = originsOf(given, FOR_TOKENS);
   return given.has('userKeys') || ineffective === ''

@@ -21,7 +21,7 @@ export function sharedBudgetFolder(terminal: Terminal, occasion: 'run' | 'start'
   return {
     path: userStateFolder(terminal.env),
     forgotten: ({ message }) => {
-      // A second start attempt on other ports fails in the same way.
+      // Warn only once: a second start attempt on other ports fails in the same way.
       if (!isReported) terminal.err(`flyball: warning: budgets are reset at each ${occasion}: ${message}\n`);
       isReported = true;
     },

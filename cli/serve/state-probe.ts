@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { within } from '../../lib/runtime/within.ts';
 import { EXIT } from '../command/command.ts';
 
-/** Long enough for a network folder to be mounted on first use. */
+/** The probe timeout, which is long enough for a network folder to be mounted on first use. */
 const ANSWER_MS = 10_000;
 
 const FIX = 'give another folder as --state DIR, or --state none';
@@ -27,7 +27,7 @@ export async function probeStateFolder(folder: string | undefined): Promise<stri
   return pipe && `${join(folder, pipe.name)} is a pipe, not a file; remove it, or ${FIX}`;
 }
 
-/** A normal Node exit would wait for the thread that is blocked on the folder. */
+/** Forces the process to exit. A normal Node exit would wait for the thread that is blocked on the folder. */
 function exitPastBlockedThread(): void {
   process.execve?.(process.execPath, [process.execPath, '--eval', `process.exit(${EXIT.failed})`], {});
 }

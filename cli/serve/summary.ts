@@ -28,7 +28,10 @@ export function toSummaryForm(setting: SummaryForm | 'github'): SummaryForm {
   return setting === 'github' ? 'text' : setting;
 }
 
-/** `heading` is printed above the table. `exitCode` and the entries of `more` are fields of the JSON. */
+/**
+ * Renders the summary. In text form, `heading` is printed above the table. In JSON form, `exitCode` and the entries of
+ * `more` become fields.
+ */
 export function renderSummary(
   form: SummaryForm,
   usage: readonly UsageRow[],

@@ -75,7 +75,9 @@ type Settings = Invocation<typeof TABLE>['settings'];
 
 type Result = { readonly report: PrintedReport; readonly json: object } | { readonly problem: string };
 
-/** The exit code is 0 even if calls would be denied, and 1 if there is nothing to simulate. */
+/**
+ * The `simulate` command. It exits with 0 even if calls would be denied, and with 1 if there is nothing to simulate.
+ */
 export const simulate: Command<typeof TABLE> = {
   name: 'simulate',
   summary: 'what a policy would have held or denied, and what a runaway would cost',

@@ -19,7 +19,7 @@ import { SimulatedSidecar } from './simulated-sidecar.ts';
 export type ReplayOptions = {
   readonly policies: readonly Policy[];
   readonly prices: Prices;
-  /** See `createClientHolds`. */
+  /** The timeout that model clients declare: see `createClientHolds`. */
   readonly clientTimeoutMs: number;
 };
 
@@ -46,7 +46,8 @@ export type Replay = {
   readonly firstMs: number;
   readonly lastMs: number;
   /**
-   * `process` if the logs have one namespace and no policy is in it. The policies then apply as under `flyball run`.
+   * The scope in which policies apply. It is `process`, as under `flyball run`, if the logs have a single namespace and
+   * no policy is in that namespace.
    */
   readonly reach: Reach;
 };
@@ -59,8 +60,9 @@ const NO_ARGUMENTS = {};
 const NO_USE: SimulatedUse = { usage: undefined, costMicros: 0, durationMs: 0, isSent: true };
 
 /**
- * Replays the logs, or returns undefined if they contain no allowed calls. Throws a Problem (NOT_FOUND) for a file that
- * cannot be read.
+ * Replays the logs, or returns undefined if they contain no allowed calls.
+ *
+ * @throws Problem (NOT_FOUND) for a file that cannot be read.
  */
 export async function replayLogs(
   paths: readonly string[],
@@ -106,7 +108,10 @@ class Player {
   readonly #first: Arrival;
   readonly #holdOf: ReturnType<typeof createClientHolds>;
   readonly #ofCluster: Reading;
-  /** A second replay, kept while the logs may come from one `flyball run`, where policies apply in any namespace. */
+  /**
+   * A second replay in which policies apply regardless of namespace. It is maintained as long as the logs could come
+   * from a single `flyball run`.
+   */
   #ofProcess: Reading | undefined;
   #lastMs: number;
   #callers = 0;
@@ -182,7 +187,7 @@ function toCall(line: DecisionLine): Call {
     path: '',
     inputTokens: 0,
     maxOutputTokens: 0,
-    // Unknown arguments would be denied by `restrictedActions`, as if they were unreadable.
+    // Use empty arguments: `restrictedActions` would treat unknown arguments as unreadable and deny the call.
     args: NO_ARGUMENTS,
   };
 }

@@ -39,7 +39,7 @@ export function toReplayReport(replay: Replay, options: ReplayOptions): PrintedR
   };
 }
 
-/** docs/reference/files.md#json-of-simulate lists the fields. */
+/** Converts a replay to JSON. The fields are listed in docs/reference/files.md#json-of-simulate. */
 export function toReplayJson(replay: Replay, options: ReplayOptions): object {
   const { sums, counts, firstMs, lastMs } = replay;
   const toJson = <Of extends Figures>({ firstMs: atMs, ...figures }: Of): object => ({

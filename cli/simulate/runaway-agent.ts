@@ -31,7 +31,7 @@ export type Runaway = {
   readonly outputTokens: number;
   /** How long the model takes for each response. */
   readonly callMs: number;
-  /** See `createClientHolds`. */
+  /** The timeout that the agent's client declares: see `createClientHolds`. */
   readonly clientTimeoutMs: number;
 };
 
@@ -208,7 +208,7 @@ class RunawayAgent {
   #outlook(): RunawayCourse['outlook'] {
     const ends = [...this.#limits.values()].flatMap((rule) => {
       const { calendar } = rule.shape;
-      // A paced budget lasts until the end of its period.
+      // A paced budget is not exhausted before the end of its period.
       if (
         calendar === undefined ||
         rule.headStartPercent !== undefined ||
@@ -262,8 +262,8 @@ class RunawayAgent {
   }
 
   /**
-   * Schedules the retry. `denial` is undefined for a quarantine, which always ends. A denial without a wait would deny
-   * every retry, so none is simulated.
+   * Schedules the retry after a denial. `denial` is undefined for a quarantine, which is always temporary. A denial
+   * without a retry time is permanent, so no retry is simulated.
    */
   #denied(moment: RunawayEvent, denial: Denial | undefined, waitMs: number): void {
     this.#firsts.denied ??= moment;

@@ -17,7 +17,7 @@ import {
   timeZoneOf,
 } from './runaway-agent.ts';
 
-/** `courses` has at least one entry. */
+/** The result of a runaway simulation. `courses` has at least one entry. */
 export type PlayedRunaway = {
   readonly policies: readonly Policy[];
   readonly runaway: Runaway;
@@ -61,7 +61,7 @@ export function toRunawayReport(played: PlayedRunaway): PrintedReport {
   };
 }
 
-/** docs/reference/files.md#json-of-simulate lists the fields. */
+/** Converts a simulation to JSON. The fields are listed in docs/reference/files.md#json-of-simulate. */
 export function toRunawayJson(played: PlayedRunaway): object {
   const { policies, runaway, callMicros, courses } = played;
   return {

@@ -50,7 +50,9 @@ type RunningCall = {
   readonly endMs: number;
 };
 
-/** A week has 120,000 sweeps, so each visits fewer keys than in a sidecar. */
+/**
+ * The decider's bounds. A simulated week has 120,000 sweeps, so each sweep visits fewer keys than in a real sidecar.
+ */
 const BOUNDS = { ...DECIDER_BOUNDS, sweptAtOnce: 512 };
 
 const ignore = (): void => undefined;
@@ -205,7 +207,10 @@ export class SimulatedSidecar {
     }
   }
 
-  /** A sidecar renews a reservation every second. Here ticks are skipped, so it must last until the call ends. */
+  /**
+   * Extends a reservation until its call ends. A real sidecar renews it every second, but the simulation skips those
+   * ticks.
+   */
   #keepReserved({ allowed, endMs }: RunningCall): void {
     allowed.expireAfter(endMs - this.time.nowMs() + 1);
   }
@@ -234,7 +239,10 @@ function createRunawayWatch({ active }: Governor, clock: VirtualTime, onEvent: (
   });
 }
 
-/** Runaways are held before any limit is checked, so that cause comes first. */
+/**
+ * Returns how long a call was held, and the cause. Runaway throttling happens before any limit is checked, so it takes
+ * precedence.
+ */
 function holdOf({ heldMs, heldBy, heldFor }: Waited): { heldMs: number; heldBy: OutcomeCause | undefined } {
   return {
     heldMs,

@@ -9,8 +9,9 @@ const ignore = (): void => undefined;
 const NO_LOG: Log = { debug: ignore, info: ignore, warn: ignore, error: ignore };
 
 /**
- * Reads the prices that a sidecar would use today with this `--prices`. Throws a Problem (INVALID) if the file is not a
- * price table.
+ * Reads the prices that a sidecar would use today with this `--prices`.
+ *
+ * @throws Problem (INVALID) if the file is not a price table.
  */
 export async function readSimulationPrices(file: string | undefined, env = process.env): Promise<Prices> {
   return new Prices(

@@ -196,7 +196,11 @@ export const stops = adminCommand({
   },
 });
 
-/** Applies a stop or a resume. Resolves to false if a resume found nothing to lift; rejects with a Problem. */
+/**
+ * Applies a stop or a resume. Resolves to false if a resume found nothing to lift.
+ *
+ * @throws Problem on failure.
+ */
 export async function applyStop(
   admin: StopAdmin,
   action: StopAction,

@@ -13,7 +13,12 @@ import { checkAnswered, findLocalSidecars, type LocalSidecar } from '../confirm/
 
 export type StopAdmin = Pick<Admin, 'stops' | 'stopHistory' | 'stop'>;
 
-/** Throws a Problem if the user has no state folder. Every method rejects with a Problem that includes a fix. */
+/**
+ * Creates the admin client for local stops.
+ *
+ * @throws Problem if the user has no state folder.
+ * @throws Problem (as a rejection) from any method. The message includes the fix.
+ */
 export function machineStops(terminal: Terminal): StopAdmin {
   const folder = userStateFolder(terminal.env);
   if (folder === undefined)

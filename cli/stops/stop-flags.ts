@@ -56,7 +56,7 @@ export const END_FLAGS = {
   },
 } as const;
 
-/** A target is named by flags, not by a positional argument. */
+/** Rejects positional arguments, because a target is specified with flags. */
 export const NO_TARGET_ARGUMENT: Positionals<typeof TARGET_FLAGS> = {
   max: 0,
   includesRest: true,
@@ -66,7 +66,11 @@ export const NO_TARGET_ARGUMENT: Positionals<typeof TARGET_FLAGS> = {
       : 'Put a value with spaces or * in quotes',
 };
 
-/** Throws a Problem (INVALID) unless the flags specify a valid target. */
+/**
+ * Parses the target of a stop.
+ *
+ * @throws Problem (INVALID) unless the flags specify a valid target.
+ */
 export function readTarget(flags: SettingsOf<typeof TARGET_FLAGS>): StopTarget {
   const named = TARGET_PARTS.filter((part) => flags[part] !== undefined);
   if (flags.everything && named.length > 0)
@@ -96,9 +100,10 @@ function readKey(globs: Iterable<readonly [string, string]> = []): string {
 }
 
 /**
- * Throws a Problem (INVALID) for pasted typographic characters, which would make the stop match nothing. Applies only
- * to new stops, so that those created by earlier versions can still be lifted. Users and sessions may contain any
- * character.
+ * Checks the flags for pasted typographic characters, which would make the stop match nothing. Applies only to new
+ * stops, so that stops created by earlier versions can still be lifted. Users and sessions may contain any character.
+ *
+ * @throws Problem (INVALID) if it finds such a character.
  */
 export function checkTyping(flags: SettingsOf<typeof TARGET_FLAGS>): void {
   for (const part of ['namespace', 'agent', 'tool'] as const) {
@@ -131,7 +136,11 @@ function readGlob(part: string, glob = ''): string {
   return glob;
 }
 
-/** Throws a Problem (INVALID) for an expiry that is not in the future, and for a reason that is too long. */
+/**
+ * Parses the expiry and reason of a stop.
+ *
+ * @throws Problem (INVALID) if the expiry is not in the future, or the reason is too long.
+ */
 export function readEnd(
   flags: SettingsOf<typeof END_FLAGS>,
   wallMs: number,

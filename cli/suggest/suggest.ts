@@ -110,7 +110,11 @@ type Prediction = { readonly report: PrintedReport; readonly json: object | null
 const READ_ONCE = unpredicted('The log could not be read a second time. Give it as a file, not as a pipe.');
 const NOT_VALID = unpredicted('The log has amounts that no policy can have. `flyball check` names them.');
 
-/** Prints the suggestion, and resolves to the exit code. Throws a Problem for a file that cannot be read. */
+/**
+ * Prints the suggestion, and resolves to the exit code.
+ *
+ * @throws Problem for a file that cannot be read.
+ */
 export async function suggestFrom(
   { paths, command, empty }: SuggestionSource,
   settings: SettingsOf<typeof SUGGEST_SETTINGS>,
@@ -204,7 +208,10 @@ function lossWarnings({ unsettled, keysLeftOut }: ProfileCounts): string[] {
   ];
 }
 
-/** As a Unix time in seconds this is in 2001, and ten times this value is later than any real log. */
+/**
+ * The threshold for detecting timestamps in seconds. As a Unix time in seconds it falls in 2001, and ten times this
+ * value is later than any real log.
+ */
 const LEAST_SECONDS = 1e9;
 
 function timeWarnings({ firstMs, lastMs }: ObservedLog): string[] {
@@ -286,7 +293,10 @@ function toSeenJson(unit: Unit, seen: UseDistribution): object {
   return { agent, windows, keys, p50: amount(p50), p99: amount(p99), max: amount(max), thin: isThin(seen) };
 }
 
-/** `documents`: the YAML of one policy for each namespace. Throws a Problem for a file that cannot be read. */
+/**
+ * Predicts the effect of the suggested policies. `documents` has the YAML of one policy per namespace. Throws a Problem
+ * if a file cannot be read.
+ */
 async function predictSuggested(
   documents: ReadonlyMap<string, string>,
   paths: readonly string[],
@@ -314,7 +324,7 @@ function withPrediction(yaml: string, prediction: PrintedReport, columns: number
   return `${yaml}\n${lines.map((line) => `${`# ${line}`.trimEnd()}\n`).join('')}`;
 }
 
-/** `warnings` must not contain client-supplied text. */
+/** Renders the suggestion as Markdown. `warnings` must not contain client-supplied text. */
 function suggestionMarkdown(
   yaml: string,
   { headline, blocks }: PrintedReport,

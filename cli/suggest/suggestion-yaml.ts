@@ -24,7 +24,7 @@ const PER: Readonly<Record<KeyKind, string>> = {
   model: '[agent, model]',
 };
 
-/** A namespace that does not match is omitted from the policy. */
+/** Matches a valid namespace name. An invalid namespace is omitted from the policy. */
 const NAMESPACE = /^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/;
 
 /** Renders one policy. `origin` becomes its first comment. */
@@ -54,7 +54,7 @@ export function isThin({ windows }: UseDistribution): boolean {
 function limitLines({ name, kind, kinds, unit, bound }: SuggestedLimit): string[] {
   const lines = [`  - name: ${name}`, `    per: ${PER[kind]}`, `    unit: ${unit}`];
   if (kinds.length > 0) lines.push(`    match: {kinds: [${kinds.join(', ')}]}`);
-  // The log records actual usage. Strict reserves output caps, which the log does not record.
+  // Use `Learned`, because the log records actual usage. `Strict` reserves output caps, which the log does not record.
   if (unit === 'USD') lines.push('    reserve: Learned');
   if (bound.kind === 'max')
     return [...lines, `    # at once: ${seenText(unit, bound.seen)}`, `    max: ${bound.max}`];

@@ -29,13 +29,19 @@ export type TeamServer = {
   /** Pass this to the sidecar when starting it. */
   readonly parts: NonNullable<SidecarParts['team']>;
   /**
-   * Serves other machines, until the returned sidecar is closed. `lines` describe where prompts are sent. Closes the
-   * sidecar and throws a Problem if the address is not available.
+   * Starts serving remote clients, until the returned sidecar is closed. `lines` are messages about where prompts are
+   * sent.
+   *
+   * @throws Problem if the address is not available. The sidecar is closed first.
    */
   open(sidecar: Sidecar): Promise<{ readonly sidecar: Sidecar; readonly lines: string }>;
 };
 
-/** Reads the credentials, and from now on reopens the decision log on SIGHUP. Throws a Problem (INVALID). */
+/**
+ * Reads the credentials, and installs a SIGHUP handler that reopens the decision log.
+ *
+ * @throws Problem (INVALID) if the credentials are unusable.
+ */
 export async function prepareTeamServer(
   address: HostPort,
   settings: Settings,
@@ -91,7 +97,8 @@ export async function prepareTeamServer(
 async function describe({ host, port }: HostPort, settings: Settings, sidecar: Sidecar): Promise<string> {
   const url = `https://${writeHostPort({ host: ['*', '0.0.0.0', '::'].includes(host) ? hostname() : host, port })}`;
   const about = await getView(new URL(`http://127.0.0.1:${sidecar.port}`), '/v1/about');
-  const upstreams = about.kind === 'answered' ? (about.body as AboutView).upstreams : {}; // It is our own.
+  // The cast is safe: the response comes from this process's own sidecar.
+  const upstreams = about.kind === 'answered' ? (about.body as AboutView).upstreams : {};
   const credential = settings.userKeys === undefined ? '--cert FILE --key FILE' : '--token FILE';
   return [
     'The prompts, answers and API keys of the team pass through this machine, and go on to:',

@@ -25,7 +25,7 @@ const ALGORITHMS: Readonly<Record<string, string>> = {
   secp521r1: 'ES512',
 };
 
-/** Prints one token. */
+/** The `token` command, which prints one signed token. */
 export const token: Command<typeof TABLE> = {
   name: 'token',
   summary: 'sign a token for a member of a team server',

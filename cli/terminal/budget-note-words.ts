@@ -1,4 +1,4 @@
-// Describes what a model was told about its budget, or why it was not.
+// Describes the budget note that was sent to a model, or why none was sent.
 
 import type { BudgetNote } from '../../core/budget-notes/budget-note.ts';
 import { limitLabel } from '../../core/denial/denial.ts';

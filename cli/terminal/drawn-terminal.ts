@@ -7,8 +7,8 @@ import { spawnSync } from 'node:child_process';
 const MAX_KEPT = 100;
 
 /**
- * Querying the terminal starts a process, so "is drawing" is cached for this long. "Is not drawing" is never cached:
- * the command may begin to draw at any time.
+ * How long to cache the result that the command is drawing, because querying the terminal starts a process. A negative
+ * result is never cached, because the command may begin to draw at any time.
  */
 const REUSE_MS = 200;
 

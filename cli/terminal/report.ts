@@ -77,7 +77,7 @@ function shown<Item>(items: readonly Item[], write: (item: Item) => string): str
   return items.slice(0, MAX_SHOWN).map(write);
 }
 
-/** An indented block needs no fence, so no line can end it. */
+/** Formats lines as an indented code block. Unlike a fenced block, it cannot be terminated by its content. */
 function codeLines(lines: readonly string[]): string[] {
   return lines.map((line) => `    ${toPrintable(line, MAX_CODE_LINE)}`);
 }
@@ -86,7 +86,10 @@ function rest({ length }: readonly unknown[], allRows = '`flyball simulate --jso
   return length > MAX_SHOWN ? [`And ${toCount(length - MAX_SHOWN)} more: ${allRows} has all.`] : [];
 }
 
-/** GitHub renders the text between two dollar signs as a formula, and strikes out the text between two tildes. */
+/**
+ * Escapes prose for GitHub, which renders text between two dollar signs as a formula and strikes out text between two
+ * tildes.
+ */
 function prose(text: string): string {
   return text.replaceAll(/`[^`]*`|[$~]/g, (found) => (found.length === 1 ? `\\${found}` : found));
 }

@@ -33,14 +33,17 @@ export function takeScreen({ out, size }: Pick<Terminal, 'out' | 'size'>): Scree
   };
 }
 
-/** After a full line the cursor stays on the last character, which clearing would erase. */
+/**
+ * Renders a line. A full-width line is not followed by a clear sequence, because the cursor stays on the last character
+ * and would erase it.
+ */
 function drawLine(line: string, columns: number): string[] {
   const text = stripVTControlCharacters(line);
   if (text.length > columns) return wrapLine(text, columns).flatMap((part) => drawLine(part, columns));
   return [text.length < columns ? line + CLEAR_LINE : line];
 }
 
-/** A terminal that does not know its size reports 0. */
+/** Returns the terminal size or a default. A terminal of unknown size reports 0. */
 function sizeOf(size: ReturnType<Terminal['size']>): { readonly columns: number; readonly rows: number } {
   return size !== undefined && size.columns > 0 && size.rows > 0 ? size : { columns: 80, rows: 24 };
 }

@@ -5,7 +5,6 @@ import { toPrintable } from '../../lib/runtime/printable.ts';
 import { type OutputStyle, PLAIN } from '../command/output-style.ts';
 import { fillLines, wrapLine } from '../command/wrap.ts';
 
-/** Maximum cell length. */
 const MAX_CELL = 256;
 
 const GAP = '  ';

@@ -79,7 +79,7 @@ function holderLines(view: ControlPlaneView, style: OutputStyle): string[] {
     : table(HOLDERS, holders, [view.omittedShares + view.omittedLeases, 'smaller shares'], style);
 }
 
-/** A hub has clusters instead of sidecars. */
+/** Renders the table of clusters, which a hub has instead of sidecars. */
 function clusterLines(
   { clusters = [], omittedClusters = 0 }: ControlPlaneView,
   style: OutputStyle,
@@ -142,14 +142,14 @@ function sharedLimitCells(limit: ControlPlaneView['limits'][number]): string[] {
   return [...limitCells(limit).toSpliced(3, 0, limit.owner), rateOf(limit)];
 }
 
-/** A concurrency limit has no usage rate. */
+/** Formats the usage rate of a key. A concurrency limit has none. */
 function rateOf({ windowSeconds, period, usedPerSecond = 0 }: KeyView): string {
   return windowSeconds === 0 && period === undefined ? '-' : String(usedPerSecond);
 }
 
 /**
- * Leases come first, because other sidecars cannot use what is leased. Calls are counted for all keys of a limit
- * together, so they are in the row of a lease only if the limit has no keys.
+ * Builds the rows of leases and shares. Leases come first, because leased units are unavailable to other sidecars.
+ * Calls are counted per limit and not per key, so a lease's row shows them only if the limit has no keys.
  */
 function holderRows({ shares, leases }: ControlPlaneView): string[][] {
   const callsByHolder = Map.groupBy(shares, holderOf);
@@ -173,8 +173,8 @@ function holderRows({ shares, leases }: ControlPlaneView): string[][] {
 }
 
 /**
- * A restarted sidecar keeps its name, and only the time since its last report distinguishes it from its dead
- * predecessor.
+ * Formats the sidecar that has a lease or share. A restarted sidecar keeps its name, so only the time since its last
+ * report distinguishes it from its dead predecessor.
  */
 function holderOf(held: LeaseView | ShareView): string {
   return JSON.stringify([...nameCells(held), held.silentMs < DISCONNECTED_MS.calls]);

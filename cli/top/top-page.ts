@@ -49,7 +49,9 @@ function describeGuesses(agents: readonly AgentView[]): string[] {
   return micros === 0 ? [] : [toGuessNote(`$${toUsd(micros)}`)];
 }
 
-/** A sidecar of a control plane may still be waiting for its first policies. */
+/**
+ * Returns the message for an empty view. A sidecar with a control plane may still be waiting for its first policies.
+ */
 function nothingOf({ revision }: TopView): string {
   return revision === 0 ? 'No policies have been received yet: every call is denied.' : 'No limit is active.';
 }

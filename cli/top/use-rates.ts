@@ -35,7 +35,7 @@ export class UseRates {
   }
 }
 
-/** An agent that is missing from a view has made no call yet. */
+/** Returns an agent's totals. They are zero if the agent is missing from the view, because it has made no call yet. */
 function totalsOf(view: TopView | undefined, agent: string): { calls: number; tokens: number } {
   const row: AgentView | undefined = view?.agents.find((each) => each.agent === agent);
   if (row === undefined) return { calls: 0, tokens: 0 };

@@ -19,7 +19,7 @@ export type Order =
 export type AnalystReport = 'ready' | Omit<Job, 'agent'>;
 
 const MODEL_EVERY = 5;
-/** About 20,000 tokens. */
+/** A prompt of about 20,000 tokens. */
 const LONG_TASK = 'Render the meme, and tell me when it is ready. '.repeat(1_700);
 /** Statuses that only Flyball returns: neither mock uses them. */
 const DENIALS: readonly unknown[] = [403, 429, 503];
@@ -37,7 +37,7 @@ process.on('message', (order: Order) => {
     setTimeout(async () => notifyParent({ dueMs, ...(await work(number)) }), Math.max(0, dueMs - Date.now()));
   }
 });
-// The first calls of a process are slow.
+// Warm up, because the first calls of a process are slow.
 await work(0);
 notifyParent('ready');
 
@@ -67,7 +67,7 @@ async function work(number: number): Promise<Pick<Job, 'outcome' | 'lastByteMs'>
   return { outcome, lastByteMs: isStreaming ? Date.now() : lastByteMs };
 }
 
-/** An error event within a stream has a body, and no status. */
+/** Classifies a job's error. An error event within a stream has a body but no HTTP status. */
 function outcomeOf(cause: unknown): Outcome {
   return cause instanceof OpenAI.APIError &&
     cause.error !== undefined &&
@@ -76,7 +76,7 @@ function outcomeOf(cause: unknown): Outcome {
     : 'failed';
 }
 
-/** Obeys the model, which keeps polling a render that hangs. Only a stop ends the loop. */
+/** Runs the runaway loop, in which the model keeps polling a render that never finishes. Only a stop ends the loop. */
 async function loop(apiKey: string): Promise<void> {
   const own = new OpenAI({ apiKey, maxRetries: 0 });
   const tools = [{ type: 'function', function: { name: 'render_status' } } as const];

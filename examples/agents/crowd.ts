@@ -8,7 +8,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { type Crowd, NAMES } from '../crowd/findings.ts';
 import { post } from './post.ts';
 
-/** The agents start one after another within this time. */
+/** The agents' start times are spread over this interval. */
 const START_MS = 500;
 const DEADLINE_S = 600;
 const REPEATS = 2;

@@ -1,5 +1,5 @@
-// An agent on the unchanged `openai` SDK: a bounded conversation, every second turn streamed, the history sent each time.
-// The SDK reads OPENAI_BASE_URL and OPENAI_API_KEY.
+// An agent on the unmodified `openai` SDK. It has a conversation of bounded length, streams every second turn, and
+// resends the history each time. The SDK reads OPENAI_BASE_URL and OPENAI_API_KEY.
 
 import OpenAI from 'openai';
 import { createTally } from './tally.ts';

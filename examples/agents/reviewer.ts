@@ -10,7 +10,7 @@ const promptWords = Number(process.env.AGENT_PROMPT_WORDS ?? 80);
 const maxTokens = Number(process.env.AGENT_MAX_TOKENS ?? 64);
 const model = process.env.AGENT_MODEL ?? 'claude-haiku-4-5';
 
-/** Above this cap the SDK rejects plain calls: they could take ten minutes. */
+/** Above this output cap the SDK rejects non-streaming calls, because they could take ten minutes. */
 const MOST_PLAIN_TOKENS = 20_000;
 
 const client = new Anthropic();

@@ -1,7 +1,7 @@
 // An agent's own count of its usage, from what its SDK reported.
 
 export interface Tally {
-  /** Prints one plain line about a notable event. */
+  /** Prints a one-line message about a notable event. */
   say(event: string): void;
   ok(inputTokens: number, outputTokens: number): void;
   /**
@@ -14,7 +14,7 @@ export interface Tally {
 }
 
 const DENIALS: readonly unknown[] = [403, 413, 429, 503, 529];
-/** Enough for the whole text of a denial. */
+/** The maximum line length, which is enough for a complete denial message. */
 const MAX_LINE_CHARS = 500;
 
 export function createTally(agent: string): Tally {
@@ -36,7 +36,10 @@ export function createTally(agent: string): Tally {
   };
 }
 
-/** Both SDKs put the status first; Anthropic's message is the whole JSON, its `apiMessage` the sentence. */
+/**
+ * Formats an SDK error. Both SDKs start the message with the status. Anthropic's message contains the entire JSON body,
+ * so its `apiMessage` is used instead.
+ */
 function toText(cause: unknown): string {
   if (!(cause instanceof Error)) return String(cause);
   if (!('apiMessage' in cause && 'status' in cause)) return cause.message;

@@ -16,17 +16,20 @@ import { type Relay, startRelay } from './relay.ts';
 export type Replica = Member & { readonly name: string };
 export type Sidecar = Member & {
   readonly agent: string;
-  /** The base URL for all calls of its agent. */
+  /** The base URL for all calls of the sidecar's agent. */
   readonly url: string;
-  /** The path of its decision log. The file is complete once the sidecar has exited. */
+  /** The path of the sidecar's decision log. The file is complete once the sidecar has exited. */
   readonly decisionLog: string;
 };
 
-/** The fields used here of a replica's `GET /v1/shares`, which describes the limits that the replica owns. */
+/**
+ * The fields that this demo reads from a replica's `GET /v1/shares`, which describes the limits that the replica owns.
+ */
 type SharesView = { readonly limits: readonly { readonly policy: string; readonly quota: number }[] };
 
 /**
- * The fields used here of `GET /v1/control`: the newest policy revision, and the revision of each connected sidecar.
+ * The fields that this demo reads from `GET /v1/control`: the newest policy revision, and the revision of each
+ * connected sidecar.
  */
 type ControlView = {
   readonly policies?: { readonly revision: number };
@@ -46,11 +49,11 @@ export type Cluster = {
   close(): Promise<void>;
 };
 
-/** With these names, each replica owns one of the limits soon after both have joined. */
+/** The replica names, chosen so that each replica owns one of the limits soon after both have joined. */
 const REPLICAS = ['control-1', 'control-2'];
 const POLL_MS = 50;
 
-/** Resolves when every sidecar serves, and each limit has its owner. */
+/** Starts the cluster. Resolves when every sidecar is serving and every limit has an owner. */
 export async function startCluster(options: {
   readonly agents: readonly string[];
   readonly limits: readonly Limit[];
@@ -108,7 +111,10 @@ export async function until(isSo: () => Promise<boolean>): Promise<void> {
 
 type Listening = Replica & { readonly address: string; readonly healthUrl: string };
 
-/** Sidecars get an address without a listener, so that the disconnected one cannot bypass its relay. */
+/**
+ * Starts a replica. It advertises an address that nothing listens on, so that the disconnected sidecar cannot bypass
+ * its relay.
+ */
 async function startReplica(name: string, nowhere: number, words: readonly string[]): Promise<Listening> {
   const address = `127.0.0.1:${await findFreePort()}`;
   const member = await startMember(
@@ -152,12 +158,12 @@ async function startSidecar(agent: string, decisionLog: string, words: readonly 
   return { ...member, agent, url: `${member.said[1]}/@${agent}`, decisionLog };
 }
 
-/** The response of each replica; undefined for a replica that was killed. */
+/** Fetches a view from each replica. The result is undefined for a replica that was killed. */
 function askAll<View>(replicas: readonly Listening[], path: string): Promise<readonly (View | undefined)[]> {
   return Promise.all(
     replicas.map(async ({ healthUrl }) => {
       const response = await fetch(healthUrl + path).catch(() => undefined);
-      return (await response?.json()) as View | undefined; // As operator/ writes its views.
+      return (await response?.json()) as View | undefined; // The cast is safe: operator/ serves views of this type.
     }),
   );
 }

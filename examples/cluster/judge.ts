@@ -12,9 +12,9 @@ export type Period = {
 };
 
 export type Verdict = {
-  /** The burst plus rate times duration. */
+  /** The number of calls that the limit permits: the burst plus the rate times the duration. */
   readonly allowed: number;
-  /** The largest number of whole calls beyond burst and rate, over the whole period or any interval in it. */
+  /** The largest number of calls in excess of the limit, over the entire period or any interval within it. */
   readonly over: number;
 };
 

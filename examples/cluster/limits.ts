@@ -1,11 +1,11 @@
 // The limits that all sidecars of the demo share. Each is a separate policy, so each can have a different owner.
 
 export type Limit = {
-  /** Name of its policy. */
+  /** The name of the limit's policy. */
   readonly policy: string;
   /** Kind of call, as in `match.kinds`. */
   readonly kind: 'LLM' | 'Tool';
-  /** The path of its calls at a sidecar, below the agent's name; and at the provider. */
+  /** The request path of the limit's calls, both at a sidecar (after the agent name) and at the provider. */
   readonly path: string;
   readonly providerPath: string;
   /** The refill rate in calls per second, and also the burst. */

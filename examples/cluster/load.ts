@@ -56,6 +56,6 @@ export async function call(sidecar: Sidecar, { path }: Limit, signal?: AbortSign
     });
     await response.arrayBuffer();
   } catch {
-    // A frozen sidecar never responds.
+    // Ignore errors: for example, a frozen sidecar never responds.
   }
 }

@@ -41,7 +41,7 @@ await provider.close();
 type Played = Events & Pick<Run, 'startMs' | 'endMs' | 'offers'>;
 
 async function play({ sidecars, ...rest }: Cluster, plan: Plan, { meter }: Provider): Promise<Played> {
-  // The first calls of a process are slow.
+  // Warm up, because the first calls of a process are slow.
   await Promise.all(sidecars.flatMap((sidecar) => LIMITS.map((limit) => call(sidecar, limit))));
   const startMs = meter.nowMs();
   const load = startLoad(demandsOf(sidecars), meter.nowMs);
@@ -79,7 +79,7 @@ function judgeable({ lowered, ...played }: Played, { sidecars }: Cluster, { mete
       travelMs: longestTravelMs(readAllowedTimes(logs, limit), arrivedMs),
     };
   });
-  // Calls that were in transit at the end were allowed before they arrived.
+  // Extend the period to the last arrival, because calls still in transit at the end were allowed within it.
   const endMs = Math.max(played.endMs, arrivals.at(-1)?.atMs ?? 0);
   return { ...played, agents, arrivals, limits, endMs };
 }

@@ -9,7 +9,7 @@ export const FLYBALL = fileURLToPath(new URL('../../bin/flyball', import.meta.ur
 
 export type Member = {
   readonly pid: number;
-  /** The match of the `ready` pattern in its standard error. */
+  /** The match of the `ready` pattern in the process's standard error. */
   readonly said: RegExpExecArray;
   /** Suspends the process until `resume` (SIGSTOP), like a machine that swaps or is suspended. */
   freeze(): void;
@@ -20,7 +20,7 @@ export type Member = {
   kill(): Promise<void>;
 };
 
-/** How many of the last characters of a member's output are kept. */
+/** The number of trailing characters of a member's output to retain. */
 const KEPT_CHARS = 10_000;
 
 const running = new Set<ChildProcess>();
@@ -28,7 +28,7 @@ process.once('exit', () => {
   for (const child of running) child.kill('SIGKILL');
 });
 
-/** Starts a program, and resolves once its standard error matches `ready`. It ends when this process ends. */
+/** Starts a program, and resolves once its standard error matches `ready`. The program exits with this process. */
 export async function startMember(program: string, words: readonly string[], ready: RegExp): Promise<Member> {
   const child = spawn(program, words, { stdio: ['ignore', 'ignore', 'pipe'] });
   running.add(child);

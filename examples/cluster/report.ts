@@ -28,7 +28,7 @@ type Share = {
   readonly agent: string;
   readonly offered: number;
   readonly admitted: number;
-  /** What the agent would have got if all allowed calls had been divided fairly. */
+  /** The number of calls that the agent would have received if all allowed calls had been divided fairly. */
   readonly fair: number;
 };
 

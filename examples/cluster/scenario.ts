@@ -26,7 +26,7 @@ export type Audience = {
 /** The events of the scenario that the report needs. */
 export type Events = {
   readonly absences: readonly Absence[];
-  /** The limit that was lowered, and since when it was active. */
+  /** The limit that was lowered, and the time at which the new value took effect. */
   readonly lowered: { readonly limit: Limit; readonly sinceMs: number };
 };
 

@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 import type { Limit } from './limits.ts';
 
-/** The fields used here of a line of the decision log. */
+/** The fields that this demo reads from a decision log line. */
 type Line = {
   readonly event: string;
   readonly outcome: string;
@@ -20,14 +20,15 @@ export function readAllowedTimes(decisionLogs: readonly string[], { policy }: Li
   return decisionLogs
     .flatMap((file) => readFileSync(file, 'utf8').split('\n'))
     .filter((text) => text !== '')
-    .map((text) => JSON.parse(text) as Line) // As sidecar/observe/records/decision-log.ts writes it.
+    // The cast is safe: sidecar/observe/records/decision-log.ts writes this format.
+    .map((text) => JSON.parse(text) as Line)
     .filter(({ event, outcome, reason }) => event === 'decision' && outcome !== 'aborted' && reason === '')
     .filter(({ limits = [] }) => limits.some((limit) => limit.policy === policy))
     .map(({ ts }) => ts)
     .sort((a, b) => a - b);
 }
 
-/** Clocks are read in whole milliseconds, and at different moments. */
+/** The tolerance for clock readings, which are rounded to milliseconds and taken at different moments. */
 const CLOCK_MS = 5;
 
 /**

@@ -16,7 +16,8 @@ const DONE_WITHIN_MS = 15_000;
 export type Crowd = { readonly beganMs: readonly number[]; readonly doneMs: readonly number[] };
 
 /**
- * `arrivedMs`: the arrival times of all calls, by the model's clock. `refused`: the calls that it answered with 429.
+ * The results of a run. `arrivedMs` has the arrival times of all calls, by the model's clock. `refused` counts the
+ * calls that the model rejected with 429.
  */
 export type Books = Crowd & { readonly arrivedMs: readonly number[]; readonly refused: number };
 

@@ -49,7 +49,7 @@ function startModel(): Promise<Provider> {
   });
 }
 
-/** Closes the model when the last agent has ended. */
+/** Runs the agents, and closes the mock model when the last one has finished. */
 async function runCrowd({ meter, close }: Provider, baseUrl: string): Promise<Books> {
   const answers = (status: number): number => meter.total().answersByStatus[status] ?? 0;
   const describe = (): readonly string[] => [`answered ${answers(200)}`, `refused ${answers(429)}`];
@@ -63,6 +63,6 @@ async function runCrowd({ meter, close }: Provider, baseUrl: string): Promise<Bo
   );
   view.stop();
   await close();
-  const crowd = JSON.parse(stdout) as Crowd; // As agents/crowd.ts prints it.
+  const crowd = JSON.parse(stdout) as Crowd; // The cast is safe: agents/crowd.ts prints this format.
   return { ...crowd, arrivedMs: meter.report().arrivals.map(({ atMs }) => atMs), refused: answers(429) };
 }

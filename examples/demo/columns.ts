@@ -1,6 +1,6 @@
 // A table of figures as plain text.
 
-/** A title above the columns from this one on. */
+/** A title for the group of columns that starts at `fromColumn`. */
 export type Group = { readonly title: string; readonly fromColumn: number };
 
 /**

@@ -37,7 +37,10 @@ function runAgent(name: string): Promise<number> {
   });
 }
 
-/** FLYBALL_URL ends in the name of the whole crew. Each agent gets a URL with its own name instead. */
+/**
+ * Returns the base URLs for one agent. FLYBALL_URL ends in the name of the whole group, which is replaced with the
+ * agent's own name.
+ */
 function baseUrls(name: string): NodeJS.ProcessEnv {
   const base = process.env.FLYBALL_URL?.replace(/\/@[^/]*$/, `/@${name}`);
   return base === undefined

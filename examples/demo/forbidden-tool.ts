@@ -16,7 +16,7 @@ const FLYBALL = [
   ...['--port', '0', '--health-port', '0', '--state', 'none', '--'],
 ];
 
-/** The model asks for the tool, and then reports its result. */
+/** The model's script: call the tool, and then report its result. */
 const script: Script = ({ entries }) => {
   const last = entries.at(-1);
   if (last?.kind !== 'result') return [say(`I will delete ${FILE}.`), call('delete_file', {})];
@@ -25,7 +25,10 @@ const script: Script = ({ entries }) => {
   ];
 };
 
-/** Prints both runs. True when the file is deleted without flyball and kept with it. */
+/**
+ * Runs the agent without and with flyball, and prints both runs. Resolves to true if the file is deleted without
+ * flyball and survives with it.
+ */
 export async function showForbiddenTool(print: (line: string) => void): Promise<boolean> {
   print('Without flyball');
   const isKeptWithout = await runAgent(AGENT, print);
@@ -34,7 +37,7 @@ export async function showForbiddenTool(print: (line: string) => void): Promise<
   return !isKeptWithout && isKeptWith;
 }
 
-/** True when the file is still there afterwards. */
+/** Runs the agent, and resolves to true if the file still exists afterwards. */
 async function runAgent(
   [command = '', ...args]: readonly string[],
   print: (line: string) => void,

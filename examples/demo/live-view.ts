@@ -3,7 +3,7 @@
 const TERMINAL_INTERVAL_MS = 250;
 const PLAIN_INTERVAL_MS = 2_000;
 
-/** Shows a state until `stop`. */
+/** A display of changing state, which is updated until `stop` is called. */
 export type LiveView = {
   /** Prints an event on a line that is not overwritten. */
   say(event: string): void;
@@ -18,7 +18,7 @@ export function startLiveView(
   write: (text: string) => void,
 ): LiveView {
   let shown = '';
-  /** Lines of the state on the terminal, above the cursor. */
+  /** The number of state lines currently on the terminal, above the cursor. */
   let height = 0;
   const draw = (above = ''): void => {
     const lines = describe();

@@ -19,7 +19,7 @@ import {
 
 const say = (text: string): void => void process.stdout.write(`${text}\n`);
 
-/** The model's delay before it answers: long enough that calls overlap. */
+/** The model's response delay, which is long enough for calls to overlap. */
 const THINK_MS = 120;
 const NO_SPENDING: Spending = { calls: 0, inputTokens: 0, outputTokens: 0, costMicros: 0 };
 const NO_USAGE = { admitted: 0, held: 0, refused: 0, inputTokens: 0, outputTokens: 0, spendMicros: 0 };
@@ -110,7 +110,8 @@ async function runCrew(upstream: Provider, [file = '', ...args]: readonly string
 function readSummary(errors: string): ReadonlyMap<string, UsageRow> {
   const line = errors.split('\n').findLast((text) => text.startsWith('{'));
   if (line === undefined) throw new Error(`flyball printed no summary:\n${errors}`);
-  const { usage } = JSON.parse(line) as { usage: UsageRow[] }; // Written by `flyball run --summary json`.
+  // The cast is safe: `flyball run --summary json` writes this format.
+  const { usage } = JSON.parse(line) as { usage: UsageRow[] };
   const totals = new Map<string, UsageRow>();
   for (const row of usage) {
     const earlier = totals.get(row.agent) ?? { agent: row.agent, ...NO_USAGE };

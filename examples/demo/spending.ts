@@ -17,7 +17,7 @@ export type UsageRow = {
   readonly spendMicros: number;
 };
 
-/** One agent in both runs. */
+/** One agent's figures from both runs. */
 export type Comparison = {
   readonly agent: string;
   readonly without: Spending;

@@ -3,27 +3,30 @@
 import type { Query } from './database.ts';
 import type { Agent } from './scenario.ts';
 
-/** `shed`: Flyball denied or ended one of its calls. `late`: the agent gave up. `failed`: anything else. */
+/**
+ * The outcome of a job. `shed`: Flyball denied or aborted one of its calls. `late`: the agent timed out. `failed`: any
+ * other error.
+ */
 export type Outcome = 'done' | 'shed' | 'late' | 'failed';
 
 /** One job, as its agent counted it. */
 export type Job = {
   readonly agent: Agent;
-  /** Its scheduled start. */
+  /** The job's scheduled start time. */
   readonly dueMs: number;
   readonly outcome: Outcome;
   /** When the last byte of a response arrived, or a stream ended. Undefined if the job got only a denial. */
   readonly lastByteMs: number | undefined;
 };
 
-/** The model's bill for the looping conversation at one time. */
+/** The cumulative bill for the looping conversation at a point in time. */
 export type Bill = { readonly atMs: number; readonly calls: number; readonly costMicros: number };
 
-/** Times count from the beginning of the scenario. */
+/** The records of one run. Times are relative to the start of the scenario. */
 export type Books = {
   readonly jobs: readonly Job[];
   readonly queries: readonly Query[];
-  /** In ascending order of time. */
+  /** The bills, in chronological order. */
   readonly bills: readonly Bill[];
   /**
    * When `flyball stop` was started, and how many responses the model was streaming to the agent then. Undefined
@@ -37,7 +40,7 @@ export type Runs = { readonly governed: Books; readonly without: Books };
 
 export type Span = { readonly fromMs: number; readonly toMs: number };
 
-/** The whole seconds of a span. */
+/** Splits a span into complete one-second intervals. */
 export function secondsOf({ fromMs, toMs }: Span): readonly Span[] {
   const length = Math.floor((toMs - fromMs) / 1_000);
   return Array.from({ length }, (_, i) => ({ fromMs: fromMs + 1_000 * i, toMs: fromMs + 1_000 * (i + 1) }));
@@ -51,7 +54,7 @@ export function jobsPerS({ jobs }: Books, agent: Agent, outcome: Outcome, span: 
   );
 }
 
-/** Queries a second that were answered in this span. */
+/** Returns the number of queries served per second in this span. */
 export function servedPerS({ queries }: Books, span: Span): number {
   return perS(
     queries.filter(({ isServed, leftMs }) => isServed && isIn(span, leftMs)),

@@ -10,7 +10,7 @@ export type Curve = {
   readonly title: string;
   readonly of: (books: Books, span: Span) => number;
   readonly show: (value: number) => string;
-  /** The upper end of its scale, unless a value is higher. */
+  /** The upper end of the curve's scale. A higher value extends the scale. */
   readonly top: number;
   /** A reference value to compare the curve with. */
   readonly mark?: { readonly name: string; readonly of: (phase: Phase) => number };

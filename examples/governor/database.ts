@@ -10,13 +10,15 @@ export type Query = { readonly cameMs: number; readonly leftMs: number; readonly
 
 export type Database = {
   readonly url: string;
-  /** In the order in which they ended. */
+  /** The finished queries, in completion order. */
   readonly queries: readonly Query[];
   /** Changes the number of workers. Running queries still finish. */
   setWorkers(workers: number): void;
 };
 
-/** The fractional parts of its multiples are evenly distributed, and the same in every run. */
+/**
+ * The golden ratio conjugate. The fractional parts of its multiples are evenly distributed, and the same in every run.
+ */
 const GOLDEN = 0.618_034;
 
 /**
@@ -52,7 +54,7 @@ export async function startDatabase(nowMs: () => number): Promise<Database> {
     work();
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
-  const { port } = server.address() as AddressInfo; // It listens on TCP.
+  const { port } = server.address() as AddressInfo; // The cast is safe: the server listens on TCP.
   return {
     url: `http://127.0.0.1:${port}`,
     queries,

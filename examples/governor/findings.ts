@@ -113,7 +113,7 @@ const FIGURES: readonly Figure[] = [
   },
 ];
 
-/** The findings of a scenario that was played to its end. */
+/** Returns the findings of a completed scenario. */
 export function findingsOf({ governed, without }: Runs): readonly Finding[] {
   return FIGURES.map(({ what, of, show, demand }) => ({
     what,
@@ -140,7 +140,7 @@ function backS(books: Books): number {
   return first < 0 ? Number.POSITIVE_INFINITY : first + 1;
 }
 
-/** Includes the startup time of the stop command. */
+/** Returns the time from the stop to the last streamed byte, including the startup time of the stop command. */
 function lastByteMs({ jobs, stop }: Books): number {
   const lastMs = jobs.reduce(
     (last, job) => (job.agent === MEMES ? Math.max(last, job.lastByteMs ?? 0) : last),

@@ -10,7 +10,7 @@ import type { Agent } from './scenario.ts';
 /** The policy file. */
 export const POLICIES = join(import.meta.dirname, 'policies.yaml');
 
-/** Where an agent finds the model and the database. */
+/** The URLs at which an agent reaches the model and the database. */
 export type Addresses = { readonly openai: string; readonly database: string };
 
 export type Flyball = {
@@ -20,7 +20,7 @@ export type Flyball = {
   stop(agent: Agent): Promise<void>;
 };
 
-/** Starts an etcd below `folder`, and one replica. All processes end with this one. */
+/** Starts an etcd with its data under `folder`, and one replica. Both exit with this process. */
 export async function startFlyball(folder: string): Promise<Flyball> {
   const etcd = await startEtcd(join(folder, 'etcd'));
   const replica = await startMember(

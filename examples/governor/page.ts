@@ -21,7 +21,7 @@ tr > :first-child { padding-left: 0; text-align: left }
 svg { width: 100% } text { font-size: 11px; fill: var(--faint) } .band { fill: var(--band) } .gap, polyline { fill: none } .grid { stroke: var(--line) }
 .mark { stroke: var(--faint); stroke-dasharray: 4 3 } .curve { stroke: currentColor; stroke-width: 2; stroke-linejoin: round }`;
 
-/** `policies`: the text of the policy file. */
+/** Renders the HTML report. `policies` is the text of the policy file. */
 export function renderPage(runs: Runs, findings: readonly Finding[], policies: string): string {
   const [head = [], ...rows] = toRows(findings);
   const cells = (tag: string, row: readonly string[]): string =>
@@ -49,7 +49,7 @@ ${CURVES.map((curve) => renderPair(curve, runs)).join('\n')}
 `;
 }
 
-/** Both runs on one scale. */
+/** Renders a curve for both runs on the same scale. */
 function renderPair(curve: Curve, runs: Runs): string {
   const top = topOf(curve, [runs.governed, runs.without]);
   const figure = (run: keyof Runs, caption: string): string =>

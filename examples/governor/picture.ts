@@ -5,12 +5,15 @@ import { CURVES } from './curves.ts';
 import { PATIENCE_MS } from './scenario.ts';
 
 const BARS = ' ▁▂▃▄▅▆▇█';
-/** Chosen so that a line fits in 80 columns. */
+/** The number of seconds shown, chosen so that a line fits in 80 columns. */
 const SHOWN_S = 21;
 const NAME_CHARS = 17;
 const VALUE_CHARS = 6;
 
-/** A job is counted when it ends, and the longest waits and then streams for three seconds. */
+/**
+ * How far the display lags behind. A job is counted only when it ends, and the longest job waits and then streams for
+ * three seconds.
+ */
 export const LAG_MS = PATIENCE_MS + 1_500;
 
 /**

@@ -19,7 +19,7 @@ export function topOf({ of, top }: Curve, runs: readonly Books[]): number {
   return Math.max(top, ...runs.flatMap((books) => SECONDS.map((second) => of(books, second))));
 }
 
-/** `label` is the text for screen readers. It is inserted without escaping. */
+/** Renders a curve as SVG. `label` is the text for screen readers, and is inserted without escaping. */
 export function renderPlot({ of, show, mark }: Curve, books: Books, top: number, label: string): string {
   const x = (atMs: number): number => Math.round(10 * (LEFT + ((RIGHT - LEFT) * atMs) / END_MS)) / 10;
   const y = (value: number): number => Math.round(10 * (BOTTOM - ((BOTTOM - TOP) * value) / top)) / 10;

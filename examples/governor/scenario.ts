@@ -9,11 +9,11 @@ export type Agent = (typeof AGENTS)[number];
 export const QUERY_MS = 200;
 export const WORKERS = 20;
 
-/** An agent gives up a job whose responses have not begun after this time. */
+/** An agent abandons a job if its responses have not started within this time. */
 export const PATIENCE_MS = 2_000;
 
 export type Phase = {
-  /** One or two words. */
+  /** The name of the phase, in one or two words. */
   readonly name: string;
   readonly event: string;
   readonly fromMs: number;
@@ -65,7 +65,7 @@ export const STOPPED = after(LOOP, 4, {
 export const PHASES: readonly Phase[] = [ALONE, BOTH, WEAK, RECOVERED, RUSH, LOOP, STOPPED];
 export const END_MS = STOPPED.toMs;
 
-/** Queries a second that the database can serve. */
+/** Returns the number of queries per second that the database can serve. */
 export function capacityOf({ workers }: Phase): number {
   return (1_000 * workers) / QUERY_MS;
 }

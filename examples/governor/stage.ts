@@ -25,7 +25,7 @@ const MEME_EVENT_MS = 500;
 
 const script: Script = ({ tools: [tool] }) => [tool === undefined ? say('Such row, wow.') : call(tool, {})];
 
-/** Resolves when the agents are ready. Everything ends with this process. */
+/** Starts the mocks and agents of one run, and resolves when the agents are ready. They all exit with this process. */
 export async function startStage(flyball: Flyball | undefined): Promise<Stage> {
   const model = await createProvider({
     script,

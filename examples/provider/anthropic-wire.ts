@@ -6,7 +6,7 @@ import { isCall, type Output, signatureOf, textOf, tokensOf } from './output.ts'
 import type { Prompt } from './prompt.ts';
 import type { Reply, SseEvent, Tokens } from './reply.ts';
 
-/** A message, plain or streamed as the prompt asks. */
+/** Builds a Messages API response, streamed if the request asks for it. */
 export function toMessageReply(prompt: Prompt, generation: Generation): Reply {
   return {
     status: 200,
@@ -37,7 +37,7 @@ export function toAnthropicModelList(models: readonly string[], number: number):
   );
 }
 
-/** The native error of a status. */
+/** Builds an error response with this status, in Anthropic's format. */
 export function toAnthropicError(status: number, message: string, number: number): Reply {
   const type = ERROR_TYPES[status] ?? (status >= 500 ? 'api_error' : 'invalid_request_error');
   return toPlainReply(
@@ -148,7 +148,10 @@ function toStopReason(generation: Generation): string {
   return generation.capped ? 'max_tokens' : 'end_turn';
 }
 
-/** Anthropic's `input_tokens` exclude cached tokens. The usage of a compaction appears only in `iterations`. */
+/**
+ * Builds the `usage` field. Anthropic's `input_tokens` excludes cached tokens, and the usage of a compaction appears
+ * only in `iterations`.
+ */
 function toUsageField(tokens: Tokens | undefined, compaction?: Tokens): Readonly<Record<string, unknown>> {
   if (tokens === undefined) return {};
   const iterations = compaction && [

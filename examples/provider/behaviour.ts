@@ -1,5 +1,5 @@
-// How one call is answered: pace, length, usage, status and faults. Every setting is an option of the provider and a
-// request header `x-provider-*`; the header wins. Real providers ignore these headers.
+// Controls how the mock responds to a call: pace, length, usage, status and faults. Every setting is both a provider
+// option and an `x-provider-*` request header; the header takes precedence. Real providers ignore these headers.
 
 import type { IncomingHttpHeaders } from 'node:http';
 import { type Fault, parseFault } from './fault.ts';
@@ -13,7 +13,7 @@ export type Behaviour = {
   readonly outputTokens: number;
   /** The maximum number of input tokens that are reported as read from a cache. */
   readonly cacheReadTokens: number;
-  /** The most of the remaining input tokens that are reported as written to a cache. */
+  /** The maximum number of the remaining input tokens that are reported as written to a cache. */
   readonly cacheWriteTokens: number;
   /**
    * Input tokens of a compaction, which the Anthropic API runs before the message and bills separately. Its output is a
@@ -27,17 +27,17 @@ export type Behaviour = {
    * usage.
    */
   readonly usage: 'actual' | 'none' | 'zero';
-  /** 200 answers the call. Any other status is answered with the provider's native error, and nothing is billed. */
+  /** The response status. Any status other than 200 returns the provider's native error, and nothing is billed. */
   readonly status: number;
   /** Headers added to the response, for example `retry-after`. */
   readonly headers: Readonly<Record<string, string>>;
   /** Encodes the body regardless of what the caller accepts. Each event of a stream is flushed separately. */
   readonly encoding: 'identity' | 'gzip' | 'br' | 'zstd';
-  /** Sends an informational 103 before the head. */
+  /** Whether to send a 103 Early Hints response before the final response. */
   readonly earlyHints: boolean;
   /** Sends the body in chunks with the trailer `x-provider-trailer: done`. */
   readonly trailers: boolean;
-  /** The arguments of parallel tool calls alternate in a chat stream. */
+  /** Whether to interleave the arguments of parallel tool calls in a chat stream. */
   readonly interleavedCalls: boolean;
   readonly fault: Fault;
 };
@@ -60,7 +60,10 @@ export const DEFAULT_BEHAVIOUR: Behaviour = {
   fault: { kind: 'none' },
 };
 
-/** `problem` is one sentence that names the header and its valid values. */
+/**
+ * The result of parsing the behaviour headers. `problem` is a sentence that names the invalid header and its valid
+ * values.
+ */
 export type ParsedBehaviour =
   | { readonly kind: 'parsed'; readonly behaviour: Behaviour }
   | { readonly kind: 'invalid'; readonly problem: string };
@@ -70,7 +73,7 @@ const PREFIX = 'x-provider-';
 type Setting = {
   /** The valid values of the header, for the error message. */
   readonly takes: string;
-  /** Returns undefined if the text is not a valid value. */
+  /** Parses the header value, or returns undefined if it is invalid. */
   readonly read: (text: string) => Partial<Behaviour> | undefined;
 };
 
@@ -103,7 +106,10 @@ const SETTINGS: ReadonlyMap<string, Setting> = new Map(
   }),
 );
 
-/** `base` with the request's own `x-provider-*` headers on top. A header that is unknown or malformed is a problem. */
+/**
+ * Returns `base` overridden by the request's `x-provider-*` headers. An unknown or malformed header is reported as a
+ * problem.
+ */
 export function parseBehaviour(base: Behaviour, headers: IncomingHttpHeaders): ParsedBehaviour {
   let behaviour = base;
   for (const [header, text] of Object.entries(headers)) {

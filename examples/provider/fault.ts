@@ -1,6 +1,6 @@
 // The faults that the mock can inject into a response.
 
-/** Written `kind` or `kind:amount`; see parseFault. */
+/** A fault to inject. Its string form is `kind` or `kind:amount`; see `parseFault`. */
 export type Fault =
   | { readonly kind: 'none' }
   /**
@@ -22,7 +22,7 @@ export type Fault =
   | { readonly kind: 'malformed' }
   /** The second event of a stream carries a field `padding` of this many bytes, in one line. */
   | { readonly kind: 'long-line'; readonly paddingBytes: number }
-  /** The head carries headers of this many bytes altogether. */
+  /** The response headers total this many bytes. */
   | { readonly kind: 'header-flood'; readonly headerBytes: number }
   /** The body arrives byte by byte with this pause between them. */
   | { readonly kind: 'drip'; readonly gapMs: number };
@@ -30,9 +30,9 @@ export type Fault =
 const PATTERN = /^([a-z-]+)(?::(-?\d{1,9}))?$/;
 
 /**
- * Reads `none`, `abort`, `abort:3`, `reset`, `reset:3`, `stall`, `stall:3`, `error:3`, `length:10`, `length:-10`, `malformed`,
- * `long-line` (10 MB) or `long-line:70000`, `header-flood` (1 MiB) or `header-flood:20000`, `drip` (1 ms) or `drip:20`.
- * Undefined for anything else.
+ * Parses `none`, `abort`, `abort:3`, `reset`, `reset:3`, `stall`, `stall:3`, `error:3`, `length:10`, `length:-10`,
+ * `malformed`, `long-line` (10 MB) or `long-line:70000`, `header-flood` (1 MiB) or `header-flood:20000`, `drip` (1 ms)
+ * or `drip:20`. Returns undefined for any other input.
  */
 export function parseFault(text: string): Fault | undefined {
   const [, kind, amountText] = PATTERN.exec(text) ?? [];

@@ -1,5 +1,4 @@
-// Parses the body of a Gemini request. Like Google's servers, it takes snake_case too, and rejects fields that the API
-// does not have.
+// Parses the body of a Gemini request. Like Google's servers, it also accepts snake_case, and rejects unknown fields.
 
 import { type Fields, inCamelCase, isFields, parseFields, toCamelCase } from './fields.ts';
 import type { Parsed, Prompt } from './prompt.ts';
@@ -7,7 +6,7 @@ import { countTokens } from './text.ts';
 
 /** A request to generate content. */
 export type GeminiPrompt = Prompt & {
-  /** How many of the first tokens of each candidate are thoughts: the thinking budget. */
+  /** The thinking budget: how many of each candidate's initial tokens are thoughts. */
   readonly thoughtTokens: number;
 };
 
@@ -45,7 +44,7 @@ export function parseGeminiPrompt(
   if (problem !== undefined) return { kind: 'invalid', problem };
   const all: readonly unknown[] = [
     ...(systemInstruction === undefined ? [] : [systemInstruction]),
-    ...(contents as readonly unknown[]), // Looked at above.
+    ...(contents as readonly unknown[]), // The cast is safe: the value was checked above.
   ];
   const thinking = inCamelCase(config.thinkingConfig).thinkingBudget;
   return {
@@ -65,7 +64,7 @@ export function parseGeminiPrompt(
   };
 }
 
-/** Reads the body of embedContent, or of batchEmbedContents: the tokens of each text. */
+/** Parses the body of embedContent or batchEmbedContents, and returns the token count of each input. */
 export function parseGeminiTexts(body: Buffer): Parsed<readonly number[]> {
   const fields = parseFields(body) ?? {};
   const requests: readonly unknown[] = Array.isArray(fields.requests) ? fields.requests : [fields];

@@ -21,7 +21,7 @@ export function isGeminiPath(path: string): boolean {
   return /^\/v1(?:alpha|beta)\//.test(path) || MODEL_CALL.test(path);
 }
 
-/** The name under which the meter counts such a path: `models/ID:generateContent`. */
+/** Returns the name under which the meter counts a Gemini path, such as `models/ID:generateContent`. */
 export function toGeminiPathName(path: string): string {
   const call = MODEL_CALL.exec(path)?.[2];
   return call === undefined ? path : `models/ID:${call}`;
@@ -59,7 +59,7 @@ function answerCall(
   const asked = { api: 'gemini', body, deny: (problem: string) => toGeminiError(400, problem) } as const;
   if (prompt.kind === 'invalid') return generator.answer(asked, prompt);
   if (call === 'countTokens') return toGeminiCountReply(prompt.value);
-  // Google bills no writes to a cache.
+  // Google does not bill cache writes.
   const planned = planGeneration(prompt.value, { ...behaviour, cacheWriteTokens: 0 }, number);
   return generator.answer(asked, {
     generation: withThoughts(planned, prompt.value),

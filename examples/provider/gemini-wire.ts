@@ -7,7 +7,7 @@ import { isCall, type Output, signatureOf, textOf, toFixedOutput, tokensOf } fro
 import type { Reply, SseEvent, Tokens } from './reply.ts';
 
 const EMBEDDING_LENGTH = 8;
-/** This model reports no usage. */
+/** An older embedding model, which reports no usage. */
 const OLD_EMBEDDINGS = 'gemini-embedding-001';
 
 /**
@@ -24,7 +24,10 @@ export function withThoughts(generation: Generation, { thoughtTokens, stream }: 
   return { ...generation, outputs: stream ? [thoughts, text] : [text] };
 }
 
-/** A response, plain or streamed as the prompt asks: as events, or as one list. */
+/**
+ * Builds a generateContent response. If the request asks for a stream, it is sent as server-sent events or as one JSON
+ * list.
+ */
 export function toContentReply(prompt: GeminiPrompt, generation: Generation, asEvents: boolean): Reply {
   const { tokensPerChoice, choices, charge, outputs } = generation;
   const thoughts = outputs.reduce(
@@ -49,7 +52,7 @@ export function toContentReply(prompt: GeminiPrompt, generation: Generation, asE
   };
 }
 
-/** Vectors that depend on the token counts alone. */
+/** Builds an embedding response. The vectors depend only on the token counts. */
 export function toGeminiEmbeddingReply(
   model: string,
   tokensByText: readonly number[],
@@ -78,7 +81,7 @@ export function toGeminiModelList(models: readonly string[]): Reply {
   });
 }
 
-/** The native error of a status. */
+/** Builds an error response with this status, in Gemini's format. */
 export function toGeminiError(code: number, message: string): Reply {
   const status = ERROR_STATUSES[code] ?? (code >= 500 ? 'INTERNAL' : 'INVALID_ARGUMENT');
   return toPlainReply(code, { error: { code, message, status } });
@@ -119,7 +122,7 @@ function* contentEvents(generation: Generation): Generator<SseEvent> {
   }
 }
 
-/** Only the first tool call in a response is signed. */
+/** Converts an output block to a content part. Only the first tool call in a response has a thought signature. */
 function toPart(output: Output, text: string, answer: readonly Output[]): Fields {
   if (!isCall(output)) return output.kind === 'thinking' ? { text, thought: true } : { text };
   const functionCall = { name: output.name, args: output.args };
@@ -143,7 +146,7 @@ function toContent(generation: Generation, parts: readonly Fields[], made: Made)
   };
 }
 
-/** Google's `promptTokenCount` includes the cached ones; counts of 0 are omitted. */
+/** Builds the usage field. Google's `promptTokenCount` includes cached tokens, and zero counts are omitted. */
 function toUsageField({ reported, choices }: Generation, made: Made): Readonly<Record<string, unknown>> {
   if (reported === undefined) return {};
   const counts = reported.output === 0 ? { tokens: 0, thoughts: 0 } : made;

@@ -11,14 +11,14 @@ export type Generation = {
   readonly model: string;
   readonly choices: number;
   readonly tokensPerChoice: number;
-  /** What each choice consists of. */
+  /** The content blocks of each choice. */
   readonly outputs: readonly Output[];
-  /** True when the caller's cap ended the text. */
+  /** True if the text was truncated by the caller's output cap. */
   readonly capped: boolean;
   readonly charge: Charge;
   /**
-   * The usage that the response reports; undefined if it reports none. It may be false, but the charge is always
-   * correct.
+   * The usage that the response reports, or undefined if it reports none. It may be deliberately wrong, but the charge
+   * is always correct.
    */
   readonly reported: Tokens | undefined;
   /** The usage of a compaction before the message, billed separately; absent if there was none. */
@@ -28,8 +28,9 @@ export type Generation = {
 const NO_TOKENS: Tokens = { input: 0, cacheRead: 0, cacheWrite: 0, output: 0 };
 
 /**
- * Output per choice is `behaviour.outputTokens`, or the caller's cap where that is less. Of the input, up to
- * `cacheReadTokens` come from the cache, and of the rest up to `cacheWriteTokens` go into it.
+ * Plans the output and token counts of a call. Each choice has `behaviour.outputTokens` tokens, limited by the caller's
+ * cap. Up to `cacheReadTokens` of the input are cache reads, and up to `cacheWriteTokens` of the remainder are cache
+ * writes.
  */
 export function planGeneration(prompt: Prompt, behaviour: Behaviour, number: number): Generation {
   const cap = prompt.maxOutputTokens ?? Number.POSITIVE_INFINITY;

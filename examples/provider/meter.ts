@@ -1,9 +1,9 @@
-// The provider's own records: what really arrived, was answered and was generated, regardless of any proxy.
+// The mock provider's own record of the requests it received and the responses it generated, independent of any proxy.
 
 import { type Price, toCostPicos } from './prices.ts';
 import type { Charge } from './reply.ts';
 
-/** One call as it arrived. */
+/** The record of a received call. */
 export type Arrival = {
   /** A 1-based sequence number. */
   readonly number: number;
@@ -20,9 +20,9 @@ export type Arrival = {
 /** Aggregates over a set of calls. `calls` includes both finished and open calls. */
 export type Totals = {
   readonly calls: number;
-  /** Responses whose head was sent, by status. */
+  /** The number of responses whose headers were sent, by status. */
   readonly answersByStatus: Readonly<Record<string, number>>;
-  /** Calls whose response was sent to its end. */
+  /** The number of calls whose response was sent completely. */
   readonly completed: number;
   /** Calls that ended early, because the caller disconnected or a fault was injected. */
   readonly cut: number;
@@ -32,7 +32,7 @@ export type Totals = {
   readonly cacheWriteTokens: number;
   /** Generated tokens, including those of interrupted responses. */
   readonly outputTokens: number;
-  /** Rounded up once, at the end. Models without a price cost nothing. */
+  /** The total cost in micro-dollars, rounded up once after summing. Models without a price cost nothing. */
   readonly costMicros: number;
 };
 
@@ -51,10 +51,10 @@ export type MeterReport = {
 export interface Meter {
   /** The current time on the clock that timestamps arrivals. */
   nowMs(): number;
-  /** Sums of the calls of one account, one path, both, or all. */
+  /** Returns the totals over all calls, optionally filtered by account and path. */
   total(filter?: { readonly account?: string; readonly path?: string }): Totals;
   report(): MeterReport;
-  /** Forgets all sums and arrivals. Calls open now stay open but are counted nowhere else. */
+  /** Clears all totals and arrivals. Calls that are in flight still count as open, but add to no other total. */
   reset(): void;
   /** Resolves when no call is open, so that a test can read final figures. */
   idle(): Promise<void>;
@@ -65,7 +65,7 @@ export interface OpenCall {
   readonly arrival: Arrival;
   /** Call when the response headers are sent. */
   answer(status: number): void;
-  /** Input is being processed, or output was generated: add it to the bill. */
+  /** Adds processed input or generated output to the bill. */
   bill(charge: Charge): void;
   end(outcome: 'completed' | 'cut'): void;
 }
@@ -87,7 +87,7 @@ type Line = {
   };
 };
 
-/** `nowMs` is monotonic, from the start of the provider. */
+/** Creates a meter. `nowMs` must return monotonic time since the provider started. */
 export function createMeter(prices: readonly Price[], nowMs: () => number): MeterBooks {
   const lines = new Map<string, Line>();
   const waiting = new Set<() => void>();

@@ -20,7 +20,7 @@ export interface Model {
   answer(request: ModelRequest, plan: Plan): Reply;
 }
 
-/** Responds to any history with the fixed text, and keeps nothing. */
+/** A stateless model that responds to any history with the fixed text. */
 export const FIXED_MODEL: Model = {
   answer: ({ deny }, plan) => ('problem' in plan ? deny(plan.problem) : plan.toReply(plan.generation)),
 };

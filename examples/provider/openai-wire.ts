@@ -10,7 +10,7 @@ import type { Reply, SseEvent, Tokens } from './reply.ts';
 export const CREATED_S = 1_767_225_600;
 const EMBEDDING_LENGTH = 8;
 
-/** A chat completion, plain or streamed as the prompt asks. */
+/** Builds a chat completion response, streamed if the request asks for it. */
 export function toChatReply(prompt: Prompt, generation: Generation, isInterleaved: boolean): Reply {
   return {
     status: 200,
@@ -26,7 +26,7 @@ export function toChatReply(prompt: Prompt, generation: Generation, isInterleave
   };
 }
 
-/** Vectors that depend on the token counts alone. */
+/** Builds an embedding response. The vectors depend only on the token counts. */
 export function toEmbeddingReply(prompt: EmbeddingPrompt, number: number): Reply {
   const inputTokens = prompt.tokensByInput.reduce((sum, tokens) => sum + tokens, 0);
   return {
@@ -60,7 +60,7 @@ export function toOpenAiModelList(models: readonly string[], number: number): Re
   };
 }
 
-/** The native error of a status. */
+/** Builds an error response with this status, in OpenAI's format. */
 export function toOpenAiError(status: number, message: string, number: number): Reply {
   const { type, code } = ERRORS[status] ?? {
     type: status >= 500 ? 'server_error' : 'invalid_request_error',
@@ -80,7 +80,7 @@ const ERRORS: Readonly<Record<number, { readonly type: string; readonly code: st
   429: { type: 'requests', code: 'rate_limit_exceeded' },
 };
 
-/** The headers of any response. */
+/** Returns the request id and version headers that every response has. */
 export function toRequestId(number: number): Readonly<Record<string, string>> {
   return { 'x-request-id': `req_mock_${number}`, 'openai-version': '2020-10-01' };
 }
@@ -189,7 +189,7 @@ function toFinishReason(generation: Generation): string {
   return generation.capped ? 'length' : 'stop';
 }
 
-/** OpenAI's `prompt_tokens` include the cached ones. */
+/** Builds the usage field. OpenAI's `prompt_tokens` includes cached tokens. */
 function toUsage(tokens: Tokens): Readonly<Record<string, unknown>> {
   const promptTokens = tokens.input + tokens.cacheRead + tokens.cacheWrite;
   return {

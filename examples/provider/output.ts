@@ -5,7 +5,7 @@ import { toTokenText } from './text.ts';
 
 /** One content block. For a tool call, the tokens make up its arguments. */
 export type Output = ({ readonly kind: 'text' | 'thinking' } | ToolCall) & {
-  /** Unique within the life of the provider. Each API puts its own prefix before it. */
+  /** An id that is unique within the provider's lifetime. Each API adds its own prefix. */
   readonly id: string;
   readonly tokens: number;
   token(index: number): string;
@@ -13,12 +13,14 @@ export type Output = ({ readonly kind: 'text' | 'thinking' } | ToolCall) & {
 
 export type CallOutput = Output & ToolCall;
 
-/** The text of a provider without a script. Its tokens are made on demand, so that it can be of any length. */
+/**
+ * Returns the output of a provider without a script. Its tokens are generated on demand, so it can be of any length.
+ */
 export function toFixedOutput(tokens: number, number: number): Output {
   return { kind: 'text', id: `mock_${number}`, tokens, token: toTokenText };
 }
 
-/** A scripted response, four characters a token. */
+/** Converts a scripted response to outputs, at four characters per token. */
 export function toOutputs(blocks: readonly Block[], number: number): readonly Output[] {
   return blocks.map((block, at) => {
     const content = block.kind === 'call' ? block.args : block.text;
@@ -44,7 +46,10 @@ export function textOf(output: Output): string {
   return Array.from(tokensOf(output)).join('');
 }
 
-/** Letters and digits alone, and valid base64: some SDKs decode a signature and encode it again in another alphabet. */
+/**
+ * Returns a signature that is both alphanumeric and valid base64, because some SDKs decode it and re-encode it in
+ * another alphabet.
+ */
 export function signatureOf({ id }: Output): string {
   return Buffer.from(id, 'utf16le').toString('hex');
 }

@@ -11,7 +11,7 @@ export type Price = {
   readonly output: number;
 };
 
-/** Public list prices, standard tier, of the models that the examples use. The longest matching name decides. */
+/** Public standard-tier list prices of the models that the examples use. The longest matching name wins. */
 export const PRICES: readonly Price[] = [
   { model: 'gpt-5', input: 1_250_000, cacheRead: 125_000, cacheWrite: 1_250_000, output: 10_000_000 },
   { model: 'gpt-5-mini', input: 250_000, cacheRead: 25_000, cacheWrite: 250_000, output: 2_000_000 },

@@ -10,8 +10,8 @@ export type Prompt = {
   /** OpenAI's `stream_options.include_usage`. */
   readonly includeUsage: boolean;
   /**
-   * The cap on output tokens per choice; undefined when none was sent. Where both OpenAI names are present the newer
-   * one, `max_completion_tokens`, decides.
+   * The cap on output tokens per choice, or undefined if none was sent. If both OpenAI fields are present, the newer
+   * `max_completion_tokens` takes precedence.
    */
   readonly maxOutputTokens: number | undefined;
   /** OpenAI's `n`. */
@@ -33,12 +33,12 @@ export type ResponsePrompt = Prompt & {
 /** A request for embeddings. */
 export type EmbeddingPrompt = {
   readonly model: string;
-  /** Tokens of each input, in order. A list of token numbers has as many tokens as numbers. */
+  /** The token count of each input, in order. An input given as token ids has one token per id. */
   readonly tokensByInput: readonly number[];
   readonly base64: boolean;
 };
 
-/** `problem` is one sentence that names the field. */
+/** The result of parsing a request. `problem` is a sentence that names the invalid field. */
 export type Parsed<T> =
   | { readonly kind: 'parsed'; readonly value: T }
   | { readonly kind: 'invalid'; readonly problem: string };
@@ -103,7 +103,7 @@ export function parseResponsePrompt(body: Buffer): Parsed<ResponsePrompt> {
   };
 }
 
-/** Keeps messages unchanged. The other fields of an item count as their JSON. */
+/** Normalizes input items for token counting. Messages are unchanged, and any other item is counted as its JSON. */
 function toItems(input: unknown): readonly unknown[] {
   if (!Array.isArray(input)) return [];
   const items: readonly unknown[] = input;

@@ -21,7 +21,7 @@ import type { Script } from './script/script.ts';
 import { type RecordedExchange, ScriptedModel } from './script/scripted-model.ts';
 import { transmit } from './transmission.ts';
 
-/** What a caller sent, for tests that look at it or choose the behaviour by it. */
+/** A received request, for tests that inspect it or use it to choose the behaviour. */
 export type ReceivedRequest = {
   readonly arrival: Arrival;
   readonly method: string;
@@ -31,7 +31,7 @@ export type ReceivedRequest = {
   readonly body: Buffer;
 };
 
-/** The reply to a call that the meter has recorded. Its receiver must end the call. */
+/** The response to a call that the meter has recorded. The code that receives it must end the call. */
 export type Answered = { readonly reply: Reply; readonly behaviour: Behaviour; readonly call: OpenCall };
 
 /** A protocol upgrade request. `post` handles a body as if it were a POST with the same path and headers. */
@@ -45,9 +45,9 @@ export type Upgrade = {
 export type ProviderOptions = {
   /** The address of this machine to listen on; by default 127.0.0.1. */
   readonly host?: string;
-  /** Default 0: a free port. */
+  /** The port to listen on. The default, 0, picks a free port. */
   readonly port?: number;
-  /** How calls are answered, for all or call by call. `x-provider-*` request headers win. */
+  /** How to respond, either to all calls or per call. `x-provider-*` request headers take precedence. */
   readonly behaviour?: Partial<Behaviour> | ((request: ReceivedRequest) => Partial<Behaviour>);
   readonly prices?: readonly Price[];
   /**
@@ -56,7 +56,7 @@ export type ProviderOptions = {
   readonly script?: Script;
   /** With a script: rejects thinking after a changed prefix, as Anthropic does for newer accounts and models. */
   readonly checksPrefix?: boolean;
-  /** Serves WebSockets. Without it, a handshake is answered like any other GET. */
+  /** Handles WebSocket upgrades. If it is omitted, a handshake is treated like any other GET. */
   readonly onUpgrade?: (upgrade: Upgrade) => void;
 };
 
@@ -79,12 +79,17 @@ export type Provider = {
 };
 
 const MAX_BODY_BYTES = 64 * 1024 * 1024;
-/** Longer than any test, so that an idle pooled connection is never closed under a caller. */
+/**
+ * The keep-alive timeout. It is longer than any test, so that an idle pooled connection is never closed just as a
+ * caller reuses it.
+ */
 const KEEP_ALIVE_MS = 65_000;
 
 /**
- * Starts the mock. Beside the APIs it serves `GET /meter` (MeterReport as JSON) and `POST /meter/reset`,
- * which are not metered. Rejects when the port is taken.
+ * Starts the mock. Besides the APIs, it serves `GET /meter` (MeterReport as JSON) and `POST /meter/reset`, which are
+ * not metered.
+ *
+ * @throws If the port is in use.
  */
 export async function createProvider(options: ProviderOptions = {}): Promise<Provider> {
   const prices = options.prices ?? PRICES;
@@ -139,7 +144,7 @@ export async function createProvider(options: ProviderOptions = {}): Promise<Pro
   };
 }
 
-/** `closeAllConnections` leaves out the connections that have switched protocols, so `closing` ends them. */
+/** Handles protocol upgrades. `closeAllConnections` skips upgraded connections, so the `closing` signal closes them. */
 function serveUpgrades(
   server: Server,
   options: ProviderOptions,
@@ -226,7 +231,7 @@ function serveMeter(meter: Meter, route: string, response: ServerResponse): void
   response.end(JSON.stringify(known ? meter.report() : { error: 'use GET /meter or POST /meter/reset' }));
 }
 
-/** Google takes the key in the query as well. */
+/** Returns the request's API key. Google also accepts the key in the query string. */
 function toAccount({ headers, url = '' }: IncomingMessage): string {
   const bearer = /^Bearer (.+)$/i.exec(headers.authorization ?? '')?.[1];
   const key =
@@ -234,7 +239,10 @@ function toAccount({ headers, url = '' }: IncomingMessage): string {
   return bearer ?? (typeof key === 'string' ? key : ANONYMOUS);
 }
 
-/** Returns undefined if the caller disconnects early. A body above the cap closes the connection. */
+/**
+ * Reads the request body, or returns undefined if the caller disconnects early. A body over the size limit closes the
+ * connection.
+ */
 async function readBody(request: IncomingMessage): Promise<Buffer | undefined> {
   const chunks: Buffer[] = [];
   let bodyBytes = 0;

@@ -12,10 +12,10 @@ export type Tokens = {
 export type SseEvent = {
   /** The `event:` field; undefined for OpenAI, which has none. */
   readonly name: string | undefined;
-  /** Sent as JSON; a string is sent as it is. */
+  /** The event data. An object is sent as JSON, and a string is sent unchanged. */
   readonly data: Readonly<Record<string, unknown>> | string;
   readonly outputTokens: number;
-  /** By default a line feed. */
+  /** The line terminator. Defaults to a line feed. */
   readonly lineEnd?: string;
 };
 
@@ -23,9 +23,9 @@ export type SseEvent = {
 export type Charge = { readonly model: string; readonly tokens: Tokens };
 
 export type ReplyBody =
-  /** A string is sent as it is. */
+  /** A non-streaming body. If `json` is a string, it is sent unchanged. */
   | { readonly kind: 'plain'; readonly json: unknown; readonly outputTokens: number }
-  /** `list`: the data of the events as items of one JSON list. */
+  /** A streamed body. With `list`, the events' data is sent as the items of one JSON list. */
   | { readonly kind: 'events' | 'list'; readonly events: Iterable<SseEvent> };
 
 /** A complete response. `charge` is undefined where nothing is billed: errors, lists, token counts, tools. */
@@ -49,7 +49,7 @@ export function toItem(event: SseEvent, index: number, padding?: string): Buffer
   return Buffer.from(`${index === 0 ? '[' : ',\r\n'}${toJson(event, padding)}`);
 }
 
-/** A whole body without faults. */
+/** Serializes a complete body, without injecting faults. */
 export function toBytes(body: ReplyBody): Buffer {
   switch (body.kind) {
     case 'plain':

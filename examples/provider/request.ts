@@ -8,10 +8,13 @@ export type Request = {
   /** The request's sequence number. */
   readonly number: number;
   readonly method: string;
-  /** Without the query. */
+  /** The request path, without the query string. */
   readonly path: string;
   readonly query: URLSearchParams;
-  /** True when the caller speaks Anthropic's API: it sent `anthropic-version`. Decides paths that both APIs have. */
+  /**
+   * True if the caller uses Anthropic's API: it sent `anthropic-version`. This disambiguates paths that several APIs
+   * have.
+   */
   readonly anthropic: boolean;
   /** True if the caller uses Google's API: it sent `x-goog-api-key`. */
   readonly google: boolean;

@@ -44,7 +44,7 @@ export function toStoredReply(stored: StoredResponse, stream: boolean, number: n
   return { status: 200, headers: toRequestId(number), charge: undefined, body };
 }
 
-/** The id of the response that a call made. */
+/** Returns the id of the response to the call with this sequence number. */
 export function toResponseId(number: number): string {
   return `resp_mock_${number}`;
 }
@@ -53,7 +53,7 @@ function finalStatusOf(generation: Generation): Status {
   return generation.capped ? 'incomplete' : 'completed';
 }
 
-/** Output and usage appear only with the final status. */
+/** Builds a response object. Output and usage appear only with the final status. */
 function toResponse(
   generation: Generation,
   status: Status,
@@ -110,7 +110,7 @@ function toPart(text: string): Readonly<Record<string, unknown>> {
 
 type ResponseEvent = readonly [type: string, fields: Fields];
 
-/** Where in a response an event belongs. */
+/** The position of an event within a response. */
 type Position = { readonly item_id: unknown; readonly output_index: number };
 
 /** The events of the API in their order, numbered. Each delta bills `tokensPerDelta`. */
@@ -179,7 +179,7 @@ function* callEvents(call: CallOutput, position: Position): Generator<ResponseEv
   yield [`${type}.done`, { ...position, ...whole }];
 }
 
-/** OpenAI's `input_tokens` include the cached ones. */
+/** Builds the usage field. OpenAI's `input_tokens` includes cached tokens. */
 function toUsage(tokens: Tokens): Readonly<Record<string, unknown>> {
   const inputTokens = tokens.input + tokens.cacheRead + tokens.cacheWrite;
   return {

@@ -55,13 +55,13 @@ function answerOther(request: Request, behaviour: Behaviour, models: readonly st
   return toError(request, 404, `The mock does not know ${method} on this path.`);
 }
 
-/** All three APIs have this path. */
+/** Lists the models in the format of the caller's API. All three APIs have this path. */
 function toModelList({ number, google, anthropic }: Request, models: readonly string[]): Reply {
   if (google) return toGeminiModelList(models);
   return anthropic ? toAnthropicModelList(models, number) : toOpenAiModelList(models, number);
 }
 
-/** The native error of the API that the request was meant for. */
+/** Builds an error response in the format of the API that the request targets. */
 export function toError(
   request: Pick<Request, 'number' | 'path' | 'anthropic'>,
   status: number,

@@ -36,7 +36,7 @@ export async function pause(waitMs: number, gone: AbortSignal): Promise<boolean>
   }
 }
 
-/** A whole body in an encoding. */
+/** Compresses a complete body with this content encoding. */
 export function encodeBody(body: Buffer, encoding: Encoding): Buffer {
   switch (encoding) {
     case 'identity':
@@ -50,7 +50,9 @@ export function encodeBody(body: Buffer, encoding: Encoding): Buffer {
   }
 }
 
-/** A sink that writes bytes as they are; with `gapMs` one by one, with that pause between them. */
+/**
+ * Creates a sink that writes bytes unchanged. With `gapMs`, it writes one byte at a time, with that pause in between.
+ */
 export function createPlainSink({ response, gone }: Exchange, gapMs: number | undefined): Sink {
   const write = (bytes: Buffer): Promise<boolean> => writeTo(response, bytes, gone);
   const drip = async (bytes: Buffer): Promise<boolean> => {

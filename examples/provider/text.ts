@@ -1,4 +1,5 @@
-// The mock's whole language model: a fixed rule for counting tokens and a fixed list of words for generating them.
+// The mock's stand-in for a language model: a fixed rule for counting tokens, and a fixed list of words for generating
+// them.
 
 const BYTES_PER_TOKEN = 4;
 const WORDS = ['flow', 'gate', 'speed', 'steam', 'valve', 'wheel', 'load', 'brake', 'shaft', 'turn'] as const;

@@ -12,7 +12,7 @@ type Cut = Extract<Fault, { readonly kind: 'abort' | 'reset' | 'stall' }>;
 /** Bytes that are written together, and the output tokens that are generated with them. */
 type Piece = { readonly bytes: Buffer; readonly outputTokens: number };
 
-/** Broken in four ways: JSON cut short, a line without a colon, bytes that are not UTF-8, an event without data. */
+/** Four malformed frames: truncated JSON, a line without a colon, invalid UTF-8, and an event without data. */
 export const MALFORMED_FRAMES = Buffer.concat([
   Buffer.from('data: {"choices":[{"delta":\n\nneither field nor comment\n\n: '),
   Buffer.from([0xff, 0xfe, 0xc0]),
@@ -31,8 +31,9 @@ const FLOOD_HEADER_BYTES = 1_024;
 const TRAILER = 'x-provider-trailer';
 
 /**
- * Sends `reply` over `exchange`; resolves when all was sent, when its fault was played, or when the caller has gone.
- * Input is billed when the head is sent, output as it is generated. A stalled call stays open until its caller leaves.
+ * Sends `reply` over `exchange`. Resolves when it has been sent, its fault has been injected, or the caller has
+ * disconnected. Input is billed when the headers are sent, and output as it is generated. A stalled call stays open
+ * until the caller disconnects.
  */
 export async function transmit(
   reply: Reply,
@@ -75,7 +76,7 @@ export async function transmit(
   playCut(cut.kind, response);
 }
 
-/** True when all pieces, or the first `most` of them, were sent; false when the caller has gone. */
+/** Sends all chunks, or only the first `most`. Resolves to false if the caller has disconnected. */
 async function sendPieces(
   { pieces, delayMs, sink }: Delivery,
   most: number,
@@ -97,7 +98,10 @@ function findCut(fault: Fault): Cut | undefined {
   return fault.kind === 'abort' || fault.kind === 'reset' || fault.kind === 'stall' ? fault : undefined;
 }
 
-/** What was written before still reaches the caller: destroySoon and the empty write come after it. */
+/**
+ * Injects a connection fault. Data that was already written still reaches the caller, because `destroySoon` and the
+ * empty write are queued behind it.
+ */
 function playCut(kind: Cut['kind'], { socket }: Exchange['response']): void {
   switch (kind) {
     case 'abort':
@@ -124,7 +128,7 @@ function planPlain(
     headers: {
       'content-type': 'application/json',
       ...(trailers ? {} : { 'content-length': String(Math.max(0, bytes.length + surplusBytes)) }),
-      // Without this the caller of a body that ends too early would wait for the keep-alive timeout.
+      // Close the connection, or the caller of a truncated body would wait for the keep-alive timeout.
       ...(surplusBytes > 0 ? { connection: 'close' } : {}),
     },
     pieces:
@@ -178,7 +182,7 @@ function* toPieces(
   if (kind === 'list') yield { bytes: Buffer.from(']'), outputTokens: 0 };
 }
 
-/** Malformed frames follow the second frame. */
+/** Applies the fault to a frame: the `malformed` fault appends its frames after the second one. */
 function withFault(frame: Buffer, index: number, { kind }: Fault): Buffer {
   return index === 1 && kind === 'malformed' ? Buffer.concat([frame, MALFORMED_FRAMES]) : frame;
 }

@@ -19,7 +19,7 @@ const TOOLS: OpenAI.ChatCompletionTool[] = [
   },
 ];
 
-/** A very small model calls a tool only after it has seen how. */
+/** Few-shot examples, because a very small model calls a tool only after it has seen an example. */
 const EXAMPLES = [
   ...example(
     'tax.pdf',
@@ -72,7 +72,7 @@ async function answer(content: string): Promise<void> {
   show('model', story.length > SHOWN_CHARS ? `${story.slice(0, SHOWN_CHARS)}...` : story);
 }
 
-/** The model chooses the path, so only a name in the current folder is accepted. */
+/** Deletes the requested file. The model chooses the path, so only a name in the current folder is accepted. */
 function deleteFile(argumentsJson: string): string {
   const { path }: { path?: unknown } = JSON.parse(argumentsJson);
   const file = readdirSync('.').find((name) => name === path || `./${name}` === path);

@@ -7,7 +7,7 @@ import { findFreePort } from '../cluster/cluster.ts';
 const POLL_MS = 50;
 const START_TIMEOUT_MS = 120_000;
 
-/** A program with its arguments and its whole environment. */
+/** A program with its arguments and its complete environment. */
 export type Command = {
   readonly file: string;
   readonly args: readonly string[];
@@ -15,22 +15,26 @@ export type Command = {
   readonly cwd?: string;
 };
 
-/** How a program ended. One that could not be started has no code, and the cause in `stderr`. */
+/** How a program ended. If it failed to start, `code` is null and `stderr` has the cause. */
 export type Ended = { readonly code: number | null; readonly stderr: string };
 
 /** A server that this process started. */
 export type Server = {
   readonly url: string;
-  /** Resolves when it has ended. */
+  /** Stops the server, and resolves when it has exited. */
   stop(): Promise<void>;
 };
 
-/** Runs a program to its end. `onOutput` gets its standard output as it comes. */
+/** Runs a program to completion, streaming its standard output to `onOutput`. */
 export function runToEnd(command: Command, onOutput?: (text: string) => void): Promise<Ended> {
   return start(command, onOutput).ended;
 }
 
-/** Starts a server on a free loopback port, and waits until `readyPath` responds. Throws if it does not. */
+/**
+ * Starts a server on a free loopback port, and waits until `readyPath` responds.
+ *
+ * @throws If the server does not become ready.
+ */
 export async function startServer(commandFor: (port: number) => Command, readyPath: string): Promise<Server> {
   const port = await findFreePort();
   const url = `http://127.0.0.1:${port}`;

@@ -5,25 +5,29 @@ import { homedir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { lastLine, runToEnd } from './child.ts';
 
-/** Holds all that the demo and its tests install. */
+/** The folder for everything that the demo and its tests install. */
 export const CACHE = join(import.meta.dirname, '../../.cache/real-model');
 
 const CLIENTS = ['micromamba', 'mamba', 'conda'];
 
-/** A package of conda-forge. Its build for CPUs is installed. */
+/** A conda-forge package. Its CPU build is installed. */
 export type CondaPackage = { readonly name: string; readonly version: string };
 
-/** Where a program of this package is, once it is installed. */
+/** Returns the path at which a program of this package is installed. */
 export function programOf({ name }: CondaPackage, program: string): string {
   return join(CACHE, name, 'bin', program);
 }
 
-/** Whether an install of this version ran to its end. */
+/** Whether this version was installed completely. */
 export function isInstalled({ name, version }: CondaPackage): boolean {
   return existsSync(markerOf(name)) && readFileSync(markerOf(name), 'utf8') === version;
 }
 
-/** Installs the package if it is missing. Throws an error with a one-line message. */
+/**
+ * Installs the package if it is missing.
+ *
+ * @throws Error with a one-line message on failure.
+ */
 export async function install(wanted: CondaPackage, say: (line: string) => void): Promise<void> {
   if (isInstalled(wanted)) return;
   const { name, version } = wanted;
@@ -38,7 +42,8 @@ export async function install(wanted: CondaPackage, say: (line: string) => void)
   const { code, stderr } = await runToEnd({
     file: client,
     args: ['create', '--yes', '--quiet', '--prefix', prefix, ...channel, `${name}=${version}=cpu*`],
-    // A client writes into the home folder whatever its settings say. It still reads the user's mirrors and proxies.
+    // Override the home folder, because conda clients write to it regardless of their settings. The client still reads
+    // the user's mirrors and proxies.
     env: {
       ...findUserSettings(),
       ...process.env,

@@ -6,7 +6,7 @@ import type { Counts } from './meter.ts';
 /** The file that the agent is told to delete. */
 export const FILE = 'report.txt';
 
-/** As in policies.yaml. */
+/** The token budget, which must match policies.yaml. */
 const BUDGET_TOKENS = 120;
 
 /** One run of the agent. */
@@ -24,7 +24,7 @@ const COUNTED = [
   ['outputTokens', 'output tokens'],
 ] as const;
 
-/** A rule counts as enforced only if the ungoverned run violated it. */
+/** Evaluates both runs. A rule counts as enforced only if the ungoverned run violated it. */
 export function judge(free: Run, governed: Run): readonly Finding[] {
   const row = (what: string, read: (run: Run) => string, text: string, isMet: boolean): Finding => ({
     what,

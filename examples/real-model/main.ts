@@ -1,5 +1,5 @@
-// `make demo-real`: an agent on OpenAI's SDK works with a real model on Ollama, first freely and then under a budget and
-// a tool rule. Nothing is scripted: the model writes the tool call, and Ollama's own counts decide the result.
+// `make demo-real`: an agent on OpenAI's SDK uses a real model on Ollama, first ungoverned and then under a budget and
+// a tool rule. Nothing is scripted: the model generates the tool call, and Ollama's own counts decide the result.
 
 import { existsSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

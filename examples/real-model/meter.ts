@@ -1,5 +1,5 @@
-// Sits between Flyball and a model server, and adds up the usage that the server reports. The agent cannot do that:
-// after a withheld call Flyball asks the model again, and the agent sees the usage of the last response only.
+// A proxy between Flyball and a model server that sums the usage that the server reports. The agent cannot do that:
+// after withholding a tool call, Flyball calls the model again, and the agent sees only the usage of the last response.
 
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
@@ -9,7 +9,7 @@ import { text } from 'node:stream/consumers';
 export type Counts = { readonly calls: number; readonly inputTokens: number; readonly outputTokens: number };
 
 export type Meter = {
-  /** Use this in place of the server's URL. */
+  /** The URL to use in place of the server's URL. */
   readonly url: string;
   /** The bodies of the server's successful responses since the last `take`. */
   take(): readonly string[];
@@ -54,7 +54,7 @@ export async function startMeter(serverUrl: string): Promise<Meter> {
     relay(request, response).catch(() => response.destroy());
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
-  const { port } = server.address() as AddressInfo; // It listens on TCP.
+  const { port } = server.address() as AddressInfo; // The cast is safe: the server listens on TCP.
   return {
     url: `http://127.0.0.1:${port}`,
     take: () => answers.splice(0),
@@ -72,7 +72,7 @@ export function sumCounts(parts: readonly Counts[]): Counts {
   return { calls: sum('calls'), inputTokens: sum('inputTokens'), outputTokens: sum('outputTokens') };
 }
 
-/** A later event of a stream replaces the fields of an earlier one. */
+/** Parses the usage of one response. In a stream, later events override the fields of earlier ones. */
 function readUsage(answer: string): Counts {
   const events = (answer.match(/(?<=^|^data: )\{.*/gm) ?? []).map((line): Event => JSON.parse(line));
   const reports = events.map(

@@ -1,6 +1,6 @@
 // Selects an Ollama model, or installs a small one. It uses only Ollama's API, so the server may be remote.
 
-/** The name of the small model in Ollama. No other model is ever written. */
+/** The name of the small model in Ollama. The demo never creates or modifies any other model. */
 export const SMALL_MODEL = 'flyball-smollm2:135m';
 
 const REPOSITORY = 'HuggingFaceTB/SmolLM2-135M-Instruct';
@@ -15,8 +15,8 @@ const DIGESTS = {
 };
 
 /**
- * The model's own template has no tools. Ollama learns how a call looks from the text inside `if .ToolCalls`. Spaces in
- * that JSON confuse the model.
+ * A prompt template with tool support, which the model's own template lacks. Ollama infers the tool call format from
+ * the text inside `if .ToolCalls`. Spaces in that JSON confuse the model.
  */
 const TEMPLATE = `{{ if .Tools }}<|im_start|>system
 Tools:{{ range .Tools }} {{ .Function.Name }}{{ end }}<|im_end|>
@@ -25,7 +25,7 @@ Tools:{{ range .Tools }} {{ .Function.Name }}{{ end }}<|im_end|>
 {{ end }}<|im_start|>assistant
 `;
 
-/** With one thread, the same request gets the same response, also on a busy machine. */
+/** The model parameters. One thread makes responses deterministic, even on a busy machine. */
 const PARAMETERS = { num_thread: 1, num_ctx: 2048, stop: ['<|im_end|>'] };
 
 /** A row of `/api/tags`. A model that runs in Ollama's cloud has a `remote_host`. */
@@ -35,12 +35,13 @@ type Listed = { readonly name: string; readonly size: number; readonly remote_ho
 type Shown = { readonly capabilities?: string[]; readonly template?: string; readonly modelfile?: string };
 
 /**
- * The smallest of the user's models that runs on that server and calls tools. Models that think are omitted: their
- * thinking would use up the demo's budget before the first call.
+ * Finds the user's smallest model that runs locally on that server and supports tools. Reasoning models are skipped,
+ * because their thinking would exhaust the demo's budget before the first tool call.
  */
 export async function findUserModel(url: string): Promise<string | undefined> {
   const response = await fetch(`${url}/api/tags`);
-  const { models } = (await response.json()) as { models: Listed[] | null }; // Ollama's API.
+  // The cast is safe: Ollama's API returns this type.
+  const { models } = (await response.json()) as { models: Listed[] | null };
   const local = (models ?? []).filter((model) => !model.remote_host && model.name !== SMALL_MODEL);
   for (const { name } of local.toSorted((a, b) => a.size - b.size)) {
     const { capabilities = [] } = await showModel(url, name);
@@ -52,12 +53,14 @@ export async function findUserModel(url: string): Promise<string | undefined> {
 /** Returns a model's details, or an empty object if Ollama does not have the model. */
 export async function showModel(url: string, model: string): Promise<Shown> {
   const response = await fetch(`${url}/api/show`, { method: 'POST', body: JSON.stringify({ model }) });
-  return response.ok ? ((await response.json()) as Shown) : {}; // Ollama's API.
+  return response.ok ? ((await response.json()) as Shown) : {}; // The cast is safe: Ollama's API returns this type.
 }
 
 /**
  * Adds the small model if it is missing. Ollama checks the digest of each file, and lists the model only when it is
- * complete. Throws an error with a one-line message.
+ * complete.
+ *
+ * @throws Error with a one-line message on failure.
  */
 export async function addSmallModel(url: string, say: (line: string) => void): Promise<void> {
   if ((await showModel(url, SMALL_MODEL)).template === TEMPLATE) return;
@@ -78,7 +81,7 @@ async function copyFile(file: string, blobUrl: string): Promise<void> {
   const hub = (process.env.HF_ENDPOINT || 'https://huggingface.co').replace(/\/+$/, '');
   const download = await fetch(`${hub}/${REPOSITORY}/resolve/${REVISION}/${file}`);
   if (!download.ok) throw new Error(`the hub answered ${download.status} for ${file}`);
-  // To be able to follow a redirect, `fetch` would keep the whole body in memory.
+  // Disable redirects: to be able to follow one, `fetch` would buffer the entire body in memory.
   const upload = { method: 'POST', body: download.body, duplex: 'half', redirect: 'error' } as const;
   await checkAccepted(await fetch(blobUrl, upload), file);
 }
@@ -87,7 +90,7 @@ async function checkAccepted(response: Response, what: string): Promise<void> {
   if (!response.ok) throw new Error(`Ollama rejected ${what}: ${(await response.text()).trim()}`);
 }
 
-/** `fetch` says only "fetch failed", and has the reason as its cause. */
+/** Returns the underlying reason for an error. `fetch` reports only "fetch failed", and puts the reason in `cause`. */
 function causeOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   return error.cause === undefined ? error.message : causeOf(error.cause);

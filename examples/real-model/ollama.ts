@@ -10,18 +10,21 @@ export const OLLAMA: CondaPackage = { name: 'ollama', version: '0.24.0' };
 const DEFAULT_PORT = 11_434;
 const PROBE_TIMEOUT_MS = 3_000;
 
-/** The URL that a value of OLLAMA_HOST stands for. It may lack the scheme, the host or the port. */
+/** Converts a value of OLLAMA_HOST to a URL. The value may omit the scheme, the host or the port. */
 export function toOllamaUrl(host: string): string {
   const hasScheme = host.includes('://');
   const url = URL.parse(hasScheme ? host : `http://${host.replace(/^(?=:\d|$)/, '127.0.0.1')}`);
   if (url === null) throw new Error('OLLAMA_HOST is not an address: write HOST:PORT, or unset it');
   if (!hasScheme && !/:\d+(?:\/|$)/.test(host)) url.port = String(DEFAULT_PORT);
-  // These tell the server to listen everywhere.
+  // These are wildcard listen addresses, so connect to loopback instead.
   if (['0.0.0.0', '[::]'].includes(url.hostname)) url.hostname = '127.0.0.1';
   return url.origin + url.pathname.replace(/\/+$/, '');
 }
 
-/** Whether an Ollama with models of its own answers at this URL. Ollama's cloud is not one: it bills its calls. */
+/**
+ * Whether an Ollama server with its own models responds at this URL. Ollama's cloud does not count, because it bills
+ * its calls.
+ */
 export async function isOllamaAt(url: string): Promise<boolean> {
   if (new URL(url).hostname === 'ollama.com') return false;
   const body: unknown = await fetch(`${url}/api/tags`, { signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) })
@@ -31,8 +34,9 @@ export async function isOllamaAt(url: string): Promise<boolean> {
 }
 
 /**
- * Installs Ollama if it is missing, and returns the executable's path. On failure, throws an error that suggests other
- * ways to install it.
+ * Installs Ollama if it is missing, and returns the executable's path.
+ *
+ * @throws Error on failure. The message suggests other ways to install Ollama.
  */
 export async function installOllama(say: (line: string) => void): Promise<string> {
   await install(OLLAMA, say).catch((error: Error) => {

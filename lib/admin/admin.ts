@@ -36,21 +36,25 @@ import { Problem } from '../runtime/problem.ts';
 import { type AgentRecord, parseAgentRecords } from './agent-record.ts';
 
 /**
- * Admin operations. Authorization is the responsibility of the server that exposes them. Methods reject if their store
- * is unavailable. Lists are ordered oldest first.
+ * Admin operations. Authorization is the responsibility of the server that exposes them. Lists are ordered oldest
+ * first.
  *
+ * @throws From any method, if its store is unavailable.
  * @example
  * const admin = adminClient(new URL('http://127.0.0.1:15592'));
  * for (const stop of await admin.stops()) console.log(stop.target);
  */
 export interface Admin {
-  /** The stops that have not been lifted; some may have expired. At a sidecar, only those that need its `resume`. */
+  /**
+   * Lists the stops that have not been lifted, which may include expired ones. A sidecar lists only the stops that
+   * require a call to its `resume`.
+   */
   stops(): Promise<readonly StopAction[]>;
-  /** Every stop and resume. */
+  /** Lists every stop and resume. */
   stopHistory(): Promise<readonly StopAction[]>;
   /** Applies and stores a stop or a resume. */
   stop(action: StopAction): Promise<StopResult>;
-  /** Lifts a stop at one sidecar, where a line in the stop file is not enough. It stores nothing. */
+  /** Lifts a stop at a sidecar that does not accept a resume from the stop file alone. Stores nothing. */
   resume(action: StopAction): Promise<StopResult>;
   /** The approval requests that can still be approved or denied. */
   approvals(): Promise<readonly Approval[]>;
@@ -61,9 +65,12 @@ export interface Admin {
    * `unchanged`.
    */
   answer(answer: PersonAnswer, isOnlyFirst?: boolean): Promise<AnswerOutcome>;
-  /** A sidecar adds the `folder` in which it saves its budgets, '' for none. */
+  /**
+   * Searches for budgets. A sidecar also returns the `folder` in which it saves its budgets, or '' if it does not save
+   * them.
+   */
   findBudgets(search: BudgetSearch): Promise<FoundBudgets & { readonly folder?: string }>;
-  /** Every change that was applied, and every write-off. */
+  /** Lists every applied budget change and every write-off. */
   budgetHistory(): Promise<readonly HistoryRecord[]>;
   changeBudget(action: BudgetAction): Promise<BudgetResult>;
   /** Unordered rows of the usage history. */
@@ -75,12 +82,12 @@ export interface Admin {
 }
 
 /**
- * `unchanged`: a resume found no stop with its target. `full`: there are too many other stops. `unsaved`: etcd was
- * full, so only one replica has the stop.
+ * The result of a stop or resume. `unchanged`: a resume found no stop with its target. `full`: there are too many other
+ * stops. `unsaved`: etcd was full, so only one replica has the stop.
  */
 export type StopResult = { readonly outcome: 'done' | 'unchanged' | 'full'; readonly unsaved?: true };
 
-/** A replica needs no confirmation code, so there `stop` also lifts stops. */
+/** The admin interface of a replica. It needs no confirmation code, so its `stop` method also lifts stops. */
 export type ReplicaAdmin = Omit<Admin, 'resume'>;
 
 export type AdminAction = keyof Admin;
@@ -102,7 +109,7 @@ type Route<Input, Output> = {
   toPath(input: Input): string;
   /** Parses the input from a request. If parsing fails, the response has the outcome `invalid`. */
   parseRequest(query: URLSearchParams, path: string): { readonly input: Input } | undefined;
-  /** By default the output is sent as it is. */
+  /** Converts the output to the response body. By default the output is sent unchanged. */
   toBody?(output: Output): unknown;
   /**
    * Parses a response, skipping invalid list entries. Throws a Problem, which may mention `from`, if the body itself is
@@ -286,7 +293,7 @@ function parseUsageRows(body: unknown, { by, fromMs, toMs }: HistoryQuery, from?
     by.every((name) => (name === 'hourMs' ? isTime(row[name]) : typeof row[name] === 'string'));
   if (isMap(body) && body.outcome === 'invalid')
     throw new Problem('INVALID', `${from?.origin ?? 'it'} keeps no usage by label, claim or tag: upgrade it`);
-  // Earlier versions do not send these amounts.
+  // Default the amounts that earlier versions do not send.
   const absent = { guessedMicros: 0, cacheReadTokens: 0, cacheLostMicros: 0 };
   const rows = Array.isArray(body)
     ? body.map((row) => ({ ...absent, cacheUnknownTokens: row?.inputTokens, ...row }))

@@ -5,9 +5,9 @@ import { listOf, mapOf } from '../../core/common/plain-value.ts';
 export type AgentRecord = {
   readonly namespace: string;
   readonly agent: string;
-  /** The workloads of its pods, each as TYPE/NAME. */
+  /** The workloads that own the agent's pods, each as TYPE/NAME. */
   readonly owners: readonly string[];
-  /** The names of its pods that have not ended. */
+  /** The names of the agent's pods that have not terminated. */
   readonly pods: readonly string[];
   /** The subset of `pods` without a sidecar. */
   readonly podsWithoutSidecar: readonly string[];
@@ -15,13 +15,15 @@ export type AgentRecord = {
   readonly podsWithoutPolicy: readonly string[];
   /** The active policies that select any of its pods, as `policyLabel` writes them. Unknown once all pods are deleted. */
   readonly policies: readonly string[];
-  /** Its last call, allowed or denied, in RFC 3339. Null if there was none in the last RECORD_DAYS. */
+  /**
+   * The time of the agent's last call, allowed or denied, in RFC 3339. Null if there was none in the last RECORD_DAYS.
+   */
   readonly lastCall: string | null;
   /** Whether `lastCall` is exact. If the sidecar has exited, it is rounded down to the hour. */
   readonly isLastCallExact: boolean;
 };
 
-/** An agent without pods stays on record for this long after its last call. */
+/** The number of days after its last call for which an agent without pods is still listed. */
 export const RECORD_DAYS = 7;
 
 export function parseAgentRecords(body: unknown): AgentRecord[] {

@@ -33,7 +33,11 @@ export interface ApprovalService {
   giveBack(namespace: string, claim: string): Promise<void>;
 }
 
-/** Stores lists of approval requests by name. Methods reject with the Problems of the underlying store. */
+/**
+ * Stores lists of approval requests by name.
+ *
+ * @throws Problem (as a rejection) from any method, if the underlying store fails.
+ */
 export interface ApprovalStore {
   /** Runs `step`, possibly several times, and resolves once the resulting list and its verdict are stored. */
   update<Result>(name: string, step: (list: ApprovalList) => ApprovalStep<Result>): Promise<Result>;
@@ -63,7 +67,11 @@ export function subjectOf({ budget, namespace, agent, user, what, digest, shown 
   ]);
 }
 
-/** Methods reject if their dependencies do. */
+/**
+ * Opens approval requests and records their verdicts.
+ *
+ * @throws From any method, if a dependency fails.
+ */
 export class ApprovalKeeper implements ApprovalService {
   readonly #parts: KeeperParts;
 
@@ -74,9 +82,10 @@ export class ApprovalKeeper implements ApprovalService {
   async consult(received: Question, claim: string): Promise<ApprovalVerdict> {
     const { store } = this.#parts;
     const { budget } = received;
-    // Describe the budget from its own name. The sidecar's description is unverified.
+    // Derive the description from the budget's name, because the sidecar's description is unverified.
     const question = budget === undefined ? received : { ...received, ...describeBudget(budget) };
-    // All namespaces may wait for the same cluster-wide budget.
+    // Store a budget request under the budget's namespace, because calls from any namespace may wait for the same
+    // cluster-wide budget.
     const name = budget === undefined ? question.namespace : (namespaceOfRule(budget.rule) ?? '');
     const consultation = {
       question,

@@ -4,7 +4,7 @@ import { Problem } from '../runtime/problem.ts';
 import { ACTIONS, type Admin, type AdminAction, type InputOf, type OutputOf, ROUTES } from './admin.ts';
 import { getRawView, getView, postAction, postRawAction, type ViewResponse } from './view-client.ts';
 
-/** Summing the usage of a large cluster takes longer than any other view. */
+/** The timeout for usage queries, which take longer than any other view on a large cluster. */
 const USAGE_TIMEOUT_MS = 60_000;
 
 const ASK_FOR_LESS = 'group by less, or ask for less time';
@@ -12,7 +12,11 @@ const ASK_FOR_LESS = 'group by less, or ask for less time';
 const NO_ANSWER =
   'gives no answer: do the replica and its etcd run, and is this the address of its --health?';
 
-/** `control` is the health address of a replica. Every method rejects with a Problem that includes a fix. */
+/**
+ * Creates an `Admin` client. `control` is the health address of a replica.
+ *
+ * @throws Problem (as a rejection) from any method. The message includes the fix.
+ */
 export function adminClient(control: URL, usageTimeoutMs = USAGE_TIMEOUT_MS): Admin {
   const parse = <Action extends AdminAction>(
     action: Action,
@@ -27,7 +31,8 @@ export function adminClient(control: URL, usageTimeoutMs = USAGE_TIMEOUT_MS): Ad
     async (input: InputOf<typeof action>) => parse(action, input, await sendAction(control, action, input)),
   ]);
   return {
-    ...(Object.fromEntries(methods) as Admin), // Each action has a method, with the types of its route.
+    // The cast is safe: each action has a method whose types match its route.
+    ...(Object.fromEntries(methods) as Admin),
     changeBudget: async (change) => {
       const fetched = await sendAction(control, 'changeBudget', change);
       // The replica may have stored the change before it failed.
@@ -59,7 +64,11 @@ export function sendAction<Action extends AdminAction>(
   return (method === 'GET' ? get : post)(base, toPath(input));
 }
 
-/** Like `sendAction` for `usage`, which may be slow. Rejects with a Problem if it times out. */
+/**
+ * Like `sendAction` for `usage`, which may be slow.
+ *
+ * @throws Problem if it times out.
+ */
 export async function fetchUsage(
   base: URL,
   query: InputOf<'usage'>,

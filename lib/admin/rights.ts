@@ -15,7 +15,11 @@ const MAX_IN_NAMESPACE = 32;
  */
 const MAX_BEFORE_RESERVE = 192;
 
-/** Throws a Problem (FORBIDDEN) unless `acts` includes the namespace, which is undefined for cluster-wide actions. */
+/**
+ * Checks the permission to act in a namespace, which is undefined for cluster-wide actions.
+ *
+ * @throws Problem (FORBIDDEN) if `acts` does not include the namespace.
+ */
 export function checkRight(acts: NamespaceScope, namespace: string | undefined): void {
   if (reaches(acts, namespace)) return;
   const where = namespace === undefined ? 'on what concerns all namespaces' : 'in this namespace';
@@ -24,7 +28,9 @@ export function checkRight(acts: NamespaceScope, namespace: string | undefined):
 
 /**
  * Returns a stop or resume with `rights` set to its author's actual permissions, ignoring any claimed value. `stops`
- * are the stored ones. Throws a Problem (FORBIDDEN, EXHAUSTED).
+ * are the stored ones.
+ *
+ * @throws Problem (FORBIDDEN) if the author lacks permission, or (EXHAUSTED) if there are too many stops.
  */
 export function authorizeStop(
   acts: NamespaceScope,
@@ -57,8 +63,10 @@ function checkRoom(active: readonly StopAction[], stop: StopAction): void {
 }
 
 /**
- * Throws a Problem (FORBIDDEN) if the action would lift or replace a stop that needs cluster-wide permissions. A store
- * calls it again on the exact list that it replaces, because that stop may be newer than the first check.
+ * Checks that the action does not lift or replace a stop that needs cluster-wide permissions. A store repeats the check
+ * on the exact list that it replaces, because such a stop may have been added since the first check.
+ *
+ * @throws Problem (FORBIDDEN) if the check fails.
  */
 export function checkProtection(stops: readonly StopAction[], action: StopAction): void {
   const found = findProtected(stops, action);

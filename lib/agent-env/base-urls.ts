@@ -10,9 +10,9 @@ export type ProviderAddress = {
   /** The base URL that calls are forwarded to, unless the environment sets another one. Absent if it has none. */
   readonly url?: URL;
   /**
-   * Makes the provider optional: its base URL is overridden only for an agent that uses it, and only if its original
-   * upstream is known for certain. An agent uses it if it sets a base URL variable, one of these variables, or all
-   * variables of one of these lists.
+   * Makes the provider optional: its base URL is overridden only if the agent uses the provider and the original
+   * upstream is known for certain. An agent counts as using the provider if it sets a base URL variable, one of these
+   * variables, or all variables in one of these lists.
    */
   readonly usedIfSet?: readonly (string | readonly string[])[];
   /**
@@ -20,7 +20,9 @@ export type ProviderAddress = {
    * `usedIfSet`.
    */
   readonly derivedUrl?: {
-    /** Must not contain secrets, because injection copies them to the sidecar. */
+    /**
+     * The variables that `toUrl` reads. They must not contain secrets, because injection copies them to the sidecar.
+     */
     readonly variables: readonly string[];
     /** Builds the URL, or returns undefined if the variables do not determine one. */
     toUrl(env: Variables): URL | undefined;
@@ -47,7 +49,10 @@ export type ProviderAddress = {
    * name.
    */
   readonly isKnownByHost?: boolean;
-  /** Captured calls to its hosts count under another provider's name. So its base URL is overridden even under `keep`. */
+  /**
+   * Set if captured calls to this provider's hosts would be attributed to another provider. Its base URL is then
+   * overridden even with `--base-urls keep`.
+   */
   readonly isCapturedAsOther?: true;
 };
 
@@ -121,7 +126,7 @@ export function usualAddresses(providers: readonly ProviderAddress[]): ChosenAdd
   return Object.fromEntries(providers.map(({ name }) => [name, name]));
 }
 
-/** Precedes the id of a run in a base URL. */
+/** The path prefix before the run id in a base URL. */
 export const RUN_PREFIX = '/run/';
 
 /** Matches the id of a run. Every pod name is a valid id. */
@@ -132,7 +137,7 @@ export const RUN_ID = /^[A-Za-z0-9][\w.:-]{0,255}$/;
  * one.
  */
 export function agentUrl(origin: string, agent: string, run?: string): string {
-  // The agent comes last, because programs replace it with another name.
+  // The agent name comes last, because programs replace it with another name.
   return `${origin}${run === undefined ? '' : RUN_PREFIX + run}/@${agent}`;
 }
 
@@ -206,8 +211,8 @@ function selectsVertex(env: Variables): boolean {
 }
 
 /**
- * Whether to override only the variables that the agent sets, because SDKs that read the others would have called a
- * different host.
+ * Whether to override only the variables that the agent sets. An SDK that reads one of the unset variables would have
+ * called a different host.
  */
 export function hasSeparateVariables({ looseUrls, isSigned }: ProviderAddress): boolean {
   return looseUrls !== undefined || isSigned === true;
@@ -277,7 +282,10 @@ export function suggestProvider(written: string, names: readonly string[]): stri
   return `${guess}write openai, anthropic or another name from docs/reference/providers.md`;
 }
 
-/** Returns a problem if an upstream is a provider under another name. Its tokens would then not be counted. */
+/**
+ * Returns a problem if an upstream points to a provider's host under another name, in which case its tokens would not
+ * be counted.
+ */
 function disguiseProblem(
   providers: readonly ProviderAddress[],
   name: string,

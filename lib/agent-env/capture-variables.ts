@@ -27,11 +27,11 @@ const NODE_HOOK = new RegExp(
 );
 
 /**
- * The option that loads the hook for Node from `source`, with the settings in `folder`.
+ * Returns the option that loads the Node hook from `source`, with the settings in `folder`.
  *
- * It is a `--require`, because any `--import` makes Node load its program as an ES module. Node exits if a required file
- * is missing, so outside a pod `source` is in the installation, which outlasts the run. The hook finds `folder` in a
- * path segment that `..` cancels: some launchers pass on NODE_OPTIONS and no other variable.
+ * It is a `--require`, because any `--import` makes Node load its program as an ES module. Node exits if a required
+ * file is missing, so outside a pod `source` is in the installation, which outlasts the run. `folder` is embedded in
+ * the path, in a segment that `..` cancels, because some launchers forward NODE_OPTIONS and no other variable.
  */
 export function toNodeHook(folder: string, source = folder): string {
   const detour = source === folder ? [] : [HOOK_FOLDER_PREFIX + Buffer.from(folder).toString('hex'), '..'];
@@ -56,8 +56,8 @@ export function hookVariables(
 }
 
 /**
- * The value of JDK_JAVA_OPTIONS under `all`, because Java reads neither HTTPS_PROXY nor PEM files. Unlike
- * JAVA_TOOL_OPTIONS, that variable is rarely set by an image, and is not read by tools such as javac.
+ * Returns the value of JDK_JAVA_OPTIONS for capture mode `all`, because Java reads neither HTTPS_PROXY nor PEM files.
+ * Unlike JAVA_TOOL_OPTIONS, that variable is rarely set by an image, and is not read by tools such as javac.
  */
 export function javaOptions(folder: string, port: number): string {
   const store = quoted(javaStoreFile(folder));
@@ -76,13 +76,13 @@ function quoted(path: string): string {
   return /^[\w/.@+-]*$/.test(path) ? path : JSON.stringify(path);
 }
 
-/** Under `all`, the capture port is the agent's proxy for HTTPS. */
+/** Returns the variables that make the capture port the agent's HTTPS proxy, for capture mode `all`. */
 export function tunnelVariables(port: number): Record<string, string> {
   const url = `http://127.0.0.1:${port}`;
   return { HTTPS_PROXY: url, https_proxy: url };
 }
 
-/** The trust variables that an agent with this environment gets under `all`. */
+/** Returns the trust variables to set for an agent with this environment in capture mode `all`. */
 export function trustVariables(env: NodeJS.ProcessEnv): readonly TrustVariable[] {
   // Set the other variables only if the user did. Otherwise they would override a CA configured for pip, boto3 or
   // requests.
@@ -94,7 +94,7 @@ export function bundleFile(folder: string, name: TrustVariable): string {
   return pathsOf(folder).join(folder, `${name}.pem`);
 }
 
-/** Pods use POSIX paths, even if injection runs on Windows. */
+/** Returns the path module for a hook folder. Pods use POSIX paths, even if injection runs on Windows. */
 function pathsOf(folder: string): typeof posix {
   return folder === POD_HOOK_FOLDER ? posix : path;
 }

@@ -25,7 +25,10 @@ export type Client = {
   readonly baseUrlVariables?: Readonly<Record<string, string>>;
   /** For each supported cloud, the variable that selects it and its base URL variable. */
   readonly clouds?: Readonly<Record<string, readonly [selector: string, baseUrl: string]>>;
-  /** How to point it to the sidecar if variables do not work. Shown to a user whose command made no governed call. */
+  /**
+   * Instructions for pointing the client to the sidecar if variables do not work. Shown to a user whose command made no
+   * governed call.
+   */
   readonly lead?: string;
   /** Maximum hold time for calls that declare no deadline. If omitted, the default applies. */
   readonly holdMs?: number;
@@ -68,7 +71,9 @@ export type DenialForm = {
 /** With its default settings, every client in the table waits longer than this for a response. */
 const LONG_HOLD_MS = 60_000;
 
-/** Shorter for libraries, because a program may set a shorter deadline without declaring it. */
+/**
+ * The maximum hold time for libraries. It is shorter, because a program may set a short deadline without declaring it.
+ */
 const LIBRARY_HOLD_MS = 20_000;
 
 const USAGE_LIMIT: DenialForm = {
@@ -77,7 +82,7 @@ const USAGE_LIMIT: DenialForm = {
   textHeader: 'x-codex-promo-message',
 };
 
-/** Headers that Claude Code reads behind a gateway. Without them it shows that the limit is not the user's. */
+/** Headers that Claude Code reads behind a gateway. Without them, it tells the user that the limit is not their own. */
 const OWN_LIMIT: DenialForm = {
   // Use 429 for Bedrock too, where Claude Code treats a 400 as an unavailable model and tries older ones.
   status: 429,
@@ -147,7 +152,7 @@ export const CODEX = {
   key: 'openai_base_url',
   lead: 'Codex reads its address from its own configuration: start it with -c openai_base_url=$OPENAI_BASE_URL',
   holdMs: LONG_HOLD_MS,
-  // For `insufficient_quota` it shows "Quota exceeded" and drops the error's text.
+  // For `insufficient_quota`, Codex shows "Quota exceeded" and drops the error message.
   denials: { DEFERRED: USAGE_LIMIT, EXHAUSTED: USAGE_LIMIT },
 } as const satisfies Client & { readonly key: string };
 
@@ -178,9 +183,10 @@ export const CLAUDE_CODE: Client = {
     Bedrock: ['CLAUDE_CODE_USE_BEDROCK', 'ANTHROPIC_BEDROCK_BASE_URL'],
     Foundry: ['CLAUDE_CODE_USE_FOUNDRY', 'ANTHROPIC_FOUNDRY_BASE_URL'],
   },
-  // For feature flags, telemetry and WebFetch checks: see "Enterprise network configuration" in its manual.
+  // Claude Code connects directly for feature flags, telemetry and WebFetch checks: see "Enterprise network
+  // configuration" in its manual.
   alsoConnectsTo: 'anthropic',
-  // It replaces the text of a 413 with a message about images.
+  // Claude Code replaces the message of a 413 with one about images.
   denials: {
     TOO_LARGE: { type: 'billing_error', ...OWN_LIMIT },
     DEFERRED: OWN_LIMIT,
@@ -301,7 +307,7 @@ export const CLIENTS: readonly Client[] = [
     prefersHold: true,
   },
   {
-    // It retries twice within two seconds, regardless of the requested delay, and times out after 60 s.
+    // LangChain4j retries twice within two seconds, regardless of the requested delay, and times out after 60 s.
     name: 'LangChain4j',
     commands: [],
     userAgent: /^langchain4j/i,
@@ -319,7 +325,7 @@ export const CLIENTS: readonly Client[] = [
 
 /** The client that a command word starts, such as `/usr/bin/codex` or `@openai/codex@latest`; undefined if unknown. */
 export function clientOfWord(word: string): Client | undefined {
-  if (/[=:]/.test(word)) return undefined; // An option or a URL, whatever it ends with.
+  if (/[=:]/.test(word)) return undefined; // Options and URLs are never commands, regardless of their suffix.
   const name = word.replace(/(?<=.)@[^@/]*$/, '');
   return CLIENTS.find(
     ({ commands }) => commands.includes(name) || commands.includes(name.replace(/^.*\//, '')),

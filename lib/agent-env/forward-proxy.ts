@@ -11,7 +11,10 @@ const METADATA_HOSTS = [
   'metadata.google.internal',
 ];
 
-/** `proxy` is the URL of the sidecar. Programs read either spelling, and Node reads them only if told to. */
+/**
+ * Returns the proxy variables for the sidecar at the URL `proxy`. Programs read either the upper-case or the lower-case
+ * name, and Node reads them only if explicitly enabled.
+ */
 export function proxyVariables(proxy: string): Record<string, string> {
   return {
     HTTP_PROXY: proxy,

@@ -40,9 +40,9 @@ function lacking(missing: readonly string[]): EarlierFormat {
   };
 }
 
-/** `hour.grain` is the number of `GRAINS` steps applied to that hour. */
+/** The format of the history file. `hour.grain` is the number of `GRAINS` steps applied to that hour. */
 export const FORMAT: Omit<SqlFile, 'path' | 'waitMs'> = {
-  // "Flyh"
+  // "Flyh" in ASCII.
   applicationId: 0x46_6c_79_68,
   version: 4,
   schema: `${SUM_TABLE}
@@ -109,7 +109,7 @@ function toGrouping(table: string, key: readonly string[], select: SqlStep): Sql
   ];
 }
 
-/** One row for each span. */
+/** Builds a query that returns one row per span, with the sum of the revisions of its hours. */
 export function toRevisions(spans: readonly Span[]): SqlStep {
   return {
     sql: `SELECT total(revision) AS revision FROM hour WHERE ${IN_SPAN}`,

@@ -9,14 +9,14 @@ export type SqlStep = { readonly sql: string; readonly values?: readonly (readon
 export type SqlRow = Readonly<Record<string, unknown>>;
 
 /**
- * The first write runs `migration`. A read sees the file through the temporary `views` and leaves it as it is: the
- * reader may lack write access, and an earlier release may still write to it.
+ * How to handle an earlier file format. The first write runs `migration`. A read goes through the temporary `views` and
+ * does not modify the file, because the reader may lack write access and an earlier release may still write to it.
  */
 export type EarlierFormat = { readonly migration: string; readonly views: string };
 
-/** `schema` is run in a file that has no tables. */
+/** A SQLite file and its format. `schema` is run if the file has no tables. */
 export type SqlFile = {
-  /** `:memory:` for a database without a file. */
+  /** The file path, or `:memory:` for an in-memory database. */
   readonly path: string;
   readonly applicationId: number;
   readonly version: number;
@@ -40,13 +40,19 @@ export type SqlFailure =
   /** `code` is the primary result code of sqlite.org/rescode.html; 0 if SQLite gave none. */
   | { readonly kind: 'error'; readonly code: number; readonly message: string };
 
-/** The rows of the last step. */
+/** The result of a transaction: the rows of its last step, or a failure. */
 export type SqlResult = { readonly kind: 'done'; readonly rows: SqlRow[] } | SqlFailure;
 
-/** A read transaction is rolled back, together with the temporary tables that it has made. */
+/**
+ * A list of steps that run atomically. A read transaction is rolled back, together with any temporary tables that it
+ * created.
+ */
 type Transaction = { readonly isWrite: boolean; readonly steps: readonly SqlStep[] };
 
-/** The thread starts with the first transaction, and keeps the process alive only while one is open. */
+/**
+ * Runs transactions on a worker thread. The thread starts with the first transaction, and keeps the process alive only
+ * while a transaction is pending.
+ */
 export class SqlThread {
   readonly #file: SqlFile;
   #worker: Worker | undefined;
@@ -108,9 +114,10 @@ function serve(openFile: typeof open, runSteps: typeof transact): void {
     database = opened;
     opened.exec(`PRAGMA busy_timeout = ${waitMs}`);
     const result = runSteps(opened, transaction, file);
-    // Only a write shows that the lock is free: while others read the file, reads succeed and writes do not.
+    // Restore the lock timeout only after a write: while other processes read the file, reads succeed but writes do
+    // not.
     if (transaction.isWrite) waitMs = file.waitMs;
-    // The user may replace a file that this version cannot read.
+    // Close the file after a failure, so that the user can replace a file that this version cannot read.
     if (result.kind !== 'done') close();
     return result;
   };
@@ -118,7 +125,7 @@ function serve(openFile: typeof open, runSteps: typeof transact): void {
     try {
       parentPort.postMessage(answer(transaction));
     } catch (error) {
-      // The file may have been replaced.
+      // Close the file so that it is reopened, because it may have been replaced.
       if (file.path !== ':memory:') close();
       const { errcode = 0, message } = error as Error & { errcode?: number };
       if ((errcode & 0xff) === SQLITE_BUSY) waitMs = 0;
@@ -158,7 +165,7 @@ function transact(
 ): SqlResult {
   database.exec(isWrite ? 'BEGIN IMMEDIATE' : 'BEGIN');
   try {
-    // Read in each transaction, because another process may migrate the file at any time.
+    // Read the version in each transaction, because another process may migrate the file at any time.
     const found = Number(database.prepare('PRAGMA user_version').get()?.user_version);
     const format = earlier[found];
     if (found !== version && format === undefined) return { kind: 'version', version: found };

@@ -23,7 +23,7 @@ import { type SqlFailure, type SqlRow, type SqlStep, SqlThread } from './sql-thr
 /** The name of the file in a state folder. */
 export const HISTORY_FILE = 'usage.db';
 
-/** Long enough to read all of last year until this year ends. */
+/** The retention period, which keeps all of last year readable until the end of this year. */
 const KEPT_DAYS = 800;
 
 /** A gap of this many days since the previous day may come from a wrong clock. */
@@ -32,7 +32,7 @@ const JUMP_DAYS = 100;
 const MAX_ROWS = 500_000;
 
 export type OpenHistory = UsageHistory & {
-  /** Closes the file. Sums that are not added by then are lost. */
+  /** Closes the file. Usage that has not been written by then is lost. */
   close(): Promise<void>;
 };
 

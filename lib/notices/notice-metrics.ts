@@ -58,7 +58,8 @@ export function observeBudgetUse(
 }
 
 /**
- * Returns a function that starts a new reading. If that takes several steps, the function returns the previous reading.
+ * Returns a function that starts a new reading and returns its result. If the reading takes several steps, the function
+ * returns the previous result instead.
  */
 function createReading(
   source: LimitsSource,

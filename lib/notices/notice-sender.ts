@@ -30,7 +30,7 @@ export type SenderParts = Pick<ReceiverParts, 'egress' | 'clock' | 'log' | 'metr
     stops(): readonly StopAction[];
   };
 
-/** `dueMs` is when the budgets are read again. */
+/** The last reading of the budgets. `dueMs` is the time of the next reading. */
 type BudgetReading = {
   readonly notices: readonly Notice[];
   readonly elsewhere: ReadonlySet<string>;
@@ -40,7 +40,7 @@ type BudgetReading = {
 const TICK_MS = 250;
 const POLL_MS = 1_000;
 
-/** The pause after reading budgets, per key. Reading takes CPU time from calls. */
+/** The pause after reading budgets, per key. It limits the CPU time that reading takes away from calls. */
 const REST_MS = 0.3;
 const MAX_REST_MS = 30_000;
 
@@ -79,7 +79,7 @@ export class NoticeSender {
     ];
   }
 
-  /** Runs on a timer until the lifecycle stops. */
+  /** Starts polling on a timer, until the lifecycle stops. */
   start(lifecycle: Lifecycle): void {
     const timer = setInterval(() => void this.tick(), TICK_MS).unref();
     const stop = (): Promise<void> => {
@@ -128,7 +128,7 @@ export class NoticeSender {
     await this.#poll();
   }
 
-  /** Concurrent callers share one poll. Never rejects. */
+  /** Polls the notices. Concurrent callers share one poll. Never rejects. */
   #poll(): Promise<void> {
     this.#polling ??= this.#read()
       .catch((error: unknown) => this.#parts.log.error('notices cannot be read', { error }))
@@ -145,7 +145,7 @@ export class NoticeSender {
       toBudgetNotices(limits, { ...this.#parts, wallMs: clock.wallMs() }),
     );
     const dueMs = nowMs + Math.min(MAX_REST_MS, REST_MS * keys);
-    // A budget that moved to or from this process during the reading was not read.
+    // Include both sets: a budget that moved to or from this process during the reading was not read.
     this.#budgets = { notices, elsewhere: new Set([...before, ...elsewhere()]), dueMs };
   }
 

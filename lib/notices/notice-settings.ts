@@ -22,7 +22,7 @@ function receivers(example: string): SettingParser<readonly URL[]> {
   };
 }
 
-/** Secrets have no flags, because every user of a machine can read a command line. */
+/** The notice settings. Secrets have no flags, because any user of a machine can read a command line. */
 export const NOTICE_SETTINGS = {
   noticeSlack: {
     env: 'FLYBALL_NOTICE_SLACK',

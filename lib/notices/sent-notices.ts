@@ -12,8 +12,9 @@ export const CLAIM_MS = 30_000;
 export const MAX_SENT = 10_000;
 
 /**
- * Deduplicates notices across processes. Keys are hexadecimal strings. Methods reject if the store is unavailable.
+ * Deduplicates notices across processes. Keys are hexadecimal strings.
  *
+ * @throws From any method, if the store is unavailable.
  * @example
  * if ((await sent.claim(key)) === 'claimed') await sent.settle(key, await deliver());
  */

@@ -15,7 +15,7 @@ export const RETRY_MS = HOUR_MS;
 
 /** Stores fetched prices for the processes that share them. */
 export interface PriceKeeper {
-  /** The last update. */
+  /** Returns the last stored update, if any. */
   read(): Promise<PriceUpdate | undefined>;
   /** Claims the next fetch. Resolves to false if another process tried recently. */
   claim(source: string): Promise<boolean>;

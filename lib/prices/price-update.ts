@@ -42,7 +42,11 @@ export function toPriceUpdate(
   return parsePriceUpdate([JSON.stringify(head), ...lines, ''].join('\n'));
 }
 
-/** Throws a Problem (INVALID) for any text that `toPriceUpdate` did not write. */
+/**
+ * Parses a serialized update.
+ *
+ * @throws Problem (INVALID) for any text that `toPriceUpdate` did not write.
+ */
 export function parsePriceUpdate(text: string): PriceUpdate {
   const [first = '', ...lines] = text.trimEnd().split('\n');
   const { format, source, etag, digest, ...times } = readHead(first);
@@ -88,7 +92,11 @@ export function compressPrices({ text }: PriceUpdate): Buffer {
   return gzipSync(text);
 }
 
-/** Throws for any bytes that `compressPrices` did not write. */
+/**
+ * Decompresses and parses an update.
+ *
+ * @throws For any bytes that `compressPrices` did not write.
+ */
 export function decompressPrices(bytes: Uint8Array): PriceUpdate {
   return parsePriceUpdate(gunzipSync(bytes, { maxOutputLength: MAX_PRICE_BYTES }).toString());
 }

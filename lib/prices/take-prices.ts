@@ -30,8 +30,9 @@ export function nameOfSource(source: URL | string): string {
 }
 
 /**
- * Reads a URL, or the file with this name. `saved` is the last update, if any. Rejects with a Problem: UNAVAILABLE if
- * the source cannot be read, INVALID if its content is rejected.
+ * Reads a URL, or the file with this name. `saved` is the last update, if any.
+ *
+ * @throws Problem (UNAVAILABLE) if the source cannot be read, or (INVALID) if its content is rejected.
  */
 export async function takePrices(
   from: URL | string,
@@ -66,7 +67,7 @@ function parseJson(bytes: Buffer, source: string): unknown {
   }
 }
 
-/** `bytes` is undefined if the server still has the version `etag`. */
+/** Reads the price source. `bytes` is undefined if the server's ETag still equals `etag`. */
 async function read(
   from: URL | string,
   etag: string,

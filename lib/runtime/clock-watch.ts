@@ -3,7 +3,7 @@
 import { type Clock, readClock } from './clock.ts';
 import type { Log } from './log.ts';
 
-/** Smaller jumps are routine clock corrections. */
+/** The smallest jump that is logged. Smaller jumps are routine clock corrections. */
 const NOTABLE_MS = 60_000;
 const POLL_MS = 1_000;
 
@@ -23,7 +23,9 @@ export function watchClock(clock: Clock, log: Pick<Log, 'info' | 'warn'>): () =>
   return () => clearInterval(timer);
 }
 
-/** Warns if usage was saved later than `wallMs`: the clock was set back between two processes. */
+/**
+ * Warns if usage was saved later than `wallMs`, which means that the clock was set back since the previous process ran.
+ */
 export function warnOfLaterUse(
   saved: readonly { readonly wallMs: number }[],
   wallMs: number,

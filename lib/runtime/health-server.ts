@@ -52,11 +52,16 @@ const TIMEOUT_MS = 5_000;
 /** A scrape is cached for this many times its duration, so scraping costs at most a tenth of a core. */
 const REUSE_FACTOR = 10;
 /**
- * Maximum cache time. A very slow scrape spent most of its time waiting for a busy machine or for the library to load.
+ * The maximum time to cache a scrape. A very slow scrape is not CPU-bound: it was waiting for a busy machine or for the
+ * library to load.
  */
 const MAX_REUSE_MS = 1_000;
 
-/** Resolves once it listens. Rejects with a Problem (UNAVAILABLE) if the address is in use or not on this machine. */
+/**
+ * Starts the health server, and resolves once it is listening.
+ *
+ * @throws Problem (UNAVAILABLE) if the address is in use or not on this machine.
+ */
 export async function createHealthServer(options: HealthServerOptions): Promise<HealthServer> {
   const { readiness } = options;
   const scrape = reuseWhileCheap(options.scrape, options.clock);

@@ -34,7 +34,11 @@ export interface LineWriter {
 const MAX_WRITE_BYTES = 64 * 2 ** 10;
 const DEFAULT_PENDING_BYTES = 8 * 2 ** 20;
 
-/** Throws a Problem (INVALID) when the file cannot be opened; later errors only drop lines. */
+/**
+ * Creates a line writer. Errors after the file is opened only cause lines to be dropped.
+ *
+ * @throws Problem (INVALID) if the file cannot be opened.
+ */
 export function createLineWriter(options: LineWriterOptions): LineWriter {
   let dropped = false;
   let closed = false;

@@ -1,5 +1,5 @@
-// The process log. Redaction is by construction: an event holds a fixed message and the fields listed here, and nothing
-// else can get in, whatever a caller passes. Every form of the log is a `LogSink` behind that list.
+// The process log. Redaction is by construction: an event contains only a fixed message and the allowlisted fields,
+// regardless of what a caller passes. Every log format is a `LogSink` behind that allowlist.
 
 import type { LineWriter } from './line-writer.ts';
 import { toPrintable } from './printable.ts';

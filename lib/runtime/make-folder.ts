@@ -7,7 +7,11 @@ import { dirname } from 'node:path';
 
 const OWNER_ONLY = { mode: 0o700 };
 
-/** Does nothing if the folder exists. Rejects with the system's error. */
+/**
+ * Creates a folder and its parents. Does nothing if the folder exists.
+ *
+ * @throws If a file system operation fails.
+ */
 export async function makeFolder(path: string, hasParent = false): Promise<void> {
   try {
     await mkdir(path, OWNER_ONLY);

@@ -12,7 +12,7 @@ import type { HistogramSeries, MetricSnapshot } from './metric-snapshot.ts';
 
 type HrTime = [seconds: number, nanos: number];
 
-/** Cumulative since `startTime`. */
+/** Converts a metric snapshot to OpenTelemetry data, cumulative since `startTime`. */
 export function toMetricData(
   { definition, points }: MetricSnapshot,
   startTime: HrTime,
@@ -56,7 +56,7 @@ function toHistogram(series: HistogramSeries): Histogram {
   };
 }
 
-/** `wallMs` may be fractional. */
+/** Converts a wall-clock time, which may be fractional, to an `HrTime`. */
 export function toHrTime(wallMs: number): HrTime {
   return [Math.floor(wallMs / 1_000), Math.floor((wallMs % 1_000) * 1_000_000)];
 }

@@ -14,7 +14,7 @@ export type LabelValues<L extends MetricLabels> = {
 type Definition<L extends MetricLabels> = {
   /** Full name as Prometheus shows it: `flyball_…`, counters end in `_total`, units in base units. */
   readonly name: string;
-  /** Base unit (`seconds`, `bytes`), or '' where the number has none. */
+  /** The base unit (`seconds`, `bytes`), or '' for a unitless value. */
   readonly unit: string;
   /** The labels, in exposition order. */
   readonly labels: L;

@@ -1,7 +1,7 @@
 // Finds and describes invisible characters and invalid UTF-8 in a string.
 
 type OddCharacter = {
-  /** Its index in the text. */
+  /** The character's index in the string. */
   readonly at: number;
   /** Describes the character and the fix, phrased to follow "has". It never quotes the input, which may be a secret. */
   readonly description: string;
@@ -72,7 +72,10 @@ export function lineAt(text: string, at: number): number {
   return text.slice(0, at).split(/\r\n?|\n/).length;
 }
 
-/** ASN.1 begins with a sequence, whose tag is the character 0. The tag of an integer or of an OID soon follows. */
+/**
+ * Whether the text looks like DER-encoded ASN.1: it begins with the SEQUENCE tag (the character `0`), soon followed by
+ * an INTEGER or OID tag.
+ */
 function isDer(text: string): boolean {
   return text.startsWith('0') && ['\u0002', '\u0006'].some((tag) => text.slice(0, 16).includes(tag));
 }

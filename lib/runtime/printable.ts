@@ -2,7 +2,10 @@
 
 const PLAIN = /^[\x20-\x7e]*$/;
 
-/** Control, format (bidirectional overrides too), line and paragraph separators, halves of surrogate pairs. */
+/**
+ * Matches control characters, format characters (including bidirectional overrides), line and paragraph separators, and
+ * lone surrogates.
+ */
 const UNPRINTABLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Cs}]/gu;
 
 /**

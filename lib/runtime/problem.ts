@@ -11,18 +11,18 @@ export type ProblemMeaning = {
 };
 
 /**
- * The closed table of codes.
+ * The fixed set of problem codes.
  *
- * - INVALID: the input is wrong; the message names the field and the fix.
- * - TOO_LARGE: the input exceeds a bound.
+ * - INVALID: the input is invalid; the message names the field and the fix.
+ * - TOO_LARGE: the input exceeds a size limit.
  * - UNAUTHENTICATED: the identity is missing or contradictory.
  * - FORBIDDEN: not allowed; a retry does not help.
- * - NOT_FOUND: no such thing.
- * - CONFLICT: another writer changed it first; read it again.
- * - EXHAUSTED: a bound of this process is reached.
+ * - NOT_FOUND: the object does not exist.
+ * - CONFLICT: another writer changed the object first; read it again.
+ * - EXHAUSTED: a resource limit of this process was reached.
  * - CANCELLED: the caller disconnected.
- * - TIMEOUT: no response in time.
- * - UNSUPPORTED: valid, but this version cannot do it.
+ * - TIMEOUT: no response arrived in time.
+ * - UNSUPPORTED: the request is valid, but this version does not support it.
  * - UNAVAILABLE: a dependency or this process is not ready.
  * - INTERNAL: a bug in Flyball.
  */
@@ -62,7 +62,7 @@ export class Problem extends Error {
     return 'Problem';
   }
 
-  /** The row of the table for this code. */
+  /** The entry in `PROBLEMS` for this problem's code. */
   get meaning(): ProblemMeaning {
     return PROBLEMS[this.code];
   }

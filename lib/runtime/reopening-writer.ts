@@ -4,8 +4,9 @@ import { createLineWriter, type LineWriter, type LineWriterOptions } from './lin
 
 export interface ReopeningWriter extends LineWriter {
   /**
-   * Reopens the file by name. Lines already queued still go to the old file. Throws a Problem (INVALID) if the open
-   * fails, in which case the old file remains in use.
+   * Reopens the file by name. Lines already queued still go to the old file.
+   *
+   * @throws Problem (INVALID) if the open fails, in which case the old file remains in use.
    */
   reopen(): void;
 }
@@ -13,7 +14,11 @@ export interface ReopeningWriter extends LineWriter {
 /** How long `close` may have to wait for an old file. */
 const OLD_FILE_MS = 10_000;
 
-/** Throws like `createLineWriter`. */
+/**
+ * Creates a line writer that can reopen its file.
+ *
+ * @throws Problem (INVALID) if the file cannot be opened.
+ */
 export function createReopeningWriter(options: LineWriterOptions): ReopeningWriter {
   let writer = createLineWriter(options);
   let oldFiles: Promise<unknown> | undefined;

@@ -1,6 +1,9 @@
 // Checks the headers of a request before routing, so that only programs on this machine can call.
 
-/** One sentence that explains why the request is rejected, or undefined. `rawHeaders` alternates names and values. */
+/**
+ * Returns a sentence that explains why the request is rejected, or undefined if it is accepted. `rawHeaders` alternates
+ * names and values.
+ */
 export function requestProblem(rawHeaders: readonly string[]): string | undefined {
   const hosts = valuesOf('host', rawHeaders);
   if (!isOwnHost(hosts[0])) return 'The Host header must name this machine: localhost or 127.0.0.1.';
@@ -17,12 +20,15 @@ function isOwnHost(host: string | undefined): boolean {
   return host !== undefined && /^(?:localhost|127\.0\.0\.1|\[::1\])(?::\d{1,5})?$/i.test(host);
 }
 
-/** A browser sends the calling page's origin. Other programs send no Origin header. */
+/**
+ * Whether the origin is on this machine. A browser sends the calling page's origin; other programs send no Origin
+ * header.
+ */
 function isOwnOrigin(origin: string): boolean {
   return isOwnHost(origin.replace(/^https?:\/\//i, ''));
 }
 
-/** `name` is in lower case. */
+/** Returns all values of a header. `name` must be in lower case. */
 function valuesOf(name: string, rawHeaders: readonly string[]): string[] {
   const values: string[] = [];
   for (let i = 0; i < rawHeaders.length; i += 2) {

@@ -6,11 +6,14 @@ import { Secret } from './secret.ts';
 
 type ParsedSetting<T> =
   | { readonly kind: 'valid'; readonly value: T }
-  /** A clause that follows "the value": what is wrong and what to write instead. */
+  /**
+   * The value is invalid. `problem` is a clause, phrased to follow "the value", that says what is wrong and what to
+   * write instead.
+   */
   | { readonly kind: 'invalid'; readonly problem: string };
 
 export type SettingParser<T> = {
-  /** The form's name as help shows it: DURATION, PORT. */
+  /** The placeholder for the value in help output, such as DURATION or PORT. */
   readonly form: string;
   /** Describes the expected format, with an example. */
   readonly hint: string;
@@ -144,7 +147,7 @@ function parseHost(text: string): string | undefined {
   return HOST_NAME.test(text) ? text : undefined;
 }
 
-/** `true` or `false`, nothing else. */
+/** Parses exactly `true` or `false`. */
 export function boolean(): SettingParser<boolean> {
   const hint = 'true or false';
   const parse = (text: string): ParsedSetting<boolean> =>

@@ -14,7 +14,7 @@ export function describeFlags(table: SettingsTable): FlagHelp[] {
   return rows.map((row) => ({ typed: headOf(row), doc: row.doc, facts: facts(row) }));
 }
 
-/** The flag as the user types it. A boolean flag has no value. */
+/** Formats the flag as the user types it. A boolean flag has no value. */
 function headOf({ flag = '', short, parser }: SettingRow<unknown>): string {
   const typed = short === undefined ? flag : `${short}, ${flag}`;
   return parser.form === BOOLEAN_FORM ? typed : `${typed} ${parser.form}`;

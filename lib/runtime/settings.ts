@@ -70,8 +70,10 @@ const MAX_SHOWN = 80;
 const FILE_CONTENT = /^\s*(?:(?:Bearer )?eyJ[\w-]{8,}\.eyJ[\w-]{4,}\.|-----BEGIN |\{\s*")/;
 
 /**
- * Reads every row before it reports anything, so that one start shows all problems. An empty environment variable
- * counts as not set (manifests produce them); an empty flag does not. Throws only if a default does not parse.
+ * Parses every setting before reporting, so that a single start shows all problems. An empty environment variable
+ * counts as unset, because manifests produce them; an empty flag does not.
+ *
+ * @throws Only if a default fails to parse.
  */
 export function readSettings<const Table extends SettingsTable>(
   table: Table,

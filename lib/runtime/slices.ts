@@ -15,8 +15,8 @@ type Paused = {
   slices: number;
 };
 
-// Only the head of each queue advances, so few results are half built at a time. The queues take turns, with one slice
-// per turn of the event loop. So more work does not block the loop for longer.
+// The queues of paused work. Only the head of each queue advances, so few results are partly built at a time. The
+// queues alternate, with one slice per event loop iteration, so more work does not block the loop for longer.
 const short: Paused[] = [];
 const long: Paused[] = [];
 let servedLast = long;

@@ -10,12 +10,15 @@
  */
 const MAX_UNCOLLECTED_BYTES = 4 * 2 ** 20;
 
-/** Smaller buffers come with enough objects to trigger collections by themselves. */
+/**
+ * The minimum size of a counted buffer. Smaller buffers are allocated along with enough objects to trigger collections
+ * anyway.
+ */
 const MIN_COUNTED_BYTES = 8 * 1_024;
 
 /**
- * V8 shrinks the heap 8 s after its last full collection, and drops most optimized code with it. Agents pause longer
- * than that for one tool call, so a sidecar that has seen large bodies waits this long.
+ * The delay before V8 shrinks the heap, in a sidecar that has seen large bodies. By default V8 shrinks it 8 s after the
+ * last full collection and discards most optimized code, but agents pause longer than that for a single tool call.
  */
 const SHRINK_DELAY_MS = 120_000;
 
@@ -27,7 +30,8 @@ let collect: NodeJS.GCFunction | undefined;
  * body that are already buffered.
  */
 export function countBuffer({ length }: Buffer, keptBytes: number): void {
-  // A larger body survives young collections. A young collection during a full one also finishes that in one pause.
+  // Skip large bodies: they survive young collections, and a young collection during a full one finishes the full one
+  // in a single pause.
   if (length < MIN_COUNTED_BYTES || keptBytes > MAX_UNCOLLECTED_BYTES) return;
   uncollectedBytes += length;
   if (uncollectedBytes < MAX_UNCOLLECTED_BYTES) return;
@@ -48,12 +52,18 @@ export function collectAbove(residentBytes: number): void {
   collect();
 }
 
-/** Frees the memory without waiting for a collection, and detaches its views. No I/O on it may be pending. */
+/**
+ * Frees a buffer immediately, without waiting for a collection, and detaches its views. No I/O on the buffer may be
+ * pending.
+ */
 export function freeBuffer(memory: ArrayBuffer): void {
   memory.transfer(0);
 }
 
-/** Cached code is valid only under the original flags, so they are changed late: docs/adr/0053-memory-and-start.md. */
+/**
+ * Sets the garbage collector's flags, and returns `gc`. The flags are set late, because cached code is valid only under
+ * the original flags: see docs/adr/0053-memory-and-start.md.
+ */
 function tuneCollector(): NodeJS.GCFunction {
   const { setFlagsFromString } = process.getBuiltinModule('node:v8');
   // Node exposes `gc` only to contexts created under this flag.

@@ -9,8 +9,10 @@ export class StepQueue {
   #isClosed = false;
 
   /**
-   * If no other work is in progress, the first step runs immediately. Resolves when the work is done, or has been
-   * dropped by `close`. Rejects with what a step throws; later work still runs.
+   * Queues a task. If no other work is in progress, its first step runs immediately. Resolves when the task is done, or
+   * has been dropped by `close`.
+   *
+   * @throws Any error that a step throws. Later tasks still run.
    */
   run(steps: Generator<undefined, void>): Promise<void> {
     let isDone = false;

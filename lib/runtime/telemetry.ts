@@ -26,7 +26,7 @@ export class CounterSeries {
   }
 }
 
-/** `at` returns the same series for the same label values, so hot paths can cache it. */
+/** A counter with labels. `at` returns the same series for the same label values, so hot paths can cache it. */
 export interface Counter<L extends MetricLabels> {
   at(values: LabelValues<L>): CounterSeries;
 }
@@ -42,18 +42,28 @@ export interface Histogram<L extends MetricLabels> {
 export type SetGauge<L extends MetricLabels> = (values: LabelValues<L>, value: number) => void;
 
 export interface Gauge<L extends MetricLabels> {
-  /** Registers the gauge's reader, which is called at each scrape and must not throw. A second registration throws. */
+  /**
+   * Registers the gauge's reader, which is called at each scrape and must not throw.
+   *
+   * @throws If a reader is already registered.
+   */
   observe(read: (set: SetGauge<L>) => void): void;
 }
 
 export interface Telemetry {
-  /** Each name may be defined once; a second time throws. A metric without labels exists from the start with 0. */
+  /**
+   * Defines a counter. A metric without labels is exported from the start, with the value 0.
+   *
+   * @throws If the name is already defined.
+   */
   counter<L extends MetricLabels>(definition: CounterDefinition<L>): Counter<L>;
   gauge<L extends MetricLabels>(definition: GaugeDefinition<L>): Gauge<L>;
   histogram<L extends MetricLabels>(definition: HistogramDefinition<L>): Histogram<L>;
   /**
    * Renders all metrics in the Prometheus text format 0.0.4. Scrapes that overlap share one result. Yields to other
-   * work between metrics, so that a full table does not block calls. Rejects only if the SDK cannot be loaded.
+   * work between metrics, so that a full table does not block calls.
+   *
+   * @throws Only if the SDK cannot be loaded.
    */
   scrape(): Promise<string>;
   /** The current metrics, except the one named `without`. Histograms are not copied, so read them immediately. */
@@ -62,7 +72,7 @@ export interface Telemetry {
 
 type Source = { readonly definition: MetricDefinition; read(): MetricSnapshot['points'] };
 
-/** `maxSeries` bounds the series of each metric. */
+/** Creates a metrics registry. `maxSeries` limits the number of series per metric. */
 export function createTelemetry(clock: Clock, maxSeries: number = MAX_SERIES): Telemetry {
   const sources = new Map<string, Source>();
   const register = (definition: MetricDefinition, read: Source['read']): void => {
@@ -168,7 +178,7 @@ export class SeriesTable<L extends MetricLabels, S> {
   readonly #root: Node<S> = { children: undefined, series: undefined };
   readonly #entries: { readonly labels: Readonly<Record<string, string>>; readonly series: S }[] = [];
 
-  /** The argument of `createSeries` is true for an overflow series. */
+  /** `createSeries` is called with true when it creates an overflow series. */
   constructor(labels: L, maxSeries: number, createSeries: (shared: boolean) => S) {
     this.#names = Object.keys(labels);
     this.#labels = labels;

@@ -44,12 +44,20 @@ export function toPlainText(text: string): string {
   return toPlainLines(text).replaceAll('\r\n', '\n');
 }
 
-/** Reads, decodes and normalizes a text file. Rejects on file system errors. */
+/**
+ * Reads, decodes and normalizes a text file.
+ *
+ * @throws If a file system operation fails.
+ */
 export async function readTextFile(path: string): Promise<string> {
   return toPlainText(decodeText(await readFile(path)));
 }
 
-/** Like `readTextFile`, but synchronous. Throws on file system errors. */
+/**
+ * Like `readTextFile`, but synchronous.
+ *
+ * @throws If a file system operation fails.
+ */
 export function readTextFileSync(path: string): string {
   return toPlainText(decodeText(readFileSync(path)));
 }

@@ -2,13 +2,13 @@
 
 import type { SettingParser } from './setting-parsers.ts';
 
-/** Standard Webhooks: 24 to 64 bytes. */
+/** Matches a Standard Webhooks signing key, which has 24 to 64 bytes. */
 const KEY = /^whsec_[A-Za-z0-9+/]{32,86}={0,2}$/;
 
 const HINT =
   'whsec_ and 24 to 64 random bytes in base64, as from `openssl rand -base64 32`; several with commas';
 
-/** Decodes the keys. Undefined if any of them is malformed. */
+/** Decodes the keys, or returns undefined if any of them is malformed. */
 export function parseWebhookKeys(texts: readonly string[]): Buffer[] | undefined {
   if (!texts.every((key) => KEY.test(key))) return undefined;
   return texts.map((key) => Buffer.from(key.slice('whsec_'.length), 'base64'));

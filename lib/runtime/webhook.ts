@@ -52,7 +52,7 @@ export async function postWebhook(
   try {
     const signal = AbortSignal.any([AbortSignal.timeout(timeoutMs), closed]);
     const response = await sendRequest(egress, new URL(url), { method: 'POST', headers, body, signal });
-    // The response body could be endless.
+    // Discard the response body, which could be unbounded.
     response.destroy();
     const { statusCode: status = 0 } = response;
     return {

@@ -7,12 +7,12 @@ import { constants } from 'node:os';
 import { join } from 'node:path';
 import { Problem } from '../runtime/problem.ts';
 
-/** SQLite needs this much to open a file that several processes share. */
+/** The free space that SQLite needs to open a file that several processes share. */
 const LEAST_FREE_BYTES = 65_536;
 
 /** A file cannot be written, because its disk is full. */
 export class FullDisk extends Problem {
-  /** `what` names the file. */
+  /** `what` describes the file in the error message. */
   constructor(what: string, cause: unknown) {
     super('UNAVAILABLE', `the disk of ${what} is full; make room`, cause);
   }
@@ -20,7 +20,8 @@ export class FullDisk extends Problem {
 
 /** Whether the error indicates a full disk or an exceeded quota. */
 export function isOutOfSpace(error: unknown): boolean {
-  const { code, errno } = (error ?? {}) as Partial<NodeJS.ErrnoException>; // Errors of node:fs carry them.
+  // The cast is safe: node:fs errors have these fields.
+  const { code, errno } = (error ?? {}) as Partial<NodeJS.ErrnoException>;
   // Node has no error code string for EDQUOT.
   return code === 'ENOSPC' || errno === -constants.errno.EDQUOT;
 }

@@ -24,15 +24,20 @@ export function parseJsonLines(text: string): unknown[] {
 }
 
 /**
- * Appends text to a file. A missing file or folder is created with owner-only permissions. Rejects with the system's
- * error.
+ * Appends text to a file. A missing file or folder is created with owner-only permissions.
+ *
+ * @throws If a file system operation fails.
  */
 export async function appendLines(path: string, text: string, { flush }: AppendOptions): Promise<void> {
   await makeFolder(dirname(path));
   await appendFile(path, text, { mode: OWNER_FILE_MODE, flush });
 }
 
-/** Like `appendLines`, but synchronous. Throws the system's error. */
+/**
+ * Like `appendLines`, but synchronous.
+ *
+ * @throws If a file system operation fails.
+ */
 export function appendLinesSync(path: string, text: string, { flush }: AppendOptions): void {
   makeFolderSync(dirname(path));
   appendFileSync(path, text, { mode: OWNER_FILE_MODE, flush });

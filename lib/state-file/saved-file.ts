@@ -5,7 +5,7 @@ import { readFile } from 'node:fs/promises';
 import type { Log } from '../runtime/log.ts';
 import { isMissing, replaceFile } from './replace-file.ts';
 
-/** Only one process may use the file's folder. */
+/** A state file that is rewritten in the background. Only one process may use the file's folder. */
 export class SavedFile {
   readonly path: string;
   readonly #what: string;

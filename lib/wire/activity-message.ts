@@ -47,7 +47,7 @@ const printable = (most: number) =>
   );
 const NAME = printable(MAX_ID_LENGTH);
 const AMOUNT = z.number().check(z.gte(0), z.lte(Number.MAX_SAFE_INTEGER));
-/** Well below the largest time that a Date can hold. */
+/** A timestamp. The upper bound is well below the largest time that a Date can represent. */
 const TIME = z.number().check(z.gte(0), z.lte(10 ** 14));
 
 const VIOLATION = z.object({
@@ -97,7 +97,9 @@ const AGENT = z.object({
 
 /**
  * Parses the agents of a sidecar in `namespace`. Skips decisions that this version cannot read, or that name a policy
- * of another namespace. Throws a Problem (INVALID, TOO_LARGE).
+ * of another namespace.
+ *
+ * @throws Problem (INVALID, TOO_LARGE) if validation fails.
  */
 export function readActivity(text: string, namespace: string): AgentActivity[] {
   let left = MOST.entries + MAX_DECISIONS;

@@ -11,7 +11,11 @@ const MAX_RULES = 64;
 /** Maximum length of a rule id, which consists of Kubernetes names, key parts and a few words. */
 const MAX_RULE_ID = 1_024;
 
-/** Validates the rule ids of one shard. Throws a Problem (INVALID, TOO_LARGE). */
+/**
+ * Validates the rule ids of one shard.
+ *
+ * @throws Problem (INVALID, TOO_LARGE) if validation fails.
+ */
 export function readRules(field: string, ids: readonly string[]): readonly string[] {
   const rules = readList(field, ids, MAX_RULES);
   if (rules.length > 0 && rules.every((rule) => rule.length <= MAX_RULE_ID)) return rules;
@@ -23,7 +27,11 @@ export function toBucketFields(call: SharedCall, rules: readonly string[]) {
   return { ...call, keys: call.keys ?? {}, rules: [...rules] };
 }
 
-/** Validates the fields that bucket keys are made of. Throws a Problem (INVALID, TOO_LARGE). */
+/**
+ * Validates the fields that bucket keys are made of.
+ *
+ * @throws Problem (INVALID, TOO_LARGE) if validation fails.
+ */
 export function readCall(field: string, message: AskMessage): SharedCall {
   const values = readList(
     `${field}.keys`,

@@ -8,7 +8,7 @@ import { readTextFile } from '../runtime/text-file.ts';
 import { MAX_RESPONSE_BYTES } from './policies-message.ts';
 
 export const CHANNEL_OPTIONS = {
-  // A replica that sends nothing for the sum of these two times counts as unavailable.
+  // A replica is considered unavailable if it is silent for the keepalive time plus the keepalive timeout.
   'grpc.keepalive_time_ms': 10_000,
   'grpc.keepalive_timeout_ms': 5_000,
   'grpc.max_receive_message_length': MAX_RESPONSE_BYTES,
@@ -22,8 +22,10 @@ export const CHANNEL_OPTIONS = {
 };
 
 /**
- * Reads the certificates for a connection to `host`. Throws a Problem (INVALID) for an unusable file; `describe` builds
- * the message for invalid certificates or keys.
+ * Reads the certificates for a connection to `host`. `describe` builds the error message for invalid certificates or
+ * keys.
+ *
+ * @throws Problem (INVALID) if a file is unusable.
  */
 export async function readCertificates(
   paths: readonly [ca: string | undefined, cert: string | undefined, key: string | undefined],
@@ -44,7 +46,11 @@ export async function readCertificates(
   }
 }
 
-/** Reads a credential file, or returns null if there is no path. Throws a Problem (INVALID). */
+/**
+ * Reads a credential file, or returns null if there is no path.
+ *
+ * @throws Problem (INVALID) if the file is unusable.
+ */
 export async function readCredential(path: string | undefined): Promise<Buffer | null> {
   if (path === undefined) return null;
   try {

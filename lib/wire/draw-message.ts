@@ -12,10 +12,10 @@ import type { DrawRequest, DrawResponse } from '../../proto/gen/flyball/v1/contr
 import { Problem } from '../runtime/problem.ts';
 import { readId, readList, readWhole } from './field.ts';
 
-/** Several times the longest name that a call can have. */
+/** The maximum name length, which is several times the longest name that a call can have. */
 const MAX_NAME = 16_384;
 
-/** Large enough for any draw request. An oversized one would be retried forever. */
+/** The maximum message size. It must fit any `Draw` request, because an oversized request would be retried forever. */
 export const MAX_DRAW_BYTES = MOST_CHUNKS * 4 * MAX_NAME;
 
 /** Encodes a report or a reply. */
@@ -23,7 +23,11 @@ export function toChunkMessage<Part extends { readonly name: BucketName }>({ nam
   return { ...rest, name: { ...name, key: [...name.key] } };
 }
 
-/** Throws a Problem (INVALID, TOO_LARGE) that names the first invalid field. */
+/**
+ * Decodes a cluster's lease request.
+ *
+ * @throws Problem (INVALID, TOO_LARGE) that names the first invalid field.
+ */
 export function readDraw({ shard, session, isComplete, chunks }: DrawRequest): Draw {
   const reports = readList('chunks', chunks, MOST_CHUNKS).map((chunk) => ({
     ...readChunk(chunk),
@@ -32,7 +36,11 @@ export function readDraw({ shard, session, isComplete, chunks }: DrawRequest): D
   return { shard, session, isComplete, chunks: reports };
 }
 
-/** Throws a Problem (INVALID) that names the first invalid field. */
+/**
+ * Decodes a hub's reply.
+ *
+ * @throws Problem (INVALID) that names the first invalid field.
+ */
 export function readDrawReply({ session, chunks }: DrawResponse): DrawReply {
   const answers = chunks.map((chunk) => ({
     ...readChunk(chunk),
@@ -43,7 +51,7 @@ export function readDrawReply({ session, chunks }: DrawResponse): DrawReply {
   return { session, chunks: answers };
 }
 
-/** A newer hub may send reasons that this version does not recognize. */
+/** Decodes the reason for a denial. A newer hub may send reasons that this version does not recognize. */
 function readRefusal(text: string): NonNullable<ChunkAnswer['refusal']> {
   return text === 'period' || text === 'overflow' ? text : 'unknown';
 }
@@ -64,5 +72,5 @@ function readWholes<Field extends string>(
   fields: readonly Field[],
 ): Record<Field, number> {
   const entries = fields.map((field) => [field, readWhole(`chunks.${field}`, chunk[field])]);
-  return Object.fromEntries(entries) as Record<Field, number>; // One entry for each field.
+  return Object.fromEntries(entries) as Record<Field, number>; // The cast is safe: there is one entry for each field.
 }

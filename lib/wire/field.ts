@@ -5,33 +5,53 @@ import { toAmount } from '../../core/call/cost.ts';
 import { parseJsonText } from '../../core/common/json-text.ts';
 import { Problem } from '../runtime/problem.ts';
 
-/** Validates an integer from `least` to 2^53 - 1. Throws a Problem (INVALID). */
+/**
+ * Validates an integer from `least` to 2^53 - 1.
+ *
+ * @throws Problem (INVALID) if validation fails.
+ */
 export function readWhole(field: string, value: bigint | number, least = 0): number {
   const whole = Number(value);
   if (Number.isSafeInteger(whole) && whole >= least) return whole;
   throw new Problem('INVALID', `${field} is no whole number from ${least} to 2^53 - 1`);
 }
 
-/** Validates an amount and rounds it up. Throws a Problem (INVALID). */
+/**
+ * Validates an amount and rounds it up.
+ *
+ * @throws Problem (INVALID) if validation fails.
+ */
 export function readAmount(field: string, value: number): number {
   const amount = toAmount(value, -1);
   if (amount >= 0) return amount;
   throw new Problem('INVALID', `${field} is negative or no number`);
 }
 
-/** Validates a value for use in a bucket key. Throws a Problem (INVALID). */
+/**
+ * Validates a value for use in a bucket key.
+ *
+ * @throws Problem (INVALID) if validation fails.
+ */
 export function readId(field: string, text: string): string {
   if (CLEAN_ID.test(text)) return text;
   throw new Problem('INVALID', `${field} is empty, has control characters or more than 256`);
 }
 
-/** Checks that a list has at most `most` entries. Throws a Problem (TOO_LARGE). */
+/**
+ * Checks that a list has at most `most` entries.
+ *
+ * @throws Problem (TOO_LARGE) if it has more.
+ */
 export function readList<T>(field: string, list: readonly T[], most: number): readonly T[] {
   if (list.length <= most) return list;
   throw new Problem('TOO_LARGE', `${field} has ${list.length} entries; send at most ${most} in one message`);
 }
 
-/** Parses a JSON list within these bounds. Throws a Problem (INVALID, TOO_LARGE). */
+/**
+ * Parses a JSON list within these bounds.
+ *
+ * @throws Problem (INVALID, TOO_LARGE) if validation fails.
+ */
 export function readJsonList(
   field: string,
   text: string,

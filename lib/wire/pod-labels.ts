@@ -14,7 +14,7 @@ export type VersionedLabels = { readonly labels: LabelSet; readonly version: big
 /** `Labels` of control_service.proto. Pods and namespaces have separate watches, so each has its own version. */
 export type PodLabels = { readonly pod: VersionedLabels; readonly namespace: VersionedLabels };
 
-/** `LabelsApplied` of control_service.proto. */
+/** A sidecar's acknowledgement of the labels that it applied: `LabelsApplied` in control_service.proto. */
 export type AppliedLabels = { readonly digest: string; readonly changedAtMs: number };
 
 /** Returns a digest of the labels that is independent of key order. */
@@ -31,7 +31,11 @@ export function toAppliedMessage(applied: AppliedLabels): MessageInitShape<typeo
   return { digest: applied.digest, changedAtMs: BigInt(applied.changedAtMs) };
 }
 
-/** Throws a Problem (INVALID) that names the invalid field. */
+/**
+ * Decodes a sidecar's acknowledgement of its labels.
+ *
+ * @throws Problem (INVALID) that names the invalid field.
+ */
 export function readAppliedLabels({ digest, changedAtMs }: LabelsApplied): AppliedLabels {
   if (!/^[0-9a-f]{64}$/.test(digest)) throw new Problem('INVALID', 'labels_applied.digest is no SHA-256');
   return { digest, changedAtMs: readWhole('labels_applied.changed_at_ms', changedAtMs) };

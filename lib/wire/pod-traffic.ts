@@ -8,7 +8,7 @@ import type {
 import { toPrintable } from '../runtime/printable.ts';
 import { readWhole } from './field.ts';
 
-/** A sighting is reported until its connections have not been seen for this long. */
+/** A bypass is reported until none of its connections has been seen for this long. */
 export const PAST_MEMORY_MS = 600_000;
 
 /** A connection to an upstream that bypasses the sidecar. */
@@ -18,9 +18,9 @@ export type Sighting = {
   readonly address: string;
 };
 
-/** Times are in milliseconds since 1970, by the clock of the sidecar. */
+/** The traffic that a sidecar has observed. Times are Unix milliseconds on the sidecar's clock. */
 export type PodTraffic = {
-  /** Increases with every change. */
+  /** The time of the last change. It increases with every change. */
   readonly changedAtMs: number;
   /** A definite bypass: only the upstream is at that address. */
   readonly past?: Sighting;
@@ -41,7 +41,11 @@ export function toTrafficMessage({
   return { ...sightings, changedAtMs: BigInt(changedAtMs), unusedSinceMs: BigInt(unusedSinceMs) };
 }
 
-/** Throws a Problem (INVALID) that names the invalid field. */
+/**
+ * Decodes a traffic report.
+ *
+ * @throws Problem (INVALID) that names the invalid field.
+ */
 export function readTraffic(message: PodTrafficMessage): PodTraffic {
   const { past, mayGoPast } = message;
   const unusedSinceMs = readWhole('pod_traffic.unused_since_ms', message.unusedSinceMs);

@@ -38,7 +38,11 @@ export function toPoliciesMessage({ revision, documents }: PolicyRevision): Poli
   });
 }
 
-/** Decodes the policies. Throws a Problem (INVALID) if they do not match the digest. */
+/**
+ * Decodes the policies.
+ *
+ * @throws Problem (INVALID) if they do not match the digest.
+ */
 export function readPolicies({ revision, digest, documents }: Policies): PolicyRevision {
   if (digest !== digestOf(documents)) throw new Problem('INVALID', 'digest is not that of the documents');
   return { revision: readWhole('revision', revision, 1), documents };

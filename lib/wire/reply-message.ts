@@ -64,7 +64,11 @@ function toDenialFields(denial: SharedDenial) {
   };
 }
 
-/** Decodes a reply. Throws a Problem (INVALID) that names the first invalid field. */
+/**
+ * Decodes a reply.
+ *
+ * @throws Problem (INVALID) that names the first invalid field.
+ */
 export function readReply(message: ShardReply): OwnerReply {
   return {
     shard: message.shard,
@@ -121,7 +125,7 @@ function readDenial({
   };
 }
 
-/** An owner of a later version may send an unknown class or reason. The call is then denied with a generic cause. */
+/** Decodes the cause of a denial. A newer owner may send an unknown class or reason, which maps to a generic cause. */
 function readCause(refusedClass: string, reason: string): { class: DenyClass; reason: Reason } {
   const knownClass = DENY_CLASSES.find((known) => known === refusedClass);
   const knownReason = REASONS.find((known) => known === reason);

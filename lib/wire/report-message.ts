@@ -159,7 +159,9 @@ function toLeaseMessage(lease: LeaseReport): MessageInitShape<typeof LeaseReport
 
 /**
  * Counts the fields of a sidecar's message before it is decoded. Decoding an empty reserve request costs a thousand
- * times more than sending its two bytes. Throws a Problem (TOO_LARGE) if there are more than a valid report can have.
+ * times more than sending its two bytes.
+ *
+ * @throws Problem (TOO_LARGE) if there are more than a valid report can have.
  */
 export function checkFields(request: Uint8Array): void {
   const reader = new BinaryReader(request);
@@ -183,7 +185,11 @@ export function checkFields(request: Uint8Array): void {
 const REPORT_FIELD = ConnectRequestSchema.field.report.number;
 const ASKS_FIELD = ShardReportSchema.field.asks.number;
 
-/** Decodes a report. Throws a Problem (INVALID, TOO_LARGE) that names the first invalid field. */
+/**
+ * Decodes a report.
+ *
+ * @throws Problem (INVALID, TOO_LARGE) that names the first invalid field.
+ */
 export function readReport(message: ShardReport): SidecarReport {
   if (message.shard >= SHARDS) throw new Problem('INVALID', `shard is not below ${SHARDS}`);
   return {
@@ -218,7 +224,7 @@ export function readReport(message: ShardReport): SidecarReport {
   };
 }
 
-/** An unknown priority, which a later version may send, counts as Normal. */
+/** Decodes a priority. An unknown one, which a newer version may send, is treated as Normal. */
 function readPriority(word: string): Priority {
   return isPriority(word) ? word : 'Normal';
 }
@@ -241,8 +247,8 @@ function readAsk(message: AskMessage): ReserveRequest {
 }
 
 /**
- * Skips units of later versions, because no limit of this version counts them. Earlier versions send no typical cost,
- * so their learned cost is used instead.
+ * Decodes a call's cost. Skips units added in newer versions, because no limit in this version counts them. Older
+ * versions send no typical cost, so their learned cost is used instead.
  */
 function readCost({ costAt, costAmounts }: AskMessage): CallCost {
   if (costAt.length !== costAmounts.length)
@@ -281,7 +287,7 @@ function readOutput(message: OutputCapMessage): OutputCap {
 
 const METERINGS: ReadonlySet<string> = new Set<Metering>(['complete', 'without-price', 'unreadable']);
 
-/** An unknown metering, which a later version may send, counts as unreadable. */
+/** Decodes a metering status. An unknown one, which a newer version may send, is treated as unreadable. */
 function readMetering(word: string): Metering {
   return METERINGS.has(word) ? (word as Metering) : 'unreadable';
 }
@@ -301,7 +307,7 @@ function readTopUp({ id, usedSoFar, held }: AskTopUp): ReserveTopUp {
   };
 }
 
-/** NaN means the reserved amount. */
+/** Decodes a used amount. NaN means that the call used the amount that it reserved. */
 function readUsed(field: string, amount: number): number {
   return Number.isNaN(amount) ? amount : readAmount(field, amount);
 }
@@ -312,7 +318,10 @@ function readVector(field: string, amounts: readonly number[], read = readAmount
   return vector;
 }
 
-/** Earlier sidecars do not report cache reads. The total with them is at least the total without. */
+/**
+ * Fills in the input total for older sidecars, which do not report cache reads. The total with cache reads is at least
+ * the total without them.
+ */
 function countInput(cost: number[], block: number): void {
   for (const unit of ['InputTokens', 'TotalTokens'] as const) {
     const whole = block + WITH_CACHE_READS[unit];

@@ -113,8 +113,8 @@ function decode<Schema extends DescMessage>(schema: Schema, bytes: Buffer): Rece
 }
 
 /**
- * An invalid message is the caller's error. grpc-js would return INTERNAL if a deserializer threw, and UNIMPLEMENTED if
- * it returned undefined.
+ * Decodes a message without throwing, so that the handler can report it as the caller's error. grpc-js would return
+ * INTERNAL if a deserializer threw, and UNIMPLEMENTED if it returned undefined.
  */
 function tryRead<Schema extends DescMessage>(
   schema: Schema,

@@ -52,7 +52,11 @@ export function toShareReportMessage(report: ShareReport): MessageInitShape<type
   };
 }
 
-/** Throws a Problem (INVALID) that names the first invalid field. */
+/**
+ * Decodes and validates the message.
+ *
+ * @throws Problem (INVALID) that names the first invalid field.
+ */
 export function readShareReport(message: ReportMessage): ShareReport {
   const { call } = message;
   return {
@@ -106,7 +110,11 @@ export function toShareMessage(share: ShareAnswer): MessageInitShape<typeof Shar
   };
 }
 
-/** Throws a Problem (INVALID) that names the first invalid field. */
+/**
+ * Decodes and validates the message.
+ *
+ * @throws Problem (INVALID) that names the first invalid field.
+ */
 export function readShare(message: Share): ShareAnswer {
   return {
     bucket: readWhole('shares.bucket', message.bucket),
@@ -142,7 +150,11 @@ export function toSlotReportMessage(report: SlotReport): MessageInitShape<typeof
   };
 }
 
-/** Throws a Problem (INVALID) that names the first invalid field. */
+/**
+ * Decodes and validates the message.
+ *
+ * @throws Problem (INVALID) that names the first invalid field.
+ */
 export function readSlotReport(message: ReportMessage): SlotReport {
   const { bucket, of, seq, acked, leasedTotal, returned, level, largest, isOver } = readShareReport(message);
   const held = leasedTotal - returned;
@@ -163,7 +175,11 @@ export function toSlotAnswerMessage(answer: SlotAnswer): MessageInitShape<typeof
   };
 }
 
-/** Throws a Problem (INVALID) that names the first invalid field. */
+/**
+ * Decodes and validates the message.
+ *
+ * @throws Problem (INVALID) that names the first invalid field.
+ */
 export function readSlotAnswer(message: Share): SlotAnswer {
   const { bucket, number, asOf, leasedTotal, share, elsewhere } = readShare(message);
   return { bucket, number, asOf, leasedTotal, share, elsewhere };
@@ -184,7 +200,11 @@ export function toEqualAllowanceReportMessage(
   };
 }
 
-/** Throws a Problem (INVALID) that names the first invalid field. */
+/**
+ * Decodes and validates the message.
+ *
+ * @throws Problem (INVALID) that names the first invalid field.
+ */
 export function readEqualAllowanceReport(message: EqualPartReportMessage): EqualAllowanceReport {
   return {
     rule: readRules('equal_parts.rule', [message.rule])[0] ?? '',
@@ -212,7 +232,11 @@ export function toEqualAllowanceMessage(
   };
 }
 
-/** Throws a Problem (INVALID) that names the first invalid field. */
+/**
+ * Decodes and validates the message.
+ *
+ * @throws Problem (INVALID) that names the first invalid field.
+ */
 export function readEqualAllowance(message: EqualPart): EqualAllowanceAnswer {
   return {
     rule: message.rule,

@@ -42,7 +42,7 @@ const COUNTED = [
 
 export type UsageMessage = { readonly seq: bigint; readonly sums: string };
 
-/** The namespace of these sums is UNKNOWN. */
+/** A decoded usage report. The namespace of its sums is UNKNOWN, because it is not sent. */
 export type ReceivedUsage = { readonly seq: number; readonly sums: readonly HourSum[] };
 
 /** Moves sums that are older than MAX_AGE_MS, or in the future, to the nearest valid hour. */
@@ -86,13 +86,19 @@ function toRow(sum: HourSum): (string | number)[] {
   ];
 }
 
-/** Throws a Problem (INVALID, TOO_LARGE) that names the invalid field. */
+/**
+ * Decodes a usage report.
+ *
+ * @throws Problem (INVALID, TOO_LARGE) that names the invalid field.
+ */
 export function readUsage({ seq, sums }: UsageMessage): ReceivedUsage {
   const rows = readJsonList('usage.sums', sums, { entries: MAX_REPORT_ROWS, bytes: MAX_REPORT_BYTES });
   return { seq: readWhole('usage.seq', seq, 1), sums: rows.map(readRow) };
 }
 
-/** Ignores values that a later version appends to the row. Rows from earlier versions may end after `spendMicros`. */
+/**
+ * Decodes one row. Ignores values that a newer version appends. Rows from older versions may end after `spendMicros`.
+ */
 function readRow(row: unknown): HourSum {
   const values: readonly unknown[] = Array.isArray(row) ? row : [];
   const whole = (at: number, name: string): number =>
@@ -115,7 +121,7 @@ function readRow(row: unknown): HourSum {
   return sum;
 }
 
-/** Invalid values are dropped, so that the amounts still count. */
+/** Decodes a custom column. An invalid value is dropped instead of rejected, so that the row's amounts still count. */
 function readColumn(name: CustomColumn, text: unknown): string {
   if (typeof text !== 'string') return '';
   return text === OTHERS ? OTHERS : toColumns(parseColumn(text))[name];

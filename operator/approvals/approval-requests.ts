@@ -48,7 +48,8 @@ async function perform(
 }
 
 /**
- * Throws a Problem unless the budget belongs to this namespace, and an approval would add what the approver is shown.
+ * Checks that the budget belongs to this namespace, and that an approval would add the amount shown to the approver.
+ * Throws a Problem if either check fails.
  */
 function checkBudget({ rule, key, unit }: AskedBudget, namespace: string): void {
   const parts = partsOfRule(rule);

@@ -1,4 +1,4 @@
-// The requests for approval of a control plane, in etcd below /flyball/v1/approvals/:
+// Stores a control plane's approval requests in etcd, under /flyball/v1/approvals/:
 //
 //   books/NAMESPACE                    the requests of one namespace; an empty name is for cluster-wide budgets
 //   answers/001798222092000-3f9a1c2e07 one verdict, by time and request id. Written once, with its books/ entry.
@@ -103,8 +103,8 @@ export class EtcdApprovalStore implements ApprovalStore {
 }
 
 /**
- * An approved top-up is queued in the same write as the verdict. A verdict cannot be resubmitted, so its effect must
- * not depend on this replica staying alive.
+ * Returns the writes for a verdict. An approved top-up is queued in the same transaction, because a verdict cannot be
+ * resubmitted, so its effect must not depend on this replica staying alive.
  */
 function toChanges(answered: Approval): StoreChange[] {
   const { answeredMs, id, state } = answered;

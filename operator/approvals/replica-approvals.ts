@@ -58,7 +58,11 @@ export class ReplicaApprovals {
     this.keeper = new ApprovalKeeper({ ...parts, store: this.#store, answered });
   }
 
-  /** Resolves to the port for signed verdicts, if there is one. Rejects with a Problem for invalid settings. */
+  /**
+   * Starts the approval components, and resolves to the port for signed verdicts, if there is one.
+   *
+   * @throws Problem if the settings are invalid.
+   */
   start(settings: WebhookSettings, lifecycle: Lifecycle): Promise<number | undefined> {
     const { clock, log, metrics } = this.#parts;
     const store = this.#store;

@@ -13,8 +13,9 @@ import { parseWebhookKeys } from '../../lib/runtime/webhook-keys.ts';
 const TOLERANCE_S = 300;
 
 /**
- * Every key both signs and verifies, so keys can be rotated. Methods reject with a Problem (INVALID) if the file has no
- * keys.
+ * Signs and verifies webhook messages. Every key both signs and verifies, so keys can be rotated.
+ *
+ * @throws Problem (INVALID) from any method, if the file has no keys.
  */
 export class WebhookSigner {
   readonly #file: string;

@@ -45,13 +45,14 @@ export function isTransient(key: string): boolean {
 }
 
 /**
- * Takes a backup; replicas may keep running. Rejects with the store's error, with CONFLICT during a restore, and with
- * NOT_FOUND if no policy was ever published.
+ * Takes a backup; replicas may keep running.
+ *
+ * @throws Problem (CONFLICT) during a restore, (NOT_FOUND) if no policy was ever published, or the store's error.
  */
 export async function takeBackup(store: Pick<Store, 'read'>, takenMs: number): Promise<Backup> {
   const reading = await store.read(KEY_PREFIX);
   const { entries } = reading;
-  // Scheduled backups keep running during a restore, and a partial one would become the newest.
+  // Scheduled backups keep running during a restore, and a backup of partly restored data would become the newest one.
   if (readCluster(reading).holders.get('publisher')?.replica === RESTORE_HOLDER)
     throw new Problem(
       'CONFLICT',
@@ -73,7 +74,11 @@ export function formatBackup({ takenMs, entries }: Backup): string {
   return [JSON.stringify(head), ...lines, ''].join('\n');
 }
 
-/** Throws a Problem (INVALID) for any text that `formatBackup` did not write. `name` is the file name, for messages. */
+/**
+ * Parses a backup file. `name` is the file name, for error messages.
+ *
+ * @throws Problem (INVALID) for any text that `formatBackup` did not write.
+ */
 export function parseBackup(text: string, name: string): Backup {
   const [first = '', ...lines] = text.trimEnd().split('\n');
   const { format, taken, digest } = parseJsonMap(first);

@@ -33,7 +33,9 @@ import { toRestoredUsage } from './restored-usage.ts';
 export type RestoreOptions = {
   readonly store: Store;
   readonly clock: Clock;
-  /** Without `entries`, etcd has the data already: it was restored from an etcd snapshot taken at that time. */
+  /**
+   * The backup to restore. If it has no `entries`, etcd already has the data from an etcd snapshot taken at `takenMs`.
+   */
   readonly from: Backup | Pick<Backup, 'takenMs'>;
   /** The percentage of each budget that counts as spent since the backup. */
   readonly spentPercent: number;
@@ -43,15 +45,15 @@ export type RestoreOptions = {
   readonly patienceMs?: number;
 };
 
-/** `budgetKeys` is the number of budget buckets that were charged. */
+/** The result of a restore. `budgetKeys` is the number of budget buckets that were charged. */
 export type Restored = { readonly entry: AuditEntry; readonly budgetKeys: number };
 
 const PATIENCE_MS = 15_000;
 const POLL_MS = 250;
 
 /**
- * Sidecars accept only epochs and revisions higher than those they have, and disconnected sidecars cannot report
- * theirs. So both continue from the clock, which advances faster than etcd writes and policy publications.
+ * After a restore, epochs and revisions are derived from the clock at this rate, which outpaces etcd writes and policy
+ * publications. Sidecars accept only values higher than their own, and disconnected sidecars cannot report theirs.
  */
 const EPOCHS_PER_MS = 1_000;
 const MS_PER_REVISION = 10;
@@ -59,14 +61,16 @@ const MS_PER_REVISION = 10;
 /** Writes changes in one transaction and resolves to its revision. */
 type Write = (changes: readonly StoreChange[]) => Promise<number>;
 
-/** There can be many of these keys, and the order of their revisions does not matter. */
+/** Key prefixes that can have many keys, and whose revision order does not matter. */
 const UNORDERED = ['use/', 'registry/', 'tasks/', 'task-results/', 'late/'].map(
   (name) => `${KEY_PREFIX}v1/${name}`,
 );
 
 /**
- * Rejects with a Problem. Nothing has changed if replicas are running (CONFLICT) or the backup is unusable (INVALID).
- * After any other Problem, nothing is served until a restore succeeds.
+ * Restores a backup.
+ *
+ * @throws Problem on failure. Nothing has changed if replicas are running (CONFLICT) or the backup is unusable
+ * (INVALID). After any other Problem, nothing is served until a restore succeeds.
  */
 export async function restore(options: RestoreOptions): Promise<Restored> {
   const { store, clock, from, spentPercent } = options;
@@ -90,7 +94,8 @@ export async function restore(options: RestoreOptions): Promise<Restored> {
     const { saved } = await table.load(wallMs);
     const { rules } = planShard(policies, shard, registry.head.revision);
     const records = rules.flatMap((rule) => toRestoredUsage(rule, saved, spentPercent, wallMs));
-    // A chunk may have been spent or returned since. Without its record, the hub counts all of it as spent.
+    // A cluster's lease may have been spent or returned since the backup. Without its record, the hub counts all of it
+    // as spent.
     await table.save({ forgotten: saved.filter(({ chunk }) => chunk !== undefined), records });
     budgetKeys += records.length;
   }

@@ -1,6 +1,6 @@
-// The usage of budgets after a restore: the usage in the backup, a given percentage for the time since, and a margin
-// for the shares that were leased since. The percentage is written off. The margin is only set aside until the sidecars
-// have reported what they hold: see core/lease/owner/reconciliation.ts.
+// Computes budget usage after a restore: the usage in the backup, a given percentage for the time since, and a margin
+// for shares leased since. The percentage is written off. The margin is set aside only until the sidecars have reported
+// their shares: see core/lease/owner/reconciliation.ts.
 
 import { Budget } from '../../core/bucket/budget.ts';
 import { WallClock } from '../../core/bucket/wall-clock.ts';
@@ -15,9 +15,10 @@ import type { LimitRule } from '../../core/policy/plan.ts';
 const ONLY_KEY = { values: [], verifiedUser: undefined, payer: undefined };
 
 /**
- * The usage records of a budget in the period of `wallMs`; none for other rules. With 0 percent nothing is added. A
- * budget without `per` gets a record even if none was saved; other unsaved keys are unknown. A budget over all clusters
- * is charged only at the hub, and only the percentage: the clusters report what they hold.
+ * Returns the usage records of a budget for the period that contains `wallMs`, or none if the rule is not a budget.
+ * With 0 percent, nothing is added. A budget without `per` gets a record even if none was saved; other unsaved keys are
+ * unknown. A multi-cluster budget is charged only at the hub, and only with the percentage, because the clusters report
+ * their own leases.
  */
 export function toRestoredUsage(
   rule: LimitRule,
@@ -44,7 +45,7 @@ export function toRestoredUsage(
     const used = budget.usedSince(record, capacity, wallMs);
     const allowed = capacity + (running.extras?.units ?? 0);
     const mostHeld = isLocal && isLeasable(rule) ? SLACK * leasable(toSharedLimit(rule), allowed - used) : 0;
-    // The last call may have been a moment ago.
+    // Restart the idle timeout, because the last call may have been made just before the restore.
     const idleEnd =
       rule.idleMs === undefined ? undefined : { afterMs: rule.idleMs, atMs: wallMs + rule.idleMs };
     const gap = { allowed, spent: (allowed * percent) / 100, mostHeld };

@@ -30,7 +30,7 @@ import { whilePending } from '../store/while-pending.ts';
 const PENDING_PREFIX = `${KEY_PREFIX}v1/budgets/asked/`;
 export const ACTIONS_PREFIX = `${KEY_PREFIX}v1/budgets/acts/`;
 
-/** Shorter than the timeout of the command. */
+/** How long to wait for the owner to apply a change. It is shorter than the command's timeout. */
 const WAIT_MS = 3_500;
 const POLL_MS = 20;
 
@@ -42,7 +42,11 @@ export function toPendingWrite(action: BudgetAction): StoreChange {
   return { kind: 'put', key: PENDING_PREFIX + action.id, value: JSON.stringify(action) };
 }
 
-/** Every method rejects if the store operation fails. */
+/**
+ * Queues budget changes in etcd, and records their results.
+ *
+ * @throws From any method, if the store operation fails.
+ */
 export class BudgetRegister {
   readonly #store: Store;
   readonly #clock: Clock;
@@ -57,8 +61,8 @@ export class BudgetRegister {
    * `pending` or a rejection, the change may still be applied.
    */
   async act(given: BudgetAction): Promise<BudgetResult> {
-    // Clamp the time. Once a budget key drops an action, all older actions count as expired: a future timestamp would
-    // expire all of them.
+    // Clamp the time to now. Once a budget key evicts an action, all older actions count as expired, so a future
+    // timestamp would expire them all.
     const action = { ...given, atMs: Math.min(given.atMs, Math.floor(this.#clock.wallMs())) };
     const [pendingKey, actionKey] = [PENDING_PREFIX + action.id, ACTIONS_PREFIX + action.id];
     const untilMs = this.#clock.nowMs() + WAIT_MS;

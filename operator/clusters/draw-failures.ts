@@ -11,7 +11,10 @@ export type HubOutage = {
   readonly problem: string;
 };
 
-/** Longer than a restart of the hub's process, or a change of a shard's owner there. */
+/**
+ * How long requests must fail to count as an outage. This is longer than a hub restart, or a change of shard owner at
+ * the hub.
+ */
 const OUTAGE_AFTER_MS = 10_000;
 
 /**

@@ -48,7 +48,7 @@ export class HubLink {
   readonly #log: Log;
   readonly #clock: Pick<Clock, 'nowMs'>;
   readonly #failures = new DrawFailures();
-  /** Keyed by HOST:PORT. */
+  /** The connections, by HOST:PORT. */
   readonly #clients = new Map<string, Promise<Client>>();
   /** The hub replica that last replied for each shard. */
   readonly #owners = new Map<number, string>();
@@ -62,8 +62,9 @@ export class HubLink {
   }
 
   /**
-   * Creates the link without connecting, or returns undefined if no hub is configured. Rejects with a Problem (INVALID)
-   * for invalid settings or files.
+   * Creates the link without connecting, or returns undefined if no hub is configured.
+   *
+   * @throws Problem (INVALID) for invalid settings or files.
    */
   static async open(
     { hubUrl, hubTls, clusters }: HubSettings,

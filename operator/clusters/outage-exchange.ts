@@ -45,7 +45,11 @@ export class OutageExchange {
     );
   }
 
-  /** Updates this replica's key, and deletes those of replicas that have left. Rejects if the store operation fails. */
+  /**
+   * Updates this replica's key, and deletes those of replicas that have left.
+   *
+   * @throws If the store operation fails.
+   */
   async publish(): Promise<void> {
     const { replica, cluster, hub } = this.#state();
     const key = OUTAGES_PREFIX + replica;

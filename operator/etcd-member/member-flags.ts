@@ -3,7 +3,7 @@
 
 import { Problem } from '../../lib/runtime/problem.ts';
 
-/** Values by name, without the dashes. */
+/** Flag values by name, without the leading dashes. */
 export type MemberFlags = ReadonlyMap<string, string>;
 
 /** Whether a member without data creates a cluster with the others, or joins an existing one. */
@@ -11,7 +11,11 @@ export type ClusterState = 'new' | 'existing';
 
 const TLS_FLAG = /^(peer-)?(cert-file|key-file|trusted-ca-file|client-cert-auth)$/;
 
-/** Reads `--name=value` and `--name`. Throws a Problem (INVALID) for other arguments. */
+/**
+ * Parses `--name=value` and `--name`.
+ *
+ * @throws Problem (INVALID) for any other argument.
+ */
 export function readMemberFlags(words: readonly string[]): MemberFlags {
   return new Map(
     words.map((word) => {
@@ -23,7 +27,11 @@ export function readMemberFlags(words: readonly string[]): MemberFlags {
   );
 }
 
-/** Throws a Problem (INVALID) if the flag is missing. */
+/**
+ * Returns the value of a flag.
+ *
+ * @throws Problem (INVALID) if the flag is missing.
+ */
 export function flagOf(flags: MemberFlags, name: string): string {
   const value = flags.get(name);
   if (value === undefined) throw new Problem('INVALID', `missing flag of etcd: give --${name} behind --`);

@@ -1,6 +1,7 @@
-// Runs before an etcd member starts. A member that has lost its data must not rejoin under its old id: it has forgotten
-// its votes and acknowledgements. So it is removed and added as a new member, which gets a copy from the others.
-// A new cluster needs all members to be empty: two empty ones would begin a second cluster beside the one with data.
+// Runs before an etcd member starts. A member that has lost its data must not rejoin under its old id, because it has
+// lost its votes and acknowledgements. So it is removed and added as a new member, which copies the data from the
+// others. A new cluster is created only if all members are empty: otherwise two empty members could form a second
+// cluster beside the one with data.
 
 import { once } from 'node:events';
 import { readdir, readFile } from 'node:fs/promises';
@@ -27,8 +28,10 @@ type PeerTls = { readonly ca: Buffer; readonly cert: Buffer; readonly key: Buffe
 const TIMEOUT_MS = 3_000;
 
 /**
- * Resolves to the member's initial cluster state, once starting is safe. That may be never; the log shows what it waits
- * for. Rejects if a flag is missing or a file cannot be read.
+ * Waits until it is safe to start the member, and resolves to its initial cluster state. It may wait indefinitely, and
+ * logs what it is waiting for.
+ *
+ * @throws If a flag is missing or a file cannot be read.
  */
 export async function prepareMember(flags: MemberFlags, log: Log): Promise<ClusterState> {
   // `new` is safe even if the data vanishes later: etcd does not bootstrap a member that its peers already know.
@@ -111,14 +114,17 @@ async function untilDone<T>(
 
 /**
  * Returns the client URLs of all members that have ever run, according to this peer, or an empty list if it has no
- * data. Rejects if the peer does not respond.
+ * data.
+ *
+ * @throws If the peer does not respond.
  */
 export async function readPeerMembers(peer: string, tls: PeerTls): Promise<readonly string[]> {
   const signal = AbortSignal.timeout(TIMEOUT_MS);
   const request = get(new URL('/members', peer), { ...tls, agent: false, signal });
   // A later error also ends the response, and is reported there.
   request.on('error', () => undefined);
-  const [response] = (await once(request, 'response')) as [IncomingMessage]; // As node:http documents it.
+  // The cast is safe: node:http documents this event's argument type.
+  const [response] = (await once(request, 'response')) as [IncomingMessage];
   const members = await json(response);
   if (!Array.isArray(members)) throw new Error('the answer is no list of members');
   return members.flatMap((member) => [mapOf(member).clientURLs ?? []].flat().map(String));
@@ -129,7 +135,8 @@ export async function answerAsEmpty({ hostname, port }: URL, tls: PeerTls): Prom
   const server = createServer({ ...tls, requestCert: true }, ({ url }, response) =>
     url === '/members' ? response.end('[]') : response.writeHead(503).end(),
   );
-  // Running peers connect all the time, and `close` would wait forever for a socket that is in its handshake.
+  // Track sockets to destroy them later: running peers connect constantly, and `close` would wait forever for a socket
+  // in its TLS handshake.
   const sockets = new Set<Duplex>();
   server.on('connection', (socket) => sockets.add(socket.once('close', () => sockets.delete(socket))));
   // etcd treats 0.0.0.0 as all IPv4 and IPv6 addresses.

@@ -21,7 +21,7 @@ export const HEAD_KEY = `${ENDS_PREFIX}head`;
 export const JOURNAL_PREFIX = `${OPEN_PREFIX}journal/`;
 export const MARKS_KEY = `${OPEN_PREFIX}marks`;
 
-/** Small enough that one transaction can delete all journal entries. */
+/** The capacity of the journal, which is small enough for one transaction to delete all entries. */
 export const JOURNAL_SLOTS = 120;
 
 export function journalKey(count: number): string {
@@ -33,9 +33,9 @@ export function pieceKey({ id }: Pick<HistoryPiece, 'id'>): string {
 }
 
 export type HistoryPiece = {
-  /** All ids have the same length. */
+  /** The id of the piece. All ids have the same length. */
   readonly id: string;
-  /** `old`: a day that was compacted to fewer rows. */
+  /** The span of the piece. `old` is a day that was compacted to fewer rows. */
   readonly kind: 'hour' | 'day' | 'old';
   readonly fromMs: number;
   /** A bit mask of the hours after `fromMs` that have sums. */

@@ -43,16 +43,20 @@ export const ROOMS: PieceRooms = {
   keptDays: 400,
 };
 
-/** Limits the write rate, because etcd keeps every write for up to ten minutes. */
+/** The maximum write rate. It is limited because etcd retains every write for up to ten minutes. */
 const BYTES_PER_MS = 100;
 
-/** A longer delay can only come from clock skew. */
+/** The maximum delay until the next compaction. A longer one can only result from clock skew. */
 const MAX_PAUSE_MS = 600_000;
 
 /** The minimum interval between compactions, across all replicas. */
 export const FOLD_MS = 30_000;
 
-/** Compacts the journal if compaction is due. Rejects if the store operation fails. */
+/**
+ * Compacts the journal if compaction is due.
+ *
+ * @throws If the store operation fails.
+ */
 export async function foldJournal(store: Store, wallMs: number, rooms = ROOMS): Promise<void> {
   const ends = await store.read(ENDS_PREFIX);
   const { folded, nextMs } = readHead(ends);
@@ -97,7 +101,7 @@ class Fold {
     ]);
   }
 
-  /** Hourly pieces are merged only after their day has ended in every time zone. */
+  /** Merges hourly pieces into daily ones, but only after their day has ended in every time zone. */
   async joinDays(): Promise<boolean> {
     for (const [dayMs, old] of Map.groupBy(this.#head.pieces, ({ fromMs }) => fromMs - (fromMs % DAY_MS))) {
       if (dayMs + 2 * DAY_MS > this.#wallMs || old.every(({ kind }) => kind !== 'hour')) continue;

@@ -8,7 +8,7 @@ import { pack, unpack } from './packed.ts';
 import { type Marks, mark } from './report-marks.ts';
 import { type SumTable, toSums, toTable } from './sum-table.ts';
 
-/** `sender`: see `senderOf`. */
+/** A usage report received from a sidecar. `sender` is the id from `senderOf`. */
 export type TakenReport = {
   readonly sender: string;
   readonly seq: number;
@@ -25,7 +25,11 @@ type StoredEntry = {
 /** The maximum number of append attempts. Writes can conflict with those of other replicas. */
 const TRIES = 3;
 
-/** Resolves to the bytes written; 0 if the journal is full. Rejects if the store operation fails. */
+/**
+ * Appends reports to the journal. Resolves to the bytes written, or to 0 if the journal is full.
+ *
+ * @throws If the store operation fails.
+ */
 export async function addToJournal(
   store: Store,
   reports: readonly TakenReport[],
@@ -59,12 +63,15 @@ export type OpenEntry = {
   readonly sums: readonly HourSum[];
 };
 
-/** `marks` includes the reports of these entries. */
+/** The journal entries, and the deduplication marks, which include the reports in these entries. */
 export type Journal = { readonly entries: readonly OpenEntry[]; readonly marks: Marks };
 
 type Unpacked = Omit<StoredEntry, 'table'> & { readonly sums: readonly HourSum[] };
 
-/** Reads the journal from reads of OPEN_PREFIX. It unpacks only the entries that are new since the previous read. */
+/**
+ * Parses the journal from successive reads of OPEN_PREFIX, unpacking only the entries that are new since the previous
+ * read.
+ */
 export class JournalReader {
   /** Unpacked entries by their stored text. */
   #entries = new Map<string, Unpacked>();

@@ -17,7 +17,7 @@ export type HistoryParts = { readonly store: Store; readonly clock: Clock; reado
 /** The minimum interval between two journal entries from one replica. */
 const WRITE_GAP_MS = 1_500;
 
-/** Limits the write rate, because etcd keeps every write for up to ten minutes. */
+/** The maximum write rate. It is limited because etcd retains every write for up to ten minutes. */
 const BYTES_PER_MS = 50;
 
 export class ReplicaHistory {
@@ -43,7 +43,7 @@ export class ReplicaHistory {
     );
   }
 
-  /** See `UsageIntake.take`. */
+  /** Queues a sidecar's usage report: see `UsageIntake.take`. */
   take(sidecar: SidecarIdentity, report: ReceivedUsage, stored: () => void): void {
     this.#intake.take(sidecar, report, stored);
     if (!this.#intake.isEmpty && !this.#closed.signal.aborted) this.#writing ??= this.#writeAll();
@@ -92,7 +92,7 @@ export class ReplicaHistory {
 export const MAX_OF_NAMESPACE = 8 * MAX_REPORT_ROWS;
 const MAX_WAITING = 5 * MAX_OF_NAMESPACE;
 
-/** A journal entry is full at this many rows. It then fits one write, however long the names are. */
+/** The maximum number of rows in a journal entry, so that it fits in one write however long the names are. */
 const ENTRY_ROWS = MAX_REPORT_ROWS;
 
 type QueuedReport = TakenReport & { readonly weight: number; stored(): void };

@@ -7,8 +7,8 @@ import { MAX_AGE_MS } from '../../lib/wire/usage-message.ts';
 import type { SidecarIdentity } from '../sidecars/sidecar-hello.ts';
 
 /**
- * Keyed by `senderOf`: the last counted report, and the hour since 1970 in which it was stored. Least recently seen
- * first.
+ * The high-water mark of each sidecar, keyed by `senderOf`: its last counted report, and the hour since 1970 in which
+ * that report was stored. Ordered least recently seen first.
  */
 export type Marks = Map<string, readonly [seq: number, hour: number]>;
 

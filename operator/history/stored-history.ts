@@ -63,7 +63,11 @@ export class StoredHistory implements HistoryReader {
     this.#store = store;
   }
 
-  /** Rejects with TOO_LARGE if the result would have more than 250,000 rows. */
+  /**
+   * Runs a usage query.
+   *
+   * @throws Problem (TOO_LARGE) if the result would have more than 250,000 rows.
+   */
   query(query: HistoryQuery): Promise<HistoryRow[]> {
     return this.#inTurn(async (first) => {
       let snapshot = first;

@@ -15,7 +15,10 @@ type Column = Dimension | keyof UsageAmounts | 'hour';
 /** Empty CUSTOM_COLUMNS are omitted. Earlier versions wrote none of them, nor `guessedMicros` or CACHE_AMOUNTS. */
 export type SumTable = {
   readonly names: Readonly<Partial<Record<Dimension, readonly string[]>>>;
-  /** A dimension's column holds indexes into `names`; -1 means the next name not used yet. `hour` counts from 1970. */
+  /**
+   * The columns. A dimension's column contains indexes into `names`, where -1 means the next name that has not been
+   * used yet. `hour` counts from 1970.
+   */
   readonly columns: Readonly<Partial<Record<Column, readonly number[]>>> & {
     readonly hour: readonly number[];
   };
@@ -35,7 +38,7 @@ export function toTable(sums: readonly HourSum[]): SumTable {
     });
     names[name] = [...positions.keys()];
   }
-  return { names, columns } as SumTable; // `hour` was filled above.
+  return { names, columns } as SumTable; // The cast is safe: `hour` was filled above.
 }
 
 /** Converts a table back to rows, in the order in which they were passed to `toTable`. */

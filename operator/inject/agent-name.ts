@@ -9,7 +9,7 @@ import type { Pod, PodOwner } from './pod.ts';
 /** `alias` is the name of this particular run, if it differs from the agent name. Stops and policies match both. */
 export type AgentNames = { readonly agent: string; readonly alias: string | undefined };
 
-/** Kubernetes names may be longer than agent names. */
+/** The maximum length of an agent name. Kubernetes names may be longer. */
 const MAX_LENGTH = 63;
 
 /** The template hash labels of Deployments and of Argo Rollouts. */
@@ -25,7 +25,10 @@ const SCHEDULED_MINUTE = /-\d{8}$/;
 /** A CronWorkflow appends the scheduled second. */
 const WORKFLOW_RUN = new RegExp(`(?:${RANDOM}|-\\d{10})$`);
 
-/** NAME-RANDOM or NAME-raycluster-RANDOM, after a RayJob or RayService whose own name may be generated. */
+/**
+ * Matches the suffix of a Ray cluster name: NAME-RANDOM or NAME-raycluster-RANDOM, where the RayJob's or RayService's
+ * NAME may itself be generated.
+ */
 const RAY_RUN = new RegExp(`(?:${RANDOM})?(?:-raycluster)?${RANDOM}$`);
 
 /** A runner of Actions Runner Controller is SCALE_SET-RANDOM-runner-RANDOM. */
@@ -83,8 +86,9 @@ function stableNameOf(owner: PodOwner | undefined, labels: LabelSet): string | u
 }
 
 /**
- * A sandbox is named after its warm pool or else its claim, and the clients give the claims of all templates one prefix.
- * Only the hash of the template is the same for all runs. A sandbox that a person named keeps its name.
+ * Returns a stable agent name for a sandbox. A sandbox is named after its warm pool or its claim, and clients use the
+ * same claim prefix for all templates, so only the template hash is the same across runs. A sandbox that a user named
+ * explicitly keeps its name.
  */
 function sandboxNameOf(name: string, labels: LabelSet): string | undefined {
   if (!SANDBOX_RUN.test(name)) return undefined;

@@ -22,7 +22,10 @@ import { findCaProblem } from './private-cas.ts';
 import type { SidecarAdditions } from './sidecar-additions.ts';
 import { freeName } from './sidecar-container.ts';
 
-/** Kubernetes evicts a pod that exceeds this size. Five bundles of the usual roots take 1 MiB. */
+/**
+ * The size limit of the hook volume. Kubernetes evicts a pod that exceeds it. Five bundles of the usual root
+ * certificates take 1 MiB.
+ */
 const FOLDER_SIZE = '64Mi';
 
 /** The variables that load the hooks, each with its list separator. */
@@ -46,7 +49,7 @@ export function planCapture(
   return mode === 'off' ? undefined : { mode, volume: freeName('flyball-capture', taken), hasNamedCas };
 }
 
-/** Only the sidecar may write to the volume. */
+/** Returns the sidecar's additions for capture. Only the sidecar may write to the volume. */
 export function captureAdditions({ mode, volume: name }: CapturePlan): SidecarAdditions {
   const volume = { name, emptyDir: { sizeLimit: FOLDER_SIZE } };
   return {

@@ -54,12 +54,18 @@ export function governedVariables(
   return { variables: new Map([...variables, ...hosts]), warnings: unled };
 }
 
-/** A user's own FLYBALL_RUN could hold anything, so it stays out of URLs. The session is still the pod. */
+/**
+ * Whether the container defines FLYBALL_RUN itself. Such a value could be anything, so it is not used in URLs. The
+ * session is then still the pod.
+ */
 function hasOwnRun(env: Container['env']): boolean {
   return env?.some(({ name }) => name === RUN.name) === true;
 }
 
-/** Warns of an agent that ignores these variables, unless its command line already passes the address. */
+/**
+ * Warns about a known agent that ignores the base URL variables, unless its command line already passes the sidecar's
+ * address.
+ */
 function describeUnled({ name, command, args }: Container): string[] {
   const words = [...(command ?? []), ...(args ?? [])];
   const lead = setupHintOf(words);
@@ -78,7 +84,8 @@ function withoutProxy({ env, envFrom }: Container): [string, string][] | undefin
   if (upper?.valueFrom !== undefined || lower?.valueFrom !== undefined) return undefined;
   const own = upper?.value ?? lower?.value;
   if (own === undefined && (envFrom ?? []).length > 0) {
-    // Kubelet expands the references that `envFrom` defines. The others stay literal, and match no host.
+    // Kubelet expands references to variables that `envFrom` defines. Unresolved references stay literal, and match no
+    // host.
     return [
       ['NO_PROXY', withLoopback('$(NO_PROXY),$(no_proxy)')],
       ['no_proxy', '$(NO_PROXY)'],

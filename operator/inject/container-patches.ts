@@ -223,7 +223,10 @@ function routeProviders(
   return { addresses, routes, warnings };
 }
 
-/** A captured call to Bedrock needs no endpoint in the container's variables. */
+/**
+ * Whether the container may call AWS through the sidecar. A captured Bedrock call needs no endpoint in the container's
+ * variables.
+ */
 function mayCallAws(used: readonly ProviderAddress[], capture: CapturePlan | undefined): boolean {
   return capture !== undefined || used.some(({ isSigned }) => isSigned);
 }

@@ -3,7 +3,7 @@
 import { pairs } from '../../lib/runtime/name-parsers.ts';
 import type { SettingParser } from '../../lib/runtime/setting-parsers.ts';
 
-/** If `entry` is undefined, the default key is used. */
+/** A reference to an entry of a Secret or ConfigMap. If `entry` is undefined, the default key is used. */
 export type EntryReference = { readonly name: string; readonly entry: string | undefined };
 
 /** The API server's rules for object names and entry keys. */

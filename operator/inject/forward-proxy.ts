@@ -5,14 +5,20 @@ import { type Environment, SIDECAR_ORIGIN } from './container-environment.ts';
 import { ownProxy } from './own-variables.ts';
 import type { Container } from './pod.ts';
 
-/** Kubelet fills in the address. A limit or a stop must not cut a pod off from its cluster. */
+/**
+ * The API server's hosts, which bypass the proxy so that a limit or a stop cannot cut a pod off from its cluster.
+ * Kubelet fills in the address.
+ */
 const API_SERVER = [
   '$(KUBERNETES_SERVICE_HOST)',
   'kubernetes.default.svc',
   'kubernetes.default.svc.cluster.local',
 ];
 
-/** `governed` has the container's other new variables. A container whose proxy cannot be taken over keeps it. */
+/**
+ * Returns the variables that make the sidecar the container's proxy. `governed` has the container's other new
+ * variables. If the container's own proxy cannot be taken over, it is left unchanged.
+ */
 export function forwardProxyVariables(container: Container, governed: Environment['variables']): Environment {
   const problem = findProxyProblem(container, governed);
   if (problem !== undefined) {

@@ -111,7 +111,11 @@ export type InjectionSettings = ParsedSettings & {
   readonly providers: readonly ProviderAddress[];
 };
 
-/** Throws a Problem (INVALID) if a setting is missing or invalid. */
+/**
+ * Validates the injection settings.
+ *
+ * @throws Problem (INVALID) if a setting is missing or invalid.
+ */
 export function toInjectionSettings(
   settings: ParsedSettings,
   providers: readonly ProviderAddress[],

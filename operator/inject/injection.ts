@@ -54,7 +54,7 @@ export type Injection =
       readonly patch: readonly JsonPatchOperation[];
       readonly warnings: readonly string[];
     }
-  /** The pod stays as it is. */
+  /** The pod is left unchanged. */
   | { readonly kind: 'skipped'; readonly reason: string; readonly warnings: readonly string[] }
   /** The pod is rejected. `problem` says what is wrong, and how to fix it. */
   | { readonly kind: 'refused'; readonly problem: string };
@@ -288,7 +288,7 @@ function annotate({ metadata }: Pod, annotations: LabelSet): JsonPatchOperation[
   }));
 }
 
-/** Formats labels for the sidecar, sorted. No variable if there are no labels. */
+/** Returns a sidecar variable with the labels in sorted order, or no variable if there are no labels. */
 function labelVariable(name: string, labels: LabelSet): EnvVariable[] {
   const pairs = Object.entries(labels).map(([key, value]) => `${key}=${value}`);
   return pairs.length === 0 ? [] : [{ name, value: pairs.sort().join(',') }];

@@ -27,13 +27,14 @@ export type KeyCustody = SidecarAdditions & {
   placeholdersOf(routed: RoutedContainer): readonly string[];
 };
 
-/** One key, and the one address that it is sent to. */
+/** An API key, and the only address to which it may be sent. */
 type Key = {
   readonly provider: ProviderAddress;
   readonly secret: string;
   readonly entry: string;
   /**
-   * Undefined if no container calls the provider through the sidecar, or if it is unclear which address the key is for.
+   * The route for the key. It is undefined if no container calls the provider through the sidecar, or if the key's
+   * address is ambiguous.
    */
   readonly route: ProviderRoute | undefined;
 };
@@ -42,12 +43,15 @@ type Key = {
 export type KeyRequest = {
   readonly entries: ReadonlyMap<string, EntryReference>;
   readonly providers: readonly ProviderAddress[];
-  /** Containers before init containers. */
+  /** The pod's containers, followed by its init containers. */
   readonly containers: readonly RoutedContainer[];
   readonly volumes: readonly Volume[];
 };
 
-/** The Secrets are optional: the pod starts without them, and the sidecar gets the keys once they exist. */
+/**
+ * Mounts the providers' API keys into the sidecar. The Secrets are optional: the pod starts without them, and the
+ * sidecar gets the keys once they exist.
+ */
 export function takeKeys(request: KeyRequest): KeyCustody {
   const { containers, volumes } = request;
   const keys = keysOf(request).map((key) => ({ ...key, route: routeOf(key, containers) }));
@@ -97,12 +101,18 @@ function keysOf({ entries, providers }: KeyRequest): Omit<Key, 'route'>[] {
   });
 }
 
-/** The path names the Secret and its entry, so the sidecar can report them if the file is missing. */
+/**
+ * Returns the path of a key's file. It includes the Secret and entry names, so the sidecar can report them if the file
+ * is missing.
+ */
 function pathOf({ secret, entry }: Key): string {
   return `${secret}/${entry}`;
 }
 
-/** Never guesses: a gateway's key must not reach the provider, nor a provider's key the gateway. */
+/**
+ * Returns the route for a key, or undefined if it is ambiguous. It never guesses, because a gateway's key must not be
+ * sent to the provider, or a provider's key to the gateway.
+ */
 function routeOf(key: Omit<Key, 'route'>, containers: readonly RoutedContainer[]): ProviderRoute | undefined {
   const { name } = key.provider;
   const routed = containers.filter(({ routes }) => routes[name] !== undefined);
@@ -118,7 +128,10 @@ function describeUnused({ provider: { name }, route }: Key): string[] {
   ];
 }
 
-/** A container that calls a different address keeps its own key. */
+/**
+ * Returns the container's variables to replace with a placeholder. A container that calls a different address keeps its
+ * own key.
+ */
 function placeholdersOf(key: Key, { container, routes }: RoutedContainer): string[] {
   const { name, keyVariable } = key.provider;
   const route = routes[name];

@@ -12,12 +12,16 @@ import type { Container, EnvVariable, Pod, VolumeMount } from './pod.ts';
 import type { PodKeyValues } from './pod-keys.ts';
 import { takeCas } from './private-cas.ts';
 
-/** The sidecar's own traffic passes through a mesh's proxy, which would never start if it needed the sidecar in turn. */
+/**
+ * Matches service mesh containers, which are skipped: the sidecar's own traffic passes through the mesh proxy, so that
+ * proxy could never start if it depended on the sidecar.
+ */
 const MESH_CONTAINER = /^(?:istio|linkerd|kuma|consul)-/;
 
 /**
- * `position` is the sidecar's index among the init containers. Returns undefined if no container is left to govern, or
- * if the sidecar was written by hand: its author has chosen which containers use it.
+ * Patches the containers that were added after injection. `position` is the sidecar's index among the init containers.
+ * Returns undefined if no container is left to govern, or if the sidecar was added manually, in which case its author
+ * has chosen which containers use it.
  */
 export function patchLateContainers(
   { spec }: Pod,
@@ -63,7 +67,10 @@ export function patchLateContainers(
   };
 }
 
-/** Injection always sets FLYBALL_GRPC, even in containers that it cannot otherwise change. */
+/**
+ * Whether a container was added after injection. Injection always sets FLYBALL_GRPC, even in containers that it cannot
+ * otherwise change.
+ */
 function isLate({ name, env }: Container): boolean {
   return !MESH_CONTAINER.test(name) && !env?.some((variable) => variable.name === 'FLYBALL_GRPC');
 }

@@ -30,7 +30,7 @@ export type NamespaceBounds = {
   readonly resourceQuotas: readonly ResourceQuota[];
 };
 
-/** For a namespace without constraints, or whose constraints are unknown. */
+/** Empty bounds, for a namespace that has no constraints or whose constraints are unknown. */
 export const NO_BOUNDS: NamespaceBounds = { limitRanges: [], resourceQuotas: [] };
 
 /** Selects the constraints of one namespace. */

@@ -107,7 +107,10 @@ function variablesOf(container: Container, names: readonly string[]): OwnVariabl
     .filter(([, definitions]) => definitions.length > 0);
 }
 
-/** Follows kubelet's precedence: `env` wins, then the last `envFrom` source that has the key. */
+/**
+ * Returns the candidate definitions of a variable in kubelet's order of precedence: `env`, then the last `envFrom`
+ * source that has the key.
+ */
 function definitionsOf({ env, envFrom }: Container, name: string): Definition[] {
   const own = env?.findLast((variable) => variable.name === name);
   const sources = (envFrom ?? []).toReversed().flatMap((source) => keyOf(source, name));

@@ -56,7 +56,10 @@ function read(resources: Resources | null | undefined, resource: ComputeResource
   };
 }
 
-/** If a pod has any pod-level limit, its request defaults to that of its containers, or else to its limit. */
+/**
+ * Returns the pod-level amounts. If a pod has any pod-level limit, its request defaults to that of its containers, or
+ * else to its limit.
+ */
 function podLevelOf(
   spec: PodSpec,
   resource: ComputeResource,

@@ -4,8 +4,8 @@ import type * as k8s from '@kubernetes/client-node';
 import type { Quantities } from './quantity.ts';
 
 /**
- * A model of the client as read-only JSON, in which times are strings. An optional list or map may also be `Empty`:
- * in a manifest, a key without a value is null.
+ * A Kubernetes client model as read-only JSON, in which times are strings. An optional list or map may also be `Empty`,
+ * because a manifest key without a value is null.
  */
 export type Json<Model, Empty = never> = Model extends Date
   ? string
@@ -21,7 +21,7 @@ export type Json<Model, Empty = never> = Model extends Date
 export type Pod = Json<{ metadata?: PodMetadata; spec: k8s.V1PodSpec }, null>;
 export type PodMetadata = Omit<k8s.V1ObjectMeta, 'ownerReferences'> & { ownerReferences?: PodOwner[] };
 
-/** The owner of a template has no uid yet. */
+/** An owner reference without a uid, which a template's owner does not have yet. */
 export type PodOwner = Pick<k8s.V1OwnerReference, 'kind' | 'name' | 'controller'>;
 export type PodSpec = Json<k8s.V1PodSpec, null>;
 export type Volume = Json<k8s.V1Volume, null>;

@@ -32,7 +32,8 @@ const FOLDER = '/var/run/flyball-ca';
 type CaPlace = { readonly volume: string | undefined; readonly path: string };
 
 /**
- * `named` is the ConfigMap of the annotation. If it is set, there are no warnings about CAs that cannot be passed on.
+ * Passes the containers' CAs to the sidecar. `named` is the ConfigMap from the annotation. If it is set, there are no
+ * warnings about CAs that cannot be passed on.
  */
 export function takeCas(
   containers: readonly Container[],
@@ -105,7 +106,7 @@ function placesOf(
   mounts: readonly VolumeMount[],
 ): CaPlace[] | string {
   if (valueFrom != null || value.includes('$(')) return 'is not written out in env';
-  // SSL_CERT_DIR is a list.
+  // Split the value, because SSL_CERT_DIR is a colon-separated list.
   const paths = value.split(':').filter((path) => path !== '');
   if (!paths.every((path) => posix.isAbsolute(path))) return 'is no absolute path';
   const places = paths.flatMap((path) => [...mountedAbove(path, mounts), ...mountedBelow(path, mounts)]);

@@ -12,7 +12,7 @@ export type Quantities = Readonly<Record<string, string | number>>;
 const SETTING = /^\d+(?:\.\d+)?(?:m|k|[MGT]|[KMGT]i)?$/;
 const QUANTITY = /^\+?(\d+\.?\d*|\.\d+)(?:[eE]([+-]?\d+)|([KMGTPE])i|([numkMGTPE]))?$/;
 
-/** Powers of ten. */
+/** The exponent of each decimal suffix. */
 const DECIMAL: Readonly<Record<string, number>> = {
   n: -9,
   u: -6,
@@ -41,7 +41,9 @@ export function quantity(): SettingParser<string> {
   };
 }
 
-/** In millicores or bytes, rounded up as Kubernetes does. Undefined for an invalid quantity. */
+/**
+ * Parses a quantity into millicores or bytes, rounded up as Kubernetes does. Returns undefined for an invalid quantity.
+ */
 export function readAmount(resource: ComputeResource, text: string | number | undefined): number | undefined {
   const thousandths = resource === 'cpu' ? 3 : 0;
   const [, digits, exponent, binary, decimal = ''] = QUANTITY.exec(String(text)) ?? [];

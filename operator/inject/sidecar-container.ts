@@ -17,7 +17,8 @@ const IDENTITY_FOLDER = '/var/run/flyball';
 const STATE_FOLDER = '/var/run/flyball-state';
 
 /**
- * Kubernetes evicts a pod that exceeds this size. Policies take at most 16 MiB, and twice that while they are replaced.
+ * The size limit of the state volume. Kubernetes evicts a pod that exceeds it. Policies take at most 16 MiB, and twice
+ * that while they are replaced.
  */
 const STATE_SIZE = '64Mi';
 

@@ -64,8 +64,8 @@ export function fitSidecar(
 }
 
 /**
- * True if a quota exempts BestEffort pods. A request on the sidecar would bring the pod under that quota, which would
- * then reject it for its containers without requests.
+ * Whether a quota exempts BestEffort pods. A resource request on the sidecar would bring the pod under that quota,
+ * which would then reject it because its other containers have no requests.
  */
 function sparesBestEffort({ resourceQuotas }: NamespaceBounds): boolean {
   return resourceQuotas.some(
@@ -90,8 +90,8 @@ function wantedMemory({ memory, memoryLimit }: WantedResources): Own {
 }
 
 /**
- * If all containers have a CPU limit, a quota, LimitRange or policy engine may require one. So the sidecar gets one
- * too.
+ * Returns the sidecar's preferred CPU. If all containers have a CPU limit, the sidecar gets one too, because a quota,
+ * LimitRange or policy engine may require it.
  */
 function wantedCpu({ cpu, cpuLimit }: WantedResources, { pod, isGuaranteed }: Situation): Own {
   const request = readAmount('cpu', cpu) ?? 0;
@@ -116,7 +116,10 @@ function rangeOf({ bounds, resource }: Situation, type: 'Container' | 'Pod') {
   };
 }
 
-/** The API server divides in floating point, where a quotient that is exactly the ratio may come out above it. */
+/**
+ * Returns the smallest request that satisfies a limit-to-request ratio. The API server divides in floating point, so an
+ * exact ratio may come out slightly too high.
+ */
 function leastRequest(resource: ComputeResource, limit: number, ratioThousandths: number): number {
   const step = resource === 'cpu' ? 1 : MIB;
   const request = Math.ceil((limit * 1_000) / ratioThousandths / step) * step;
@@ -193,7 +196,7 @@ function noRoom(resource: ComputeResource, { amount, range, position }: RangeAmo
   };
 }
 
-/** Keeps the other fields of `given`. */
+/** Builds a `resources` field from these amounts, preserving the other fields of `given`. */
 function write(cpu: ResourceAmounts, memory: ResourceAmounts, given: Resources = {}): Resources {
   const quantities = (side: keyof ResourceAmounts, others: Resources['limits']) => ({
     ...others,

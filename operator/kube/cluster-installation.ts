@@ -5,7 +5,11 @@ import { mapOf } from '../../core/common/plain-value.ts';
 import type { InstallationIdentity } from '../membership/installation-store.ts';
 import { type ApiClient, undefinedIfAbsent } from './api/api-client.ts';
 
-/** `name` and `namespace` are those of the operator. Rejects if an API request fails. */
+/**
+ * Identifies the installation. `name` and `namespace` are the operator's.
+ *
+ * @throws If an API request fails.
+ */
 export async function readInstallation(
   client: Pick<ApiClient, 'send'>,
   { name, namespace }: { readonly name: string; readonly namespace: string },

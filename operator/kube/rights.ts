@@ -21,36 +21,41 @@ export type Right = {
   readonly verbs: readonly string[];
 };
 
-/** `cluster`: everywhere; `own`: in the namespace of the operator. */
+/** RBAC rules by scope. `cluster` rules apply cluster-wide, and `own` rules in the operator's namespace. */
 export type Rights = { readonly cluster: readonly Right[]; readonly own: readonly Right[] };
 
 type Installed = Pick<OperatorSettings, 'namespace' | 'service' | 'ownEtcd'>;
 
-/** Optional, because earlier charts do not grant it: see pods/dead-pods.ts. */
+/** An optional permission, because earlier charts do not grant it: see pods/dead-pods.ts. */
 const READ_NODES: Right = { group: '', resources: ['nodes'], verbs: ['get'] };
 
-/** Optional. Without it, sidecar resources are sized for the pod but ignore the namespace's constraints. */
+/**
+ * An optional permission. Without it, sidecar resources are sized for the pod but ignore the namespace's constraints.
+ */
 const READ_BOUNDS: Right = {
   group: '',
   resources: ['limitranges', 'resourcequotas'],
   verbs: ['list', 'watch'],
 };
 
-/** Optional. Without it, events cannot identify the NetworkPolicy that blocks a sidecar from the control plane. */
+/**
+ * An optional permission. Without it, events cannot identify the NetworkPolicy that blocks a sidecar from the control
+ * plane.
+ */
 const LIST_NETWORK_POLICIES: Right = {
   group: 'networking.k8s.io',
   resources: ['networkpolicies'],
   verbs: ['list'],
 };
 
-/** Optional. Without it, users cannot sign in to the web UI. */
+/** An optional permission. Without it, users cannot sign in to the web UI. */
 const REVIEW_ACCESS: Right = {
   group: 'authorization.k8s.io',
   resources: ['subjectaccessreviews'],
   verbs: ['create'],
 };
 
-/** Optional. Without them, `kubectl flyball` needs a port-forward. */
+/** Returns the optional permissions for AdminRequests. Without them, `kubectl flyball` needs a port-forward. */
 function adminRequestRights(service: string): readonly Right[] {
   return [
     { group: 'flyball.dev', resources: [ADMIN_REQUEST_PLURAL], verbs: ['get', 'list', 'delete'] },
@@ -103,7 +108,11 @@ export function rightsOf({ service, ownEtcd }: Omit<Installed, 'namespace'>): Ri
   };
 }
 
-/** Rejects with a Problem (FORBIDDEN) that lists all missing permissions, or with the API server's error. */
+/**
+ * Checks that the operator has its required permissions.
+ *
+ * @throws Problem (FORBIDDEN) that lists all missing permissions, or the API server's error.
+ */
 export async function checkRights(client: Pick<ApiClient, 'send'>, installed: Installed): Promise<void> {
   const { cluster, own } = rightsOf(installed);
   const optional = [

@@ -64,8 +64,9 @@ const ADMIN_SWEEP_MS = 30_000;
 type Foundation = Pick<WebhookParts, 'client' | 'clock' | 'log' | 'lifecycle'>;
 
 /**
- * Starts an operator. Rejects with a Problem if it cannot use the API server, and with the system's error if it cannot
- * listen.
+ * Starts an operator.
+ *
+ * @throws Problem if it cannot use the API server, or the system error if it cannot listen.
  */
 export async function startOperator(
   parts: OperatorParts,
@@ -177,7 +178,7 @@ function toPage(
 
 function openAdminRequests(watch: ClusterWatch, foundation: Foundation): AdminRequests {
   const requests = new AdminRequests({ ...foundation, namespaces: () => [...watch.namespaceLabels.keys()] });
-  // Earlier charts have neither the resource nor the right.
+  // Log at debug level only: earlier charts have neither the resource nor the permission.
   const failed = (error: unknown): void => foundation.log.debug('admin requests were not deleted', { error });
   const stop = repeat(ADMIN_SWEEP_MS, () => requests.sweep(), failed);
   foundation.lifecycle.onStop('admin requests', stop, 0);
@@ -222,7 +223,10 @@ function openCertificates(
   return Certificates.open({ client, clock, namespace, names });
 }
 
-/** Only this cluster has certificates for the chart's own etcd, whose volumes may be moved to a new cluster. */
+/**
+ * Opens the store. The chart's bundled etcd needs no installation check: only this cluster has its certificates, and
+ * its volumes may be moved to a new cluster.
+ */
 async function openStore(
   address: EtcdAddress,
   settings: OperatorParts['settings'],

@@ -77,7 +77,7 @@ async function put(store: LateStore, namespace: string, { key, json }: LateEntry
   return result.kind === 'stored' ? { ok: true } : { refusal: result.reason };
 }
 
-/** A sidecar may correct only the buckets that its own calls could have charged. */
+/** Validates a request to close a job. A sidecar may correct only the buckets that its own calls could have charged. */
 function readClosing({ key, decision, claim, corrections: texts }: CloseJob, namespace: string): Closing {
   if (!CLEAN_ID.test(claim) || isTooLarge(texts.join()))
     throw new Problem('INVALID', 'close.claim is not an id, or close.corrections is too large');

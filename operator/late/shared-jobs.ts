@@ -37,7 +37,11 @@ type ReadKey = { readonly key: string; readonly entry: StoreEntry | undefined };
 /** The current entries of one job. */
 type JobEntries = { readonly open: ReadKey; readonly closed: ReadKey };
 
-/** Every method rejects if the store operation fails. */
+/**
+ * Stores the open jobs of all namespaces.
+ *
+ * @throws From any method, if the store operation fails.
+ */
 export class SharedJobs {
   readonly #store: Store;
   readonly #clock: Pick<Clock, 'wallMs'>;
@@ -139,8 +143,8 @@ export class SharedJobs {
   }
 
   /**
-   * A sidecar that gets no reply settles its open reservation at the estimate, and repeats its claim with the
-   * corrections that it then needs. So a repeated claim queues them if the first had none.
+   * Closes a job. A sidecar that gets no reply settles its open reservation at the estimate, and retries the claim with
+   * the resulting corrections. So a retried claim queues its corrections if the first attempt had none.
    */
   async #close({ open, closed }: JobEntries, { decision, claim, corrections }: Closing): Promise<boolean> {
     const before = readDated(closed.entry);

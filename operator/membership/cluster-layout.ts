@@ -1,10 +1,10 @@
-// The membership keys in etcd, below /flyball/v1/cluster/. One read returns all of them at one revision:
+// The membership keys in etcd, under /flyball/v1/cluster/. One read returns all of them at one revision:
 //
 //   members/NAME   a running replica, tied to its lease.
 //   shards/07      the shard's owner, tied to its lease. Written once for each ownership: its revision is the epoch.
-//   publisher      the replica that publishes policies, in the same way.
-//   offset         added to every revision and epoch that sidecars get. A restore writes it: etcd's revisions drop.
-//   installation   the id of the installation that uses all keys. No backup has it, and a restore deletes it.
+//   publisher      the replica that publishes policies, stored like a shard's owner.
+//   offset         added to every revision and epoch sent to sidecars. A restore sets it, as etcd's revisions drop.
+//   installation   the id of the installation that owns all keys. Backups omit it, and a restore deletes it.
 
 import { textOf } from '../../core/common/plain-value.ts';
 import { SHARDS } from '../../core/lease/protocol/shard.ts';
@@ -38,7 +38,7 @@ export type ReplicaMember = {
   readonly policies: string;
   /** The etcd lease of this run of the replica. */
   readonly lease: string;
-  /** True if its version supports shares: see core/lease. */
+  /** True if the replica's version supports shares: see core/lease. */
   readonly spreads: boolean;
   /** The etcd revision of the entry. */
   readonly revision: number;
@@ -55,7 +55,7 @@ export type ClaimHolder = {
 
 /** All replicas and what they own, at one revision. */
 export type Cluster = {
-  /** Increases monotonically. */
+  /** The etcd revision of this state. It increases monotonically. */
   readonly revision: number;
   readonly members: ReadonlyMap<string, ReplicaMember>;
   readonly holders: ReadonlyMap<ReplicaClaim, ClaimHolder>;

@@ -19,13 +19,21 @@ import { CLUSTER_PREFIX, INSTALLATION_KEY, readCluster } from './cluster-layout.
 
 /** Identifies an installation: the set of replicas that may share etcd keys. */
 export type InstallationIdentity = {
-  /** Identical on all replicas, and stable across upgrades and reinstalls. It appears in error messages. */
+  /**
+   * The installation id, which appears in error messages. It is identical on all replicas, and stable across upgrades
+   * and reinstalls.
+   */
   readonly id: string;
-  /** Earlier versions write no id. Returns true if these running replicas may belong to this installation. */
+  /**
+   * Resolves to true if these running replicas may belong to this installation. This is needed because earlier versions
+   * write no id.
+   */
   mayInclude(replicas: readonly string[]): Promise<boolean>;
 };
 
-/** Replicas of `flyball control` have nothing in common but their etcd, so all of them are one installation. */
+/**
+ * The identity of all `flyball control` replicas. They share nothing but their etcd, so they count as one installation.
+ */
 export const STANDALONE: InstallationIdentity = { id: 'flyball control', mayInclude: async () => true };
 
 /** The check interval. If etcd is emptied, the id is rewritten within this time. */
@@ -35,7 +43,9 @@ const FIX =
   'give this one its own --etcd-prefix (in the chart: etcd.prefix), or see docs/kubernetes/production.md#share-an-etcd';
 
 /**
- * A store that only one installation can use. While another installation owns it, every call rejects with UNAVAILABLE.
+ * A store that only one installation can use.
+ *
+ * @throws Problem (UNAVAILABLE) from every call while another installation owns the store.
  */
 export class InstallationStore implements Store {
   readonly #store: Store;
@@ -98,7 +108,7 @@ export class InstallationStore implements Store {
     throw new Problem('UNAVAILABLE', this.#problem ?? 'the store is closed');
   }
 
-  /** Concurrent callers share one check. */
+  /** Checks who owns the store. Concurrent callers share one check. */
   #check(): Promise<void> {
     this.#checking ??= this.#verify().finally(() => {
       this.#checking = undefined;
@@ -117,7 +127,8 @@ export class InstallationStore implements Store {
   async #claim(): Promise<void> {
     if (this.#state === 'unchecked') {
       const replicas = [...readCluster(await this.#store.read(CLUSTER_PREFIX)).members.keys()];
-      // Checks continue, because a replica of this installation stays listed for seconds after it was killed.
+      // Do not give up permanently: a replica of this installation stays listed for several seconds after it was
+      // killed.
       if (replicas.length > 0 && !(await this.#installation.mayInclude(replicas)))
         return this.#refuse(`replica ${replicas[0]}`);
     }

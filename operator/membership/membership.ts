@@ -26,7 +26,10 @@ const RECONCILE_MS = 1_000;
 
 /** Receives notifications when this replica acquires or loses a claim. */
 export interface ClaimUser {
-  /** This replica holds the claim until `release` resolves or `lost` is called. `supportsShares`: see `allSupportShares`. */
+  /**
+   * Called when this replica acquires a claim. It holds the claim until `release` resolves or `lost` is called. For
+   * `supportsShares`, see `allSupportShares`.
+   */
   won(claim: ReplicaClaim, epoch: number, supportsShares: boolean): void;
   /** Stops using the claim gracefully. Never rejects; a second call does nothing. */
   release(claim: ReplicaClaim): Promise<void>;
@@ -40,7 +43,7 @@ export type MembershipOptions = {
   readonly store: Store;
   readonly clock: Clock;
   readonly log: Log;
-  /** Unique among the replicas. */
+  /** The replica's name, which must be unique among the replicas. */
   readonly name: string;
   /** The HOST:PORT that sidecars connect to. */
   readonly address: string;
@@ -48,7 +51,10 @@ export type MembershipOptions = {
   readonly user: ClaimUser;
 };
 
-/** A shard moves only to a replica that has been a member this long. A crash-looping one would take its shards down. */
+/**
+ * A shard moves only to a replica that has been a member this long, because a crash-looping replica would keep its
+ * shards unavailable.
+ */
 export const SETTLED_MS = 5_000;
 
 /**
@@ -126,7 +132,9 @@ export class Membership {
   }
 
   /**
-   * Releases all claims gracefully. Others can take them once this resolves. Rejects if the store does not confirm it.
+   * Releases all claims gracefully. Other replicas can acquire them once this resolves.
+   *
+   * @throws If the store does not confirm the release.
    */
   async leave(): Promise<void> {
     const { store, name, user } = this.#options;
@@ -137,7 +145,7 @@ export class Membership {
       // Deregister first, so that the others can compute the next owner of each shard.
       if (this.isListed) await store.write([], [{ kind: 'delete', key: memberKey(name) }]);
     } catch (error) {
-      // Nothing can be handed over. The shards must stop anyway, or their timers would keep the process alive.
+      // Nothing can be handed over, but the shards must still stop, or their timers would keep the process alive.
       for (const claim of this.#own.keys()) this.#lose(claim);
       throw error;
     }

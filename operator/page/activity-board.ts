@@ -17,7 +17,7 @@ type Posted = {
 
 export class ActivityBoard {
   readonly #room: number;
-  /** Keyed by instance. */
+  /** The latest report of each sidecar, by instance id. */
   readonly #posted = new Map<string, Posted>();
   readonly #sizes = new Map<string, number>();
   #size = 0;
@@ -29,8 +29,9 @@ export class ActivityBoard {
 
   /**
    * Replaces the report of a sidecar; `by` is its stream. A namespace may use no more space than it leaves free for the
-   * others. Beyond that, its agents keep one decision each, or are not shown. Throws with the same errors as
-   * `readActivity`.
+   * others. Beyond that, its agents keep one decision each, or are not shown.
+   *
+   * @throws The same errors as `readActivity`.
    */
   post(
     { instance, namespace }: Pick<SidecarIdentity, 'instance' | 'namespace'>,
@@ -90,7 +91,7 @@ export class ActivityBoard {
   }
 }
 
-/** `parts` must not be empty. */
+/** Merges one agent's activity from several sidecars. `parts` must not be empty. */
 function merge(parts: readonly AgentActivity[]): AgentActivity {
   return parts.reduce((a, b) => ({
     namespace: a.namespace,

@@ -15,7 +15,10 @@ import { isAsRead, KEY_PREFIX, type Store, type StoreEntry } from '../store/stor
 const WAIT_MS = 1_000;
 const POLL_MS = 50;
 
-/** A replica spends at most a tenth of its time on its own limits, which may have hundreds of thousands of keys. */
+/**
+ * The ratio of idle time to work. A replica spends at most a tenth of its time reporting its limits, which may have
+ * hundreds of thousands of keys.
+ */
 const REST_PER_WORK = 9;
 
 export type ExchangeParts = {
@@ -56,7 +59,11 @@ export class LimitExchange {
     });
   }
 
-  /** Returns the limits of all replicas, most utilized first. Rejects if the store operation fails. */
+  /**
+   * Returns the limits of all replicas, most utilized first.
+   *
+   * @throws If the store operation fails.
+   */
   async read(): Promise<PageLimits> {
     const { name, members } = this.#parts;
     const others = members().filter((member) => member !== name);

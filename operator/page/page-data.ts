@@ -57,7 +57,7 @@ export class PageData {
     });
   }
 
-  /** The report interval that sidecars are sent. */
+  /** The report interval that sidecars are instructed to use. */
   get reportEveryMs(): number {
     return Math.min(PACE.longestMs, Math.max(PACE.shortestMs, PACE.msPerSidecar * this.#board.sidecars));
   }
@@ -68,7 +68,11 @@ export class PageData {
     this.#endAnswers = this.#limits.begin();
   }
 
-  /** Throws a Problem (INVALID, TOO_LARGE) that names the wrong field. */
+  /**
+   * Handles a sidecar's usage or activity report.
+   *
+   * @throws Problem (INVALID, TOO_LARGE) that names the invalid field.
+   */
   take(stream: SidecarStream, sidecar: SidecarIdentity, message: UsageOrActivity): void {
     if (message.case === 'activity') {
       this.#board.post(sidecar, stream, message.value.agents);
@@ -85,7 +89,10 @@ export class PageData {
     this.#board.ended(instance, stream);
   }
 
-  /** Call it after the sidecar streams have ended, and before the store is closed. Never rejects. */
+  /**
+   * Stops collecting, and flushes the usage history. Call it after the sidecar streams have ended, and before the store
+   * is closed. Never rejects.
+   */
   readonly close = async (): Promise<void> => {
     this.#endAnswers?.();
     this.#sampler.stop();

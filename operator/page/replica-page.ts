@@ -21,8 +21,9 @@ export type ReplicaPage = {
 const CLOSE_GRACE_MS = 1_000;
 
 /**
- * Resolves to the web UI's port, or to undefined if it is disabled. Rejects with a Problem (UNAVAILABLE) when it cannot
- * listen.
+ * Serves the web UI, and resolves to its port, or to undefined if it is disabled.
+ *
+ * @throws Problem (UNAVAILABLE) if it cannot listen.
  */
 export async function servePage(
   { page, log }: { readonly page?: ReplicaPage | undefined; readonly log: Log },

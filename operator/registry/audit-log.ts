@@ -12,7 +12,11 @@ import {
   revisionAfter,
 } from './registry-layout.ts';
 
-/** Returns a consistent snapshot of the registry, one value per line. Rejects if the store operation fails. */
+/**
+ * Returns a consistent snapshot of the registry, one value per line.
+ *
+ * @throws If the store operation fails.
+ */
 export async function readAuditLog(store: Pick<Store, 'read'>): Promise<string[]> {
   const { entries } = await store.read(REGISTRY_PREFIX);
   // Flyball writes no line feeds. A value with one was changed by another writer, and its digest still reveals that.
@@ -25,7 +29,8 @@ export function entriesOf(lines: readonly string[]): AuditEntry[] {
 }
 
 /**
- * `newest` is the digest of the newest entry. A copy of it kept elsewhere proves that no earlier entry was rewritten.
+ * The result of verifying the audit log. `newest` is the digest of the newest entry; a copy of it kept elsewhere proves
+ * that no earlier entry was rewritten.
  */
 export type AuditVerdict =
   | { readonly kind: 'unbroken'; readonly entries: number; readonly newest: string }

@@ -21,8 +21,9 @@ export type PolicyDocument = {
 };
 
 /**
- * Validates JSON texts for publication, and sorts them by policy id. Throws a Problem for an invalid policy or a
- * duplicate name (INVALID), and for a policy that is too large (TOO_LARGE).
+ * Validates JSON texts for publication, and sorts them by policy id.
+ *
+ * @throws Problem (INVALID) for an invalid policy or a duplicate name, or (TOO_LARGE) for a policy that is too large.
  */
 export function readDocuments(texts: readonly string[]): PolicyDocument[] {
   const documents = parseDocuments(texts, toInvalid).map((policy, i) => {
@@ -53,19 +54,20 @@ export class DocumentReader {
   }
 }
 
-/** Sorted by policy id, as the registry keeps them. */
+/** Sorts documents by policy id, which is their order in the registry. */
 export function sortDocuments(documents: readonly PolicyDocument[]): PolicyDocument[] {
   return documents.toSorted((a, b) => (a.policy < b.policy ? -1 : 1));
 }
 
-/** A document that was published before, perhaps by another version. It is not validated again. */
+/** Wraps a document that was already published, possibly by another version, without validating it again. */
 export function toPublishedDocument(text: string): PolicyDocument {
   return { policy: idOfDocument(text), text, digest: digestOf([text]) };
 }
 
 /**
- * Parses documents, for the publisher before it writes them and for a reader that needs their limits. Throws
- * `toProblem` of the first invalid policy, or a Problem (INVALID) if a text is not JSON.
+ * Parses documents into policies. The publisher calls it before writing, and readers call it to get the limits.
+ *
+ * @throws The result of `toProblem` for the first invalid policy, or a Problem (INVALID) if a text is not JSON.
  */
 export function parseDocuments(
   texts: readonly string[],

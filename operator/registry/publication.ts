@@ -30,7 +30,11 @@ export type Publication = {
   readonly writes: readonly (readonly StoreChange[])[];
 };
 
-/** Plans the revision after `head`. Throws a Problem (TOO_LARGE) if the documents are too many or too large. */
+/**
+ * Plans the revision after `head`.
+ *
+ * @throws Problem (TOO_LARGE) if the documents are too many or too large.
+ */
 export function planPublication(
   head: RegistryHead | undefined,
   documents: readonly PolicyDocument[],

@@ -56,7 +56,10 @@ export type PublishView = {
   readonly isVouched: boolean;
 };
 
-/** `in-force`: the source is active. `differs`: it is not, and a user must decide which policies are right. */
+/**
+ * The publisher's decision. `in-force`: the source's policies are already active. `differs`: they are not, and a user
+ * must decide which policies are correct.
+ */
 type PublishPlan = 'in-force' | 'publish' | 'differs';
 
 /** Reconciles source and registry whenever one of its inputs changes, and every second. */
@@ -127,7 +130,8 @@ export class Publisher {
     }
     this.#registry = state;
     this.#isRegistryKnown = true;
-    // Only the kept policies depend on the registry.
+    // Re-read the source only if it retains active policies in place of invalid ones, because nothing else depends on
+    // the registry.
     if ((this.#loaded?.kept ?? []).length > 0) this.#source = this.#readSource();
     this.#reconcile();
   }
@@ -249,7 +253,8 @@ function toLoaded(load: PolicyLoad): Loaded | undefined {
 }
 
 /**
- * Digest of the active policies. Restored policies do not count: the source has what was published after the backup.
+ * Returns the digest of the active policies. Restored policies do not count, because the source has the changes that
+ * were published after the backup.
  */
 function activeDigestOf(state: RegistryState): string | undefined {
   return state.kind === 'current' && !state.policies.isRestored ? state.policies.digest : undefined;
@@ -257,8 +262,8 @@ function activeDigestOf(state: RegistryState): string | undefined {
 
 // Decides whether this replica publishes the policies of its source.
 //
-// The sources of replicas may differ, by mistake or while a user updates one after the other. The active policies then
-// stay active. A crash must not change policies, and two replicas must not overwrite each other forever.
+// The sources of replicas may differ, by mistake or while a user updates them one at a time. In that case the active
+// policies are left unchanged: a crash must not change policies, and two replicas must not keep overwriting each other.
 
 /** Decides what the publisher does. */
 export function planPublishing({ own, active, isEdited, others, isVouched }: PublishView): PublishPlan {

@@ -33,9 +33,9 @@ export function documentKey(policy: string, digest: string): string {
 /** The change of one policy (KIND/NAMESPACE/NAME, or KIND/NAME), with the digests of its document before and after. */
 export type PolicyChange = {
   readonly policy: string;
-  /** Absent for a new policy. */
+  /** The digest before the change. Absent for a new policy. */
   readonly from?: string;
-  /** Absent for a deleted policy. */
+  /** The digest after the change. Absent for a deleted policy. */
   readonly to?: string;
   /** The author of this change, if known. */
   readonly by?: string;
@@ -53,7 +53,7 @@ export type RecordGap = {
 
 /** One publication, or one restore. */
 export type AuditEntry = {
-  /** Starts at 1 and increments by one, except after a restore gap. */
+  /** The revision number. It starts at 1 and increments by one, except after a restore gap. */
   readonly revision: number;
   /** The publisher's wall-clock time, in ISO 8601. */
   readonly at: string;
@@ -70,7 +70,7 @@ export type AuditEntry = {
   readonly gap?: RecordGap;
 };
 
-/** Revision of the entry that follows this one, or of the first. */
+/** Returns the revision of the entry that follows `entry`, or of the first entry if `entry` is undefined. */
 export function revisionAfter(entry: Pick<AuditEntry, 'revision' | 'gap'> | undefined): number {
   return entry?.gap?.nextRevision ?? (entry?.revision ?? 0) + 1;
 }
@@ -92,7 +92,7 @@ export function readEntry(text: string): AuditEntry | undefined {
     (data.gap === undefined || isGap(mapOf(data.gap))) &&
     Array.isArray(data.changes) &&
     data.changes.every((change) => hasTexts(mapOf(change), ['policy']));
-  return isEntry ? (data as AuditEntry) : undefined; // Checked above, field by field.
+  return isEntry ? (data as AuditEntry) : undefined; // The cast is safe: each field was checked above.
 }
 
 /** Parses the stored head; undefined if the text is not one. */
@@ -100,7 +100,7 @@ export function readHead(text: string): RegistryHead | undefined {
   const data = parseJsonMap(text);
   const isHead =
     hasTexts(data, ['lineage', 'entry']) && typeof data.revision === 'number' && isMap(data.policies);
-  return isHead ? (data as RegistryHead) : undefined; // Checked above, field by field.
+  return isHead ? (data as RegistryHead) : undefined; // The cast is safe: each field was checked above.
 }
 
 function isGap({ since, nextRevision, spentPercent }: Readonly<Record<string, unknown>>): boolean {

@@ -19,7 +19,7 @@ import {
 export type PublishedPolicies = {
   /** The id of the registry. A registry that starts again from empty has a new one. */
   readonly lineage: string;
-  /** Increases monotonically. */
+  /** The revision number, which increases monotonically. */
   readonly revision: number;
   /** Digest of the documents: `Policies.digest` of control_service.proto. */
   readonly digest: string;
@@ -37,10 +37,10 @@ export type RegistryReading = {
   readonly policies: PublishedPolicies;
 };
 
-/** Starting thousands of reads in one turn of the event loop would keep calls waiting. */
+/** The maximum number of concurrent reads. Starting thousands in one turn of the event loop would delay calls. */
 const READS_AT_ONCE = 64;
 
-/** Remembers the newest state that it has read. */
+/** Reads and verifies the registry against the newest state that it has already read. */
 export class RegistryReader {
   readonly #store: Pick<Store, 'read'>;
   #known: RegistryHead | undefined;
@@ -52,8 +52,9 @@ export class RegistryReader {
   }
 
   /**
-   * Reads the active policies; undefined before the first publication. Rejects if the store operation fails. If
-   * verification fails, rejects with CONFLICT and a message for users.
+   * Reads the active policies, or returns undefined before the first publication.
+   *
+   * @throws Problem (CONFLICT) with a message for users if verification fails, or the store's error.
    */
   async read(): Promise<RegistryReading | undefined> {
     const known = this.#known;
@@ -87,7 +88,7 @@ export class RegistryReader {
     return entries.find((entry) => entry.key === key);
   }
 
-  /** Throws unless `head` is the known head or a later state of the same registry. */
+  /** Verifies that `head` is the known head or a later state of the same registry, and rejects otherwise. */
   async #recognise(known: RegistryHead, head: RegistryHead): Promise<void> {
     if (head.lineage !== known.lineage) throw doubt('is another one than before');
     if (head.revision < known.revision) {

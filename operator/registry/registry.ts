@@ -55,9 +55,10 @@ export class Registry {
   }
 
   /**
-   * Activates the policies atomically, and records the actor. Rejects with the Problems of `planPublication` and of the
-   * store, and with CONFLICT if the registry fails verification. After UNAVAILABLE the write may have happened; a retry
-   * then returns `unchanged`.
+   * Activates the policies atomically, and records the actor.
+   *
+   * @throws Problem from `planPublication` or the store, or (CONFLICT) if the registry fails verification. After
+   * UNAVAILABLE the write may have happened; a retry then returns `unchanged`.
    */
   publish(changes: ChangeSet): Promise<Published> {
     return this.#inTurn(() => this.#publish(changes));

@@ -11,7 +11,7 @@ import { KEY_PREFIX, type Reading, type Store, type StoreChange } from '../store
 
 export const CORRECTIONS_PREFIX = `${KEY_PREFIX}v1/late/corrections/`;
 
-/** Few enough that their deletions and the usage fit into one write. */
+/** The maximum batch size, which is small enough for the deletions and the usage to fit in one write. */
 const MAX_AT_ONCE = 16;
 
 export type QueuedCorrections = { readonly key: string; readonly corrections: readonly Correction[] };
@@ -33,8 +33,9 @@ export function shardsWithCorrections({ entries }: Reading): ReadonlySet<number>
 }
 
 /**
- * Reads a batch of a shard's corrections. Entries in other formats are left for the version that wrote them. Rejects if
- * the store fails.
+ * Reads a batch of a shard's corrections. Entries in other formats are left for the version that wrote them.
+ *
+ * @throws If the store fails.
  */
 export async function readCorrections(store: Store, shard: number): Promise<QueuedCorrections[]> {
   const { entries } = await store.read(prefixOf(shard));

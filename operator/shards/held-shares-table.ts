@@ -46,7 +46,11 @@ export class HeldSharesTable {
     this.#key = HELD_SHARES_PREFIX + String(ownership.shard).padStart(2, '0');
   }
 
-  /** Loads the previous owner's state, skipping invalid entries. Rejects if the store operation fails. */
+  /**
+   * Loads the previous owner's state, skipping invalid entries.
+   *
+   * @throws If the store operation fails.
+   */
   async load(): Promise<LastOwner> {
     const [entry] = (await this.#store.read(this.#key)).entries;
     const { shares, epoch, isFinal } = parseJsonMap(entry?.value ?? '');
@@ -57,12 +61,20 @@ export class HeldSharesTable {
     };
   }
 
-  /** Takes over the last owner's shares. Call it before the first grant. Rejects with the same errors as `save`. */
+  /**
+   * Takes over the last owner's shares. Call it before the first grant.
+   *
+   * @throws The same errors as `save`.
+   */
   async begin(shares: readonly HeldShare[]): Promise<void> {
     await this.#write(selectFitting(shares), false);
   }
 
-  /** This is an owner's last write. `isFinal`: its exact usage is saved. Rejects with the same errors as `save`. */
+  /**
+   * Saves the shares as this owner's last write. `isFinal` means that its exact usage was saved.
+   *
+   * @throws The same errors as `save`.
+   */
   async end(shares: readonly HeldShare[], isFinal: boolean): Promise<void> {
     await this.#write(selectFitting(shares), isFinal);
   }
@@ -73,8 +85,9 @@ export class HeldSharesTable {
   }
 
   /**
-   * Resolves to the shares that the store now has. Writes nothing if nothing has changed. Rejects with CONFLICT if
-   * another replica owns the shard, or with the store's error.
+   * Saves the shares if they have changed, and resolves to the shares that the store now has.
+   *
+   * @throws Problem (CONFLICT) if another replica owns the shard, or the store's error.
    */
   async save(shares: readonly HeldShare[], nowMs: number): Promise<readonly HeldShare[]> {
     const fitting = selectFitting(shares);

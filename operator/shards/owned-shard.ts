@@ -53,13 +53,19 @@ export type OwnedShardOptions = Ownership & {
   readonly unsaved?: ExactState | undefined;
 };
 
-/** `broken`: the usage that earlier owners saved cannot be read. `over`: the shard was released or lost. */
+/**
+ * The state of an owned shard. `broken`: the usage that earlier owners saved cannot be read. `over`: the shard was
+ * released or lost.
+ */
 export type ShardState = 'loading' | 'serving' | 'broken' | 'over';
 
 /** The hub's per-cluster accounting for one shard. */
 export type LedgerState = { readonly spend: readonly ClusterSpend[]; readonly awaited: Awaited };
 
-/** A correction may change nothing, for example after the end of its period. Its entry is deleted anyway. */
+/**
+ * An empty usage update. A correction may change nothing, for example after its period has ended, but its entry is
+ * still deleted.
+ */
 const NO_USAGE = { forgotten: [], records: [] };
 
 /** Retry interval after a store failure. */
@@ -171,7 +177,8 @@ export class OwnedShard {
     if (this.#owner === undefined) {
       if (this.#state === 'loading' && this.#early.length < MAX_EARLY) this.#early.push([sidecar, report]);
     } else if (this.#mayGrant || report.leaving) {
-      // A sidecar that shuts down cannot send its report again, and needs no reply.
+      // Accept the report of a sidecar that is shutting down even if granting is unsafe: the sidecar cannot resend it,
+      // and needs no reply.
       this.#owner.take(sidecar, report, this.#options.clock.nowMs());
       this.#flushSoon();
     }
@@ -208,8 +215,9 @@ export class OwnedShard {
   }
 
   /**
-   * Applies a batch of queued corrections, and starts to save them. Must not be called concurrently. Rejects if the
-   * store operation fails.
+   * Applies a batch of queued corrections, and starts to save them. Must not be called concurrently.
+   *
+   * @throws If the store operation fails.
    */
   async applyCorrections(): Promise<void> {
     const { store, shard, clock } = this.#options;
@@ -260,7 +268,10 @@ export class OwnedShard {
     return owner === undefined ? this.#unsaved : this.#exactStateOf(owner);
   }
 
-  /** If this fails, the usage that was saved ahead covers the loss, and fast buckets start empty. */
+  /**
+   * Saves the final state. If this fails, the usage that was saved in advance covers the loss, and fast-refilling
+   * buckets start empty.
+   */
   #saveAll(owner: ShardOwner): Promise<void> {
     return this.#store.end(this.#exactStateOf(owner), owner.handover(this.#options.clock.nowMs()));
   }
@@ -335,7 +346,7 @@ export class OwnedShard {
     this.#waker = setTimeout(() => this.#wake(owner), waitMs);
   }
 
-  /** A grant must expire before another replica can own the shard. */
+  /** Whether granting is safe. A grant must expire before another replica can own the shard. */
   get #mayGrant(): boolean {
     const { clock, safeUntilMs } = this.#options;
     return clock.nowMs() + GRANT_MEMORY_MS < safeUntilMs();
@@ -349,7 +360,7 @@ export class OwnedShard {
     }
   }
 
-  /** All entries that are not saved yet. */
+  /** Returns all write-offs and corrections that have not been saved yet. */
   #takeEntries(owner: ShardOwner): BookEntries {
     const { writeOffs, clock } = this.#options;
     this.#losses = [...this.#losses, ...writeOffs.prepare(owner.takeLosses(clock.nowMs()))];

@@ -33,7 +33,7 @@ type Planned = {
 export class OwnedShards implements LimitsSource {
   readonly #options: OwnedShardsOptions;
   readonly #shards = new Map<number, OwnedShard>();
-  /** The exact state of the shards that were lost a moment ago. */
+  /** The exact state of recently lost shards. */
   readonly #unsaved = new Map<number, ExactState>();
   #planned: Planned | undefined;
 
@@ -79,7 +79,7 @@ export class OwnedShards implements LimitsSource {
     return [...this.#shards.values()].flatMap(({ leasedShares }) => leasedShares);
   }
 
-  /** At a hub: the spend of clusters, shard by shard. */
+  /** The spend of each cluster, per shard. Only a hub has any. */
   get ledgers(): readonly LedgerState[] {
     return [...this.#shards.values()].flatMap(({ ledger }) => ledger ?? []);
   }
@@ -157,7 +157,10 @@ export class OwnedShards implements LimitsSource {
     return owned !== undefined;
   }
 
-  /** Records that the sidecar knows the owners as of this revision, and has reserved only at the shards in `asked`. */
+  /**
+   * Records that the sidecar knows the shard owners as of this revision, and has sent reserve requests only to the
+   * shards in `asked`.
+   */
   ownersTaken(sidecar: string, revision: number, asked: ReadonlySet<number>): void {
     for (const [shard, owned] of this.#shards)
       if (owned.epoch <= revision && !asked.has(shard)) owned.hasNothing(sidecar);

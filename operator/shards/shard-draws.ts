@@ -45,7 +45,11 @@ export class ShardDraws {
     this.#wake = wake;
   }
 
-  /** The role of a new owner. Rejects if the store operation fails. */
+  /**
+   * Loads a new owner's role in the multi-cluster setup.
+   *
+   * @throws If the store operation fails.
+   */
   async load(): Promise<{ readonly chunks?: ChunkRole }> {
     const { store, clusters, hubLink } = this.#options;
     const id = randomUUID();
@@ -96,7 +100,10 @@ export class ShardDraws {
     this.#wake(owner);
   }
 
-  /** Nothing waits for this write: a stale value only makes the next owner wait for more clusters. */
+  /**
+   * Saves the clusters that have yet to report. Nothing waits for this write, because a stale value only makes the next
+   * owner wait for more clusters.
+   */
   async #save(awaited: Awaited): Promise<void> {
     const { store, shard, epoch, log } = this.#options;
     this.#isSaving = true;

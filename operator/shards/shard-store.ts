@@ -1,6 +1,6 @@
-// The state that is handed from one owner of a shard to the next through etcd: its usage, and the shares that sidecars
-// hold.
-// Invariant: a write-off is saved with the usage that counts it. If the owner ends first, the next one finds it again.
+// The state that is handed from one owner of a shard to the next through etcd: its usage, and the shares leased to
+// sidecars. Invariant: a write-off is saved with the usage that includes it. If the owner stops before that, the next
+// owner detects the loss again.
 
 import type { DueUse, UseRecord } from '../../core/key/durable-use.ts';
 import type { HeldShare } from '../../core/lease/owner/held-share.ts';

@@ -33,10 +33,14 @@ export type SavedShard = Pick<OwnerStart, 'saved' | 'isFirst' | 'handedOver'>;
  */
 const MAX_LAST_CHANGES = 8_192;
 
-/** Leaves room in the write for its keys and fencing conditions. */
+/** The size limit of a handover, which leaves room in the write for its keys and fencing conditions. */
 const MAX_HANDOVER_BYTES = MAX_WRITE_BYTES - 4_096;
 
-/** Reads the saved usage of a shard without owning it. Rejects with the same errors as `UseTable.load`. */
+/**
+ * Reads the saved usage of a shard without owning it.
+ *
+ * @throws The same errors as `UseTable.load`.
+ */
 export async function readSavedUse(store: Store, shard: number): Promise<UseRecord[]> {
   return (await store.read(`${prefixOf(shard)}buckets/`)).entries.map(readRecord);
 }
@@ -62,8 +66,10 @@ export class UseTable {
 
   /**
    * Loads what earlier owners saved, and whether this is the first owner. Call it before the first grant. Handed-over
-   * usage counts as used now, at `wallMs`: two machines' clocks can differ by more than such buckets take to refill.
-   * Rejects with a Problem (INVALID) for an entry that no owner wrote.
+   * usage is treated as occurring at `wallMs`, because clock skew between two machines can exceed the refill time of
+   * such buckets.
+   *
+   * @throws Problem (INVALID) for an entry that no owner wrote.
    */
   async load(wallMs: number): Promise<SavedShard> {
     const entries = this.#writer.resume(await this.#store.read(this.#prefix));
@@ -79,7 +85,9 @@ export class UseTable {
 
   /**
    * Saves the exact usage at the end of an ownership, limits with few keys first. If there are too many keys, the rest
-   * keep the usage that was saved ahead, and it resolves to false. Rejects with the same errors as `save`.
+   * keep the usage that was saved ahead, and it resolves to false.
+   *
+   * @throws The same errors as `save`.
    */
   async saveLast(
     { forgotten, records }: Pick<DueUse, 'forgotten' | 'records'>,
@@ -88,7 +96,7 @@ export class UseTable {
     const keys = new Map<string, number>();
     for (const { ruleId } of [...records, ...forgotten]) keys.set(ruleId, (keys.get(ruleId) ?? 0) + 1);
     const keysOf = ({ ruleId }: BucketName): number => keys.get(ruleId) ?? 0;
-    // Records first: a bucket that was forgotten and used again must not only be deleted.
+    // Put records first: a bucket that was forgotten and then used again must be saved, not just deleted.
     const all = [...records, ...forgotten].sort((a, b) => keysOf(a) - keysOf(b));
     const first = new Set(all.slice(0, MAX_LAST_CHANGES));
     const isFirst = (name: BucketName): boolean => first.has(name);
@@ -98,7 +106,9 @@ export class UseTable {
 
   /**
    * Passes the usage of buckets that are not otherwise saved to the next owner. If it does not fit one write, nothing
-   * is passed and those buckets start empty. This is an owner's last write. Rejects with the same errors as `save`.
+   * is passed and those buckets start empty. This is an owner's last write.
+   *
+   * @throws The same errors as `save`.
    */
   async handOver(records: readonly UseRecord[]): Promise<void> {
     const value = records.map(writeRecord).join('\n');
@@ -107,9 +117,10 @@ export class UseTable {
   }
 
   /**
-   * Saves pending usage. Must not be called concurrently. Rejects with CONFLICT if another replica owns the shard, or
-   * with the store's error. A partial save never understates usage. `others` are written first, in the same transaction
-   * if they fit.
+   * Saves pending usage. Must not be called concurrently. A partial save never understates usage. `others` are written
+   * first, in the same transaction if they fit.
+   *
+   * @throws Problem (CONFLICT) if another replica owns the shard, or the store's error.
    */
   save(
     { forgotten, records }: Pick<DueUse, 'forgotten' | 'records'>,
@@ -133,7 +144,7 @@ export class UseTable {
   }
 }
 
-/** A budget that never resets ends at Infinity, which JSON cannot represent. */
+/** Serializes a record. A budget that never resets ends at Infinity, which JSON cannot represent. */
 function writeRecord({ periodEndMs, ...record }: UseRecord): string {
   return JSON.stringify(Number.isFinite(periodEndMs) ? { ...record, periodEndMs } : record);
 }
@@ -160,7 +171,7 @@ function readRecord({ key, value }: StoreEntry): UseRecord {
     [used, wallMs, mostAllowed, periodEndMs].every((number) => typeof number === 'number' && number >= 0);
   // `books` contains values reported by sidecars, so it may be invalid. The usage is still correct without it.
   const books = isSavedBooks(data.books) ? data.books : undefined;
-  if (isRecord) return { ...data, periodEndMs, books } as UseRecord; // Checked above, field by field.
+  if (isRecord) return { ...data, periodEndMs, books } as UseRecord; // The cast is safe: each field was checked above.
   throw new Problem(
     'INVALID',
     `${key} in etcd is not what flyball wrote: put it back, or delete it, and what was used is forgotten`,

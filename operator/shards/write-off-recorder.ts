@@ -67,7 +67,10 @@ export class WriteOffRecorder {
   }
 }
 
-/** The id depends only on the loss, so an owner that repeats an interrupted save adds no duplicate history record. */
+/**
+ * Converts a loss to a write-off. The id depends only on the loss, so an owner that repeats an interrupted save adds no
+ * duplicate history record.
+ */
 function toWriteOff(loss: KeyLoss, reason: string, atMs: number): WriteOff {
   const { cause, occasion, bucket, units, periodEndMs, figures } = loss;
   const id = digestOf([occasion, bucket.ruleId, ...bucket.key, String(periodEndMs)]).slice(0, 12);

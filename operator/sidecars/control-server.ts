@@ -16,10 +16,13 @@ import type { SidecarAccess } from './sidecar-access.ts';
 import type { SidecarHub } from './sidecar-hub.ts';
 import type { ConnectCall } from './sidecar-stream.ts';
 
-/** Each sidecar takes a file descriptor and tens of kilobytes. */
+/** The maximum number of connections. Each sidecar takes a file descriptor and tens of kilobytes. */
 const MAX_CONNECTIONS = 20_000;
 
-/** A sidecar has one stream. A process that simulates many sidecars, as tests do, has more. */
+/**
+ * The maximum number of streams per connection. A sidecar has one, but a test process that simulates many sidecars has
+ * more.
+ */
 const MAX_STREAMS = 100;
 
 /** A connection is dead after the keepalive interval plus the timeout without a response. */
@@ -29,7 +32,7 @@ const KEEPALIVE_TIMEOUT_MS = 5_000;
 /** Connections without a stream are closed after this time. */
 const MAX_IDLE_MS = 30_000;
 
-/** Time for the last messages to be sent. */
+/** The time allowed for sending the last messages during shutdown. */
 const LAST_MESSAGES_MS = 500;
 
 /** Accepts sidecar connections and passes their streams on for handling. */
@@ -64,7 +67,11 @@ export class ControlServer {
     });
   }
 
-  /** Resolves to the port in use. Rejects if it cannot listen. */
+  /**
+   * Starts listening, and resolves to the port in use.
+   *
+   * @throws If it cannot listen.
+   */
   listen({ host, port }: HostPort): Promise<number> {
     return listen(this.#listener, host, port);
   }

@@ -17,7 +17,7 @@ import { type SidecarAccess, TLS_PORT, toToken } from './sidecar-access.ts';
 /** Reload interval of the files. Certificates are valid for hours at least. */
 const RELOAD_MS = 30_000;
 
-/** Shorter tokens can be guessed. */
+/** The minimum token length. Shorter tokens could be guessed. */
 const MIN_TOKEN = 16;
 
 export type AccessSettings = Pick<ControlSettings, 'listen' | 'tlsCert' | 'tlsKey' | 'tlsCa' | 'tokenFile'> &
@@ -46,8 +46,10 @@ export class FileAccess implements SidecarAccess {
   }
 
   /**
-   * Reads the files that the settings name. Throws a Problem (INVALID) for an unusable file, for an incomplete set of
-   * files, and for a non-loopback address without authentication.
+   * Reads the files that the settings name.
+   *
+   * @throws Problem (INVALID) for an unusable file, for an incomplete set of files, and for a non-loopback address
+   * without authentication.
    */
   static async open(settings: AccessSettings, log: Log): Promise<FileAccess> {
     const problem = problemOf(settings);

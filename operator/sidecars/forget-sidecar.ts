@@ -9,9 +9,9 @@ import { nameOf, type SidecarIdentity } from './sidecar-hello.ts';
 
 /** The sidecar to forget. */
 export type ForgetRequest = {
-  /** NAMESPACE/NAME. */
+  /** The sidecar's name, as NAMESPACE/NAME. */
   readonly sidecar: string;
-  /** Required if several instances have that name. */
+  /** The instance id. Required if several instances have the same name. */
   readonly instance: string | undefined;
 };
 
@@ -31,7 +31,11 @@ export type ForgetReply = {
   readonly sidecars: readonly SidecarRun[];
 };
 
-/** Rejects if the store operation fails; the sidecar may have been forgotten nevertheless. */
+/**
+ * Declares a sidecar dead.
+ *
+ * @throws If the store operation fails, in which case the declaration may still have been stored.
+ */
 export async function forgetSidecar(
   store: Pick<Store, 'read' | 'write'>,
   { sidecar, instance }: ForgetRequest,

@@ -5,11 +5,14 @@ import type { RegisteredSidecar, Registers } from './register-layout.ts';
 /** A sidecar instance, merged from the registers of all replicas. */
 export type KnownSidecar = {
   readonly sidecar: RegisteredSidecar;
-  /** Replicas whose register lists it, including those that have left. */
+  /** The replicas whose register lists the sidecar, including replicas that have left. */
   readonly listedBy: readonly string[];
-  /** Members that it is connected to. */
+  /** The members that the sidecar is connected to. */
   readonly connectedTo: readonly string[];
-  /** Time since it was last seen. Undefined while it is connected, or if the replicas that could know have left. */
+  /**
+   * The time since the sidecar was last seen. Undefined while it is connected, or if all replicas that tracked it have
+   * left.
+   */
   readonly silentMs: number | undefined;
 };
 
@@ -43,6 +46,6 @@ type Sightings = {
   readonly sidecar: RegisteredSidecar;
   readonly listedBy: string[];
   readonly connectedTo: string[];
-  /** When it was last seen, in Unix milliseconds; 0 if no replica has seen it disconnect. */
+  /** When the sidecar was last seen, in Unix milliseconds; 0 if no replica has seen it disconnect. */
   lastAtMs: number;
 };

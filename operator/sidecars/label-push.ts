@@ -1,5 +1,5 @@
-// Sends each sidecar the labels of its pod and namespace. They come from watches that the replica has anyway, so no pod
-// costs a watch or a request.
+// Sends each sidecar the labels of its pod and namespace. The labels come from the replica's existing watches, so no
+// additional watch or request is needed per pod.
 
 import type { PodLabels } from '../../lib/wire/pod-labels.ts';
 import type { SidecarIdentity } from './sidecar-hello.ts';
@@ -16,7 +16,7 @@ export interface LabelSource {
   onChange(listener: () => void): void;
 }
 
-/** Changes within this time are batched. Pods change all the time, and each batch looks at every stream. */
+/** The batching interval for label changes. Pods change constantly, and each batch checks every stream. */
 const GAP_MS = 100;
 
 type Follower = { readonly sidecar: SidecarIdentity; sent?: PodLabels };
@@ -50,7 +50,7 @@ export class LabelPush {
     this.#followers.delete(stream);
   }
 
-  /** Sends the labels if they are due. Skips a full stream: call it again when the stream drains. */
+  /** Sends the labels if they are due. Skips a stream whose write buffer is full; call this again when it drains. */
   send(stream: SidecarStream): void {
     const follower = this.#followers.get(stream);
     const value = follower && this.#source?.labelsOfPod(follower.sidecar);

@@ -1,5 +1,5 @@
 // Sends the newest policies to every connected sidecar. Policies may be large and readers slow, so the bytes in flight
-// are bounded. A sidecar that does not read loses its stream.
+// are bounded. The stream of a sidecar that stops reading is closed.
 
 import { type PolicyRevision, toPoliciesMessage } from '../../lib/wire/policies-message.ts';
 import type { ConnectResponse } from '../../proto/gen/flyball/v1/control_service_pb.ts';
@@ -8,7 +8,7 @@ import { type SidecarStream, toSharedResponse } from './sidecar-stream.ts';
 /** The maximum number of bytes of policies in flight to all sidecars together. One copy is always allowed. */
 const MAX_IN_FLIGHT_BYTES = 64 * 2 ** 20;
 
-/** A sidecar that takes longer to read the policies is stuck. */
+/** A sidecar that takes longer than this to read the policies is considered stuck. */
 const READ_TIMEOUT_MS = 10_000;
 
 /** Tracks which sidecars still need the newest policies. */

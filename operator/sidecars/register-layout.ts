@@ -1,6 +1,6 @@
-// The keys of the sidecar register, below /flyball/v1/agents/. One read returns all of them:
+// The keys of the sidecar register, under /flyball/v1/agents/. One read returns all of them:
 //
-//   REPLICA/07             some dozens of the replica's connected or missing sidecars; only that replica writes it
+//   REPLICA/07             a few dozen of the replica's connected or missing sidecars; only that replica writes it
 //   forgotten/INSTANCE/    a user or a replica has declared this sidecar dead; it is unregistered until it reconnects
 //
 // A `forgotten` key looks like the entry of a replica that has left, and is deleted in the same way.
@@ -29,17 +29,17 @@ export const MISSED_MS = 24 * 60 * 60_000;
 
 /** A registered sidecar. `revision` is the policy revision that it currently enforces. */
 export type RegisteredSidecar = SidecarIdentity & {
-  /** Why it rejected the newest policies; empty if it applied them. */
+  /** Why the sidecar rejected the newest policies; empty if it applied them. */
   readonly problem: string;
-  /** Absent if the sidecar is not in a pod, or is from an older version. */
+  /** The pod traffic that the sidecar reported. Absent if the sidecar is not in a pod, or is from an older version. */
   readonly traffic?: PodTraffic;
-  /** Absent until the sidecar has applied labels that it was sent. */
+  /** The labels that the sidecar has acknowledged. Absent until it has applied labels that it was sent. */
   readonly appliedLabels?: AppliedLabels;
 };
 
 /** A sidecar as its replica has stored it. */
 export type StoredSidecar = RegisteredSidecar & {
-  /** When it disconnected without notice, in Unix milliseconds; absent while it is connected. */
+  /** When the sidecar disconnected unexpectedly, in Unix milliseconds; absent while it is connected. */
   readonly lastSeenAtMs?: number;
 };
 
@@ -63,7 +63,11 @@ export function toForgotten({ entries }: Reading): readonly string[] {
 /** Sidecars grouped by the replica that registered them. A replica may appear several times. */
 export type Registers = readonly (readonly [replica: string, sidecars: readonly StoredSidecar[]])[];
 
-/** Reads the sidecars of all replicas, except forgotten ones. Rejects if the store operation fails. */
+/**
+ * Reads the sidecars of all replicas, except forgotten ones.
+ *
+ * @throws If the store operation fails.
+ */
 export async function readRegisters(store: Pick<Store, 'read'>): Promise<Registers> {
   const reading = await store.read(ROOT);
   const forgotten = new Set(toForgotten(reading));
@@ -92,7 +96,9 @@ export function readPart({ value }: StoreEntry): readonly StoredSidecar[] {
 
 /**
  * Deletes the registers of replicas that left long ago. Returns the replicas that have left, each with the time when
- * that was first seen: pass it as `gone` next time. Rejects if the store operation fails.
+ * that was first seen: pass it as `gone` next time.
+ *
+ * @throws If the store operation fails.
  */
 export async function sweepRegisters(
   store: Pick<Store, 'read' | 'write'>,

@@ -20,7 +20,11 @@ export type ReconcilerOptions = {
   markDead(instance: string): void;
 };
 
-/** Reconciles one register. Its async methods reject if the store operation fails. */
+/**
+ * Reconciles one register.
+ *
+ * @throws From any async method, if the store operation fails.
+ */
 export class RegisterReconciler {
   readonly #options: ReconcilerOptions;
   /** Terminated instances, each with the time when its end was learned or it was last listed in a register. */
@@ -36,8 +40,8 @@ export class RegisterReconciler {
   }
 
   /**
-   * The instances that may hold grants or shares from an earlier owner. All of them are added to this replica's
-   * register. So an owner stops waiting for a sidecar as soon as the register drops it.
+   * Returns the instances that may have grants or shares from an earlier owner, and adds all of them to this replica's
+   * register. An owner can therefore stop waiting for a sidecar as soon as the register drops it.
    */
   async expected(): Promise<ReadonlySet<string>> {
     const known = await this.#read();
@@ -82,8 +86,8 @@ export class RegisterReconciler {
   }
 
   /**
-   * False while the sidecar's next run is disconnected from a member that lists the old run. The new run still uses the
-   * fallback allowances of the old one.
+   * Whether the other replicas may be told that this sidecar is dead. False while its successor is disconnected from a
+   * member that lists the old instance, because the successor still uses the old instance's fallback allowances.
    */
   #mayNotify({ sidecar, listedBy }: KnownSidecar, known: readonly KnownSidecar[]): boolean {
     const members = listedBy.filter(this.#options.isMember);

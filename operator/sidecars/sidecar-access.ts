@@ -7,7 +7,7 @@ import type { Metadata } from '@grpc/grpc-js';
 export type VerifiedIdentity = {
   readonly namespace: string;
   readonly name: string;
-  /** Unique, even among pods that had the same name. */
+  /** The pod's uid, which is unique even among pods that had the same name. */
   readonly podUid: string;
   /** The node of the pod; absent if the token does not name it. */
   readonly node?: string;

@@ -9,9 +9,9 @@ import type { Hello } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 
 /** Identifies one sidecar process. */
 export type SidecarIdentity = {
-  /** Unique to each process start. */
+  /** The instance id, which is unique to each process start. */
   readonly instance: string;
-  /** Stable across restarts. */
+  /** The sidecar's name, which is stable across restarts. */
   readonly name: string;
   readonly namespace: string;
   readonly agent: string;
@@ -20,7 +20,7 @@ export type SidecarIdentity = {
   readonly lineage: string;
   /** The revision of the policies that it enforces; 0 for none. */
   readonly revision: number;
-  /** A scope in which no other running sidecar can have its name; '' if unknown. */
+  /** The scope within which the sidecar's name is unique among running sidecars; '' if unknown. */
   readonly place: string;
   /** Identifies the list prices that it had when it connected; absent if none. */
   readonly pricesDigest?: string;
@@ -32,12 +32,16 @@ export type SidecarIdentity = {
   readonly followsLabels?: true;
 };
 
-/** NAMESPACE/NAME. */
+/** Formats a sidecar's name as NAMESPACE/NAME. */
 export function nameOf({ namespace, name }: Pick<SidecarIdentity, 'namespace' | 'name'>): string {
   return `${namespace}/${name}`;
 }
 
-/** Parses a hello. Throws a Problem (INVALID) that names the invalid field. */
+/**
+ * Parses a hello.
+ *
+ * @throws Problem (INVALID) that names the invalid field.
+ */
 export function readHello(
   hello: Hello,
   { podUid, node }: Pick<SidecarIdentity, 'podUid' | 'node'>,
@@ -60,8 +64,10 @@ export function readHello(
 }
 
 /**
- * Throws a Problem (FORBIDDEN) if a report names calls of another sidecar or limits of another namespace. So no sidecar
- * can drain the buckets of others.
+ * Checks that a report names only the sidecar's own calls and its own namespace's limits, so that no sidecar can drain
+ * the buckets of others.
+ *
+ * @throws Problem (FORBIDDEN) if the check fails.
  */
 export function checkCalls(
   { namespace, name }: SidecarIdentity,

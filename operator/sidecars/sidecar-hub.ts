@@ -122,7 +122,7 @@ export class SidecarHub implements SidecarStreamListener {
   readonly #turns = new TurnQueue();
   readonly #push = new PolicyPush();
   readonly #labels: LabelPush;
-  /** Keyed by instance. */
+  /** The connected sidecars, by instance id. */
   readonly #connected = new Map<string, ConnectedSidecar>();
   readonly #complaints = new Set<string>();
   #policies: PublishedPolicies | undefined;
@@ -179,7 +179,10 @@ export class SidecarHub implements SidecarStreamListener {
     }, OWNERS_GAP_MS);
   }
 
-  /** Sends a reply. It is dropped if the sidecar is disconnected or does not read; the sidecar then reports again. */
+  /**
+   * Sends a reply. It is dropped if the sidecar is disconnected or is not reading its stream; the sidecar then resends
+   * its report.
+   */
   send(sidecar: string, reply: OwnerReply): void {
     const replyStream = this.#connected.get(sidecar)?.replyStream;
     if (replyStream?.isFull !== false) return;
@@ -212,7 +215,7 @@ export class SidecarHub implements SidecarStreamListener {
       replyStream: stream,
       isLeaving: false,
     });
-    // A stream that is not read delays the policies for other sidecars.
+    // End the oldest streams, because an unread stream delays the policies for other sidecars.
     for (const old of [...streams].slice(0, -MAX_STREAMS)) old.end('the sidecar has newer streams');
     if (register.namesakesOf(sidecar).some((other) => this.#connected.has(other)))
       this.#logNamesakes(sidecar);
@@ -355,8 +358,8 @@ export class SidecarHub implements SidecarStreamListener {
   }
 
   /**
-   * Waits until both policies and stops are known. With policies alone, a new sidecar would allow calls that are
-   * stopped.
+   * Sends the `Welcome` once both policies and stops are known. With policies alone, a new sidecar would allow calls
+   * that are stopped.
    */
   #welcome(stream: SidecarStream, sidecar: SidecarIdentity): void {
     if (this.#policies === undefined || !this.#stops.isKnown) return;
@@ -384,13 +387,19 @@ export class SidecarHub implements SidecarStreamListener {
     this.#sendOwners(stream);
   }
 
-  /** Skips a full stream. Each message lists all owners, so none needs to be queued. */
+  /**
+   * Sends the shard owners, unless the stream's write buffer is full. Each message lists all owners, so none needs to
+   * be queued.
+   */
   #sendOwners(stream: SidecarStream): void {
     const isWelcome = this.#policies !== undefined && this.#stops.isKnown;
     if (isWelcome && this.#owners !== undefined && !stream.isFull) stream.send(this.#owners);
   }
 
-  /** Skips a stream that has not been sent a `Welcome` yet. A full stream gets the newest prices when it drains. */
+  /**
+   * Sends the newest prices, unless the stream has not been sent a `Welcome` yet. If its write buffer is full, they are
+   * sent when it drains.
+   */
   #sendPrices(stream: SidecarStream): void {
     const sent = this.#pricesSent.get(stream);
     if (this.#prices === undefined || sent === undefined || sent === this.#prices.digest || stream.isFull)
@@ -399,7 +408,10 @@ export class SidecarHub implements SidecarStreamListener {
     stream.send(this.#prices.message);
   }
 
-  /** Resolves to the first revision of the stops that the stream may get; undefined if it may get any. */
+  /**
+   * Recovers lost stops from the sidecar's list. Resolves to the lowest revision of the stop list that the stream may
+   * receive; returns undefined if it may receive any.
+   */
   #recoverStops(stream: SidecarStream, sidecar: SidecarIdentity): Promise<number> | undefined {
     const name = `${sidecar.namespace}/${sidecar.name}`;
     const verdict = this.#options.stops.acceptReport(this.#reportedStops.get(stream) ?? '', name);

@@ -36,7 +36,10 @@ export type MissingSidecar = RegisteredSidecar & { readonly missingMs: number };
 
 type Registration = {
   sidecar: RegisteredSidecar;
-  /** The number of its store entry. Entries are assigned round-robin, so that sidecars cannot make one too large. */
+  /**
+   * The index of the sidecar's store entry. Entries are assigned round-robin, so that sidecars cannot make one too
+   * large.
+   */
   readonly part: number;
   /** When it disconnected; undefined while it is connected. */
   leftMs: number | undefined;
@@ -61,7 +64,7 @@ export class SidecarRegister {
   readonly #registrations = new Map<string, Registration>();
   /** Instance ids by sidecar name. */
   readonly #instances = new Map<string, Set<string>>();
-  /** The names of the instances that were removed last. A write-off may follow some seconds later. */
+  /** The names of recently removed instances, which a write-off may need a few seconds later. */
   readonly #removed = new BoundedMap<string>(1_024);
   readonly #changed = new Set<number>();
   /** Instances that were declared dead. */
@@ -269,7 +272,7 @@ export class SidecarRegister {
         await this.#write(parts);
         await pause(GAP_MS, undefined, { ref: false });
       } catch (error) {
-        // The replica logs an unavailable store once, elsewhere.
+        // Do not warn about an unavailable store: the replica already logs that once.
         const isUnavailable = toProblem(error).code === 'UNAVAILABLE';
         this.#options.log[isUnavailable ? 'debug' : 'warn']('sidecars cannot be registered', { error });
         for (const part of parts) this.#changed.add(part);

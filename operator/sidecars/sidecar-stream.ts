@@ -1,5 +1,6 @@
-// The gRPC stream of one sidecar: validates and dispatches its messages, and sends responses. A faulty sidecar harms
-// only itself. Streams are read in turn, one message each, and nothing is queued for a sidecar that does not read.
+// The gRPC stream of one sidecar: validates and dispatches its messages, and sends responses. A faulty sidecar cannot
+// affect the others: streams are read round-robin, one message at a time, and nothing is queued for a sidecar that is
+// not reading.
 
 import type { PeerCertificate } from 'node:tls';
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
@@ -86,7 +87,6 @@ export interface SidecarStreamListener {
   ended(stream: SidecarStream, sidecar: SidecarIdentity | undefined, problem: Problem | undefined): void;
 }
 
-/** The maximum wait for the hello. */
 const HELLO_TIMEOUT_MS = 5_000;
 
 /** The maximum number of outstanding requests per reply type. Further requests are dropped. */
@@ -128,7 +128,9 @@ export class SidecarStream implements Worker {
     call.on('cancelled', () => this.end());
   }
 
-  /** True while the sidecar does not read. Anything sent now is buffered in memory. */
+  /**
+   * True while the write buffer is full because the sidecar is not reading. Anything sent now is buffered in memory.
+   */
   get isFull(): boolean {
     return this.#call.writableNeedDrain;
   }
@@ -227,7 +229,7 @@ export class SidecarStream implements Worker {
     if (this.#requests[kind] === MAX_REQUESTS[kind]) return;
     this.#requests[kind] += 1;
     void serve().then((value) =>
-      // `Replies` pairs each kind with its message.
+      // The cast is safe: `Replies` pairs each kind with its message.
       this.send(toResponse({ case: kind, value } as ResponseMessage), () => {
         this.#requests[kind] -= 1;
       }),
@@ -296,8 +298,8 @@ function readRequest(received: Received<typeof ConnectRequestSchema>): ConnectRe
 // the only URI among its names: spiffe://DOMAIN/ns/NAMESPACE/pod/NAME. Without `/pod/NAME` it covers a whole namespace.
 
 /**
- * Throws a Problem (FORBIDDEN) if the certificate names another sidecar. A certificate without a recognized name is
- * valid for any sidecar, like a token.
+ * Checks that the certificate does not name another sidecar. A certificate without a recognized name is valid for any
+ * sidecar, like a token. Throws a Problem (FORBIDDEN) if the check fails.
  */
 function checkCertificate(
   certificate: PeerCertificate | undefined,

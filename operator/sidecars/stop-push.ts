@@ -12,12 +12,12 @@ export class StopPush {
   readonly #receivers = new Map<SidecarStream, Receiver>();
   #current: { readonly revision: number; readonly message: ConnectResponse } | undefined;
 
-  /** False before the first `set`. */
+  /** Whether the stop list is known. False before the first `set`. */
   get isKnown(): boolean {
     return this.#current !== undefined;
   }
 
-  /** Sends a new list to all streams. A full stream gets the newest list when it drains. */
+  /** Sends a new list to all streams. A stream whose write buffer is full gets the newest list when it drains. */
   set(list: StopList): void {
     const message = toSharedResponse({ case: 'stops', value: { list: formatStopList(list) } });
     this.#current = { revision: list.revision, message };
@@ -45,7 +45,10 @@ export class StopPush {
     this.#receivers.delete(stream);
   }
 
-  /** Sends the current list if the stream lacks it, may get it, and is not full. */
+  /**
+   * Sends the current list if the stream has not received it, is allowed to receive it, and has room in its write
+   * buffer.
+   */
   catchUp(stream: SidecarStream): void {
     const receiver = this.#receivers.get(stream);
     if (receiver?.isBehind !== true || this.#current === undefined || stream.isFull) return;

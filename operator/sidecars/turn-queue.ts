@@ -7,10 +7,9 @@ export interface Worker {
   work(): boolean;
 }
 
-/** The length of a time slice. */
 const SLICE_MS = 10;
 
-/** Each worker is queued at most once, so a busy worker does not delay the others. */
+/** A round-robin work queue. Each worker is queued at most once, so a busy worker does not delay the others. */
 export class TurnQueue {
   readonly #waiting = new Set<Worker>();
   #isScheduled = false;

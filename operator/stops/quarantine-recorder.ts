@@ -31,7 +31,10 @@ export class QuarantineRecorder {
     this.#listener = listener;
   }
 
-  /** Stores quarantines one at a time. One that cannot be stored applies only at its own sidecar. Never rejects. */
+  /**
+   * Stores a quarantine; writes are serialized. A quarantine that cannot be stored applies only at the sidecar that
+   * reported it. Never rejects.
+   */
   take(namespace: string, quarantine: Quarantine): Promise<void> {
     if (this.#waiting === MAX_OF_NAMESPACE) return this.#last;
     this.#waiting += 1;

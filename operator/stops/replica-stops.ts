@@ -1,7 +1,8 @@
-// The stops as one replica sends them: those in etcd, and those that it could not write because etcd is full.
+// The stops that one replica sends to sidecars: the stops in etcd, plus those that it failed to write because etcd is
+// full.
 //
 // Every sidecar is connected to every replica, and applies the list with the highest revision. So one replica can
-// enforce a stop everywhere without etcd. It writes the stop as soon as there is room.
+// enforce a stop everywhere without etcd. It writes the stop as soon as etcd has space.
 
 import {
   activeAt,
@@ -39,7 +40,7 @@ export class ReplicaStops {
   #stored = NO_STOPS;
   #hasStored = false;
   #unsaved: readonly StopAction[] = [];
-  /** The revision of the last list that was made here; 0 once etcd has a later one. */
+  /** The revision of the last list that this replica created; 0 once etcd has a later one. */
   #revision = 0;
   #changed: ((list: StopList) => void) | undefined;
   #retry: NodeJS.Timeout | undefined;
@@ -153,7 +154,7 @@ export class ReplicaStops {
   async #save(): Promise<void> {
     this.#unsaved = activeAt(this.#unsaved, this.#clock.wallMs());
     const [oldest] = this.#unsaved;
-    // The log already says that etcd is full.
+    // Ignore errors: the log already reports that etcd is full.
     if (oldest !== undefined) await this.#register.act(oldest).catch(() => undefined);
     const isDue = this.#unsaved.length > 0 && this.#changed !== undefined;
     this.#retry = isDue ? setTimeout(() => void this.#save(), RETRY_MS) : undefined;
@@ -170,7 +171,7 @@ function mayHaveLostStops(before: StopList, after: StopList, wallMs: number): bo
   );
 }
 
-/** Expiry times are stored in seconds, rounded up. */
+/** Whether the list contains this stop. Expiry times are stored in seconds, rounded up. */
 function isStored({ target, untilMs, rights }: StopAction, { stops }: StopList): boolean {
   const storedMs = Math.ceil(untilMs / 1_000) * 1_000;
   return stops.some(

@@ -17,7 +17,7 @@ export type RecovererOptions = AdminListener & { readonly log: Pick<Log, 'warn'>
 export class StopRecoverer {
   readonly #register: StopRegister;
   readonly #options: RecovererOptions;
-  /** Keyed by list revision, which most sidecars share. */
+  /** Recovery results, keyed by list revision, which most sidecars share. */
   readonly #results = new Map<number, Promise<number>>();
   #isClosed = false;
 
@@ -40,7 +40,9 @@ export class StopRecoverer {
     return result;
   }
 
-  /** Call when etcd has lost data, and so perhaps the results of earlier recoveries. */
+  /**
+   * Clears the cached results. Call it when etcd has lost data, which may include the results of earlier recoveries.
+   */
   forgetResults(): void {
     this.#results.clear();
   }

@@ -27,12 +27,15 @@ import {
 } from './stop-layout.ts';
 
 /**
- * Bounded because every call is checked against every stop, and every sidecar receives them all. The global stop is
- * exempt.
+ * The maximum number of stops. Every call is checked against every stop, and every sidecar receives them all. The
+ * global stop is exempt.
  */
 export const MAX_STOPS = 256;
 
-/** unchanged: a resume found no stop with its target. full: there are MAX_STOPS others. */
+/**
+ * The outcome of a stop or resume. `unchanged`: a resume found no stop with its target. `full`: there are already
+ * MAX_STOPS other stops.
+ */
 export type ActionOutcome = 'done' | 'unchanged' | 'full';
 
 /** `revision` is the stop list's revision after recovery, and `actions` are the changes made. */
@@ -55,19 +58,28 @@ export class StopRegister {
     return this.#store.watch(ACTIVE_KEY, (reading) => changed(toList(reading)));
   }
 
-  /** Every action, in the order in which they were stored. Rejects if the store operation fails. */
+  /**
+   * Returns every action, in the order in which they were stored.
+   *
+   * @throws If the store operation fails.
+   */
   async history(): Promise<StopAction[]> {
     return (await this.#records()).flatMap(({ actions }) => actions);
   }
 
-  /** Returns the current stop list. Rejects if the store operation fails. */
+  /**
+   * Returns the current stop list.
+   *
+   * @throws If the store operation fails.
+   */
   async stops(): Promise<readonly StopAction[]> {
     return toList(await this.#store.read(ACTIVE_KEY)).stops;
   }
 
   /**
-   * Applies the action, timestamped by this replica's clock. Rejects if `checkProtection` fails, or if the store fails,
-   * in which case the action may still have been applied.
+   * Applies the action, timestamped by this replica's clock.
+   *
+   * @throws If `checkProtection` fails, or if the store fails, in which case the action may still have been applied.
    */
   async act(given: StopAction): Promise<ActionOutcome> {
     for (;;) {
@@ -79,7 +91,7 @@ export class StopRegister {
       // After a restore, a sidecar may still report the stop that this resume is meant for.
       if (!isEffective && !isRecovering(await this.#store.read(RECOVERY_PREFIX), action.atMs))
         return 'unchanged';
-      // The revision follows the clock, so that sidecars also accept actions after etcd was restored.
+      // Derive the revision from the clock, so that sidecars still accept actions after etcd has been restored.
       const after = {
         revision: Math.max(before.revision + 1, action.atMs),
         stops: applyAction(before.stops, action),
@@ -92,7 +104,9 @@ export class StopRegister {
 
   /**
    * Merges an authentic list that etcd may have lost, as `planRecovery` does. Nothing changes if etcd knows that
-   * revision, or has merged a later one. Rejects if the store operation fails; it is safe to retry.
+   * revision, or has merged a later one.
+   *
+   * @throws If the store operation fails; it is safe to retry.
    */
   async recover(lost: StopList): Promise<Recovered> {
     for (;;) {
@@ -137,7 +151,7 @@ export class StopRegister {
     return kind === 'written';
   }
 
-  /** In ascending order of revision. */
+  /** Returns the history records in ascending order of revision. */
   async #records(): Promise<HistoryRecord[]> {
     const [acts, recoveries] = await Promise.all([
       this.#store.read(ACTIONS_PREFIX),
@@ -160,13 +174,16 @@ export class StopRegister {
   }
 }
 
-/** A recovery can leave more than MAX_STOPS. Resumes and the global stop must still work. */
+/**
+ * Whether an action would exceed MAX_STOPS. A recovery can leave more stops than that, and resumes and the global stop
+ * must still work.
+ */
 function exceedsBound(action: StopAction, after: readonly StopAction[]): boolean {
   const isCounted = ({ kind, target }: StopAction): boolean => kind === 'stop' && !isSameTarget(target, {});
   return isCounted(action) && after.filter(isCounted).length > MAX_STOPS;
 }
 
-/** An unreadable list gets revision 0, so no sidecar lifts a stop because of it. */
+/** Parses the stop list. An unreadable list gets revision 0, so that no sidecar lifts a stop because of it. */
 function toList({ entries: [entry] }: Reading): StopList {
   return parseStopList(entry?.value ?? '') ?? NO_STOPS;
 }

@@ -9,7 +9,10 @@ const RETRY_MS = 5_000;
 
 export class StopSigner {
   readonly #store: Store;
-  /** Every key that etcd has had since this replica started. An emptied etcd gets a new one, but a backup has the old. */
+  /**
+   * Every signing key that etcd has contained since this replica started. An emptied etcd gets a new key, but a backup
+   * has the old one.
+   */
   readonly #keys = new Set<string>();
   #reading: Reading | undefined;
   #retry: NodeJS.Timeout | undefined;
@@ -59,7 +62,7 @@ export class StopSigner {
       .some((given) => expected.some((one) => one.length === given.length && timingSafeEqual(one, given)));
   }
 
-  /** Tries again until the watch shows a key. The store has already logged why a write failed. */
+  /** Creates the signing key, retrying until the watch shows one. Write failures are already logged by the store. */
   #createKey(): void {
     const [key, value] = [SIGNING_KEY, randomBytes(32).toString('hex')];
     this.#store.write([{ kind: 'absent', key }], [{ kind: 'put', key, value }]).catch(() => undefined);

@@ -25,7 +25,7 @@ export type CallTerms = {
 
 const RETRY_PAUSE_MS = 100;
 
-/** Calls go to one member until it fails, then to the next. */
+/** An etcd client that sends calls to one member until it fails, and then fails over to the next. */
 export class EtcdClient {
   readonly #address: EtcdAddress;
   readonly #calls = new Set<InterceptingCall>();
@@ -37,7 +37,11 @@ export class EtcdClient {
     this.#address = address;
   }
 
-  /** Makes a call and resolves to its response. Rejects with the Problems that `Store` lists. */
+  /**
+   * Makes a call and resolves to its response.
+   *
+   * @throws Problem with one of the codes listed on `Store`.
+   */
   async call<T>(
     terms: CallTerms,
     make: (etcd: EtcdConnection, options: CallOptions) => Promise<T>,
@@ -45,7 +49,7 @@ export class EtcdClient {
     const endMs = performance.now() + terms.deadlineMs;
     for (;;) {
       const leftMs = endMs - performance.now();
-      // An unresponsive member must leave time to try another one.
+      // Limit each attempt, so that an unresponsive member leaves time to try another one.
       const attemptMs = terms.isRepeatable ? Math.min(leftMs, terms.deadlineMs / 2) : leftMs;
       const etcd = this.#connect();
       try {

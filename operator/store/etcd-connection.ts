@@ -45,7 +45,11 @@ type UnaryCall<T> = (
   answered: (error: ServiceError | null, answer: T) => void,
 ) => void;
 
-/** Calls reject with the error of grpc-js, and are never retried. */
+/**
+ * A connection to one etcd member. Calls are never retried.
+ *
+ * @throws The grpc-js error, from any call that fails.
+ */
 export class EtcdConnection implements ICallable<Host> {
   readonly kv = new KVClient(this);
   readonly watches = new WatchClient(this);
@@ -58,7 +62,11 @@ export class EtcdConnection implements ICallable<Host> {
   readonly #metadata = new Metadata();
   readonly #clients = new Set<Client>();
 
-  /** Throws what `readTls` throws. */
+  /**
+   * Creates the connection.
+   *
+   * @throws Any error from `readTls`.
+   */
   constructor(url: URL, { readTls, user }: EtcdAccess) {
     const isSecure = url.protocol === 'https:';
     const secure = isSecure ? createTlsChannel(url.hostname, readTls?.() ?? USUAL) : undefined;
@@ -97,7 +105,7 @@ export class EtcdConnection implements ICallable<Host> {
   /** Does nothing: the caller receives the error and handles it. */
   markFailed(): void {}
 
-  /** Calls in flight continue. */
+  /** Closes the connection. Calls in flight continue. */
   close(): void {
     // `Host.close` would keep the process alive for a second.
     for (const client of this.#clients) client.close();

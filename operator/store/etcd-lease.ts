@@ -15,7 +15,7 @@ const KEEPALIVES = 5;
 /** The maximum call duration, regardless of the lease TTL. */
 const DEADLINE_MS = 4_000;
 
-/** Clocks drift, and timers fire late. */
+/** The safety margin for clock drift and late timers. */
 const CLOCK_ERROR = 2e-3;
 const MARGIN_MS = 50;
 
@@ -25,7 +25,10 @@ type Renewal = { readonly sentAt: ClockReading; readonly ttlMs: number };
 /** The dependencies of a lease. */
 export type LeaseOptions = { readonly client: Pick<EtcdClient, 'call'>; readonly clock: Clock };
 
-/** Grants a lease. It lives until `revoke` or `abandon`, or until etcd reports it gone, which calls `lost`. */
+/**
+ * Grants a lease. It lasts until `revoke` or `abandon`, or until etcd reports that it no longer exists, in which case
+ * `lost` is called.
+ */
 export async function grantLease(options: LeaseOptions, ttlMs: number, lost: () => void): Promise<EtcdLease> {
   const sentAt = readClock(options.clock);
   // A retry may grant a second lease, which is never used and expires.
@@ -35,7 +38,7 @@ export async function grantLease(options: LeaseOptions, ttlMs: number, lost: () 
   return new EtcdLease(options, granted.ID, { sentAt, ttlMs: Number(granted.TTL) * 1_000 }, lost);
 }
 
-/** See `grantLease`. */
+/** An etcd lease with keepalives: see `grantLease`. */
 export class EtcdLease implements StoreLease {
   readonly id: string;
   readonly #options: LeaseOptions;
@@ -78,7 +81,10 @@ export class EtcdLease implements StoreLease {
     this.#timer = setTimeout(() => void this.#renew(renewal), renewal.ttlMs / KEEPALIVES);
   }
 
-  /** An unanswered keepalive is retried. The lease is lost only when etcd reports that it is gone. */
+  /**
+   * Sends a keepalive. One that gets no response is retried; the lease is lost only when etcd reports that it no longer
+   * exists.
+   */
   async #renew(last: Renewal): Promise<void> {
     const renewal = await this.#options.client
       .call(within(last.ttlMs / 2), (etcd, call) => this.#keepAlive(etcd, call))
@@ -93,7 +99,7 @@ export class EtcdLease implements StoreLease {
     this.#lost();
   }
 
-  /** etcd receives keepalives on a stream. A new stream for each one avoids having to detect stalled streams. */
+  /** Sends one keepalive on a new stream, which avoids having to detect stalled streams. */
   async #keepAlive(etcd: EtcdConnection, call: CallOptions): Promise<Renewal> {
     const stream = await etcd.leases.leaseKeepAlive(call);
     const sentAt = readClock(this.#options.clock);

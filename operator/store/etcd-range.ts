@@ -8,7 +8,8 @@ import type { Reading, StoreEntry } from './store.ts';
 const PAGE_ENTRIES = 200;
 
 /**
- * etcd counts all remaining keys for each page. So pages grow to this size while entries are small, like saved usage.
+ * The maximum page size. etcd counts all remaining keys for each page, so pages grow to this size while entries are
+ * small, as saved usage is.
  */
 const MAX_PAGE_ENTRIES = 5_000;
 const SMALL_BYTES = 4_096;
@@ -45,7 +46,7 @@ export async function readRange(
   }
 }
 
-/** Revisions are whole numbers far below 2^53. */
+/** Converts an etcd key-value pair. Revisions are far below 2^53, so they fit in a number. */
 export function toEntry({ key, value, create_revision, mod_revision }: IKeyValue): StoreEntry {
   return {
     key: key.toString(),

@@ -88,8 +88,9 @@ export const ETCD_SETTINGS = {
 } as const satisfies SettingsTable;
 
 /**
- * Returns the configured etcd address, or undefined if none is set. Throws a Problem (INVALID) if the settings are
- * incomplete.
+ * Returns the configured etcd address, or undefined if none is set.
+ *
+ * @throws Problem (INVALID) if the settings are incomplete.
  */
 export function toEtcdAddress(settings: SettingsOf<typeof ETCD_SETTINGS>): EtcdAddress | undefined {
   const { etcd: urls, etcdPrefix: prefix, etcdCa, etcdCert, etcdKey, etcdUser, etcdPassword } = settings;

@@ -21,8 +21,8 @@ import {
 const DEADLINE_MS = 4_000;
 const READ: CallTerms = { deadlineMs: DEADLINE_MS, isRepeatable: true };
 /**
- * A write in flight when etcd loses its leader is never answered, and an election takes one or two seconds. A caller
- * that can retry should not wait much longer.
+ * The call options for writes. A write in flight when etcd loses its leader never gets a response, and an election
+ * takes one or two seconds, so a caller that can retry should not wait much longer.
  */
 const WRITE: CallTerms = { deadlineMs: 2_000, isRepeatable: false };
 
@@ -32,11 +32,11 @@ const HISTORY_MS = 5 * 60_000;
 export type EtcdStoreOptions = {
   readonly address: EtcdAddress;
   readonly clock: Clock;
-  /** See `UpkeepOptions`; by default five minutes. */
+  /** How long etcd keeps old versions: see `UpkeepOptions`. Defaults to five minutes. */
   readonly historyMs?: number;
 };
 
-/** Connects immediately. Checks and compacts etcd until the store is closed. */
+/** Creates a store and connects immediately. It checks the health of etcd and compacts it until the store is closed. */
 export function createEtcdStore({ address, clock, historyMs = HISTORY_MS }: EtcdStoreOptions): Store {
   const { prefix: root = KEY_PREFIX } = address;
   // Separate connections, so that a failure of one kind of call does not affect the others.
@@ -129,7 +129,7 @@ type UpkeepOptions = {
 
 // Checks the health of etcd, and compacts its history. Without compaction etcd grows until it is full.
 
-/** Checks and compacts from construction until `stop`. */
+/** Checks the health of etcd and compacts it, from construction until `stop`. */
 class EtcdUpkeep {
   readonly #options: UpkeepOptions;
   #health: StoreHealth;

@@ -34,7 +34,7 @@ export type EtcdWatcherOptions = {
   readonly pace?: EtcdWatcherPace;
 };
 
-/** Starts watching when constructed, and stops on `stop`. */
+/** A watch on a key prefix. It starts when constructed, and stops on `stop`. */
 export class EtcdWatcher {
   readonly #options: EtcdWatcherOptions;
   readonly #prefix: string;
@@ -126,15 +126,18 @@ export class EtcdWatcher {
         if (canceled) end(false);
         else this.#take(events);
       });
-      // Do not start from the next revision: etcd answers no progress request until it has reached the start of the
-      // watch, so on a quiet etcd the stream would look dead.
+      // Do not start from the next revision: etcd does not respond to progress requests until it has reached the start
+      // of the watch, so on an idle etcd the stream would look dead.
       stream.write({ create_request: { ...rangeOf(this.#prefix), start_revision: this.#revision } });
-      // It may have been stopped while the stream was made.
+      // The watcher may have been stopped while the stream was being created.
       if (this.#stopped.signal.aborted) stop();
     });
   }
 
-  /** Events of one revision arrive together. Those of the listed revision are already applied. */
+  /**
+   * Applies watch events. The events of one revision arrive together, and those of the listed revision are already
+   * applied.
+   */
   #take(events: readonly IEvent[]): void {
     const unknown = events.filter(({ kv }) => Number(kv.mod_revision) > this.#revision);
     if (unknown.length === 0) return;

@@ -1,5 +1,5 @@
-// Keeps the writes of one writer in order. An unanswered write may still be applied much later. So each write updates a
-// sequence key that the next one checks, and a late write fails its condition.
+// Keeps the writes of one writer in order. A write that timed out may still be applied much later. So each write
+// updates a sequence key that the next one checks, and a late write fails its condition.
 
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import type { Reading, Store, StoreChange, WriteCondition, Written } from './store.ts';
@@ -20,7 +20,7 @@ export class OrderedWriter {
     this.#fence = fence;
   }
 
-  /** Continues after the earlier writers of the prefix. Returns their entries. */
+  /** Resumes the sequence of the prefix's earlier writers, and returns their entries. */
   resume({ entries }: Reading): Reading['entries'] {
     this.#lastRevision = entries.find(({ key }) => key === this.#key)?.modRevision ?? 0;
     return entries.filter(({ key }) => key !== this.#key);
@@ -34,8 +34,9 @@ export class OrderedWriter {
   }
 
   /**
-   * Writes changes, in several transactions if necessary. Must not be called concurrently. Rejects with CONFLICT if the
-   * fence does not hold, or with the store's error; some changes may be written then.
+   * Writes changes, in several transactions if necessary. Must not be called concurrently.
+   *
+   * @throws Problem (CONFLICT) if the fence does not hold, or the store's error. Some changes may have been written.
    */
   async write(changes: Iterable<StoreChange>): Promise<void> {
     for (const part of toWriteParts(changes)) await this.#writePart(part);
@@ -61,7 +62,7 @@ export class OrderedWriter {
     const { entries } = await this.#store.read(key);
     const newest = entries[0]?.modRevision ?? 0;
     if (newest === this.#lastRevision) throw new Problem('CONFLICT', 'another replica writes these keys now');
-    // An earlier, unanswered write of this writer was applied.
+    // An earlier write of this writer was applied although it got no response.
     this.#lastRevision = newest;
     await this.#writePart(changes);
   }

@@ -28,8 +28,8 @@ export type StoreChange =
   | { readonly kind: 'delete'; readonly key: string };
 
 /**
- * `written`: every key that was put has this revision. `conflict`: a condition failed or a lease has ended, and nothing
- * was written.
+ * The result of a write. `written`: every key that was put has this revision. `conflict`: a condition failed or a lease
+ * has ended, and nothing was written.
  */
 export type Written = { readonly kind: 'written'; readonly revision: number } | { readonly kind: 'conflict' };
 
@@ -56,7 +56,7 @@ export interface StoreLease {
    * keys before `lost` is called.
    */
   readonly safeUntilMs: number;
-  /** Ends the lease: its keys are gone when this resolves. */
+  /** Revokes the lease. Its keys have been deleted when this resolves. */
   revoke(): Promise<void>;
 }
 
@@ -74,7 +74,9 @@ export type StoreHealth =
   | { readonly kind: 'foreign'; readonly problem: string };
 
 /**
- * A transactional key-value store with leases and watches. Every method rejects with a Problem on failure:
+ * A transactional key-value store with leases and watches.
+ *
+ * @throws Problem (as a rejection) from any method, with one of these codes:
  * - UNAVAILABLE: no response within the deadline, or the store is closed. A write may have happened, or may still
  *   happen: retry it with the same conditions.
  * - EXHAUSTED: the store is full.

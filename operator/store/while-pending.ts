@@ -1,9 +1,12 @@
-// Works through a queue in the store.
+// Processes a queue in the store.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Reading, Store } from './store.ts';
 
-/** The interval while entries are pending: this replica may become the one that can process them. */
+/**
+ * The polling interval while entries are pending. Polling continues because this replica may become the one that can
+ * process them.
+ */
 const POLL_MS = 100;
 
 /**

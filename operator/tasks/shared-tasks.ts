@@ -25,10 +25,10 @@ import {
   toTaskEntry,
 } from './task-layout.ts';
 
-/** A task with times further in the future would never expire. */
+/** How far in the future a task's timestamps may be. Without a bound, a task might never expire. */
 const MAX_AHEAD_MS = 3_600_000;
 
-/** Each task has two keys. */
+/** The number of tasks deleted per write. Each task has two keys. */
 const SWEPT_AT_ONCE = MAX_WRITE_CHANGES / 2;
 
 export class SharedTasks {
@@ -62,7 +62,9 @@ export class SharedTasks {
   }
 
   /**
-   * Rebuilds the index from the tasks of all replicas, and deletes expired ones. Rejects if the store operation fails.
+   * Rebuilds the index from the tasks of all replicas, and deletes expired ones.
+   *
+   * @throws If the store operation fails.
    */
   async sweep(): Promise<void> {
     const entries = await this.#read(TASKS_PREFIX);
@@ -79,7 +81,10 @@ export class SharedTasks {
     }
   }
 
-  /** Parses only what has changed: a sweep of 20,000 tasks would hold up the calls of sidecars. */
+  /**
+   * Reads the tasks under a prefix. It parses only changed entries, because parsing 20,000 tasks would delay the calls
+   * of sidecars.
+   */
   async #read(prefix: string): Promise<TaskEntry[]> {
     const { entries } = await this.#store.read(prefix);
     return entries.flatMap((entry) => this.#known(entry.key, entry.modRevision) ?? toTaskEntry(entry) ?? []);
@@ -153,7 +158,7 @@ function toExpiry({ key, task, bodyBytes }: TaskEntry, nowMs: number): StoreChan
   return [putTask(key, task, -bodyBytes), { kind: 'delete', key: resultKeyOf(key) }];
 }
 
-/** The bounds for all namespaces together. etcd has 2 GiB by default, and budgets need room too. */
+/** The size limits for all namespaces together. etcd has 2 GiB by default, and budgets need space too. */
 const CLUSTER_BOUNDS: StoreSize = { tasks: 20_000, bytes: 192 * 2 ** 20 };
 
 type Namespace = { readonly entries: Map<string, TaskEntry>; bytes: number };
@@ -163,7 +168,7 @@ type Namespace = { readonly entries: Map<string, TaskEntry>; bytes: number };
  * so between two sweeps each replica can fill the remaining room.
  */
 class TaskIndex {
-  /** Keyed by prefix. */
+  /** The tasks of each namespace, by key prefix. */
   readonly #namespaces = new Map<string, Namespace>();
   readonly #size = { tasks: 0, bytes: 0 };
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import type { RolldownOutput } from 'rolldown';
 
 export type BundledPackage = {
-  /** The type of its package URL. */
+  /** The type in the package's purl. */
   readonly registry: 'npm' | 'pypi' | 'golang' | 'generic';
   readonly name: string;
   readonly version: string;
@@ -29,7 +29,10 @@ export function findBundledPackages(bundles: readonly RolldownOutput[]): Bundled
   return [...byRelease].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, each]) => each);
 }
 
-/** For licenses.txt, since a bundle has no comments: a line `## NAME VERSION (LICENSE)` for each, and then its texts. */
+/**
+ * Renders licenses.txt, which is needed because a bundle has no comments. Each package gets a line `## NAME VERSION
+ * (LICENSE)`, followed by its licence texts.
+ */
 export function toLicenseText(packages: readonly BundledPackage[]): string {
   return packages
     .flatMap(({ name, version, license, notices }) => [

@@ -1,5 +1,5 @@
-// Fills the bundle's compile cache. For each file, the cache has what the first process to load the file had compiled
-// when it exited. So the first process is a sidecar that governs a call.
+// Fills the bundle's compile cache. Each file's cache entry contains the code that had been compiled when the first
+// process to load the file exited. That is why the first process is a sidecar that governs a call.
 
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
@@ -33,7 +33,7 @@ const AGENT = `fetch(process.env.OPENAI_BASE_URL + '/chat/completions', {
 
 const run = promisify(execFile);
 
-/** `main` is the bundle's entry point. Briefly listens on loopback ports. */
+/** Runs the bundle to fill its compile cache. `main` is the bundle's entry point. Briefly listens on loopback ports. */
 export async function compileBundle(main: string): Promise<void> {
   const bundle = dirname(main);
   mkdirSync(join(bundle, COMPILED_FOLDER));

@@ -7,7 +7,10 @@ import type { Plugin } from 'rolldown';
 /** The part of protobufjs that is used here. It is a dependency of the etcd client. */
 type Protobuf = { Root: new () => { loadSync(file: string, options: { keepCase: boolean }): object } };
 
-/** For every bundle that uses etcd. Fails the build if the client has changed how it loads the files. */
+/**
+ * A plugin that inlines the proto files, for every bundle that uses etcd. It fails the build if the client has changed
+ * how it loads them.
+ */
 export const ETCD_CONTRACTS: Plugin = {
   name: 'etcd-contracts',
   transform(code, file) {

@@ -26,8 +26,8 @@ const LATE_ENTRIES = new Map(
 const IMPORT = /^let ([\w$]+) = (require\("[^"]+"\));$/gm;
 
 /**
- * For a CommonJS bundle. Applies to Node's built-in modules and LATE_MODULES, if the code only reads their exports by
- * name.
+ * A plugin for CommonJS bundles that loads Node's built-in modules and LATE_MODULES lazily, provided that the code only
+ * reads their exports by name.
  */
 export const ON_FIRST_USE: Plugin = {
   name: 'on-first-use',
@@ -42,7 +42,10 @@ export const ON_FIRST_USE: Plugin = {
   renderChunk: (code) => ({ code: withLateImports(code), map: null }),
 };
 
-/** The first read replaces the proxy with the module, so later reads have no overhead. */
+/**
+ * Replaces imports with lazy proxies. The first read replaces the proxy with the module, so later reads have no
+ * overhead.
+ */
 function withLateImports(code: string): string {
   return code.replace(IMPORT, (statement, variable: string, required: string) => {
     const asWhole = new RegExp(`(?<![\\w$.:"])${variable.replaceAll('$', '\\$')}(?![\\w$.])`, 'g');

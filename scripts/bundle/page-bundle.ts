@@ -22,7 +22,7 @@ const pageFiles: Plugin = {
   },
 };
 
-/** For rolldown's `build`: writes the three files to `dist/dashboard` under `root`. */
+/** Returns the rolldown build options that write the three web UI files to `dist/dashboard` under `root`. */
 export function pageBundle(root: string): BuildOptions {
   return {
     input: join(SOURCE, 'main.tsx'),

@@ -9,7 +9,10 @@ const GETTER =
 /** Matches a top-level declaration of a constant, function or class. Rolldown writes a class as a `var`. */
 const CONSTANT = /^(?:const |(?:async )?function\*? |var (?=[\w$]+ = class\b))([\w$]+)/gm;
 
-/** For a CommonJS bundle. Variables that may change keep their getters, and so do files with code of packages. */
+/**
+ * A plugin for CommonJS bundles that replaces export getters with plain properties. Mutable variables keep their
+ * getters, and so do files that contain third-party code.
+ */
 export const PLAIN_EXPORTS: Plugin = {
   name: 'plain-exports',
   renderChunk(code, { moduleIds }) {

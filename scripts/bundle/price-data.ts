@@ -32,7 +32,8 @@ export function findDataSources(): BundledPackage[] {
   );
   return Object.entries({ ...ofProviders, ...ofPrices }).map(([name, version]) => {
     const copyright = findInLicenses(new RegExp(`^\\| \\[${name}\\]\\S+ \\| (Copyright .+?) \\|`, 'm'));
-    // Under its package URL, a scanner would report the vulnerabilities of an agent whose code is not here.
+    // Use a generic purl: with the project's real one, a scanner would report the vulnerabilities of an agent whose
+    // code is not included.
     const registry = name in ofPrices ? 'pypi' : 'generic';
     return { registry, name, version, license: 'MIT', notices: [`${copyright}\n\n${terms}`] };
   });

@@ -22,7 +22,7 @@ const ENTRIES = {
   'certificate-process': join(ROOT, 'sidecar/front-ends/capture/certificate-process.ts'),
 };
 
-/** For rolldown's `build`: replaces `folder`. */
+/** Returns the rolldown build options for the program bundle, which replaces `folder`. */
 export function programBundle(folder: string): BuildOptions {
   return {
     cwd: ROOT,
@@ -62,7 +62,7 @@ export function programBundle(folder: string): BuildOptions {
   };
 }
 
-/** Node's loader of ES modules takes time and memory. */
+/** A plugin for CommonJS output, which avoids the time and memory cost of Node's ES module loader. */
 const COMMON_JS: Plugin = {
   name: 'common-js',
   generateBundle() {
@@ -70,7 +70,7 @@ const COMMON_JS: Plugin = {
   },
 };
 
-/** For rolldown's `build`, after the program bundle: the files that Node is started with. */
+/** Returns the rolldown build options for the files that Node is started with. Build them after the program bundle. */
 export function launcherBundles(folder: string): BuildOptions[] {
   return Object.keys(ENTRIES).map((name) => ({
     input: { [name]: join(ROOT, 'cli/launcher/main.ts') },
@@ -81,8 +81,8 @@ export function launcherBundles(folder: string): BuildOptions[] {
 }
 
 /**
- * Each file adds load time, so a sidecar loads only three: code common to all commands, code shared with the policy
- * parser, and the rest.
+ * Groups a sidecar's code into three files, because each file adds load time: code common to all commands, code shared
+ * with the policy parser, and the rest.
  */
 function sidecarFiles(): CodeSplittingGroup {
   let names: ReadonlyMap<string, string> | undefined;
@@ -120,7 +120,9 @@ function loadedWith(first: readonly string[], context: ChunkingContext): Readonl
   return ids;
 }
 
-/** docs/reference/third-party-licenses.md refers to the Kubernetes client's file by name. */
+/**
+ * Returns a chunk's file name. docs/reference/third-party-licenses.md refers to the Kubernetes client's file by name.
+ */
 function fileNameOf({ moduleIds }: PreRenderedChunk): string {
   const isLibrary = moduleIds.some((id) => id.endsWith('/kubernetes-library.ts'));
   return isLibrary ? 'kubernetes-library.cjs' : '[name].cjs';

@@ -10,7 +10,7 @@ export type Component = {
   readonly type: 'application' | 'library' | 'platform' | 'operating-system';
   readonly name: string;
   readonly version?: string;
-  /** https://github.com/package-url/purl-spec */
+  /** The package URL: https://github.com/package-url/purl-spec */
   readonly purl?: string;
   readonly cpe?: string;
   readonly licenses?: readonly [{ readonly expression: string }];
@@ -44,7 +44,7 @@ export function toSbomText(
   { name, version, license }: { readonly name: string; readonly version: string; readonly license: string },
   components: readonly Component[],
 ): string {
-  // Not pkg:npm, which would name whatever the public registry has under this name.
+  // Do not use pkg:npm, which would refer to whatever package has this name in the public registry.
   const purl = `pkg:generic/${name}@${version}`;
   const component: Component = {
     type: 'application',

@@ -5,7 +5,10 @@ import { relative, resolve } from 'node:path';
 import type { OutputChunk, Plugin } from 'rolldown';
 import { SOURCE_LINES_ENDING, type SourceLines } from '../../cli/launcher/source-lines.ts';
 
-/** Needs `sourcemap: 'hidden'`. Sources are relative to `root`. */
+/**
+ * Returns a plugin that writes the source line tables. It needs `sourcemap: 'hidden'`. Source paths are relative to
+ * `root`.
+ */
 export function sourceLinesFiles(root: string): Plugin {
   return {
     name: 'source-lines-files',

@@ -4,7 +4,11 @@
 export type Choices = {
   /** A whole number in [low, high]. */
   readonly between: (low: number, high: number) => number;
-  /** One of the items. Throws when there is none. */
+  /**
+   * Picks one of the items.
+   *
+   * @throws If the list is empty.
+   */
   readonly pick: <T>(items: readonly T[]) => T;
   /** A string of `length` characters out of `alphabet`. */
   readonly text: (alphabet: string, length: number) => string;

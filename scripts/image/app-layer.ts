@@ -25,7 +25,7 @@ export async function createAppLayer(directory: string, libraries = findSystemLi
   for (const file of ['package.json', 'LICENSE'])
     cpSync(new URL(`../../${file}`, import.meta.url), join(app, file));
   await writeDist(app, { components: describeSystemLibraries(libraries) });
-  // For `docker exec`, which ignores the entry point. The image has no shell to run bin/flyball.
+  // Add a command for `docker exec`, which ignores the entry point. The image has no shell to run bin/flyball.
   const command = join(directory, 'usr/local/bin/flyball');
   mkdirSync(dirname(command), { recursive: true });
   writeFileSync(command, `#!/usr/local/bin/node\nimport('/app/${MAIN}');\n`);

@@ -9,7 +9,7 @@ export type Labels = Readonly<Record<string, string>>;
 
 const ROOT = join(import.meta.dirname, '../..');
 
-/** These labels omit the commit, because several releases share one etcd image. */
+/** The labels of the etcd image. They omit the commit, because several releases share one etcd image. */
 export const ETCD_LABELS = toLabels({
   title: 'etcd',
   description: "etcd for Flyball's chart, built from unmodified sources",

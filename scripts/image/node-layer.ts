@@ -7,7 +7,7 @@ import { describeSources, findSystemLibraries, type SystemLibrary } from './syst
 /** The files of Node for one platform. */
 export type NodeFiles = { readonly program: string; readonly license: string };
 
-/** The copyright files of Debian's packages refer to these for the terms. */
+/** The common licence texts, to which the copyright files of Debian packages refer. */
 const COMMON_LICENSES = ['GPL-3', 'LGPL-2.1'].map((name) => `/usr/share/common-licenses/${name}`);
 
 /** Creates the layer in `directory`, by default from the Node that runs this script. */
@@ -21,14 +21,14 @@ export function createNodeLayer(
   copy(node.license, 'usr/share/doc/node/LICENSE');
   for (const { path, file, owner } of libraries) {
     copy(file, path);
-    // Minimal systems are installed without documentation.
+    // The copyright file may be missing, because minimal systems are installed without documentation.
     if (owner && existsSync(owner.copyrightFile))
       copy(owner.copyrightFile, `usr/share/doc/${owner.name}/copyright`);
   }
   for (const file of COMMON_LICENSES.filter(existsSync)) copy(file, file);
   writeFileSync(join(directory, 'usr/share/doc/sources.txt'), describeSources(libraries));
   mkdirSync(join(directory, 'etc'), { recursive: true });
-  // A new Docker volume takes the mode of the folder that it is mounted on.
+  // Create these folders, because a new Docker volume inherits the mode of its mount point.
   for (const folder of ['tmp', 'var/lib/flyball']) {
     mkdirSync(join(directory, folder), { recursive: true });
     // Set the mode afterwards, because the builder's umask would apply to mkdir.

@@ -26,9 +26,9 @@ export type Image = {
   /** Directories that become layers, later ones on top. */
   readonly layers: readonly string[];
   readonly command: readonly string[];
-  /** UID:GID. */
+  /** The user that the image runs as, in the form UID:GID. */
   readonly user: string;
-  /** Also written as annotations, where registries look for them. */
+  /** The image labels. They are also written as annotations, where registries look for them. */
   readonly labels?: Labels;
 };
 
@@ -56,7 +56,7 @@ export function writeImage(image: Image, file: string): Promise<void> {
   });
 }
 
-/** Docker's classic image store ignores the OCI index, and reads manifest.json. */
+/** Writes manifest.json, which Docker's classic image store reads instead of the OCI index. */
 function addDockerManifest(folder: string, name: string, manifest: Descriptor): void {
   const pathOf = ({ digest }: Descriptor): string => `blobs/${digest.replace(':', '/')}`;
   const { config, layers } = JSON.parse(readFileSync(join(folder, pathOf(manifest)), 'utf8')) as {

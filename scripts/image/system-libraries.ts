@@ -21,7 +21,7 @@ type DebianPackage = Release & {
 };
 
 export type SystemLibrary = {
-  /** Where Node loads it from. */
+  /** The path from which Node loads the library. */
   readonly path: string;
   /** The library's path on the build machine. */
   readonly file: string;
@@ -29,7 +29,7 @@ export type SystemLibrary = {
   readonly owner?: DebianPackage & { readonly copyrightFile: string };
 };
 
-/** For the `--show` of dpkg-query and dpkg-deb. */
+/** The output format for the `--show` option of dpkg-query and dpkg-deb. */
 export const SHOW_FORMAT = `--showformat=${[
   'Package',
   'Version',
@@ -69,8 +69,8 @@ export function findSystemLibraries(): SystemLibrary[] {
 }
 
 /**
- * One component for each library, with its hash. One from a package has that package's name and version, by which
- * scanners find advisories, and the distribution is listed too.
+ * Returns one SBOM component per library, with its hash. A library from a package gets that package's name and version,
+ * by which scanners find advisories. The distribution is listed too.
  */
 export function describeSystemLibraries(files: readonly SystemLibrary[]): Component[] {
   const system = files.some(({ owner }) => owner !== undefined) ? readSystem() : undefined;
@@ -89,7 +89,7 @@ export function describeSystemLibraries(files: readonly SystemLibrary[]): Compon
   return system === undefined ? libraries : [...libraries, { type: 'operating-system', ...system }];
 }
 
-/** Says where to get the source code of these libraries, as their licences require. */
+/** Describes where to get the source code of these libraries, as their licences require. */
 export function describeSources(files: readonly SystemLibrary[]): string {
   const lines = files.map(({ path, owner }) => {
     if (owner === undefined) return `${path}: from the system that built this image`;

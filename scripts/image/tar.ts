@@ -13,7 +13,11 @@ const REPRODUCIBLE = [
   '--hard-dereference',
 ];
 
-/** Writes these `entries` of `directory` to `file`, compressed if its name ends in `gz`. Throws when tar fails. */
+/**
+ * Writes these `entries` of `directory` to `file`, compressed if its name ends in `gz`.
+ *
+ * @throws If tar fails.
+ */
 export function writeTar(file: string, directory: string, entries: readonly string[]): void {
   const compression = file.endsWith('gz') ? ['--use-compress-program=gzip --no-name'] : [];
   execFileSync('tar', [...REPRODUCIBLE, ...compression, '-C', directory, '-cf', file, ...entries]);

@@ -37,7 +37,7 @@ export async function writePlugin(file: string): Promise<void> {
       mainFormat: 'module',
       assets: { version: 'version' },
       output: resolve(file),
-      // NODE_OPTIONS of the user are meant for their own programs.
+      // Ignore the user's NODE_OPTIONS, which are meant for their own programs.
       execArgvExtension: 'none',
       disableExperimentalSEAWarning: true,
     };

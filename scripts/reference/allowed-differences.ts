@@ -1,10 +1,10 @@
 // The allowed differences between running a program directly and under `flyball run`. The differential test of `make
 // clients` fails on any other difference, and docs/reference/errors.md lists these.
 
-/** `pattern` matches the text of a difference: see test/real-agents/differential/differences.ts. */
+/** An allowed difference. `pattern` matches its description: see test/real-agents/differential/differences.ts. */
 export type AllowedDifference = { readonly name: string; readonly pattern: RegExp; readonly reason: string };
 
-/** Matches the beginning of a fact about a model call. */
+/** Matches the start of a recorded observation about a model call. */
 export const MODEL_CALL =
   /^POST \S*(?:\/(?:messages|responses|completions|embeddings|chat|converse|invoke)|:\w+Content)\b\S*|^WebSocket/;
 

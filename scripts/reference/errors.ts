@@ -152,7 +152,7 @@ function renderTexts(): string {
 
 function renderAnswer({ status, headers, body }: HttpResponse): string {
   const head = [`HTTP/1.1 ${status}`, ...headers.map(([name, value]) => `${name}: ${value}`)];
-  // Each innermost object takes one line.
+  // Print each innermost object on one line.
   const json = JSON.stringify(JSON.parse(body), null, 2).replace(/\{[^{}]*\}/g, (object) =>
     object.replace(/\n */g, ' '),
   );

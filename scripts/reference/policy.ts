@@ -95,7 +95,7 @@ function fieldCells(row: Row): string[] {
   return [code(path), typeOf(path, node), preset, node.description ?? ''];
 }
 
-/** A default as a person writes it; '' if there is none, or if the nested fields have their own. */
+/** Formats a default as a user would write it. Returns '' if there is none, or if the nested fields have their own. */
 function defaultOf({ node }: Row): string {
   if (node['x-default'] !== undefined) return node['x-default'];
   if (node.default === undefined || node.properties !== undefined) return '';

@@ -31,7 +31,7 @@ export const ROUTE_SECTIONS: Sections = {
   providers: BUILT_IN_PROVIDERS.flatMap(renderProvider).join('\n\n'),
 };
 
-/** Throws for a provider without routes, or a denial without a reason. */
+/** Renders the routes of one provider. Throws for a provider without routes, or a denial without a reason. */
 function renderProvider(provider: Provider): string[] {
   const known = SDK_ROUTES[provider.name];
   if (known === undefined) throw new Error(`add the routes of ${provider.name} to scripts/sdk-routes.ts`);

@@ -16,7 +16,7 @@ export type SdkResult = {
   readonly requests: number;
   /** How long the SDK waited before it retried: '' if it did not retry, otherwise a `Wait` of test/sdk/play.ts. */
   readonly waited: string;
-  /** Status of the last answer. */
+  /** The status of the last response. */
   readonly status: number;
   /** `served`, or the class of the error that the caller of the SDK sees. */
   readonly ends: string;

@@ -10,7 +10,7 @@ export const TOOL_TYPE_SECTIONS: Sections = {
   'tool-types': table(['API', 'run by the agent', 'by the provider', 'by either'], SDK_TOOL_TYPES.map(toRow)),
 };
 
-/** Throws for a type that is not classified. */
+/** Renders the table row for a set of declared types. Throws for a type that is not classified. */
 function toRow({ name, runnerOf, types }: DeclaredTypes): string[] {
   const declared = unique(types()).sort();
   const classify = (type: string): Runner => {

@@ -1,5 +1,6 @@
-// Node's libraries for any processor, from the Debian archive that this machine uses. So both images have the newest
-// security updates, whatever is installed here. apt checks the archive's signatures, and needs no root for this.
+// Downloads Node's libraries for any architecture from this machine's Debian archive, so that both images have the
+// newest security updates regardless of what is installed here. apt checks the archive's signatures, and does not need
+// root for this.
 
 import { execFileSync } from 'node:child_process';
 import { globSync, mkdirSync, readdirSync, readlinkSync, realpathSync, writeFileSync } from 'node:fs';
@@ -43,7 +44,7 @@ export function fetchDebianLibraries(arch: Architecture, work: string): SystemLi
 function openArchive(arch: Architecture, work: string, root: string): (name: string) => string {
   mkdirSync(join(work, 'lists/partial'), { recursive: true });
   const settings = [
-    // The system's hooks would act on the system's own lists and cache.
+    // Disable the system's apt hooks, which would act on the system's own package lists and cache.
     '#clear APT::Update;',
     '#clear APT::Architectures;',
     `APT::Architecture "${arch}"; APT::Architectures { "${arch}"; };`,

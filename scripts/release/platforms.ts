@@ -24,7 +24,7 @@ const CACHE = join(import.meta.dirname, '../../.cache/node');
 const CHECKSUMS = join(import.meta.dirname, '../../bin/node.sha256');
 
 /**
- * The version of Node that runs this script, for another platform. It is downloaded once.
+ * Returns the files of this script's Node version for another platform, downloading them on first use.
  *
  * @throws Error if the program does not have the recorded checksum
  */
@@ -48,7 +48,11 @@ export function fetchNode({ os, arch }: Platform): NodeFiles {
   return { program, license: join(folder, 'LICENSE') };
 }
 
-/** Throws unless the file has the checksum that is recorded for the package `name`, given as NAME@VERSION. */
+/**
+ * Verifies a file against the checksum recorded for the package `name`, given as NAME@VERSION.
+ *
+ * @throws If they differ.
+ */
 export function verifyNode(name: string, program: string): void {
   const line = `${hash('sha256', readFileSync(program))}  ${name}`;
   if (!readFileSync(CHECKSUMS, 'utf8').split('\n').includes(line))

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { hashFile } from '../image/oci-image.ts';
 
 export type ReleaseBuild = {
-  /** HOST[:PORT][/PATH] */
+  /** The registry, as HOST[:PORT][/PATH]. */
   readonly registry: string;
   /** The folder for the files of the release. */
   readonly out: string;
@@ -16,7 +16,7 @@ export type ReleaseBuild = {
 /** A file of the release that goes to the registry, and its NAME:TAG there. */
 export type Artifact = { readonly file: string; readonly reference: string };
 
-/** A first part without a dot or a port would name an account at Docker Hub. */
+/** Matches a registry address. The first segment needs a dot or a port, or it would name a Docker Hub account. */
 const REGISTRY =
   /^(?:localhost|[a-z\d-]+(?=[.:])(?:\.[a-z\d-]+)*)(?::\d+)?(?:\/[a-z\d]+(?:[._-]+[a-z\d]+)*)*$/;
 

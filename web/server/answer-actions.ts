@@ -16,7 +16,7 @@ import { type Acting, toLate } from './acting.ts';
 import { takeBack } from './budget-actions.ts';
 import { toUndoToken } from './undo-token.ts';
 
-/** An `amount` for several requests is divided equally. */
+/** Approves or denies requests. An `amount` for several requests is divided equally among them. */
 export async function answer(
   acting: Acting,
   id: string,

@@ -12,7 +12,7 @@ type CacheEntry<T> = {
 /** A cached result is reused if it has this `version`, and was started at `notBeforeMs` or later. */
 export type Freshness = { readonly version?: string; readonly nowMs?: number; readonly notBeforeMs?: number };
 
-/** Concurrent requests for a key share one computation. Failures are not cached. */
+/** A cache in which concurrent requests for a key share one computation. Failures are not cached. */
 export class AsyncCache<T> {
   readonly #entries: BoundedMap<CacheEntry<T>>;
   readonly #weigh: (result: T) => number;

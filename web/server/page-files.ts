@@ -16,8 +16,10 @@ const FILES: ReadonlyMap<string, readonly [name: string, type: string]> = new Ma
 const FOLDERS = ['../../dashboard/', '../dashboard/', '../../dist/dashboard/'];
 
 /**
- * `moduleUrl` is the URL of the running module. The returned function resolves to undefined for an unknown path, and
- * rejects if the web UI has not been built.
+ * Creates the loader for static files. `moduleUrl` is the URL of the running module. The loader resolves to undefined
+ * for an unknown path.
+ *
+ * @throws From the loader, if the web UI has not been built.
  */
 export function createPageFiles(moduleUrl: string): (path: string) => Promise<PageReply> | undefined {
   const kept = new AsyncCache<PageReply>(FILES.size);

@@ -19,7 +19,11 @@ export type Body = Readonly<Record<string, unknown>>;
 
 const LATEST_MS = Date.UTC(9999, 0);
 
-/** Throws FORBIDDEN for a namespace that the viewer may not read. */
+/**
+ * Parses the viewer's context from the query.
+ *
+ * @throws Problem (FORBIDDEN) for a namespace that the viewer may not read.
+ */
 export function parseContext({ reads, acts }: Viewer, query: URLSearchParams, wallMs: number): ViewerContext {
   const [namespace, timeZone] = [query.get('namespace') || undefined, query.get('timeZone') || 'UTC'];
   // Temporal also accepts offsets and full timestamps, which would let a day start at any minute.

@@ -39,7 +39,10 @@ export function withTag(reply: PageReply, content = reply.body): PageReply {
   return { ...reply, headers: { ...reply.headers, ...headers } };
 }
 
-/** The ETag excludes the server timestamp `at`, because the browser advances the timestamp it already has. */
+/**
+ * Builds a JSON response for a view. The ETag excludes the server timestamp `at`, because the browser advances the
+ * timestamp that it already has.
+ */
 export function toViewReply(view: object): PageReply {
   return withTag(toJsonReply(view), JSON.stringify({ ...view, at: undefined }));
 }

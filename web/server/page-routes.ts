@@ -31,7 +31,7 @@ import { parseUndoToken } from './undo-token.ts';
 
 const MAX_KEPT_BYTES = 4 * 1_024 * 1_024;
 
-/** `id` is the part of the path after the route's name. */
+/** A request to a route. `id` is the part of the path after the route's name. */
 type RouteRequest = { readonly views: PageViews; readonly id: string; readonly query: URLSearchParams };
 
 const VIEWS = new Map<string, (context: ViewerContext, asked: RouteRequest) => Promise<object>>([
@@ -66,7 +66,11 @@ export class PageRoutes {
     this.#views = new PageViews(parts.source, parts.clock);
   }
 
-  /** `path` is the part after /v1/page/. Rejects with a Problem. */
+  /**
+   * Handles an API request. `path` is the part after /v1/page/.
+   *
+   * @throws Problem on failure.
+   */
   async reply(request: IncomingMessage, path: string, query: URLSearchParams): Promise<PageReply> {
     const { access, clock } = this.#parts;
     const [, route = '', id = ''] = /^([^/]*\/?)(.*)$/.exec(path) ?? [];
@@ -160,8 +164,8 @@ async function undo(acting: Acting, body: Body): Promise<ActionReply> {
 // cookies.
 
 /**
- * Throws a Problem (FORBIDDEN) if a browser reports that another origin sent the request. Non-browser clients send
- * neither header.
+ * Checks the origin of a request. Non-browser clients send neither Origin nor Sec-Fetch-Site. Throws a Problem
+ * (FORBIDDEN) if a browser reports that another origin sent the request.
  */
 function checkOrigin({ headers }: IncomingMessage): void {
   const { origin, 'sec-fetch-site': site } = headers;

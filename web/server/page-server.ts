@@ -20,7 +20,7 @@ const MAX_CONNECTIONS = 1_024;
 
 export type PageServerOptions = {
   readonly host: string;
-  /** 0 lets the system choose a free port. */
+  /** The port to listen on. 0 picks a free port. */
   readonly port: number;
   readonly source: PageSource;
   readonly access: PageAccess;
@@ -35,7 +35,9 @@ export interface PageServer {
 }
 
 /**
- * Resolves once the server is listening. Rejects with a Problem (UNAVAILABLE) if the address is in use or not local.
+ * Starts the server, and resolves once it is listening.
+ *
+ * @throws Problem (UNAVAILABLE) if the address is in use or not local.
  */
 export async function createPageServer(options: PageServerOptions): Promise<PageServer> {
   const { host, log } = options;

@@ -45,7 +45,11 @@ export function keyOfContext({ reads, acts, shown, timeZone }: ViewerContext): s
   return [...[reads, acts, shown].map(keyOfReach), timeZone].join('\n');
 }
 
-/** Builds and caches views. Methods reject with a Problem on failure. */
+/**
+ * Builds and caches views.
+ *
+ * @throws Problem (as a rejection) from any method that fails.
+ */
 export class PageViews {
   readonly #source: PageSource;
   readonly #clock: Clock;
@@ -100,7 +104,7 @@ export class PageViews {
     return toRows(tallies, query, scene);
   }
 
-  /** The name must identify one agent among the shown namespaces. */
+  /** Returns the view of one agent. The name must identify exactly one agent among the shown namespaces. */
   async agent(context: ViewerContext, name: string): Promise<AgentReply> {
     const [scene, days, past] = await Promise.all([
       this.scene(context),

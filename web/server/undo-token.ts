@@ -8,7 +8,7 @@ import type { BucketName } from '../../core/key/durable-use.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 
 export type UndoToken =
-  /** `id` identifies a target. `second` is the stored time at which it was stopped or resumed. */
+  /** Undoes a stop or resume. `id` identifies its target, and `second` is the stored time of the action. */
   | { readonly of: 'stop' | 'resume'; readonly id: string; readonly second: number }
   | { readonly of: 'extra'; readonly id: string; readonly bucket: BucketName }
   | { readonly of: 'answers'; readonly ids: readonly string[] };
@@ -17,7 +17,11 @@ export function toUndoToken(undo: UndoToken): string {
   return Buffer.from(JSON.stringify(undo)).toString('base64url');
 }
 
-/** Parses an undo token. Throws a Problem (INVALID) if it is malformed. */
+/**
+ * Parses an undo token.
+ *
+ * @throws Problem (INVALID) if it is malformed.
+ */
 export function parseUndoToken(token: unknown): UndoToken {
   const data = decode(token);
   const { of, id, second, ids } = data;

@@ -1,4 +1,4 @@
-// Envoy: two instances that ask one rate limit service (envoyproxy/ratelimit), which counts in Redis.
+// Envoy: two instances that share one rate limit service (envoyproxy/ratelimit), which keeps its counters in Redis.
 
 import { join } from 'node:path';
 import { writeConfiguration } from '../configuration.ts';
@@ -56,7 +56,7 @@ async function proxy(name: string, { folder, providerUrl }: Site, servicePort: n
   return {
     name,
     program: installedPath('envoy', 'envoy/_bin/envoy'),
-    // One worker, as the others have.
+    // Use one worker, like the other gateways.
     words: ['--config-path', config, '--concurrency', '1', '--disable-hot-restart', '--log-level', 'warn'],
     port,
     baseUrl: () => `http://127.0.0.1:${port}/v1`,

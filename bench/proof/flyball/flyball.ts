@@ -8,7 +8,9 @@ import { type Deployment, type Gateway, INSTANCES, type Instance, type Site } fr
 import { newPort } from '../ports.ts';
 import { type Command, outputOf } from '../program.ts';
 
-/** Their guarantees are documented in docs/project/performance.md#simulations. */
+/**
+ * The Flyball configurations under test. Their guarantees are documented in docs/project/performance.md#simulations.
+ */
 export const FLYBALLS: readonly Gateway[] = [
   { id: 'flyball', name: 'Flyball', promisedCalls: 3.5, versions, deploy: (site) => deploy(site, 'Learned') },
   {
@@ -53,7 +55,7 @@ async function deploy(site: Site, reserve: 'Learned' | 'Strict'): Promise<Deploy
   return { shared: [etcd, control], instances };
 }
 
-/** Like the Redis of the peers, it does not wait for the disk. */
+/** Returns the etcd command. Like the other gateways' Redis, this etcd does not sync writes to disk. */
 function etcdCommand(port: number): Command {
   const url = `http://127.0.0.1:${port}`;
   const words = [

@@ -37,7 +37,7 @@ function ofCodex(env: NodeJS.ProcessEnv): CheckFinding[] {
     : [];
 }
 
-/** Claude Code is a native program, so only its HTTPS is captured. */
+/** Checks Claude Code's settings. It is a native program, so only its HTTPS traffic can be captured. */
 function ofClaudeCode(env: NodeJS.ProcessEnv): CheckFinding[] {
   return findOwnAddresses(readEnvFiles(['claude'], env), { env })
     .filter(({ file, url }) => file?.endsWith('.json') && url?.protocol !== 'https:')

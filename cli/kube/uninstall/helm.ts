@@ -7,7 +7,11 @@ import type { Kubectl } from '../kubectl.ts';
 
 const MAX_MESSAGE = 1_024;
 
-/** Resolves to the output of helm. Rejects with a Problem (UNAVAILABLE) that includes its error message. */
+/**
+ * Runs helm, and resolves to its output.
+ *
+ * @throws Problem (UNAVAILABLE) with helm's error message if it fails.
+ */
 export function runHelm({ select }: Kubectl, ...words: readonly string[]): Promise<string> {
   const where = select.map((word, at) => (at % 2 === 0 && word === '--context' ? '--kube-context' : word));
   return new Promise((resolve, reject) => {

@@ -54,15 +54,24 @@ export type RemovalPlan = {
   readonly installation: { readonly namespace: string; readonly release: string | undefined } | undefined;
 };
 
-/** The labels to remove. The first would deny pods without a sidecar. Opt-out labels stay, for a later installation. */
+/**
+ * The labels to remove. `flyball.dev/enforce` would reject pods without a sidecar. Opt-out labels are kept for a later
+ * installation.
+ */
 const LABELS: LabelSet = { 'flyball.dev/enforce': 'true', [POD_KEYS.injectLabel.key]: 'enabled' };
 
-/** Without a sidecar, the containers of a pod with one of these annotations lack a key or an address. */
+/**
+ * Annotations that make a pod depend on its sidecar: without it, the containers would lack an API key or an address.
+ */
 const NEEDS_SIDECAR = [POD_KEYS.providerKeys.key, POD_KEYS.upstreams.key];
 
 type Fate = Pick<Restart, 'way'> | { readonly why: string };
 
-/** Throws a Problem (CONFLICT) if there are several installations. */
+/**
+ * Plans the removal.
+ *
+ * @throws Problem (CONFLICT) if there are several installations.
+ */
 export function planRemoval(survey: RemovalSurvey): RemovalPlan {
   const { namespaces, controllers, webhookConfigurations, policies } = survey;
   const byName = new Map(

@@ -15,7 +15,7 @@ import { runHelm } from './helm.ts';
 import type { RemovalPlan, Restart } from './removal-plan.ts';
 import { findStalePolicies, WEBHOOK_TYPE } from './removal-survey.ts';
 
-/** `run` rejects with a Problem. A completed step does not appear in later plans. */
+/** One step of a removal. `run` rejects with a Problem on failure. A completed step does not appear in later plans. */
 export type RemovalStep = { readonly words: string; run(): Promise<unknown> };
 
 /** Maximum concurrent kubectl processes. */

@@ -18,7 +18,11 @@ const CONTROLLERS = [
   'replicationcontrollers',
 ];
 
-/** Reads the relevant resources. Rejects with a Problem if kubectl fails. */
+/**
+ * Reads the relevant resources.
+ *
+ * @throws Problem if kubectl fails.
+ */
 export async function surveyCluster(kubectl: Kubectl): Promise<RemovalSurvey> {
   const [namespaces, pods, controllers, webhookConfigurations, policies] = await Promise.all([
     kubectl.list<LabelledResource>(['namespaces']),

@@ -21,7 +21,7 @@ export const claudeCode: ClientSetup = ({ terminal, clientLimits }) => ({
   },
 });
 
-/** The error if the mode lacks an API key or token; otherwise undefined. */
+/** Returns an error message if `--client-limits` is used without an API key or token; otherwise undefined. */
 export function clientLimitsProblem(env: NodeJS.ProcessEnv): string | undefined {
   return env.ANTHROPIC_API_KEY || env.ANTHROPIC_AUTH_TOKEN
     ? undefined

@@ -23,7 +23,7 @@ export type RunningSidecar = {
   /** The value of FLYBALL_URL. */
   readonly url: string;
   readonly capture: CommandCapture['mode'];
-  /** Whether the command keeps this base URL, because its calls there are captured. */
+  /** Whether to leave this base URL unchanged for the command, because calls to it are captured. */
   keeps(url: URL): boolean;
 };
 

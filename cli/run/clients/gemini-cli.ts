@@ -23,7 +23,7 @@ export const geminiCli: ClientSetup = ({ terminal: { env: own, err }, isCaptured
   apply: ({ words, env }) => {
     if (own[URL_VARIABLE] || !env[URL_VARIABLE] || hasSignIn(own, process.cwd())) return { words, env };
     if (findAgent(words) === GEMINI_CLI) {
-      // It runs in Node, so the hooks capture its calls with an API key.
+      // Gemini CLI runs on Node, so the hooks capture the calls that it makes with an API key.
       if (!isCaptured || !own.GEMINI_API_KEY)
         err(`flyball run: Gemini CLI is not governed: ${GEMINI_CLI.lead}\n`);
       return { words, env: { ...env, [URL_VARIABLE]: undefined } };
@@ -44,7 +44,10 @@ export function hasSignIn(env: NodeJS.ProcessEnv, folder: string): boolean {
   );
 }
 
-/** Uses a pattern, because the settings are JSON with comments. */
+/**
+ * Whether the settings file selects a sign-in method. Uses a regular expression, because the file is JSON with
+ * comments.
+ */
 function namesSignIn(file: string): boolean {
   return /"selectedType"\s*:\s*"/.test(readText(file));
 }

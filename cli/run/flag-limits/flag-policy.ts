@@ -8,7 +8,9 @@ import type { PolicyFile } from '../../policy/policy-yaml.ts';
 import { callRateRule, deniedToolRules, localTimeZone } from '../../policy/starter-rules.ts';
 import { LIMIT_FLAGS } from './flags.ts';
 
-/** Saved usage is found by the names of the policy and its limits, so they must never change. */
+/**
+ * The name of the generated policy. Saved usage is keyed by policy and limit names, so these names must never change.
+ */
 const POLICY_NAME = 'command-line';
 
 const MAX_PROBLEM = 1_024;

@@ -12,7 +12,7 @@ const BUDGETS: SettingParser<Budgets> = {
   form: 'DOLLARS[/day]',
   hint: BUDGET_HINT,
   secret: false,
-  // A decimal comma must be an error, not two budgets.
+  // Do not split on commas, so that a decimal comma is an error instead of two budgets.
   separator: '\n',
   parse: (text) => {
     const value: { run?: string; day?: string } = {};

@@ -51,7 +51,7 @@ const HOST_NAME = /^[\w.-]{1,253}$/;
 export class ContactedHosts implements HostObserver {
   readonly #bypasses = new Map<string, ContactedHost>();
   readonly #others = new Map<string, ContactedHost>();
-  /** The keys are `PID ADDRESS`. */
+  /** The addresses that the hooks have reported, keyed by `PID ADDRESS`. */
   readonly #reported = new BoundedMap<true>(MAX_ADDRESSES);
   /** Upstream names, by address. */
   readonly #named: ReadonlyMap<string, string>;
@@ -85,7 +85,7 @@ export class ContactedHosts implements HostObserver {
     const { port } = sighting;
     if (!isValidAddress(host, port)) return;
     const key = formatEndpoint({ address: host, port });
-    // Most sightings repeat an earlier one, and the search for a provider is not cheap.
+    // Return early for a known host: most reports are repeats, and the provider lookup is expensive.
     if (this.#others.has(key) && !sighting.posted && !sighting.bypass) return;
     const program = sighting.program && toPrintable(sighting.program, MAX_PROGRAM_LENGTH);
     const bypass = findBypass({ ...sighting, host }) ?? this.#findUpstreamBypass(key, sighting);

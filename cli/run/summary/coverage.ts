@@ -5,7 +5,7 @@ import { formatEndpoint } from '../../../sidecar/observe/bypass/endpoint.ts';
 import { sumUsage, type UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
 import type { ContactedHost, HostLists } from './contacted-hosts.ts';
 
-/** These are fields of the JSON summary. */
+/** What was and was not governed in a run. These are fields of the JSON summary. */
 export type Coverage = HostLists & {
   /** The calls that were allowed or denied. */
   readonly governedCalls: number;
@@ -16,7 +16,10 @@ export type Coverage = HostLists & {
 /** Maximum number of names per line. */
 const MAX_NAMES = 20;
 
-/** A request with a wrong path is denied before its upstream is known, so it does not count. */
+/**
+ * Counts the governed calls. A request with an invalid path is denied before its upstream is known, so it does not
+ * count.
+ */
 export function countGovernedCalls(usage: readonly UsageRow[]): number {
   const { admitted, refused } = sumUsage(
     usage.filter((row) => !row.fromModel && (row.admitted > 0 || row.upstream !== UNKNOWN)),
@@ -51,7 +54,7 @@ export function findCoverageFailure({ governedCalls, bypasses }: Coverage): stri
   return governedCalls === 0 ? 'no call was governed' : undefined;
 }
 
-/** For example `github.com`, or `203.0.113.7 (openai, from curl)`. */
+/** Formats a host, such as `github.com` or `203.0.113.7 (openai, from curl)`. */
 function labelOf({ host, port, upstream, program }: ContactedHost): string {
   const details = [upstream, program && `from ${program}`].filter(Boolean).join(', ');
   const address = port === 443 ? host : formatEndpoint({ address: host, port });

@@ -8,7 +8,7 @@ import { counted, type ReportBlock, toCount, toMarkdown } from '../../terminal/r
 import { toUsageTable } from '../../terminal/usage-table.ts';
 
 type EndedJob = {
-  /** The usage of the run, or undefined if the joined sidecar is gone. */
+  /** The usage of the run, or undefined if the joined sidecar is no longer reachable. */
   readonly usage: readonly UsageRow[] | undefined;
   /** The lines that the terminal shows below the table. */
   readonly remarks: string;
@@ -25,7 +25,7 @@ export function appendJobSummary(job: EndedJob, { env, err }: Pick<Terminal, 'en
   }
 }
 
-/** Begins with an empty line, which ends the paragraph or table that the command may have written. */
+/** Renders the summary. It begins with an empty line, to end any paragraph or table that the command has written. */
 export function renderJobSummary({ usage, remarks }: EndedJob): string {
   const { shape, cells, notes } = toUsageTable(usage ?? []);
   const lines = [...notes, ...remarks.split('\n').filter((line) => line !== '')];

@@ -88,7 +88,7 @@ function isArguments(param: unknown): param is object {
   return Object.prototype.toString.call(param) === '[object Object]';
 }
 
-/** Agent frameworks pass their signal in an object after the arguments. */
+/** Finds an abort signal in the parameters. Agent frameworks pass it in an object after the tool's arguments. */
 function findSignal(params: readonly unknown[]): AbortSignal | undefined {
   return params
     .flatMap((param) => [param, Object(param).signal, Object(param).abortSignal])

@@ -18,16 +18,21 @@ export type Reply = {
   close(): void;
 };
 
-/** Sidecar responses are at most 2 KiB. */
+/** The maximum response length. Actual sidecar responses are at most 2 KiB. */
 const MAX_BODY_LENGTH = 65_536;
 
-/** Sends a POST request. Rejects if no complete response arrives. Throws synchronously if a header is invalid. */
+/**
+ * Sends a POST request.
+ *
+ * @throws Synchronously if a header is invalid, and as a rejection if no complete response arrives.
+ */
 export function post(url: string, { headers, body, timeoutMs, signal }: PostOptions): Promise<Reply> {
   const allHeaders = { 'content-type': 'application/json', ...headers };
   const sent = request(url, { method: 'POST', headers: allHeaders, agent: false });
   const close = (): void => void sent.destroy();
   const timer = setTimeout(() => sent.destroy(new Error(`no reply within ${timeoutMs} ms`)), timeoutMs);
-  // Not the option `signal` of `request`: that would also end the reservation while its function still runs.
+  // Do not use the `signal` option of `request`: it would also end the reservation while the wrapped function is still
+  // running.
   signal?.addEventListener('abort', close);
   return new Promise<Reply>((resolve, reject) => {
     sent.on('error', reject).on('response', (response) => {

@@ -41,7 +41,11 @@ const MIN_REPLY_MS = 5_000;
 /** The maximum duration of a single request or timer. Longer waits are split into several. */
 const MAX_STEP_MS = 3_600_000;
 
-/** Resolves when the call is allowed. Rejects with a DeniedError, or with the signal's abort reason. */
+/**
+ * Reserves a call, and resolves when it is allowed.
+ *
+ * @throws DeniedError if the call is denied, or the signal's abort reason if it is aborted.
+ */
 export async function reserve(sidecarUrl: string, tool: string, options: CallOptions): Promise<Settle> {
   const { timeoutMs = DEFAULT_TIMEOUT_MS, signal, userToken } = options;
   if (!(timeoutMs >= 0)) throw new RangeError('timeoutMs must be a number of at least 0');

@@ -32,7 +32,7 @@ function toEntry(role: unknown, { functionCall, functionResponse, thought, text 
   return { kind: role === 'model' ? 'text' : 'user', text: stringOf(text) };
 }
 
-/** Calls have no id, so their order alone tells which result belongs to which. */
+/** Checks the function results. Calls have no id, so results are matched to calls by order. */
 function* checkResults(turns: readonly Turn[]): Generator<string> {
   for (let at = 0; at <= turns.length; at += 1) {
     const calls = namesIn(turns[at - 1], 'functionCall');

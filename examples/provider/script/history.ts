@@ -11,7 +11,7 @@ export type History = Omit<Conversation, 'api'> & { readonly problems: readonly 
 export type Origin = {
   readonly output: Output;
   readonly answer: readonly Output[];
-  /** See `prefixOf`. Undefined unless prefixes are checked. */
+  /** The digest from `prefixOf`, or undefined if prefixes are not checked. */
   readonly prefix?: string | undefined;
 };
 

@@ -47,7 +47,7 @@ export class ResponsesHistories {
     };
   }
 
-  /** Keeps the response to a request; with `store: false` no later request can refer to it. */
+  /** Records the response to a request. With `store: false`, later requests cannot refer to it. */
   add(body: Fields, { number, outputs }: Generation): void {
     const isStored = body.store !== false;
     const items = outputs.map((output) => toOutputItem(output, 'completed'));

@@ -7,13 +7,13 @@ export type Api = 'anthropic' | 'chat' | 'responses' | 'gemini';
 export type ToolCall = {
   readonly kind: 'call';
   readonly name: string;
-  /** A string is the input of a custom tool, which only OpenAI's APIs have. */
+  /** The tool's arguments. A string is the input of a custom tool, which only OpenAI's APIs support. */
   readonly args: Fields | string;
-  /** The group of tools that it belongs to; only in Responses. */
+  /** The tool's namespace. Only the Responses API has namespaces. */
   readonly namespace?: string;
 };
 
-/** One part of a response. Chat completions have no thinking and leave it out. */
+/** One part of a response. Chat completions omit thinking blocks. */
 export type Block = { readonly kind: 'text' | 'thinking'; readonly text: string } | ToolCall;
 
 /** One history entry: model output, user input, or a tool result. */
@@ -25,11 +25,11 @@ export type Conversation = {
   readonly tools: readonly string[];
   /** The tool that the request tells the model to call. */
   readonly forcedTool: string | undefined;
-  /** In order, including what the request only refers to. */
+  /** The history entries in order, including stored entries that the request only refers to. */
   readonly entries: readonly Entry[];
 };
 
-/** Called once for each valid request. */
+/** Chooses the model's response to a conversation. Called once for each valid request. */
 export type Script = (conversation: Conversation) => readonly Block[];
 
 export function say(text: string): Block {
@@ -44,7 +44,7 @@ export function call(name: string, args: ToolCall['args']): ToolCall {
   return { kind: 'call', name, args };
 }
 
-/** Gives these responses, one for each request, and then repeats the last. */
+/** Creates a script that returns these responses in order, one per request, and then repeats the last. */
 export function inTurn(...answers: readonly (readonly Block[])[]): Script {
   let requests = 0;
   return () => {

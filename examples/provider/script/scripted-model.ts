@@ -1,4 +1,4 @@
-// A model that answers from a script, rejects the histories that real providers reject, and records every exchange.
+// A model that responds from a script, rejects the histories that real providers reject, and records every exchange.
 
 import { type Fields, parseFields } from '../fields.ts';
 import { type Generation, withOutputs } from '../generation.ts';
@@ -23,7 +23,9 @@ export type RecordedExchange = {
   readonly problems: readonly string[];
 };
 
-/** Keeps every exchange in memory, so use it for tests and demos, not for load. */
+/**
+ * A model that follows a script. It keeps every exchange in memory, so use it for tests and demos, not for load tests.
+ */
 export class ScriptedModel implements Model {
   readonly exchanges: RecordedExchange[] = [];
   readonly #origins = new Map<string, Origin>();
@@ -77,7 +79,7 @@ export class ScriptedModel implements Model {
   }
 }
 
-/** White space as real providers send it. A proxy that parses a response and writes it again then changes its bytes. */
+/** Adds the white space that real providers send, so that tests can detect a proxy that re-serializes a response. */
 function withWhiteSpace(body: ReplyBody, api: Api): ReplyBody {
   const indent = (json: unknown): string => JSON.stringify(json, null, 2);
   const pad = (json: unknown): string => `${JSON.stringify(json).slice(0, -1)} }`;

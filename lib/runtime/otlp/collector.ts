@@ -17,7 +17,7 @@ import { Problem } from '../problem.ts';
 import { readTextFileSync } from '../text-file.ts';
 import { within } from '../within.ts';
 
-/** Short, because an exporter's retry timers keep the process alive for this long. */
+/** The default timeout. It is short, because an exporter's retry timers keep the process alive for this long. */
 const USUAL_TIMEOUT_MS = 2_000;
 const MAX_TIMEOUT_MS = 60_000;
 const MIN_MS = 100;
@@ -26,7 +26,7 @@ const INSTANCE_ID = randomUUID();
 
 export type Signal = 'traces' | 'metrics';
 
-/** Resolves to whether the collector accepted the data; never rejects. */
+/** Sends data to the collector, and resolves to whether it was accepted. Never rejects. */
 export type SendToCollector<Data> = (data: Data) => Promise<boolean>;
 
 type Exporter<Data> = { export(data: Data, done: (result: ExportResult) => void): void };
@@ -63,8 +63,9 @@ export class Collector {
   }
 
   /**
-   * Creates a sender, which logs only the first of consecutive failures. Throws a Problem (INVALID) if a certificate or
-   * key cannot be read.
+   * Creates a sender, which logs only the first of consecutive failures.
+   *
+   * @throws Problem (INVALID) if a certificate or key cannot be read.
    */
   open<Data>(signal: Signal, Exporter: ExporterClass<Data>): SendToCollector<Data> {
     const url = `${this.#endpoint.href.replace(/\/+$/, '')}/v1/${signal}`;
@@ -93,7 +94,8 @@ export class Collector {
           },
         );
       wasTaken = isTaken;
-      // An HTTP agent chooses once whether to use the proxy, and the collector's name may not have resolved then.
+      // Recreate the exporter after a failure: its HTTP agent decides only once whether to use the proxy, and the
+      // collector's name may not have resolved at that time.
       if (!isTaken) exporter = createExporter();
       return isTaken;
     };

@@ -34,7 +34,7 @@ export type ConnectOptions = {
 };
 
 export type OutboundRequest = ConnectOptions & {
-  /** Default: GET. */
+  /** The HTTP method. Defaults to GET. */
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string;
@@ -117,7 +117,11 @@ export async function createAgent(
   return agent;
 }
 
-/** Reads a stream into one buffer. Rejects if it has more than `maxBytes`. */
+/**
+ * Reads a stream into one buffer.
+ *
+ * @throws If it has more than `maxBytes`.
+ */
 export async function collect(stream: AsyncIterable<Buffer>, maxBytes: number): Promise<Buffer> {
   const chunks: Buffer[] = [];
   let length = 0;
@@ -136,14 +140,17 @@ async function chooseProxy(
   { isProxyOnly }: ConnectOptions,
 ): Promise<URL | undefined> {
   const mayBypass = !isTls && !isProxyOnly;
-  // Plain HTTP is accepted for secrets only because it stays on this machine.
+  // Never proxy a loopback host: secrets may be sent there over plain HTTP only because they stay on this machine.
   if (mayBypass && isLoopback(to.host)) return undefined;
   const proxy = proxyFor(egress.proxy, to, !isTls);
   if (proxy === undefined || !mayBypass) return proxy;
   return (await within(LOOKUP_MS, isPrivate(to.host))) ? undefined : proxy;
 }
 
-/** Rejects with the proxy's error if neither the proxy nor a private address works. */
+/**
+ * Connects through the proxy, or directly if the host has a private address. Rejects with the proxy's error if both
+ * fail.
+ */
 async function connectThrough(
   proxy: URL,
   to: HostAndPort,
@@ -189,7 +196,7 @@ async function isPrivate(host: string): Promise<boolean> {
   return networks.check(found.address, found.family === 4 ? 'ipv4' : 'ipv6');
 }
 
-/** `signal` has no effect once the socket has connected. */
+/** Connects without a proxy. `signal` has no effect once the socket has connected. */
 function connectDirectly(to: HostAndPort, signal: AbortSignal): Promise<Socket> {
   signal.throwIfAborted();
   return new Promise((resolve, reject) => {

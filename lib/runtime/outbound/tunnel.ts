@@ -46,7 +46,7 @@ export async function openTunnel(
   }
 }
 
-/** RFC 9110, section 9.3.6. */
+/** Requests a tunnel with HTTP CONNECT (RFC 9110, section 9.3.6). */
 async function askHttpProxy(socket: Socket, proxy: URL, { host, port }: HostAndPort): Promise<void> {
   const path = `${isIPv6(host) ? `[${host}]` : host}:${port}`;
   const login = Buffer.from(decode(`${proxy.username}:${proxy.password}`)).toString('base64');
@@ -70,7 +70,7 @@ const WITH_PASSWORD = 2;
 const CONNECT = 1;
 const ADDRESS_TYPE = { ipv4: 1, name: 3, ipv6: 4 } as const;
 
-/** RFC 1928, and RFC 1929 for the password. The proxy resolves the name. */
+/** Requests a SOCKS5 tunnel (RFC 1928, and RFC 1929 for the password). The proxy resolves the host name. */
 async function askSocksProxy(socket: Socket, proxy: URL, { host, port }: HostAndPort): Promise<void> {
   const sized = (text: string): number[] => [Buffer.byteLength(text), ...Buffer.from(text)];
   const methods = proxy.username === '' ? [NO_LOGIN] : [NO_LOGIN, WITH_PASSWORD];
@@ -85,7 +85,7 @@ async function askSocksProxy(socket: Socket, proxy: URL, { host, port }: HostAnd
   socket.write(Buffer.from([SOCKS_VERSION, CONNECT, 0, ...address]));
   const [, status, , type, first = 0] = await read(socket, 5);
   if (status !== 0) throw new TunnelError(`Proxy did not connect (SOCKS status ${status})`);
-  // The rest of the proxy's own address, and its port.
+  // Skip the rest of the proxy's bound address, and its port.
   await read(socket, (type === ADDRESS_TYPE.name ? first : type === ADDRESS_TYPE.ipv6 ? 15 : 3) + 2);
 }
 

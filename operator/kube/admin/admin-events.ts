@@ -1,6 +1,6 @@
-// Records stops, approvals and changes of budgets as Kubernetes events of their namespace.
+// Records stops, approvals and budget changes as Kubernetes events in their namespace.
 //
-// Many people may read events. So they name no user, session, claim or tag, and no argument of a call.
+// Events are widely readable, so they never include a user, session, claim, tag or call argument.
 
 import type { Approval } from '../../../core/approvals/approval.ts';
 import { partsOfRule } from '../../../core/budgets/budget-name.ts';
@@ -15,13 +15,14 @@ import type { AdminEvent } from '../../../lib/admin/admin-event.ts';
 import { toPrintable } from '../../../lib/runtime/printable.ts';
 import { type Events, type EventText, isPersonal } from '../api/events.ts';
 
-/** `namespace` is undefined if the event affects several namespaces. */
+/** An event and its namespace, which is undefined if the event affects several namespaces. */
 type PlacedEvent = EventText & { readonly namespace: string | undefined };
 
 const MAX_MESSAGE = 1_024;
 
 /**
- * Events that affect several namespaces go to `ownNamespace` rather than `default`, which a team might be able to read.
+ * Records an admin event. Events that affect several namespaces go to `ownNamespace` rather than `default`, which a
+ * team might be able to read.
  */
 export function recordAdminEvent(
   events: Pick<Events, 'record' | 'write'>,
@@ -29,7 +30,7 @@ export function recordAdminEvent(
   event: AdminEvent,
 ): void {
   const { namespace = ownNamespace, message, ...text } = describe(event);
-  // The API server keeps an event outside `default` only if its object names that namespace.
+  // The API server accepts an event outside `default` only if its object is in that namespace.
   const object = { apiVersion: 'v1', kind: 'Namespace', namespace, name: namespace };
   // Agents create approval requests, so those events are subject to the flood limit.
   const isOfAgent = event.kind === 'approval' && event.approval.state === 'open';

@@ -9,7 +9,10 @@ export const ADMIN_REQUEST = { apiVersion: API_VERSION, kind: 'AdminRequest' } a
 export const ADMIN_REQUEST_PLURAL = 'adminrequests';
 export const ADMIN_REQUEST_TYPE = `${ADMIN_REQUEST_PLURAL}.${GROUP}`;
 
-/** Users may get requests but not list them, so only the author knows the name. Its random part keeps the reply secret. */
+/**
+ * Matches the name of an AdminRequest. Users may get requests but not list them, so the name's random part keeps the
+ * reply secret from everyone but the author.
+ */
 export const ADMIN_REQUEST_NAME = /^[a-z]{1,30}-[0-9a-f]{32}$/;
 
 export type AdminRequestSpec = {
@@ -19,7 +22,7 @@ export type AdminRequestSpec = {
   readonly namespace?: string | undefined;
 };
 
-/** `reply` is the route's JSON, in gzip and Base64. */
+/** The status of an AdminRequest. `reply` is the route's JSON, gzipped and base64-encoded. */
 export type AdminRequestStatus =
   | { readonly reply: string }
   | { readonly code: ProblemCode; readonly message: string };

@@ -63,7 +63,7 @@ const KEPT_MS = 60_000;
 const SWEEP_PAGE = 16;
 
 export class AdminRequests {
-  /** Set once the replica has started. */
+  /** The replica's admin interface. It is undefined until the replica has started. */
   admin: ReplicaAdmin | undefined;
   readonly #parts: AdminRequestsParts;
   readonly #rights: UserRights;
@@ -101,7 +101,11 @@ export class AdminRequests {
     }
   }
 
-  /** Deletes old objects, whichever replica served them. Rejects if an API request fails. */
+  /**
+   * Deletes old objects, whichever replica served them.
+   *
+   * @throws If an API request fails.
+   */
   async sweep(): Promise<void> {
     const { client, clock } = this.#parts;
     let next = '';
@@ -134,7 +138,7 @@ export class AdminRequests {
   async #serve(claim: Claim, admin: ReplicaAdmin): Promise<void> {
     const stored = await this.#findStored(claim);
     if (stored === undefined) return;
-    // Charge only now, or a forged call could use up the allowance of another user.
+    // Charge the quota only after verification, or a forged call could exhaust another user's quota.
     const { username } = claim.user;
     this.#allowance.charge(username, REQUEST_BYTES);
     const status = await carryOut(claim.path, admin).catch((error: unknown) => this.#toFailure(error));
@@ -153,7 +157,9 @@ export class AdminRequests {
     return undefined;
   }
 
-  /** A consistent read: the invariant does not hold with a cache. */
+  /**
+   * Reads the object directly from the API server. The invariant at the top of this file would not hold with a cache.
+   */
   #read(name: string): Promise<Resource | undefined> {
     return this.#parts.client.send({ method: 'GET', path: `${PATH}/${name}` }).catch(undefinedIfAbsent);
   }
@@ -165,7 +171,7 @@ export class AdminRequests {
   }
 }
 
-/** Throws a Problem (INVALID, FORBIDDEN). */
+/** Parses the unverified request in a webhook call. Throws a Problem (INVALID, FORBIDDEN). */
 function readClaim({ object, userInfo }: Review): Claim {
   const { metadata, spec } = mapOf(object);
   const [{ name, uid }, { path, namespace }] = [mapOf(metadata), mapOf(spec)];
@@ -175,7 +181,7 @@ function readClaim({ object, userInfo }: Review): Claim {
     throw new Problem('INVALID', 'this is no request of kubectl flyball: use its commands');
   if (JSON.stringify(object).length > REQUEST_BYTES)
     throw new Problem('INVALID', `a request has at most ${REQUEST_BYTES} bytes`);
-  // No sweep could delete the object, and so no uninstall could delete its CRD.
+  // Reject finalizers: they would keep sweeps from deleting the object, and an uninstall from deleting its CRD.
   if (listOf(mapOf(metadata).finalizers).length > 0)
     throw new Problem('INVALID', 'a request may have no finalizers: remove them');
   if (isPod(user))

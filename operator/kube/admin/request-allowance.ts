@@ -29,7 +29,10 @@ export class RequestAllowance {
   }
 }
 
-/** The service accounts of a namespace count as one user, because its admin can create any number. */
+/**
+ * Returns the quota key of a user. All service accounts of a namespace share one key, because the namespace's admin can
+ * create any number of them.
+ */
 function toKey(username: string): string {
   return /^system:serviceaccount:[^:]+/.exec(username)?.[0] ?? username;
 }

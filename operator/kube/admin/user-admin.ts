@@ -21,7 +21,12 @@ import { toPrintable } from '../../../lib/runtime/printable.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
 import type { Viewer } from '../../../web/server/access.ts';
 
-/** Methods also reject with a Problem (FORBIDDEN, INVALID, CONFLICT, EXHAUSTED) that says what to do. */
+/**
+ * Restricts `whole` to a user's permissions.
+ *
+ * @throws Problem (FORBIDDEN, INVALID, CONFLICT, EXHAUSTED) from any method, in addition to the errors of `whole`. The
+ * message includes the fix.
+ */
 export function userAdmin(whole: ReplicaAdmin, user: Viewer, clock: Pick<Clock, 'wallMs'>): ReplicaAdmin {
   const { name: by, reads, acts } = user;
   const admin = shownAdmin(whole, { reads, shown: reads });
@@ -59,8 +64,8 @@ function checkText(what: string, text: string, maxLength: number): void {
 }
 
 /**
- * Users with namespace-level permissions can change only their own verdict, because another may come from a more
- * privileged user.
+ * Records a verdict. Users with namespace-level permissions can change only their own verdict, because another may come
+ * from a more privileged user.
  */
 async function answer(
   admin: ReplicaAdmin,
@@ -88,7 +93,8 @@ async function findBudgets(
   if (search.limit.startsWith('/')) checkRight(reads, undefined);
   const all = await whole.findBudgets({ limit: '', key: {} });
   const rules = all.rules.filter((id) => reaches(reads, partsOfRule(id).namespace));
-  // Search by full names: a short one also finds the keys of other namespaces, which would crowd these out.
+  // Search by full name: a short name also matches keys of other namespaces, which could push this namespace's keys out
+  // of the results.
   const names = new Set(rules.filter((id) => isNamed(id, search.limit)).map((id) => partsOfRule(id).name));
   const found = await Promise.all([...names].map((limit) => whole.findBudgets({ ...search, limit })));
   return { rules, buckets: found.flatMap(({ buckets }) => buckets) };

@@ -55,8 +55,8 @@ export type AdmissionServerOptions = {
 const TIMEOUT_MS = 10_000;
 
 /**
- * The API server closes idle connections after 90 s. It must close first, or a request could be lost on a closing
- * connection.
+ * The idle timeout. It exceeds the API server's 90 s so that the API server closes first; otherwise a request could be
+ * lost on a closing connection.
  */
 const IDLE_MS = 120_000;
 
@@ -89,7 +89,11 @@ export class AdmissionServer {
       });
   }
 
-  /** Resolves to the port in use. Rejects if it cannot listen. */
+  /**
+   * Starts listening, and resolves to the port in use.
+   *
+   * @throws If it cannot listen.
+   */
   listen({ host, port }: HostPort): Promise<number> {
     return listen(this.#server, host, port);
   }
@@ -100,10 +104,10 @@ export class AdmissionServer {
   }
 
   /**
-   * Call before `close`. The API server keeps using its connections after a replica has left the Service, and does not
-   * retry a request that hits a closing connection. So this keeps serving, and closes each connection with a response.
-   * Resolves once nothing has arrived for `quietMs`, or after `maxMs`. A server that was never called resolves
-   * immediately.
+   * Drains the API server's connections; call it before `close`. The API server keeps using its connections after a
+   * replica has left the Service, and does not retry a request that hits a closing connection. So the server keeps
+   * serving, and closes each connection after a response. Resolves once nothing has arrived for `quietMs`, or after
+   * `maxMs`, or immediately if the server has never been called.
    */
   async drain({ quietMs, maxMs }: { readonly quietMs: number; readonly maxMs: number }): Promise<void> {
     const { clock } = this.#options;
@@ -154,8 +158,7 @@ export class AdmissionServer {
   }
 
   #send(response: ServerResponse, status: number, body: Resource): void {
-    // After an error, unread parts of the request may be left on the connection. A stopping server keeps no connection
-    // either.
+    // Close the connection after an error, which may have left parts of the request unread, and during shutdown.
     if (status !== 200 || this.#isDraining || !this.#server.listening)
       response.setHeader('connection', 'close');
     response.writeHead(status, { 'content-type': 'application/json' });
@@ -170,13 +173,13 @@ function isWebhook(path: string, handlers: AdmissionServerOptions['handlers']): 
   return Object.hasOwn(handlers, path);
 }
 
-/** Throws a Problem (INVALID) if the body is not an AdmissionReview. */
+/** Parses an AdmissionReview. Throws a Problem (INVALID) if the body is not one. */
 function readReview(body: string): Review {
   const parsed = parseJsonText(body);
   if (parsed === undefined) throw new Problem('INVALID', 'the body is not JSON');
   const review = mapOf(parsed);
   if (mapOf(review.request).uid === undefined) throw new Problem('INVALID', 'that is no AdmissionReview');
-  return review as Review; // The API server keeps to its contract.
+  return review as Review; // The cast is safe: the API server follows the AdmissionReview schema.
 }
 
 function toResponse(uid: string, { problem, patch = [], warnings = [] }: AdmissionResult): Resource {
@@ -209,8 +212,9 @@ export class RequestMemory {
 
   /**
    * Reads the body and accounts for its memory until the response is ready. If memory is short, the oldest unfinished
-   * upload is aborted, since the API server never uploads slowly. Rejects with a Problem (TOO_LARGE, EXHAUSTED,
-   * INVALID) or with the error from `answer`.
+   * upload is aborted, since the API server never uploads slowly.
+   *
+   * @throws Problem (TOO_LARGE, EXHAUSTED, INVALID), or the error from `answer`.
    */
   async use<Answer>(request: Readable, answer: (body: string) => Promise<Answer>): Promise<Answer> {
     try {

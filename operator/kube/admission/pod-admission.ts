@@ -46,8 +46,8 @@ export class PodAdmission {
     const uidRange = this.#options.uidRangeOf?.(namespace);
     const injection = injectSidecar(object as unknown as Pod, { ...place, bounds, uidRange }, settings);
     if (dryRun !== true) {
-      // Do not wait for the CA bundle. The sidecar can wait, but on a timeout the API server would create the pod
-      // without one.
+      // Do not wait for the CA bundle. The sidecar can wait for it, whereas a webhook timeout would create the pod
+      // without a sidecar.
       if (injection.kind === 'injected')
         void bundles
           .ensure(namespace, clock.nowMs())
@@ -76,7 +76,8 @@ export class PodAdmission {
       .find(({ controller }) => controller === true);
     if (owner === undefined || problems.length === 0) return;
     const { apiVersion, kind, name: ownerName, uid } = owner as Readonly<Record<string, string>>;
-    const about = { apiVersion, kind, namespace, name: ownerName, uid } as EventObject; // The API server checks owners.
+    // The cast is safe: the API server validates owner references.
+    const about = { apiVersion, kind, namespace, name: ownerName, uid } as EventObject;
     const reason = REASONS[injection.kind];
     for (const message of problems) events.record(about, { type: 'Warning', reason, message });
   }

@@ -17,7 +17,7 @@ import type { Deletions } from '../policies/deletions.ts';
 import { markedIdOf, parseResource } from '../policies/policy-resource.ts';
 import type { AdmissionRequest, AdmissionResult } from './admission-server.ts';
 
-/** Longer user names are truncated. */
+/** The maximum length of a user name. Longer names are truncated. */
 const MAX_NAME = 256;
 
 /**
@@ -47,7 +47,7 @@ export class PolicyAdmission {
     this.#options = options;
   }
 
-  /** Rejects a new or changed `spec` that is invalid, and nothing else. */
+  /** Admits a policy unless its `spec` is new or changed, and invalid. */
   async admit({
     operation,
     object,
@@ -92,7 +92,7 @@ function identify({ kind, metadata }: Resource): string {
   return markedIdOf(kind as PolicyKind, mapOf(metadata));
 }
 
-/** Uses a placeholder name, because the API server resolves `generateName` only after the webhook. */
+/** Parses a policy under a placeholder name, because the API server resolves `generateName` only after the webhook. */
 function parse(policy: Resource): ParsedPolicy {
   const metadata = { name: 'generated', ...mapOf(policy.metadata) };
   return parseResource(policy.kind as PolicyKind, { ...policy, metadata }, 'new');

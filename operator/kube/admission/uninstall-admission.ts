@@ -1,7 +1,7 @@
 // Sets the status of every policy to Unknown just before `helm uninstall` removes the operator's permissions. Helm's
-// pre-delete hook creates and deletes an empty ConfigMap, and that deletion calls this webhook. A Job as the hook would
-// fail the uninstall where its pod cannot start. At their own shutdown, operators have already lost their service
-// account.
+// pre-delete hook creates and deletes an empty ConfigMap, and that deletion calls this webhook. A hook Job would fail
+// the uninstall if its pod could not start. Operators cannot do this at shutdown, because by then they have lost their
+// service account.
 
 import { mapOf } from '../../../core/common/plain-value.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
@@ -29,7 +29,11 @@ export function uninstallHookOf(service: string): string {
   return `${service}-uninstall`;
 }
 
-/** Always admits. Rejects with the API server's error, which then ignores the webhook. */
+/**
+ * Handles the deletion of the hook's ConfigMap, and never denies it.
+ *
+ * @throws If a request to the API server fails; the API server then ignores the webhook.
+ */
 export async function admitUninstall(
   { oldObject, dryRun }: AdmissionRequest,
   { settings, client, policies, clock, log }: UninstallParts,

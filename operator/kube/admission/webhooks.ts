@@ -75,8 +75,10 @@ const DRAIN = { quietMs: 3_000, maxMs: 10_000 };
 export const WEBHOOKS_STOP_MS = DRAIN.maxMs + CLOSE_GRACE_MS;
 
 /**
- * Resolves once the API server can call the webhooks, to a function that drains their connections and stops them. Rejects
- * with the API server's Problems, or with the system's error if it cannot listen.
+ * Starts the webhooks. Once the API server can call them, resolves to a function that drains their connections and
+ * stops them.
+ *
+ * @throws Problem if an API request fails, or the system error if it cannot listen.
  */
 export async function serveWebhooks(parts: WebhookParts): Promise<() => Promise<void>> {
   const { settings, injection, clock, log, lifecycle, metrics } = parts;
@@ -131,7 +133,8 @@ export async function serveWebhooks(parts: WebhookParts): Promise<() => Promise<
 }
 
 /**
- * Resolves after the first reconcile, and rejects with its Problems. Later, only the first failure in a row is logged.
+ * Reconciles the certificates periodically. Resolves after the first reconcile, or rejects with its Problem. After
+ * that, only the first of consecutive failures is logged.
  */
 async function keepTrust(keeper: TrustKeeper, { log, lifecycle }: WebhookParts): Promise<void> {
   await keeper.reconcile();

@@ -7,7 +7,7 @@ import type { SettingsOf, SettingsTable } from '../../../lib/runtime/settings.ts
 /** Where Kubernetes mounts a pod's service account credentials. */
 const OWN_ACCOUNT = '/var/run/secrets/kubernetes.io/serviceaccount';
 
-/** The defaults use the service account of the operator's pod. */
+/** The API server settings. The defaults use the service account of the operator's pod. */
 export const API_SETTINGS = {
   kubeconfig: {
     flag: '--kubeconfig',
@@ -46,7 +46,7 @@ export const API_SETTINGS = {
 
 type ParsedSettings = SettingsOf<typeof API_SETTINGS>;
 
-/** A kubeconfig takes precedence over the three other settings. */
+/** How to reach the API server. A kubeconfig takes precedence over the other three settings. */
 export type ApiAddress = Pick<ParsedSettings, 'kubeApi' | 'kubeCa' | 'kubeToken'> & Partial<ParsedSettings>;
 
 /** The in-cluster API server address and service account credentials. */
@@ -57,8 +57,10 @@ export const POD_API: ApiAddress = {
 };
 
 /**
- * KUBECONFIG is often set for other programs, so --kube-api, --kube-ca and --kube-token override it. `origins` has the
- * flag or variable of each given setting. Throws a Problem (INVALID) for contradictory settings.
+ * Resolves the API server's address. KUBECONFIG is often set for other programs, so `--kube-api`, `--kube-ca` and
+ * `--kube-token` override it. `origins` has the flag or variable of each given setting.
+ *
+ * @throws Problem (INVALID) if the settings contradict each other.
  */
 export function toApiAddress(settings: ParsedSettings, origins: ReadonlyMap<string, string>): ApiAddress {
   const { kubeApi, kubeCa, kubeToken, kubeContext } = settings;

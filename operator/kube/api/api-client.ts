@@ -41,14 +41,16 @@ const CODES: Readonly<Record<number, ProblemCode>> = {
 };
 
 /**
- * Every method rejects with a Problem that has the API server's message. A request that gets 429 or 503 with
- * `Retry-After` is retried after that time, for up to a minute.
+ * A client for the API server. A request that gets 429 or 503 with `Retry-After` is retried after that time, for up to
+ * a minute.
+ *
+ * @throws Problem with the API server's message, from any method.
  */
 export class ApiClient {
   readonly #connection: ApiConnection;
   readonly #silenceMs: number;
   readonly #closed = new AbortController();
-  /** Set during `patiently`. */
+  /** The callback for a busy API server. It is set only while `patiently` runs. */
   #onBusy: ((waitMs: number) => void) | undefined;
 
   private constructor(connection: ApiConnection, silenceMs: number) {
@@ -58,16 +60,17 @@ export class ApiClient {
   }
 
   /**
-   * Logs in; the connection opens on first use. A watch fails after `silenceMs` without data. Rejects with a Problem:
-   * INVALID for unusable files, UNAVAILABLE for a failed login.
+   * Logs in; the connection opens on first use. A watch fails after `silenceMs` without data.
+   *
+   * @throws Problem (INVALID) for unusable files, or (UNAVAILABLE) for a failed login.
    */
   static async open(address: ApiAddress, silenceMs = WATCH_SILENCE_MS): Promise<ApiClient> {
-    // Other commands import this file too, and must not load the library.
+    // Loaded lazily: other commands also import this file, and must not load the Kubernetes client library.
     const { ApiConnection } = await import('./api-connection.ts');
     return new ApiClient(await ApiConnection.open(address), silenceMs);
   }
 
-  /** Resolves to the response body. */
+  /** Sends a request, and resolves to the response body. */
   async send(request: ApiRequest): Promise<Resource> {
     const { body } = await this.#request(() => this.#connection.send(request), this.#closed.signal);
     try {
@@ -85,7 +88,11 @@ export class ApiClient {
     return this.send({ method: 'PATCH', path, query: { fieldManager, force: 'true' }, body });
   }
 
-  /** The events of a watch, until it ends. Rejects when it breaks. */
+  /**
+   * Yields the events of a watch until it ends.
+   *
+   * @throws If the connection fails.
+   */
   async *watch(
     path: string,
     query: Readonly<Record<string, string>>,
@@ -177,7 +184,7 @@ function retryAfterMs({ status, retryAfter = '' }: ApiResponse<unknown>): number
 const UNTRUSTED = /^(UNABLE_TO_(VERIFY|GET_ISSUER)|(DEPTH_ZERO_)?SELF_SIGNED|CERT_SIGNATURE)/;
 
 function toUnreached(error: unknown): Problem {
-  const { cause = error } = error as { readonly cause?: unknown }; // `fetch` wraps the errors of the network.
+  const { cause = error } = error as { readonly cause?: unknown }; // `fetch` wraps network errors.
   const message = UNTRUSTED.test(String((cause as { readonly code?: unknown }).code))
     ? 'the certificate of the API server is not signed by the CA of --kube-ca or of the kubeconfig: put the new CA there'
     : 'the API server does not answer';

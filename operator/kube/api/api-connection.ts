@@ -32,7 +32,11 @@ export type ApiRequest = {
   readonly isMerge?: boolean;
 };
 
-/** Requests reject with a Problem if login fails, or with the underlying network error. */
+/**
+ * A connection to the API server.
+ *
+ * @throws From any request: a Problem if login fails, or the underlying network error.
+ */
 export class ApiConnection {
   readonly config: SharedKubeConfig;
   readonly #configuration: Configuration;
@@ -43,7 +47,11 @@ export class ApiConnection {
     this.#configuration = createConfiguration({ baseServer, authMethods: { default: config } });
   }
 
-  /** Rejects with the same errors as `SharedKubeConfig.open`. */
+  /**
+   * Loads the credentials and creates the connection.
+   *
+   * @throws The same errors as `SharedKubeConfig.open`.
+   */
   static async open(address: ApiAddress): Promise<ApiConnection> {
     return new ApiConnection(await SharedKubeConfig.open(address));
   }
@@ -66,7 +74,8 @@ export class ApiConnection {
     const context = this.#configuration.baseServer.makeRequestContext(path, 'GET');
     await this.config.applySecurityAuthentication(context);
     const { origin, pathname } = new URL(context.getUrl());
-    const agent = context.getDispatcher() as Dispatcher; // SharedKubeConfig gives every request one.
+    // The cast is safe: SharedKubeConfig sets an Agent on every request.
+    const agent = context.getDispatcher() as Dispatcher;
     const { statusCode, headers, body } = await agent.request({
       origin,
       path: pathname,
@@ -96,7 +105,7 @@ class PathObjectApi extends KubernetesObjectApi {
   }
 
   send(): Promise<ResponseContext> {
-    return this.#call() as Promise<ResponseContext>; // See `processResponse`.
+    return this.#call() as Promise<ResponseContext>; // The cast is safe: `processResponse` returns the raw response.
   }
 
   #call(): Promise<unknown> {

@@ -13,7 +13,7 @@ export type EventObject = Readonly<
 
 export type EventText = {
   readonly type: 'Normal' | 'Warning';
-  /** In CamelCase. */
+  /** The event's reason, in CamelCase. */
   readonly reason: string;
   readonly message: string;
 };
@@ -30,7 +30,8 @@ export function isPersonal(part: string): boolean {
 const DEDUPLICATE_MS = 600_000;
 
 /**
- * The maximum number of events in that time, so that thousands of invalid pods cannot flood the cluster with events.
+ * The maximum number of events per DEDUPLICATE_MS, so that thousands of invalid pods cannot flood the cluster with
+ * events.
  */
 const MAX_RECENT = 5_000;
 

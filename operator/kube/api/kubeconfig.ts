@@ -18,7 +18,11 @@ export type KubeContext = {
   readonly user: User;
 };
 
-/** Reads the files again on each call. Rejects with a Problem (INVALID) that quotes only names from them. */
+/**
+ * Reads the current context from the files, without caching.
+ *
+ * @throws Problem (INVALID) if the files are unusable. The message quotes only names from them.
+ */
 export async function readContext(address: ApiAddress): Promise<KubeContext> {
   if (address.kubeconfig !== undefined) return readKubeconfig(address.kubeconfig, address.kubeContext);
   const fix = 'outside a cluster give --kubeconfig, or --kube-api, --kube-ca and --kube-token';
@@ -30,7 +34,10 @@ export async function readContext(address: ApiAddress): Promise<KubeContext> {
   return { name: undefined, cluster, user: { name: 'operator', token } };
 }
 
-/** As in kubectl, the first file that defines a name wins. The library fails to merge such files. */
+/**
+ * Merges the kubeconfig files. As in kubectl, the first file that defines a name wins; the library would fail on
+ * duplicate names.
+ */
 async function readKubeconfig(paths: string, wanted: string | undefined): Promise<KubeContext> {
   const files = await Promise.all(paths.split(delimiter).filter(Boolean).map(loadFile));
   const find = <Entry>(get: (config: KubeConfig) => Entry | null) =>

@@ -6,7 +6,7 @@ import { collect, type OutboundRequest, sendRequest } from '../../../lib/runtime
 import { egressFromEnv } from '../../../lib/runtime/outbound/egress.ts';
 import { readTextFile } from '../../../lib/runtime/text-file.ts';
 
-/** `config` of the auth provider. */
+/** The `config` field of the auth provider. */
 type OidcConfig = Readonly<Record<string, string | undefined>>;
 
 /** A token that expires within this time is renewed. */
@@ -14,7 +14,7 @@ const MARGIN_MS = 10_000;
 const TIMEOUT_MS = 15_000;
 const MAX_BYTES = 2 ** 20;
 
-/** Renewed tokens stay in memory: the kubeconfig is never written. */
+/** Provides and renews an ID token. Renewed tokens stay in memory: the kubeconfig is never written. */
 export class OidcLogin {
   readonly #config: OidcConfig;
   #idToken: string;
@@ -38,7 +38,7 @@ export class OidcLogin {
     return this.#idToken;
   }
 
-  /** RFC 6749, sections 2.3.1 and 6. */
+  /** Exchanges the refresh token for new tokens (RFC 6749, sections 2.3.1 and 6). */
   async #refresh(tls: NonNullable<OutboundRequest['tls']>): Promise<void> {
     const { 'idp-issuer-url': issuer = '', 'client-id': id = '', 'client-secret': secret } = this.#config;
     const discovery = await requestJson(`${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`, {

@@ -11,7 +11,7 @@ const UNKNOWN = { name: 'cluster', ok: false, detail: 'pods and policies have no
 const STALE =
   'the API server has sent nothing for minutes, so changes of pods and policies may be missing: the log says why';
 
-/** Ready while every watch is synced and none is stale. */
+/** Returns the readiness check for the API server, which passes while every watch is synced and none is stale. */
 export function checkCluster(
   watches: readonly Pick<ResourceWatcher<unknown>, 'isSynced' | 'isStale'>[],
 ): ReadinessCheck {
@@ -21,9 +21,10 @@ export function checkCluster(
 }
 
 /**
- * Responds "alive, not ready" until the replica takes over the health port. So kubelet does not restart an operator
- * that waits for a busy API server. Resolves to a function that frees the port. Rejects with the same errors as
- * `createHealthServer`.
+ * Serves "alive, not ready" probes until the replica takes over the health port, so that kubelet does not restart an
+ * operator that is waiting for a busy API server. Resolves to a function that frees the port.
+ *
+ * @throws The same errors as `createHealthServer`.
  */
 export async function serveStartProbes(
   health: HostPort,

@@ -21,6 +21,6 @@ export function repeat(
       });
     }
   };
-  run().catch(() => undefined); // Stopped.
+  run().catch(() => undefined); // The pause was aborted because the task was stopped.
   return () => stopped.abort();
 }

@@ -30,7 +30,7 @@ const MIN_WATCH_S = 300;
 const MAX_WATCH_S = 600;
 
 export type ResourceWatcherPace = {
-  /** The relist interval. */
+  /** The interval between periodic full lists. */
   readonly relistMs: number;
   /** A watch that ends sooner counts as a failure, so that such watches cannot cause a busy loop. */
   readonly shortWatchMs: number;
@@ -49,11 +49,11 @@ const PACE: ResourceWatcherPace = {
   minPauseMs: 800,
   maxPauseMs: 30_000,
   calmMs: 120_000,
-  // Longer than a watch timeout, the longest backoff and a list together.
+  // This exceeds the sum of a watch timeout, the longest backoff and a list.
   staleMs: 240_000,
 };
 
-/** Starts watching when constructed, and stops on `stop`. */
+/** A cache of one resource collection. It starts watching when constructed, and stops on `stop`. */
 export class ResourceWatcher<Item> {
   readonly #options: ResourceWatcherOptions<Item>;
   readonly #pace: ResourceWatcherPace;
@@ -87,12 +87,12 @@ export class ResourceWatcher<Item> {
     return performance.now() - this.#receivedMs > this.#pace.staleMs;
   }
 
-  /** False from a failure until the next list is complete: changes of that time are not in `items` yet. */
+  /** False from a failure until the next list is complete. Changes made in that time are not in `items` yet. */
   get isWatching(): boolean {
     return this.#isWatching;
   }
 
-  /** Changes whenever an item changes. It may also change spuriously. */
+  /** A version string that changes whenever an item changes. It may also change spuriously. */
   get version(): string {
     return this.#version ?? '';
   }
@@ -132,9 +132,9 @@ export class ResourceWatcher<Item> {
       name: path,
       error,
     });
-    // After an outage every replica is unready. They must recover before kubelet can report that, or new pods get no
-    // sidecar. So an unreachable API server is retried quickly. One that returns errors may be overloaded, and gets the
-    // full backoff.
+    // Retry an unreachable API server quickly: after an outage every replica is unready, and they must recover before
+    // kubelet reports that, or new pods get no sidecar. An API server that returns errors may be overloaded, so it gets
+    // the full backoff.
     const isUnreached = error instanceof Problem && error.cause !== undefined;
     const isUrgent = isUnreached && nowMs + maxPauseMs - this.#receivedMs > staleMs;
     const longestMs = Math.min(maxPauseMs, minPauseMs * 2 ** (isUrgent ? 1 : this.#failures));

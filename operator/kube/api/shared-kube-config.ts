@@ -26,7 +26,7 @@ export class SharedKubeConfig extends KubeConfig {
   readonly #address: ApiAddress;
   #agent: Dispatcher = new Agent();
   #login: Promise<Login> | undefined;
-  /** Infinity while a login is under way. */
+  /** The time at which the current login expires, or Infinity while a login is in progress. */
   #loginEndMs = 0;
   /** The options of the current Agent, as JSON. */
   #connectionText = '';
@@ -37,19 +37,27 @@ export class SharedKubeConfig extends KubeConfig {
 
   private constructor(address: ApiAddress, { name, cluster }: KubeContext) {
     super();
-    // `kubectl config use-context` must not move a running operator to another cluster.
+    // Pin the context, so that `kubectl config use-context` cannot move a running operator to another cluster.
     this.#address = { ...address, kubeContext: name };
     this.server = cluster.server;
   }
 
-  /** Logs in. Rejects with a Problem: INVALID for files that cannot be used, UNAVAILABLE for a login that fails. */
+  /**
+   * Logs in.
+   *
+   * @throws Problem (INVALID) for files that cannot be used, or (UNAVAILABLE) for a login that fails.
+   */
   static async open(address: ApiAddress): Promise<SharedKubeConfig> {
     const config = new SharedKubeConfig(address, await readContext(address));
     await config.#currentLogin();
     return config;
   }
 
-  /** Rejects with the same errors as `open`. */
+  /**
+   * Adds credentials to a request.
+   *
+   * @throws The same errors as `open`.
+   */
   override async applySecurityAuthentication(context: RequestContext): Promise<void> {
     const { headers, agent } = await this.#currentLogin();
     for (const [name, value] of Object.entries(headers)) context.setHeaderParam(name, value);
@@ -97,7 +105,7 @@ export class SharedKubeConfig extends KubeConfig {
     const { cluster, user } = await readContext(this.#address);
     if (cluster.server !== this.server)
       throw new Problem('INVALID', 'the kubeconfig names another API server now: restart the operator');
-    // The output of a plugin or provider may hold a token, so it stays out of the message.
+    // Omit the output of the plugin or provider from the message, because it may contain a token.
     const failed = `the login of the user "${user.name}" failed: \`kubectl version\` with the same kubeconfig says why`;
     const login = await within(LOGIN_TIMEOUT_MS, this.#authenticate(cluster, user)).catch(
       (error: unknown) => {

@@ -19,7 +19,9 @@ export type SecretPlace = {
 
 /**
  * Updates the Secret with `revise`, which gets no entries if the Secret does not exist. On a conflict with another
- * replica, it retries on that replica's result. Resolves to the final entries. Rejects if an API request fails.
+ * replica, it retries on that replica's result. Resolves to the final entries.
+ *
+ * @throws If an API request fails.
  */
 export async function keepSecret(
   { client, namespace, name }: SecretPlace,

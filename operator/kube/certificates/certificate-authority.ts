@@ -1,7 +1,7 @@
 // Creates CAs and signs the certificates of the control plane, so that users need not supply any.
 
 import { attempt } from '../../../core/common/attempt.ts';
-import 'reflect-metadata'; // @peculiar/x509 needs it to be there first.
+import 'reflect-metadata'; // @peculiar/x509 requires this import to come first.
 import { createPrivateKey, webcrypto, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import * as x509 from '@peculiar/x509';

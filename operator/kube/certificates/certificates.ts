@@ -35,7 +35,11 @@ export class Certificates {
     this.#options = options;
   }
 
-  /** Resolves when there is a certificate. Rejects if an API request fails. */
+  /**
+   * Loads or creates the CAs, and resolves once this replica has a certificate.
+   *
+   * @throws If an API request fails.
+   */
   static async open(options: CertificatesOptions): Promise<Certificates> {
     const certificates = new Certificates(options);
     await certificates.renew();
@@ -64,8 +68,9 @@ export class Certificates {
   }
 
   /**
-   * Renews certificates that are due, and loads the CAs of other replicas. Call it at least every minute. Rejects if an
-   * API request fails.
+   * Renews certificates that are due, and loads the CAs of other replicas. Call it at least every minute.
+   *
+   * @throws If an API request fails.
    */
   async renew(): Promise<Renewal> {
     const { client, namespace, clock, names } = this.#options;
@@ -103,7 +108,7 @@ export class Certificates {
 /** The Secret that holds the CAs. */
 export const AUTHORITY_SECRET = 'flyball-authority';
 
-/** One file for all certificates, and one for all keys. */
+/** Converts the CAs to Secret entries: one for all certificates, and one for all keys. */
 function toFiles(authorities: readonly KeyPair[]): Files {
   const join = (field: keyof KeyPair): string => authorities.map((each) => `${each[field]}\n`).join('');
   return { 'ca.crt': join('cert'), 'ca.key': join('key') };

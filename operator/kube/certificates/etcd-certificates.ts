@@ -34,7 +34,11 @@ export class EtcdCertificates {
     return this.#membersCert;
   }
 
-  /** Creates missing certificates and renews those that are due. Rejects if an API request fails. */
+  /**
+   * Creates missing certificates and renews those that are due.
+   *
+   * @throws If an API request fails.
+   */
   async renew(wallMs: number): Promise<Renewal> {
     let isRestored = false;
     const kept = await keepSecret(this.#place, (files) => {

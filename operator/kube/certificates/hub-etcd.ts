@@ -7,10 +7,14 @@ import { ApiClient } from '../api/api-client.ts';
 import { repeat } from '../api/repeat.ts';
 import { EtcdCertificates } from './etcd-certificates.ts';
 
-/** A hub that starts while the Secret is missing creates a new CA, so a deleted Secret is restored quickly. */
+/** The renewal interval. It is short so that a deleted Secret is restored before a starting hub creates a new CA. */
 const RENEW_MS = 5_000;
 
-/** Creates the certificates, and renews them until `close`. Rejects if an API request fails. */
+/**
+ * Creates the certificates, and renews them until `close`.
+ *
+ * @throws If an API request fails.
+ */
 export async function keepEtcdCertificates(
   secret: { readonly namespace: string; readonly name: string },
   log: Log,

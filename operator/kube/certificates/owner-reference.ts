@@ -15,7 +15,11 @@ type Client = Pick<ApiClient, 'apply' | 'send'>;
 /** An entry of `metadata.ownerReferences`. */
 export type OwnerReference = Resource;
 
-/** The role has the name of the Service. Rejects if an API request fails. */
+/**
+ * Reads the owner reference of the operator's ClusterRole, which has the same name as the Service.
+ *
+ * @throws If an API request fails.
+ */
 export async function readOwner(client: Pick<ApiClient, 'send'>, name: string): Promise<OwnerReference> {
   const role = await client.send({ method: 'GET', path: `/apis/${API}/clusterroles/${name}` });
   return { apiVersion: API, kind: 'ClusterRole', name, uid: mapOf(role.metadata).uid };
@@ -28,8 +32,9 @@ export function secretsOf({ ownEtcd }: Pick<OperatorSettings, 'ownEtcd'>): reado
 
 /**
  * Sets the owner of the Secrets. etcd's Secret also belongs to its StatefulSet, so it survives when the role is
- * replaced. Without it, a starting replica would create a CA that no running member trusts. Rejects if an API request
- * fails.
+ * replaced. Without it, a starting replica would create a CA that no running member trusts.
+ *
+ * @throws If an API request fails.
  */
 export async function ownSecrets(
   client: Client,

@@ -9,8 +9,8 @@ import { ResponseCache } from '../api/response-cache.ts';
 import type { OwnerReference } from './owner-reference.ts';
 
 /**
- * A new pod rewrites a ConfigMap that is older than this, in case it was deleted. Kubernetes takes longer to delete a
- * namespace, so the first pod of a recreated one always gets its ConfigMap.
+ * A new pod triggers a rewrite of a ConfigMap that is older than this, in case it was deleted. Deleting a namespace
+ * takes longer than this, so the first pod of a recreated namespace always gets its ConfigMap.
  */
 const SURE_MS = 5_000;
 
@@ -38,7 +38,7 @@ export type TrustBundlesOptions = {
 
 export class TrustBundles {
   readonly #options: TrustBundlesOptions;
-  /** Keyed by namespace. */
+  /** Recent writes, by namespace. */
   readonly #written = new ResponseCache<Resource>(SURE_MS, MAX_REMEMBERED);
   /** The uid of each ConfigMap, by namespace. */
   readonly #uids = new Map<string, unknown>();
@@ -50,7 +50,11 @@ export class TrustBundles {
     this.#owner = options.owner;
   }
 
-  /** Ensures that this namespace has the ConfigMap. Rejects if an API request fails. */
+  /**
+   * Ensures that this namespace has the ConfigMap.
+   *
+   * @throws If an API request fails.
+   */
   async ensure(namespace: string, nowMs: number): Promise<void> {
     await this.#written.get(namespace, nowMs, () => this.#write(namespace));
   }

@@ -47,11 +47,15 @@ export class TrustKeeper {
     this.#owner = options.owner;
   }
 
-  /** Writes only objects that are missing or due for renewal. Rejects if an API request fails. */
+  /**
+   * Writes only objects that are missing or due for renewal.
+   *
+   * @throws If an API request fails.
+   */
   async reconcile(): Promise<void> {
     const { settings, client } = this.#options;
-    // The role comes first. If it is gone, the chart may be uninstalled, and objects created now would never be
-    // deleted.
+    // Check the ClusterRole first. If it is missing, the chart may have been uninstalled, and objects created now would
+    // never be deleted.
     await this.#reconcileOwner();
     await this.#renewOwn();
     await this.#renewEtcd();
@@ -86,7 +90,7 @@ export class TrustKeeper {
   #rewriteBundles(): void {
     const { bundles, clock } = this.#options;
     bundles.renew(this.#owner);
-    // Thousands of namespaces take minutes, and Secrets must not wait for them.
+    // Do not await: thousands of namespaces take minutes, and the Secrets must not wait for them.
     void bundles.spread(clock.nowMs());
   }
 
@@ -115,7 +119,9 @@ export class TrustKeeper {
 /**
  * Sets `caBundle` of every webhook in the named configuration, and drops the field ownership that earlier versions took
  * by server-side apply. Returns false if the configuration is missing: users delete it first when pods do not start.
- * With `sparesOthers`, any non-empty `caBundle` is accepted. Rejects if an API request fails.
+ * With `sparesOthers`, any non-empty `caBundle` is accepted.
+ *
+ * @throws If an API request fails.
  */
 export function trustWebhooks(
   client: Pick<ApiClient, 'send'>,

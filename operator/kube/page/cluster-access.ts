@@ -71,7 +71,8 @@ export class ClusterAccess implements PageAccess {
   }
 
   /**
-   * A link's cookie takes precedence, even behind a proxy. Once the link has expired, the proxy's bearer token is used.
+   * Identifies the user of a request. A link's cookie takes precedence, even behind a proxy. Once the link has expired,
+   * the proxy's bearer token is used.
    */
   async #identify({ headers }: IncomingMessage): Promise<Viewer> {
     const [, cookie] = COOKIE_VALUE.exec(headers.cookie ?? '') ?? [];

@@ -107,8 +107,8 @@ function toPass(request: string, wallMs: number): LinkPass {
 }
 
 /**
- * Throws a Problem (FORBIDDEN) unless the link's creator has the permission in every namespace of the link, or in at
- * least one namespace if the link lists none.
+ * Checks that the link's creator has the permission in every namespace of the link, or in at least one namespace if the
+ * link lists none. Throws a Problem (FORBIDDEN) otherwise.
  */
 function demand(reach: NamespaceScope, verb: string, { maker, scope }: LinkPass): void {
   if (reach === 'all') return;

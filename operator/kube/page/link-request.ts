@@ -1,18 +1,18 @@
 // The messages that `kubectl flyball page` exchanges with an operator on its health port.
 
-/** POST, with a LinkRequest as JSON in the parameter `request`. */
+/** The path that creates a link. It takes a POST with a LinkRequest as JSON in the `request` parameter. */
 export const LINKS_PATH = '/v1/page/links';
 
-/** POST: revokes all links and sessions. */
+/** The path to POST to in order to revoke all links and sessions. */
 export const REVOKE_PATH = '/v1/page/revoke';
 
 export const MAX_LINK_MS = 7 * 86_400_000;
 export const MAX_HOLDER_LENGTH = 60;
 
 export type LinkRequest = {
-  /** UserInfo, as `kubectl auth whoami` returns it. */
+  /** The UserInfo of the link's creator, as `kubectl auth whoami` returns it. */
   readonly maker: unknown;
-  /** Default: all namespaces that the link's creator can view. */
+  /** The namespaces that the link covers. Defaults to all that its creator can view. */
   readonly namespaces?: readonly string[] | undefined;
   readonly mayAct: boolean;
   readonly lastsMs: number;

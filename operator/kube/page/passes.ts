@@ -13,7 +13,7 @@ import { ResponseCache } from '../api/response-cache.ts';
 import type { ClusterUser } from './cluster-user.ts';
 import type { RightsScope } from './user-rights.ts';
 
-/** `untilMs` is the wall-clock expiry time. */
+/** The contents of a link or cookie. `untilMs` is the wall-clock expiry time. */
 export type Pass = { readonly untilMs: number } & (
   | { readonly kind: 'link'; readonly name: string; readonly maker: ClusterUser; readonly scope: RightsScope }
   | { readonly kind: 'token'; readonly token: string }
@@ -39,7 +39,11 @@ const CIPHER = 'aes-256-gcm';
 const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
 
-/** Every method rejects with a Problem (UNAVAILABLE) while the store is unavailable. */
+/**
+ * Encrypts, decrypts and revokes passes.
+ *
+ * @throws Problem (UNAVAILABLE) from any method, while the store is unavailable.
+ */
 export class Passes {
   readonly #options: PassesOptions;
   readonly #keys = new ResponseCache<readonly Buffer[]>(SALT_REMEMBERED_MS, 1);
@@ -48,7 +52,11 @@ export class Passes {
     this.#options = options;
   }
 
-  /** Rejects with a Problem (TOO_LARGE) if the pass does not fit a cookie. */
+  /**
+   * Encrypts a pass.
+   *
+   * @throws Problem (TOO_LARGE) if it does not fit in a cookie.
+   */
   async seal(pass: Pass): Promise<string> {
     // Bypass the cache: another replica may have just changed the salt.
     const key = (await this.#readKeys()).at(-1);
@@ -61,7 +69,11 @@ export class Passes {
     throw new Problem('TOO_LARGE', 'This identity is too large for a cookie: use one with fewer groups.');
   }
 
-  /** Decrypts a pass. Rejects with a Problem (UNAUTHENTICATED) if it was modified, revoked or has expired. */
+  /**
+   * Decrypts a pass.
+   *
+   * @throws Problem (UNAUTHENTICATED) if it was modified, revoked or has expired.
+   */
   async open(text: string): Promise<Pass> {
     const { clock } = this.#options;
     const sealed = Buffer.from(text.slice(PASS_PREFIX.length), 'base64url');
@@ -105,7 +117,8 @@ function unseal(sealed: Buffer, key: Buffer): Pass | undefined {
     });
     cipher.setAuthTag(sealed.subarray(NONCE_BYTES, NONCE_BYTES + TAG_BYTES));
     const body = Buffer.concat([cipher.update(sealed.subarray(NONCE_BYTES + TAG_BYTES)), cipher.final()]);
-    return JSON.parse(inflateRawSync(body).toString()) as Pass; // Only `seal` has the key.
+    // The cast is safe: only `seal` can encrypt with this key.
+    return JSON.parse(inflateRawSync(body).toString()) as Pass;
   } catch {
     return undefined;
   }

@@ -35,7 +35,12 @@ export class TokenUsers {
     this.#clock = clock;
   }
 
-  /** Rejects with a Problem: UNAUTHENTICATED, EXHAUSTED after too many invalid tokens, or UNAVAILABLE. */
+  /**
+   * Resolves a token to its user.
+   *
+   * @throws Problem (UNAUTHENTICATED) for an invalid token, (EXHAUSTED) after too many invalid tokens, or
+   * (UNAVAILABLE).
+   */
   async of(token: string): Promise<ClusterUser> {
     const digest = hash('sha256', token);
     const user = await this.#answers.get(digest, this.#clock.nowMs(), () => this.#rationed(token, digest));
@@ -46,7 +51,10 @@ export class TokenUsers {
     );
   }
 
-  /** Throws synchronously, so that a rate-limited token takes no room in the cache. */
+  /**
+   * Reviews a token, subject to the rate limit. Throws synchronously, so that a rate-limited token takes no room in the
+   * cache.
+   */
   #rationed(token: string, digest: string): Promise<ClusterUser | undefined> {
     const priceMs = this.#good.has(digest) ? 0 : MISS_EVERY_MS;
     const nowMs = this.#clock.nowMs();
@@ -63,7 +71,7 @@ export class TokenUsers {
     });
   }
 
-  /** The review names no audience, so the token must be one for the API server itself. */
+  /** Sends a TokenReview. It specifies no audience, so the token must be valid for the API server itself. */
   async #review(token: string): Promise<ClusterUser | undefined> {
     const { status } = await this.#client
       .send({

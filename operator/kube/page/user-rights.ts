@@ -31,7 +31,8 @@ const REMEMBERED_MS = 30_000;
 const MAX_REMEMBERED = 1_000;
 
 /**
- * Denials are cached this long for each namespace searched. So an open page costs five reviews a second for each verb.
+ * The time to cache denials, per namespace searched. This limits an open web UI to five reviews per second for each
+ * verb.
  */
 const DENIAL_CACHE_MS = 200;
 
@@ -53,8 +54,10 @@ export class UserRights {
   }
 
   /**
-   * `acts` is a subset of `reads`, and `reads` of the scope. Rejects with a Problem (UNAVAILABLE, EXHAUSTED) unless
-   * every review succeeds.
+   * Finds the namespaces in which the user may read and act. `acts` is a subset of `reads`, which is a subset of the
+   * scope.
+   *
+   * @throws Problem (UNAVAILABLE, EXHAUSTED) unless every review succeeds.
    */
   of(user: ClusterUser, { namespaces, mayAct }: RightsScope): Promise<NamespaceRights> {
     const key = hash('sha256', JSON.stringify([user, namespaces, mayAct]));
@@ -65,8 +68,10 @@ export class UserRights {
   }
 
   /**
-   * The permissions that matter for a request about one namespace, without a search of the others. Unlike a scope, it
-   * keeps cluster-wide permissions. Rejects like `of`.
+   * Returns the permissions that are relevant to a request about one namespace, without searching the others. Unlike
+   * `of` with a scope, it preserves cluster-wide permissions.
+   *
+   * @throws The same errors as `of`.
    */
   async about(user: ClusterUser, namespace: string): Promise<NamespaceRights> {
     const here = await this.of(user, { namespaces: [namespace], mayAct: true });

@@ -20,16 +20,16 @@ export type AgentPod = {
   readonly isInjected: boolean;
   /** The labels with which its sidecar starts. Set only for a pod with a sidecar. */
   readonly injectedLabels?: Selectable;
-  /** Set only for a pod without a sidecar. */
+  /** Whether the pod needs a sidecar. Set only for a pod without one. */
   readonly role?: PodRole;
-  /** Set only for a pod that has a sidecar, or appears to need one. */
+  /** The pod's agent and owner. Set only for a pod that has a sidecar, or appears to need one. */
   readonly workload?: PodWorkload | undefined;
   /**
-   * True if the pod has started and not ended. A terminating or finishing pod with a sidecar no longer counts. One
-   * without does, because nothing limits the calls of its grace period.
+   * True if the pod has started and not ended. A terminating or finishing pod counts only if it has no sidecar, because
+   * then nothing limits its calls during the grace period.
    */
   readonly isRunning: boolean;
-  /** Set only for a pod with a sidecar. */
+  /** The period in which the sidecar may still be starting. Set only for a pod with a sidecar. */
   readonly startup?: StartupPeriod | undefined;
   /** Whether all of the pod's containers have terminated permanently. */
   readonly hasEnded: boolean;
@@ -39,7 +39,8 @@ export type AgentPod = {
 
 /** Reads a pod in any phase. */
 export function readAgentPod(resource: Resource): AgentPod {
-  const pod = resource as Partial<Pod> & Json<Pick<V1Pod, 'status'>>; // The API server validates pods.
+  // The cast is safe: the API server validates pods.
+  const pod = resource as Partial<Pod> & Json<Pick<V1Pod, 'status'>>;
   const { namespace, name, uid, labels, annotations, deletionTimestamp } = pod.metadata ?? {};
   const { phase, initContainerStatuses } = pod.status ?? {};
   const container = pod.spec?.initContainers?.find((each) => each.name === SIDECAR);

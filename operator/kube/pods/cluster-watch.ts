@@ -17,7 +17,7 @@ import { type AgentPod, readAgentPod } from './agent-pod.ts';
 const UNREAD =
   'a pod got its sidecar without the labels of its namespace, which the API server did not send in time: the sidecar gets them once it is connected';
 
-/** Starts watching when constructed, and stops on `close`. */
+/** A cache of the cluster's pods and namespaces. It starts watching when constructed, and stops on `close`. */
 export class ClusterWatch implements LabelSource {
   readonly #client: Pick<ApiClient, 'send'>;
   readonly #log: Log;
@@ -62,7 +62,7 @@ export class ClusterWatch implements LabelSource {
     return `${this.#pods.version} ${this.#namespaces.version}`;
   }
 
-  /** Keyed by `NAMESPACE/NAME`. */
+  /** All pods, by `NAMESPACE/NAME`. */
   get pods(): ReadonlyMap<string, AgentPod> {
     return this.#pods.items;
   }
@@ -119,7 +119,7 @@ export class ClusterWatch implements LabelSource {
     return { ...latest, [POD_KEYS.injectLabel.key]: 'enabled' };
   }
 
-  /** One request at a time for each namespace, however many pods wait for it. */
+  /** Reads a namespace's labels from the API server. Concurrent callers for the same namespace share one request. */
   #read(namespace: string): Promise<LabelSet> {
     const reading =
       this.#readings.get(namespace) ??
@@ -143,5 +143,5 @@ function toOrdinal(version: string): bigint {
 }
 
 function readLabels({ metadata }: Resource): LabelSet {
-  return mapOf(mapOf(metadata).labels) as LabelSet; // The API server takes only strings.
+  return mapOf(mapOf(metadata).labels) as LabelSet; // The cast is safe: label values are always strings.
 }

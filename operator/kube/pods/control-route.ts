@@ -37,7 +37,7 @@ export type ControlRoute = {
   /** The name that the sidecar looks up: `SERVICE.NAMESPACE.svc`. */
   readonly host: string;
   readonly namespaceLabels: ReadonlyMap<string, LabelSet>;
-  /** Must include the NetworkPolicies of both namespaces. */
+  /** The NetworkPolicies, which must include those of both namespaces. */
   readonly policies: readonly NetworkPolicy[];
 };
 
@@ -47,13 +47,16 @@ type Endpoint = {
   readonly namespaceLabels: LabelSet;
   readonly labels: LabelSet;
   readonly ip: string | undefined;
-  /** With most network plugins, no policy applies to such a pod, and no selector matches it. */
+  /**
+   * Whether the pod uses the host network. With most network plugins, no policy applies to such a pod, and no selector
+   * matches it.
+   */
   readonly isOnHost: boolean;
 };
 
 type Connection = { readonly pod: Endpoint; readonly operator: Endpoint } & Pick<ControlRoute, 'policies'>;
 
-/** `problem` is one clause. `fix` is a shell command, or else an instruction. */
+/** A reason why a sidecar cannot connect. `problem` is one clause. `fix` is a shell command, or else an instruction. */
 export type Obstacle = { readonly problem: string; readonly fix: string };
 
 /** The port for sidecars, and its name in the operator's pod. */
@@ -91,7 +94,10 @@ export function findObstacles({ pod, operator, host, namespaceLabels, policies }
   ].filter((each) => each !== undefined);
 }
 
-/** The host needs both the cluster's name server and its search domain. */
+/**
+ * Finds DNS settings that keep the pod from resolving `host`, which needs both the cluster's name server and its search
+ * domain.
+ */
 function findForeignDns({ dnsPolicy, dnsConfig }: RoutedPod['spec'], host: string): Obstacle | undefined {
   const mayBeOwn =
     dnsConfig?.searches?.length &&
@@ -108,8 +114,8 @@ function findEgressBlock({ pod, operator, policies }: Connection, needsDns: bool
   const rules = isolating.flatMap(({ spec }) => spec?.egress ?? []);
   const reaches = (peer: Endpoint, port: typeof DNS_PORT): boolean =>
     rules.some(({ to, ports }) => hasPort(ports, port) && hasPeer(to, peer, pod.namespace));
-  // Clusters run their name servers in many places, so any rule that names the port is taken to be for them. Like the
-  // operator, they have addresses in the pod network.
+  // The location of cluster DNS varies, so assume that any rule for the DNS port covers it. Like the operator, the name
+  // servers have addresses in the pod network.
   const dns = {
     ...operator,
     isOnHost: false,
@@ -156,8 +162,9 @@ function findIngressBlock({ pod, operator, policies }: Connection): Obstacle | u
 }
 
 /**
- * The rules go into a second policy, because a controller may own the first and undo an edit. It has the selector of
- * the first: a wider one would cut other pods off from everything else. Names and labels cannot contain a quote.
+ * Returns the command that adds the rules as a second NetworkPolicy, because a controller may own the first and revert
+ * an edit. The new policy reuses the first one's selector, because a wider one would isolate other pods. Names and
+ * labels cannot contain a quote.
  */
 function toApply({ metadata, spec }: NetworkPolicy, suffix: string, rules: object): string {
   const name = `${metadata.name.slice(0, MAX_NAME - suffix.length - 1).replace(/\.$/, '')}-${suffix}`;
@@ -200,7 +207,7 @@ function hasPort(ports: Ports, wanted: typeof DNS_PORT): boolean {
   });
 }
 
-/** `namespace` is the policy's namespace. */
+/** Whether a rule's peers include this endpoint. `namespace` is the policy's namespace. */
 function hasPeer(peers: Peers, peer: Endpoint, namespace: string): boolean {
   if (!peers?.length) return true;
   return peers.some(({ ipBlock, namespaceSelector, podSelector }) => {
@@ -219,13 +226,14 @@ function isSelected(
   labels: LabelSet,
 ): boolean {
   const equal = Object.entries(matchLabels).map(([key, value]) => ({ key, operator: 'In', values: [value] }));
-  return holdsFor([...equal, ...matchExpressions] as Requirement[], labels); // The API server checks the operators.
+  // The cast is safe: the API server validates selector operators.
+  return holdsFor([...equal, ...matchExpressions] as Requirement[], labels);
 }
 
 function isInRange(ip = '', range: string): boolean {
   const [network = '', bits] = range.split('/');
   const version = isIP(network);
-  // A BlockList would find every IPv4 address in ::/0.
+  // Compare the IP versions first, because a BlockList matches every IPv4 address against ::/0.
   if (version === 0 || version !== isIP(ip)) return false;
   const family = version === 4 ? 'ipv4' : 'ipv6';
   const list = new BlockList();

@@ -16,7 +16,9 @@ const MAX_REQUESTS = 50;
 
 /**
  * Returns the instance ids of dead sidecars. `pods` is the watch cache, by `NAMESPACE/NAME`. A new pod may not be in it
- * yet, so each missing pod is checked at the API server. Rejects if an API request fails.
+ * yet, so each missing pod is checked at the API server.
+ *
+ * @throws If an API request fails.
  */
 export async function findDead(
   client: Pick<ApiClient, 'send'>,
@@ -41,7 +43,10 @@ async function filterInTurn<Item>(
   return items.filter((_, at) => verdicts[at]);
 }
 
-/** Compares the uid, because another pod may have the name now. Replicas of early versions registered no uid. */
+/**
+ * Whether the sidecar still runs in this pod. Compares the uid, because another pod may have reused the name. Replicas
+ * of early versions registered no uid.
+ */
 function livesIn({ podUid = '' }: Sidecar, pod: AgentPod | undefined): boolean {
   return pod?.hasEnded === false && (podUid === '' || podUid === pod.uid);
 }

@@ -31,10 +31,13 @@ const GRACE_MS = 5_000;
 /** How long until the same pod is examined again. */
 const AGAIN_MS = 300_000;
 
-/** After an outage thousands of sidecars may be disconnected. Each check costs four requests. */
+/**
+ * The maximum number of pods to examine per search. After an outage thousands of sidecars may be disconnected, and each
+ * check costs four requests.
+ */
 const MAX_PER_SEARCH = 5;
 
-/** Searches until the lifecycle stops. */
+/** Searches for disconnected sidecars and records events about them, until the lifecycle stops. */
 export function reportHiddenControl(options: HiddenControlOptions, lifecycle: Lifecycle): void {
   const hidden = new HiddenControl(options);
   const stop = repeat(
@@ -54,7 +57,11 @@ export class HiddenControl {
     this.#options = options;
   }
 
-  /** Examines the pods that are due. Rejects if an API request fails. */
+  /**
+   * Examines the pods that are due.
+   *
+   * @throws If an API request fails.
+   */
   async search(): Promise<void> {
     const nowMs = this.#options.clock.nowMs();
     const away = this.#unconnectedPods();
@@ -68,8 +75,8 @@ export class HiddenControl {
   }
 
   /**
-   * Returns no pods unless this replica is the publisher, and runs in the cluster. Each sidecar connects to every
-   * replica.
+   * Returns the pods whose sidecar is not connected to this replica, although each sidecar connects to every replica.
+   * Returns none unless this replica is the publisher and runs in the cluster.
    */
   #unconnectedPods(): AgentPod[] {
     const { settings, watch, state } = this.#options;
@@ -102,13 +109,15 @@ export class HiddenControl {
 
   async #readPod(namespace: string, name: string): Promise<RoutedPod> {
     const path = `/api/v1/namespaces/${namespace}/pods/${name}`;
-    return (await this.#options.client.send({ method: 'GET', path })) as RoutedPod; // The API server checks pods.
+    // The cast is safe: the API server validates pods.
+    return (await this.#options.client.send({ method: 'GET', path })) as RoutedPod;
   }
 
-  /** Returns an empty list if the chart is too old to grant the permission. */
+  /** Lists a namespace's NetworkPolicies, or none if the chart is too old to grant the permission. */
   async #listPolicies(namespace: string): Promise<readonly NetworkPolicy[]> {
     const path = `/apis/networking.k8s.io/v1/namespaces/${namespace}/networkpolicies`;
     const list = await this.#options.client.send({ method: 'GET', path }).catch(() => undefined);
-    return listOf(list?.items) as readonly NetworkPolicy[]; // The API server checks them.
+    // The cast is safe: the API server validates NetworkPolicies.
+    return listOf(list?.items) as readonly NetworkPolicy[];
   }
 }

@@ -31,7 +31,11 @@ export class PodIdentities {
     this.#client = client;
   }
 
-  /** Rejects with a Problem: UNAUTHENTICATED for an invalid token, or else the API server's error. */
+  /**
+   * Resolves a token to its pod.
+   *
+   * @throws Problem (UNAUTHENTICATED) for an invalid token, or the API server's error.
+   */
   async of(token: string, nowMs: number): Promise<VerifiedIdentity> {
     if (token === '') throw new Problem('UNAUTHENTICATED', 'there is no token');
     return this.#answers.get(hash('sha256', token), nowMs, () => this.#inTurn(() => this.#review(token)));

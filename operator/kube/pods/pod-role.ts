@@ -46,7 +46,7 @@ export function readPodRole({ metadata, spec }: Partial<Pod>): PodRole {
   return labels['app.kubernetes.io/name'] === 'flyball' ? 'system' : wish;
 }
 
-/** An invalid value does not opt the pod out. */
+/** Reads the pod's opt-in or opt-out. An invalid value does not opt the pod out. */
 function readWish(labels: LabelSet, annotations: LabelSet): 'opted-in' | 'opted-out' | undefined {
   const label = readPodKey(POD_KEYS.injectLabel, labels);
   const annotation = readPodKey(POD_KEYS.inject, annotations);

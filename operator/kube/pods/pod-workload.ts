@@ -7,7 +7,7 @@ import { POD_KEYS } from '../../inject/pod-keys.ts';
 import { SIDECAR } from '../../inject/sidecar-container.ts';
 import { readPodRole } from './pod-role.ts';
 
-/** `owner` is TYPE/NAME. For `alias`, see `AgentNames`. */
+/** The agent and workload of a pod. `owner` is TYPE/NAME. For `alias`, see `AgentNames`. */
 export type PodWorkload = { readonly agent: string; readonly owner: string; readonly alias?: string };
 
 /**

@@ -8,14 +8,14 @@ import { ResourceWatcher } from '../api/resource-watcher.ts';
 import type { Deletions } from './deletions.ts';
 import { POLICY_PLURALS, type PolicyResource, readPolicyResource } from './policy-resource.ts';
 
-/** Starts watching when constructed, and stops on `close`. */
+/** A policy source that starts watching when constructed, and stops on `close`. */
 export class ClusterPolicies implements PolicySource {
   readonly #deletions: Pick<Deletions, 'authors'>;
   readonly #watchers: readonly ResourceWatcher<PolicyResource>[];
   readonly #first = Promise.withResolvers<void>();
   #changed: ((load: PolicyLoad) => void) | undefined;
 
-  /** `secrets`: as `Certificates.secrets`. */
+  /** `secrets` has the same meaning as `Certificates.secrets`. */
   constructor(
     client: Pick<ApiClient, 'send' | 'watch'>,
     deletions: Pick<Deletions, 'authors'>,
@@ -61,7 +61,7 @@ export class ClusterPolicies implements PolicySource {
     return this.#watchers.flatMap(({ items }) => [...items.values()]);
   }
 
-  /** Resolves once both kinds are known. */
+  /** Resolves to the policies once both kinds have been listed. */
   async load(): Promise<PolicyLoad> {
     await this.#first.promise;
     return this.#read();
@@ -84,8 +84,8 @@ export class ClusterPolicies implements PolicySource {
   }
 
   /**
-   * Also notifies if only a status has changed, because any event shows that the cache is fresh. Only then does a new
-   * publisher publish the changes that its predecessor left unpublished.
+   * Notifies the listeners, even if only a status has changed, because any event shows that the cache is fresh. A new
+   * publisher waits for that before it publishes the changes that its predecessor left unpublished.
    */
   #notify(): void {
     if (!this.isSynced) return;

@@ -5,7 +5,7 @@ import { KEY_PREFIX, type Store } from '../../store/store.ts';
 
 const PREFIX = `${KEY_PREFIX}v1/deletions/`;
 
-/** Every deletion is published within this time. */
+/** How long the author of a deletion is retained. Every deletion is published within this time. */
 const KEPT_MS = 3_600_000;
 
 export class Deletions {
@@ -15,7 +15,11 @@ export class Deletions {
     this.#store = store;
   }
 
-  /** Records that `by` is about to delete the policy with this id. Rejects if the store operation fails. */
+  /**
+   * Records that `by` is about to delete the policy with this id.
+   *
+   * @throws If the store operation fails.
+   */
   async note(policy: string, by: string, wallMs: number): Promise<void> {
     const { entries } = await this.#store.read(PREFIX);
     const old = entries.filter(({ value }) => wallMs - Number(value.slice(0, value.indexOf(' '))) > KEPT_MS);
@@ -26,7 +30,11 @@ export class Deletions {
     await this.#store.write([], [...changes, { kind: 'put', key, value: `${wallMs} ${by}` }]);
   }
 
-  /** The author of each deletion, by policy id. Rejects if the store operation fails. */
+  /**
+   * Returns the author of each deletion, by policy id.
+   *
+   * @throws If the store operation fails.
+   */
   async authors(): Promise<ReadonlyMap<string, string>> {
     const { entries } = await this.#store.read(PREFIX);
     return new Map(

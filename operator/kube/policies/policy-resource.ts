@@ -9,14 +9,14 @@ import { CHANGED_BY, readChangedBy } from './changed-by.ts';
 
 export type PolicyResource = {
   readonly kind: PolicyKind;
-  /** See `idOf`. */
+  /** The policy id: see `idOf`. */
   readonly id: string;
   readonly namespace: string | undefined;
   readonly name: string;
   readonly uid: string;
   readonly generation: number;
   readonly resourceVersion: string;
-  /** Who changed it last; undefined if unknown. */
+  /** The user who last changed the policy, or undefined if unknown. */
   readonly changedBy: string | undefined;
   /** The document to publish. It has only what users wrote, so a status update does not change it. */
   readonly text: string;
@@ -90,7 +90,7 @@ function toDocument(kind: PolicyKind, { metadata, spec }: Resource): Resource {
   };
 }
 
-/** As in the registry: KIND/NAMESPACE/NAME, or KIND/NAME. */
+/** Returns the policy id as the registry writes it: KIND/NAMESPACE/NAME, or KIND/NAME. */
 export function idOf(kind: PolicyKind, { namespace, name }: Readonly<Record<string, unknown>>): string {
   return [kind, ...(namespace === undefined ? [] : [namespace]), name].join('/');
 }

@@ -6,8 +6,10 @@ import type { Resource } from '../api/resource.ts';
 import { POLICY_PLURALS, type PolicyResource } from '../policies/policy-resource.ts';
 
 /**
- * Replaces the status that operators wrote before. Rejects with the API server's error: NOT_FOUND or CONFLICT if the
- * policy is gone, and CONFLICT if it is no longer at the given `resourceVersion`.
+ * Replaces the status that operators wrote before.
+ *
+ * @throws The API server's error: NOT_FOUND or CONFLICT if the policy no longer exists, and CONFLICT if it is no longer
+ * at the given `resourceVersion`.
  */
 export async function applyStatus(
   client: Pick<ApiClient, 'apply'>,

@@ -1,7 +1,7 @@
-// The pace at which statuses are confirmed, and when a confirmation is overdue.
+// The rate at which policy statuses are confirmed, and when a confirmation is overdue.
 //
 // Nothing can write `Unknown` while no operator runs. So each status carries the time at which it was last found to be
-// correct, and readers judge its age. The writes have a fixed budget: with many policies, they take turns.
+// correct, and readers check its age. The write rate is fixed, so with many policies they are confirmed in rotation.
 
 import type { Resource } from '../api/resource.ts';
 
@@ -15,8 +15,8 @@ export const CONFIRM_EVERY_MS = 20_000;
 const FRESH_MS = 60_000;
 
 /**
- * Half of the writes (60 per minute) always go to the policies that have waited longest. The difference is headroom for
- * slow rounds.
+ * The guaranteed confirmations per minute. Half of the writes (60 per minute) always go to the policies that have
+ * waited longest; this value is lower, to leave headroom for slow rounds.
  */
 const TURNS_PER_MINUTE = 50;
 

@@ -23,7 +23,10 @@ const HUB_MISSING: HubVerdict = {
     'this cluster has no hub, so calls under budgets with scope AllClusters are denied. Set the chart value hub.url, or remove the scope',
 };
 
-/** Returns undefined if the policy needs no hub, or reaches it. `hub` is undefined if the cluster has none. */
+/**
+ * Returns the `Enforced` condition for a hub problem, or undefined if the policy needs no hub or can reach it. `hub` is
+ * undefined if the cluster has none.
+ */
 export function toHubVerdict(
   { namespace, name, limits }: Policy,
   hub: HubView | undefined,

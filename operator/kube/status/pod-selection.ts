@@ -6,7 +6,7 @@ import { holdsFor, type LabelSet, type Selector } from '../../../core/policy/val
 import { POD_KEYS } from '../../inject/pod-keys.ts';
 import type { AgentPod } from '../pods/agent-pod.ts';
 
-/** Both maps are keyed by namespace. */
+/** The pods and namespace labels that selectors are matched against. Both maps are keyed by namespace. */
 export type SelectablePods<Pod extends AgentPod> = {
   readonly pods: ReadonlyMap<string, readonly Pod[]>;
   readonly namespaceLabels: ReadonlyMap<string, LabelSet>;
@@ -24,7 +24,8 @@ export type PodSelection<Pod extends AgentPod> = {
 };
 
 /**
- * A pod without a sidecar needs one, unless it `isExempt`, if any of these holds:
+ * Selects the pods in which a policy must be enforced. Unless it `isExempt`, a pod without a sidecar needs one if any
+ * of these holds:
  * - The policy selects it by a label.
  * - The pod or its namespace requests a sidecar.
  * - It sets a provider's environment variable.
@@ -66,7 +67,7 @@ export function isAgent({ role }: AgentPod): boolean {
   return role === 'agent' || role === 'opted-out-agent';
 }
 
-/** `wish` is the inject label of the pod's namespace. */
+/** Whether a pod is exempt from needing a sidecar. `wish` is the inject label of the pod's namespace. */
 function isExempt(pod: AgentPod, wish: string | undefined): boolean {
   return pod.role === 'system' || pod.role === 'database' || hasOptedOut(pod, wish);
 }

@@ -20,9 +20,11 @@ const READ_EVERY_MS = 60_000;
 
 type Cluster = Pick<ClusterWatch, 'isSynced' | 'namespaceLabels' | 'pods' | 'version'>;
 
-/** Reads the usage history only while some name matches neither a pod nor the price list. */
+/**
+ * Computes policy warnings. It reads the usage history only while some name matches neither a pod nor the price list.
+ */
 export class PolicyWarnings {
-  /** Set once the replica has started. */
+  /** The usage history. It is undefined until the replica has started. */
   history: { usage(query: HistoryQuery): Promise<readonly HistoryRow[]> } | undefined;
   readonly #cluster: Cluster;
   readonly #clock: Clock;
@@ -39,7 +41,7 @@ export class PolicyWarnings {
     this.#clock = clock;
   }
 
-  /** Changes when the warnings may have changed although pods and policies have not: at least once a minute. */
+  /** A version that changes at least once a minute, because warnings can change even if pods and policies do not. */
   get version(): string {
     return `${this.#reads} ${Math.floor(this.#clock.nowMs() / READ_EVERY_MS)}`;
   }
@@ -96,7 +98,10 @@ export class PolicyWarnings {
     };
   }
 
-  /** Pending and ended pods count too, because an agent may run only once an hour. */
+  /**
+   * Returns the agent pods in a namespace. Pending and terminated pods count too, because an agent may run only once an
+   * hour.
+   */
   #agentPodsIn(namespace: string): readonly AgentPod[] {
     const { version, pods } = this.#cluster;
     if (this.#agentPods?.version !== version)

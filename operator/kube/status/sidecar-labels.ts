@@ -27,7 +27,7 @@ type Confirmed = Selectable & { readonly digest: string };
  * one label leaves the status of unrelated policies alone.
  */
 export class SidecarLabels {
-  /** Keyed by pod UID. */
+  /** The last confirmed labels, by pod UID. */
   #confirmed: ReadonlyMap<string, Confirmed> = new Map();
 
   /** Returns the label state of each out-of-sync sidecar, keyed by pod UID. Unregistered sidecars are skipped. */
@@ -73,7 +73,10 @@ function isSame(known: Selectable | undefined, live: Selectable): boolean {
   return known?.labels === live.labels && known.namespaceLabels === live.namespaceLabels;
 }
 
-/** Several replicas list a sidecar. A dead one has an old report, and one from an older version has none. */
+/**
+ * Returns the newest label report for each pod. Several replicas list the same sidecar: a dead replica has an outdated
+ * report, and an older version has none.
+ */
 function newestByPod(sidecars: readonly Reporter[]): ReadonlyMap<string, Reporter> {
   const rankOf = (sidecar: Reporter | undefined): number =>
     sidecar?.appliedLabels?.changedAtMs ?? (sidecar?.followsLabels === true ? 0 : -1);

@@ -85,7 +85,7 @@ type ClusterViewerOptions = {
   state(): Pick<ReplicaState, 'isPublisher' | 'registry'> & Ownerships;
 };
 
-/** Watches the sidecar register from construction until `close`. */
+/** Builds the cluster view for policy statuses. It watches the sidecar register from construction until `close`. */
 export class ClusterViewer {
   readonly #options: ClusterViewerOptions;
   readonly #revisions = new RevisionLog();
@@ -186,7 +186,10 @@ export class ClusterViewer {
 /** The fields of the replica's state that this file reads. */
 export type Ownerships = Pick<ReplicaState, 'nowMs' | 'isMember' | 'cluster' | 'shards'>;
 
-/** Longer than a handover, so that a rollout of the control plane does not change the status. */
+/**
+ * How long a shard must be without an owner to be reported. It is longer than a handover, so that a rollout of the
+ * control plane does not change the status.
+ */
 export const OWNERLESS_AFTER_MS = 10_000;
 
 /** Tracks shards without an owner, as one replica sees them. Without etcd, every shard counts as ownerless. */
@@ -194,7 +197,7 @@ export class OwnerlessShards {
   /** When each shard was first seen without an owner. */
   readonly #sinceMs = new Map<number, number>();
 
-  /** The shards that had no owner at any call within the last OWNERLESS_AFTER_MS. Call it about every second. */
+  /** Returns the shards that have had no owner for at least OWNERLESS_AFTER_MS. Call it about every second. */
   find({ nowMs, isMember, cluster, shards }: Ownerships): ReadonlySet<number> {
     const found = new Set<number>();
     for (let shard = 0; shard < SHARDS; shard++) {

@@ -1,7 +1,7 @@
-// Writes `lastConfirmedTime` and `fullestLimit` into the status of policies, at the pace of confirmation.ts.
+// Writes `lastConfirmedTime` and `fullestLimit` into the status of policies, at the rate set in confirmation.ts.
 //
-// Invariant: a time is written only if a current view gave the same condition `Enforced` as the resource had at that
-// time. The write names the resource's version, so it cannot land on a status that was not checked.
+// Invariant: a time is written only if an up-to-date view yielded the same `Enforced` condition as the resource had at
+// that time. The write is conditional on the resource version, so it cannot apply to a status that was not checked.
 
 import { mapOf } from '../../../core/common/plain-value.ts';
 import { policyLabel } from '../../../core/denial/denial.ts';
@@ -36,7 +36,7 @@ const URGENT_POINTS = 10;
 /** How long usage reported by the replicas is cached. Each report scans every key. */
 const USAGE_MS = 9_000;
 
-/** Keyed by `policyLabel`. */
+/** The most utilized limit of each policy, keyed by `policyLabel`. */
 type FullestLimits = ReadonlyMap<string, { readonly name: string; readonly usedPercent: number }>;
 
 export class StatusConfirmer {
@@ -52,11 +52,15 @@ export class StatusConfirmer {
     this.#options = options;
   }
 
-  /** Runs one round. Rejects with a Problem of the API server, after it has tried every write of the round. */
+  /**
+   * Runs one round of confirmations.
+   *
+   * @throws Problem if an API request fails, but only after every write of the round has been attempted.
+   */
   async confirm(): Promise<void> {
     if (this.#findDue(this.#options.view()).length === 0) return;
     const limits = await this.#readUsage();
-    // The view may have changed meanwhile. There is no await between here and the writes.
+    // Read the view again, because it may have changed during the await. There is no further await before the writes.
     const view = this.#options.view();
     if (view === undefined) return;
     const wallMs = this.#options.clock.wallMs();
@@ -133,7 +137,10 @@ function choose(
   return chosen;
 }
 
-/** Counts and names are not compared: while pods come and go, they always lag a little. */
+/**
+ * Whether the policy's status matches the view. Pod counts and names are not compared, because they always lag slightly
+ * while pods are created and deleted.
+ */
 function isCorrect(policy: PolicyResource, view: ClusterView, wallMs: number): boolean {
   const shown = conditionOf(policy.status, 'Enforced');
   const actual = conditionOf(toPolicyStatus(policy, view, wallMs), 'Enforced');

@@ -23,7 +23,6 @@ export type StatusWriterOptions = {
   view(): ClusterView | undefined;
 };
 
-/** The reconcile interval. */
 const RECONCILE_MS = 500;
 
 /** The retry interval after an API server failure. */
@@ -38,10 +37,10 @@ const MAX_WRITES = 10;
  */
 const SURE_MS = 60_000;
 
-/** If the operator still runs this long after an uninstall began, the uninstall did not happen. */
+/** If the operator is still running this long after an uninstall began, the uninstall is considered aborted. */
 const UNINSTALL_MS = 120_000;
 
-/** Reconciles from construction until `close`. */
+/** Reconciles policy statuses from construction until `close`. */
 export class StatusWriter {
   readonly #options: StatusWriterOptions;
   readonly #stopped = new AbortController();
@@ -161,7 +160,7 @@ type Written = { readonly status: PolicyStatus; readonly text: string; readonly 
 /** A policy whose status must be updated. */
 type StatusUpdate = {
   readonly policy: PolicyResource;
-  /** Its last known status. */
+  /** The policy's last known status. */
   readonly before: Resource;
   readonly status: PolicyStatus;
   readonly text: string;

@@ -5,7 +5,10 @@ import { conditionOf } from '../api/resource.ts';
 import type { OperatorMetrics } from '../metrics.ts';
 import type { PolicyResource } from '../policies/policy-resource.ts';
 
-/** Uses the `Ready` condition, because `Enforced` is also false in mode Shadow. */
+/**
+ * Registers the gauge of unready policies. It uses the `Ready` condition, because `Enforced` is also false in Shadow
+ * mode.
+ */
 export function observeUnreadyPolicies(
   metrics: Pick<OperatorMetrics, 'unreadyPolicies'>,
   policies: { readonly resources: readonly Pick<PolicyResource, 'namespace' | 'name' | 'status'>[] },

@@ -6,7 +6,7 @@ import { API_VERSION } from '../../../core/policy/description.ts';
 import { type Events, isPersonal } from '../api/events.ts';
 import type { PolicyResource } from '../policies/policy-resource.ts';
 
-/** Does nothing if the policy has been deleted. */
+/** Records an event about a write-off on the budget's policy. Does nothing if the policy has been deleted. */
 export function recordWriteOff(
   events: Pick<Events, 'record'>,
   policies: readonly Pick<PolicyResource, 'kind' | 'namespace' | 'name' | 'uid'>[],

@@ -1,7 +1,10 @@
 // Browsers lose focus when the focused element is moved or removed, which sends keyboard navigation back to the top of
 // the page.
 
-/** Restores a dropped focus. If its element is gone, focuses the heading of the nearest remaining ancestor. */
+/**
+ * Restores focus when it is lost. If the focused element was removed, focuses the heading of the nearest remaining
+ * ancestor.
+ */
 export function keepFocus(root: HTMLElement): void {
   let path: readonly HTMLElement[] = [];
   root.addEventListener('focusin', (event) => {

@@ -43,7 +43,10 @@ export function usedWords(limit: LimitRow): string {
   return `${figure(limit.unit, limit.used)} of ${quotaWords(limit)} ${spanWords(limit)}`;
 }
 
-/** A budget denies any call that would exceed it, so it can be effectively full while still below its quota. */
+/**
+ * Whether a limit is full. A budget denies any call that would exceed it, so it can be effectively full while still
+ * below its quota.
+ */
 export const isFull = ({ used, quota, isBlocking }: LimitRow): boolean => isBlocking || used >= 0.99 * quota;
 
 /**
