@@ -48,7 +48,7 @@ export const ACTION_SETS: Readonly<Record<RestrictedAction, ActionSet>> = {
       ...['create_payment_intent', 'charge_card', 'pay_invoice', 'pay_order'],
     ],
     programs: [],
-    more: '`stripe` and `curl` that write charges, payment intents, payouts, refunds or transfers at Stripe',
+    more: '`stripe` and `curl` commands that write Stripe charges, payment intents, payouts, refunds or transfers',
     isDoneBy: pays,
   },
   ForcePush: {

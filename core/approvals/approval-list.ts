@@ -160,10 +160,10 @@ export function answer(
 /** The amount to add, or an error message if it is invalid. */
 function amountOf({ budget }: Approval, { isYes, amount }: PersonAnswer): number | string {
   if (amount === undefined) return budget?.amount ?? 0;
-  if (budget === undefined || !isYes) return 'goes only with a yes for a budget: leave it out';
+  if (budget === undefined || !isYes) return 'may only be set when approving a budget request: remove it';
   const parsed = parseAmount(budget.unit, amount);
   if (parsed.kind === 'invalid') return parsed.message;
-  return parsed.steps > 0 ? parsed.steps : 'must be above 0: to allow nothing, deny the request';
+  return parsed.steps > 0 ? parsed.steps : 'must be greater than 0: to add nothing, deny the request';
 }
 
 /** Removes expired requests. Returns the same object if none has expired. */

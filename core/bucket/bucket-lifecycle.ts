@@ -46,7 +46,7 @@ export function reshapeBucket(table: BucketTable, slot: Slot, shape: BucketShape
   // A leased share is configured by the limit's owner, not by the local policy.
   if (table.shares.has(slot)) return;
   if (table.at(slot, WINDOW) !== shape.windowMs) {
-    throw new Error(`bucket ${slot} cannot change its window`);
+    throw new Error(`cannot change the window of bucket ${slot}`);
   }
   table.refill(slot, nowMs);
   const more = shape.capacity - table.limitOf(slot);

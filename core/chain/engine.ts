@@ -286,7 +286,7 @@ export class Engine {
 
   #withhold(reservation: ReservationId, sign: 1 | -1, nowMs: number): void {
     const row = this.#reservations.find(reservation);
-    if (row === NO_ROW) throw new Error('a reservation that has ended can withhold nothing');
+    if (row === NO_ROW) throw new Error('cannot withhold units of a reservation that has ended');
     const { slots } = this.#reservations.chainOf(row);
     for (let i = 0; i < slots.length; i++) {
       const amount = this.#reservations.chargedAt(row, i);

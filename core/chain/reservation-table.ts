@@ -230,7 +230,7 @@ export class ReservationTable {
 
   #newRow(cost: CallCost): ReservationRow {
     const row = this.#chains.length;
-    if (row === MAX_ROWS) throw new Error(`more than ${MAX_ROWS} open reservations`);
+    if (row === MAX_ROWS) throw new Error(`too many open reservations: the maximum is ${MAX_ROWS}`);
     if (row === this.#ids.length) this.#grow();
     this.#chains.push(undefined);
     this.#costs.push(cost);

@@ -18,8 +18,8 @@ const KINDS: readonly (readonly [what: string, toPlain: (text: string) => string
   ['an invisible character', withoutInvisible],
   ['a typographic quote', (text) => text.replace(/[“”„‟«»″]/g, '"').replace(/[‘’‚‛‹›′´]/g, "'")],
   ['a typographic dash', (text) => text.replace(/[\u2010-\u2015\u2043\u2212]/g, '-')],
-  ['an accent apart from its letter, not in the normal form NFC', (text) => text.normalize('NFC')],
-  ['a character that only looks like a plain one', withoutLookAlikes],
+  ['a combining accent that is not NFC-normalized', (text) => text.normalize('NFC')],
+  ['a Unicode look-alike character', withoutLookAlikes],
 ];
 
 /** Finds a suspicious character, or returns undefined. Accented letters and words in other scripts are accepted. */

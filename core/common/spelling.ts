@@ -32,7 +32,7 @@ const TIME_UNITS: readonly (readonly [RegExp, number])[] = [
 
 /** Formats the suggestions as a message suffix, or returns '' if there are none. */
 export function toFix(spellings: readonly string[]): string {
-  return spellings.length === 0 ? '' : `; here write ${[...new Set(spellings)].join(' or ')}`;
+  return spellings.length === 0 ? '' : `; did you mean ${[...new Set(spellings)].join(' or ')}?`;
 }
 
 /**

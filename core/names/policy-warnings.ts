@@ -50,7 +50,7 @@ function warnAboutName(name: WrittenName, known: KnownNames): string | undefined
 /** Users name their own upstreams freely, so only a name that resembles a provider gets a warning. */
 function warnAboutUpstream({ path, glob }: WrittenName): string | undefined {
   const meant = nearestProvider(glob);
-  return meant && `${path} has "${glob}", which matches no provider${toHint(meant)}`;
+  return meant && `${path} contains "${glob}", which matches no provider${toHint(meant)}`;
 }
 
 function warnAboutModel(
@@ -61,7 +61,7 @@ function warnAboutModel(
   const lookup = listedModels.lookUp(glob);
   if (lookup.kind === 'listed') return undefined;
   const meant = nearestGlob(glob, usedModels) ?? lookup.meant;
-  return `${path} has "${glob}", which matches no model in the price list or in recent calls${toHint(meant)}`;
+  return `${path} contains "${glob}", which matches no model in the price list or in recent calls${toHint(meant)}`;
 }
 
 function warnAboutAgentOrLabel(name: WrittenName, known: KnownNames): string | undefined {
@@ -81,9 +81,9 @@ function candidatesFor(name: WrittenName, { agents, labels }: KnownNames): reado
 function describe(name: WrittenName, isComplete: boolean): string {
   const { glob } = name;
   if (name.kind === 'label-value')
-    return `has "${glob}", which matches no value of the label "${name.label}" on the selected agents and namespaces`;
+    return `contains "${glob}", which matches no value of the label "${name.label}" on the selected agents and namespaces`;
   if (name.kind === 'agent')
-    return `has "${glob}", which matches no agent ${isComplete ? 'that the policy selects' : 'in recent calls on this machine'}`;
+    return `contains "${glob}", which matches no agent ${isComplete ? 'that the policy selects' : 'in recent calls on this machine'}`;
   return isComplete
     ? `uses the label "${glob}", which no selected agent or namespace has, so its value is "unknown" for every call`
     : `uses the label "${glob}", which may be misspelled`;
@@ -106,6 +106,6 @@ export function warnAboutExpired({ limits, stops }: Policy, wallMs: number): str
     .slice(0, MAX_WARNINGS)
     .map(
       ({ path, untilMs }) =>
-        `${path} expired at ${toTimestamp(untilMs)} and has no effect: remove it, or set a later until`,
+        `${path} expired at ${toTimestamp(untilMs)} and has no effect: remove it, or set until to a later time`,
     );
 }

@@ -75,8 +75,8 @@ function toNotice(entry: KeyStanding, percent: number, context: BudgetContext): 
   const common = toCommon(entry, percent, context);
   const { verifiedUser } = entry;
   const used = `${describeAmount(rule.unit, whole - remaining)} of ${toAllowance(rule, whole)}`;
-  const whose = rule.per.length === 0 ? '' : ` of ${nameOf(entry)}`;
-  const usedUp = remaining > whole / 10 ? 'has too little left for the next call' : 'is used up';
+  const whose = rule.per.length === 0 ? '' : ` for ${nameOf(entry)}`;
+  const usedUp = remaining > whole / 10 ? 'has too little left for the next call' : 'is exhausted';
   const state = percent === USED_UP ? usedUp : `has reached ${percent} %`;
   return {
     ...common,
@@ -94,9 +94,9 @@ function toNotice(entry: KeyStanding, percent: number, context: BudgetContext): 
 function toSummary(first: KeyStanding, level: Level, context: BudgetContext): Notice {
   const { rule } = level;
   const common = toCommon(first, level.percent, context);
-  const state = level.percent === USED_UP ? 'used up' : `reached ${level.percent} % of`;
+  const state = level.percent === USED_UP ? 'exhausted' : `reached ${level.percent} % of`;
   const unless = rule.overrides === undefined ? '' : ', unless overridden';
-  const budget = `${ruleLabel(rule)} (each has ${toAllowance(rule, rule.shape.capacity)}${unless})`;
+  const budget = `${ruleLabel(rule)} (limit for each: ${toAllowance(rule, rule.shape.capacity)}${unless})`;
   const who = rule.per.length === 1 ? `${rule.per[0]}s` : 'keys';
   return {
     ...common,
@@ -114,8 +114,8 @@ function toCommon(
   const { rule } = entry.standing;
   const untilMs = untilOf(entry);
   const isUsedUp = percent === USED_UP;
-  const held = rule.needsApproval ? 'wait for a person' : 'are denied';
-  const end = Number.isFinite(untilMs) ? `at ${toTimestamp(untilMs)}, or ${isUsedUp ? 'now ' : ''}` : '';
+  const held = rule.needsApproval ? 'wait for approval' : 'are denied';
+  const end = Number.isFinite(untilMs) ? `at ${toTimestamp(untilMs)}, or ${isUsedUp ? 'immediately ' : ''}` : '';
   return {
     kind: isUsedUp ? 'FlyballBudgetUsedUp' : 'FlyballBudgetWarning',
     labels: {
@@ -125,7 +125,7 @@ function toCommon(
       ...(!isUsedUp && { band: String(percent) }),
     },
     occasion: `${keeper} ${rule.id} ${untilMs}`,
-    wayOut: `${isUsedUp ? 'Calls' : 'Once it is used up, calls'} ${held}. They go on ${end}if you allow more: \`${toCommand('budget add')}\`.`,
+    wayOut: `${isUsedUp ? 'Calls' : 'Once the budget is exhausted, calls'} ${held}. They are allowed again ${end}if you top up the budget: \`${toCommand('budget add')}\`.`,
     untilMs,
     group: rule.id,
   };

@@ -21,7 +21,7 @@ export const RUNAWAY_NOTICE_MS = 900_000;
 /** Maximum number of reports that are kept per namespace. */
 const MAX_REPORTS = 1_000;
 
-const WAY_OUT = 'Look at what the agent does, and stop it if that is not meant.';
+const WAY_OUT = 'Check what the agent is doing, and stop it if the behavior is unintended.';
 
 /** Emits one notice per hour for each agent and rule, regardless of how many conversations and sidecars report it. */
 export class RunawayNotices {
@@ -48,6 +48,6 @@ export class RunawayNotices {
       if (notices.size === 0) this.#byNamespace.delete(namespace);
     }
     const all = [...this.#byNamespace.values()].flatMap((notices) => [...notices.values()]);
-    return sumUpByNamespace(all, { words: 'runaways were noticed', wayOut: WAY_OUT }, wallMs);
+    return sumUpByNamespace(all, { words: 'runaways were detected', wayOut: WAY_OUT }, wallMs);
   }
 }

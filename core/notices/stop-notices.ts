@@ -10,10 +10,10 @@ import { sumUpByNamespace } from './storm.ts';
 export function toStopNotices(stops: readonly StopAction[], toCommand: ToCommand, wallMs: number): Notice[] {
   const notices = activeAt(stops, wallMs).map((stop) => toNotice(stop, toCommand));
   const quarantines = notices.filter(({ kind }) => kind === 'FlyballRunawayStopped');
-  const wayOut = `Each goes on by itself. \`${toCommand('stops')}\` lists them.`;
+  const wayOut = `Each stop expires automatically. Run \`${toCommand('stops')}\` to list them.`;
   return [
     ...notices.filter(({ kind }) => kind === 'FlyballStop'),
-    ...sumUpByNamespace(quarantines, { words: 'runaways are stopped', wayOut }, wallMs),
+    ...sumUpByNamespace(quarantines, { words: 'runaways were stopped', wayOut }, wallMs),
   ];
 }
 
@@ -27,9 +27,9 @@ function toNotice({ target, by, reason, atMs, untilMs }: StopAction, toCommand: 
     occasion: `${Math.floor(atMs / 1_000)} ${Math.ceil(untilMs / 1_000)} ${by} ${reason}`,
     cause: `Stopped by ${by}: ${what}.${reason === '' ? '' : ` Reason: ${reason.replace(/\.$/, '')}.`}`,
     wayOut: Number.isFinite(untilMs)
-      ? `It goes on at ${toTimestamp(untilMs)}, or now if you resume it: ${resume}.`
-      : `It goes on when somebody resumes it: ${resume}.`,
+      ? `The stop expires at ${toTimestamp(untilMs)}. To resume now, run ${resume}.`
+      : `The stop does not expire. To resume, run ${resume}.`,
     untilMs,
-    ending: `The stop of ${what} is over.`,
+    ending: `The stop on ${what} has ended.`,
   };
 }

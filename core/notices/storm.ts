@@ -50,7 +50,7 @@ export function sumUpByNamespace(
         wayOut,
         labels: namespace === undefined ? {} : { namespace },
         occasion: `${hourOf(wallMs)} ${stepOf(all.length)}`,
-        cause: `${withCommas(String(all.length))} ${words}${where}. One of them: ${first.cause}`,
+        cause: `${withCommas(String(all.length))} ${words}${where}. For example: ${first.cause}`,
         untilMs: Math.max(...all.map(({ untilMs }) => untilMs)),
       },
     ];

@@ -28,14 +28,14 @@ export function describeLoss(
   const [first] = writeOffs;
   const { label, unit = 'Requests' } = partsOfRule(first.act.bucket.ruleId);
   const units = writeOffs.reduce((sum, { result }) => sum + result.units, 0);
-  const keys = writeOffs.length > 1 ? `, in ${writeOffs.length} keys,` : '';
+  const keys = writeOffs.length > 1 ? ` across ${writeOffs.length} keys` : '';
   const words = mayNameKey && writeOffs.length === 1 ? toGiveBackWords(first) : undefined;
   return {
-    cause: `The budget ${label}${keys} counts ${describeAmount(unit, units)} as spent, because ${first.act.reason}.`,
+    cause: `The budget ${label} counts ${describeAmount(unit, units)} as spent${keys}, because ${first.act.reason}.`,
     wayOut:
       words === undefined
         ? wayOutByHistory(toCommand)
-        : `If no call has spent that, give it back: \`${toCommand(`budget ${words}`)}\`.`,
+        : `If that amount was not actually spent, refund it: \`${toCommand(`budget ${words}`)}\`.`,
   };
 }
 
@@ -70,10 +70,10 @@ export class WriteOffNotices {
   at(wallMs: number): Notice[] {
     this.#notices = this.#notices.filter(({ untilMs }) => untilMs > wallMs);
     const wayOut = wayOutByHistory(this.#toCommand);
-    return sumUpByNamespace(this.#notices, { words: 'amounts of budgets were written off', wayOut }, wallMs);
+    return sumUpByNamespace(this.#notices, { words: 'budget write-offs occurred', wayOut }, wallMs);
   }
 }
 
 function wayOutByHistory(toCommand: ToCommand): string {
-  return `\`${toCommand('budget history')}\` shows how to give back what was not spent.`;
+  return `Run \`${toCommand('budget history')}\` to see how to refund the unspent amounts.`;
 }

@@ -70,12 +70,12 @@ function ofStop(action: StopAction, context: ViewerContext): ActionEntry {
 function ofAnswer({ answeredMs, namespace, agent, by, state, budget, policy, what }: Approval): ActionEntry {
   const toLine = () => {
     const more =
-      budget && (state === 'denied' ? 'more' : `${describeAmount(budget.unit, budget.amount)} more`);
+      budget && (state === 'denied' ? 'more budget' : `${describeAmount(budget.unit, budget.amount)} more`);
     return {
       ...toAuthor(by),
       on: budget ? partsOfRule(budget.rule).label : policy,
       reason: '',
-      what: `${state === 'denied' ? 'denied' : 'allowed'} ${agent} ${more ?? `a call of ${what}`}`,
+      what: `${state === 'denied' ? 'denied' : 'approved'} ${more ?? `a call to ${what}`} for ${agent}`,
     };
   };
   return { atMs: answeredMs, namespace, agent, toLine };
@@ -88,10 +88,10 @@ function ofBudget({ act: action, result }: HistoryRecord): ActionEntry[] {
   const toLine = () => {
     const [recipient, amount] = [describeKey(values), describeAmount(unit, result.units)];
     const what = {
-      add: `allowed ${recipient} ${amount} more`,
-      reset: `reset the budget of ${recipient}`,
-      undo: `took back ${amount} from ${recipient}`,
-      'write-off': `wrote off ${amount} of the budget of ${recipient}`,
+      add: `added ${amount} to the budget for ${recipient}`,
+      reset: `reset the budget for ${recipient}`,
+      undo: `removed ${amount} from the budget for ${recipient}`,
+      'write-off': `wrote off ${amount} from the budget for ${recipient}`,
     }[action.kind];
     const author =
       action.kind === 'write-off' ? { who: 'Flyball', way: 'control plane' } : toAuthor(action.by);
@@ -101,7 +101,7 @@ function ofBudget({ act: action, result }: HistoryRecord): ActionEntry[] {
 }
 
 function ofPolicy({ atMs, by, policy, change, revision }: PolicyEdit): ActionEntry {
-  const line = { who: by || 'Somebody', what: `${change} a policy (revision ${revision})`, on: policy };
+  const line = { who: by || 'Unknown user', what: `${change} a policy (revision ${revision})`, on: policy };
   const toLine = () => ({ ...line, reason: '', way: 'policy' });
   return { atMs, namespace: namespaceOfPolicy(policy), agent: undefined, toLine };
 }

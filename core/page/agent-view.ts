@@ -19,9 +19,9 @@ const MAX_LINES = 50;
 const MAX_PARTS = 20;
 
 const SENTENCES: Readonly<Partial<Record<AgentState, string>>> = {
-  running: 'It is running, and nothing blocks it.',
-  held: 'A call of it waits for a limit, and passes by itself when there is room.',
-  idle: 'No call of it was allowed here in the last 5 minutes, and nothing blocks it.',
+  running: 'The agent is running and is not blocked.',
+  held: 'A call from this agent is held by a limit, and will continue automatically when capacity is available.',
+  idle: 'The agent is not blocked, but has had no allowed calls here in the last 5 minutes.',
 };
 
 /** The agent's usage today, by model, tool and session. */

@@ -38,9 +38,9 @@ const WINDOWS = [
 const PATIENCE_MS = 10 * 60_000;
 
 const FAILURES: Readonly<Partial<Record<Reason, string>>> = {
-  OWNER_MISSING: 'cannot be checked at the moment',
-  POLICIES_MISSING: 'has not arrived yet',
-  STATE_NOT_SAVED: 'cannot be saved at the moment',
+  OWNER_MISSING: 'cannot be checked right now',
+  POLICIES_MISSING: 'has not been received yet',
+  STATE_NOT_SAVED: 'usage cannot be saved right now',
 };
 
 /** The `by` that records this person's actions on the web UI. */
@@ -96,13 +96,13 @@ export function toDeniedSentence(
   const { it, its, goes } = wordsFor(context);
   const failure = reason && FAILURES[reason];
   if (failure)
-    return `${capital(its)} limit ${failure}, so ${its} calls are denied. Flyball retries by itself.`;
+    return `${capital(its)} limit ${failure}, so ${its} calls are denied. Flyball retries automatically.`;
   if (reason === 'APPROVAL_UNAVAILABLE')
-    return `A person must allow ${its} calls, and cannot be asked at the moment. ${capital(its)} next call tries again.`;
+    return `${capital(its)} calls require approval, but approvals are currently unavailable. ${capital(its)} next call will request approval again.`;
   const at = Number.isFinite(untilMs) ? describeTime(untilMs, context) : undefined;
   if (reason === 'LIMIT_IS_ZERO')
-    return `${capital(its)} limit is 0. ${it} ${goes} on if the policy changes.`;
-  if (limit === undefined) return at === undefined ? detail : `${detail} The next call can pass at ${at}.`;
+    return `${capital(its)} limit is 0. ${it} ${goes} only if the policy changes.`;
+  if (limit === undefined) return at === undefined ? detail : `${detail} The next call can be allowed at ${at}.`;
   return toLimitSentence(reason, limit, at, context);
 }
 
@@ -114,12 +114,12 @@ function toLimitSentence(
 ): string {
   const { it, its, goes } = wordsFor(context);
   if (reason === 'BUDGET_EXHAUSTED')
-    return `${toUsedUp(limit, context)} ${it} ${goes} on ${at ? `at ${at}, or now ` : ''}if you allow more.`;
-  const next = at === undefined ? '' : ` The next call fits at ${at}.`;
+    return `${toUsedUp(limit, context)} ${it} ${goes} ${at ? `at ${at}, or immediately ` : ''}if you top up the budget.`;
+  const next = at === undefined ? '' : ` The next call can be allowed at ${at}.`;
   if (reason === 'PACE_EXCEEDED')
-    return `${capital(its)} calls are ahead of the pace of ${describeAllowance(limit)}.${next}`;
+    return `${capital(its)} spending is ahead of the pace for a budget of ${describeAllowance(limit)}.${next}`;
   if (limit.windowSeconds === 0 || limit.period)
-    return `Open calls hold all that is left of ${describeAllowance(limit)}. ${it} ${goes} on when one ends.`;
+    return `Running calls have reserved the rest of the limit of ${describeAllowance(limit)}. ${it} ${goes} when one of those calls ends.`;
   return toUsedUp(limit, context) + next;
 }
 
@@ -132,16 +132,16 @@ export function toAsksSentence(
   const isOld = context.wallMs - askedMs > PATIENCE_MS;
   if (budget === undefined) {
     const call = toVisible(user === UNKNOWN ? what : `${what} for user ${user}`);
-    return `It wants to call ${call}. Its run ${isOld ? 'may have given up waiting' : 'waits for an answer'}.`;
+    return `The agent wants to call ${call}. Its run ${isOld ? 'may have timed out' : 'is waiting for approval'}.`;
   }
   const [fresh, old] = context.isMany
     ? [
-        'Their runs wait, and go on where they were',
-        'Their runs may have given up waiting; their next calls pass',
+        'Their runs are waiting, and will continue where they left off',
+        'Their runs may have timed out; their next calls will be allowed',
       ]
-    : ['Its run waits, and goes on where it was', 'Its run may have given up waiting; its next call passes'];
+    : ['Its run is waiting, and will continue where it left off', 'Its run may have timed out; its next call will be allowed'];
   const waits = isOld ? old : fresh;
-  return `${limit ? toUsedUp(limit, context) : 'A budget is used up.'} ${waits} if you allow more.`;
+  return `${limit ? toUsedUp(limit, context) : 'A budget is exhausted.'} ${waits} if you top up the budget.`;
 }
 
 /** The sentence for a stop. `isWhole`: it stops all calls of the agents that the sentence is about. */
@@ -155,12 +155,12 @@ export function toStoppedSentence(
   const at = Number.isFinite(untilMs) ? describeTime(untilMs, context) : undefined;
   const why = reason === '' ? '' : `: ${reason.replace(/\.$/, '')}`;
   if (typeof by !== 'string')
-    return `The policy ${by.name} stops ${them}${why}. ${it} ${goes} on ${at ? `at ${at}, or ` : ''}when the policy changes.`;
+    return `The policy ${by.name} has stopped ${them}${why}. ${it} ${goes} ${at ? `at ${at}, or ` : ''}when the policy changes.`;
   const resume = isWhole ? them : 'it';
-  const end = at ? `at ${at}, or now if you resume ${resume}` : `when somebody resumes ${resume}`;
-  if (target.runaway !== undefined && reason !== '') return `${reason}. ${it} ${goes} on ${end}.`;
+  const end = at ? `at ${at}, or immediately if you resume ${resume}` : `when a user resumes ${resume}`;
+  if (target.runaway !== undefined && reason !== '') return `${reason}. ${it} ${goes} ${end}.`;
   const when = atMs === undefined ? '' : ` at ${describeTime(atMs, context)}`;
-  return `${fromAuthor(by).who} stopped ${them}${when}${at ? '' : ' and set no end'}${why}. ${it} ${goes} on ${end}.`;
+  return `${fromAuthor(by).who} stopped ${them}${when}${at ? '' : ' with no end time'}${why}. ${it} ${goes} ${end}.`;
 }
 
 /** Why one call was denied or held. */
@@ -168,11 +168,11 @@ export function toDecisionSentence(decision: LimitedDecision): string {
   const { outcome, reason, violation, detail, waitMs, policy } = decision;
   const limit = decision.limit && limitLabel(policy, decision.limit);
   if (outcome === 'hold')
-    return `It waited ${(waitMs / 1_000).toFixed(1)} s${limit === '' ? '' : ` for the limit ${limit}`}.`;
+    return `The call was held for ${(waitMs / 1_000).toFixed(1)} s${limit === '' ? '' : ` by the limit ${limit}`}.`;
   if (violation === undefined || (reason && FAILURES[reason])) return detail || `Denied: ${reason}.`;
   const named = `the limit ${limit} (${describeAllowance(violation)})`;
-  if (reason === 'REQUEST_EXCEEDS_LIMIT') return `The call is too large ever to fit ${named}.`;
-  return `It did not fit ${named}. ${detail}`.trim();
+  if (reason === 'REQUEST_EXCEEDS_LIMIT') return `The call is too large to ever fit within ${named}.`;
+  return `The call would have exceeded ${named}. ${detail}`.trim();
 }
 
 function toUsedUp(limit: Allowance, context: SentenceContext): string {
@@ -180,10 +180,10 @@ function toUsedUp(limit: Allowance, context: SentenceContext): string {
   const isOwn = parts.join() === 'agent';
   const each = isOwn || parts.length === 0 ? '' : `, for each ${parts.join(' and ')}`;
   const rest = describeRest(limit, context.isMany === true && parts.length > 0);
-  if (rest !== undefined) return `The next call does not fit ${rest} of ${describeAllowance(limit)}${each}.`;
-  if (!isOwn) return `The limit of ${describeAllowance(limit)}${each && `${each},`} is used up.`;
-  const verb = limit.unit === 'USD' && limit.period ? 'has spent' : 'used';
-  return `${context.isMany ? 'Each' : 'It'} ${verb} its ${describeAllowance(limit)}.`;
+  if (rest !== undefined) return `The next call would exceed ${rest} of ${describeAllowance(limit)}${each}.`;
+  if (!isOwn) return `The limit of ${describeAllowance(limit)}${each && `${each},`} is exhausted.`;
+  const verb = limit.unit === 'USD' && limit.period ? 'has spent' : 'has used';
+  return `${context.isMany ? 'Each agent' : 'The agent'} ${verb} its ${describeAllowance(limit)}.`;
 }
 
 /**
@@ -195,7 +195,7 @@ function describeRest(
   differs: boolean,
 ): string | undefined {
   if (!period || used >= quota) return undefined;
-  return differs ? 'what is left' : `the ${describeAmount(unit, quota - used)} that is left`;
+  return differs ? 'the remainder' : `the remaining ${describeAmount(unit, quota - used)}`;
 }
 
 /** Formats a limit, such as `$25.00 for today` or `2M tokens per hour`. */
@@ -209,8 +209,8 @@ export function describeAllowance({ unit, quota, period, windowSeconds }: Allowa
 
 function wordsFor({ isMany }: Pick<SentenceContext, 'isMany'>) {
   return isMany
-    ? { it: 'They', its: 'their', them: 'them', goes: 'go' }
-    : { it: 'It', its: 'its', them: 'it', goes: 'goes' };
+    ? { it: 'They', its: 'their', them: 'them', goes: 'continue' }
+    : { it: 'It', its: 'its', them: 'it', goes: 'continues' };
 }
 
 function capital(word: string): string {

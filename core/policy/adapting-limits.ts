@@ -25,8 +25,8 @@ export function warnAboutTargets({ adaptive, limits }: Policy): string[] {
       .filter((glob) => !named.some((other) => mayMeet(glob, other)))
       .map(
         (glob) =>
-          `spec.adaptive.targets[${at}].upstreams has "${glob}", which no limit of this policy names, so nothing shrinks for it: ` +
-          'write it into match.upstreams of a limit with rates or max (budgets and Sessions do not shrink)',
+          `spec.adaptive.targets[${at}].upstreams contains "${glob}", which no limit in this policy references, so the target has no effect: ` +
+'add it to match.upstreams of a limit with rates or max (budgets and Sessions limits do not shrink)',
       ),
   );
 }

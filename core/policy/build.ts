@@ -154,7 +154,7 @@ function buildBound({ max, budget, rates, unit }: FilledLimit, amount?: number):
     const limit = amount ?? steps(unit, budget.limit);
     return { kind: 'budget', limit, calendar: { period, timeZone }, ...idle };
   }
-  if (rates === undefined) throw new Error('a limit without max, budget and rates passed the checks');
+  if (rates === undefined) throw new Error('a limit without max, budget or rates passed validation');
   return { kind: 'rates', rates: rates.map((rate) => buildRate(rate, unit, amount)) };
 }
 
@@ -181,12 +181,12 @@ function buildOnLimit({ action, maxWait }: FilledLimit['onLimit']): OnLimit {
 
 function steps(unit: Unit, raw: string | number): number {
   const amount = parseAmount(unit, raw);
-  if (amount.kind === 'invalid') throw new Error('an amount that cannot be read passed the checks');
+  if (amount.kind === 'invalid') throw new Error('an invalid amount passed validation');
   return amount.steps;
 }
 
 function milliseconds(text: string): number {
   const durationMs = parseDuration(text);
-  if (durationMs === undefined) throw new Error('a duration that cannot be read passed the checks');
+  if (durationMs === undefined) throw new Error('an invalid duration passed validation');
   return durationMs;
 }

@@ -27,7 +27,7 @@ export function text(form: string, maxLength: number, pattern: RegExp) {
 
 /** An integer between `min` and `max`, inclusive. */
 export function integer(min: number, max: number) {
-  const error = `a whole number from ${min} to ${max}`;
+  const error = `an integer from ${min} to ${max}`;
   return z.int({ error }).check(z.minimum(min, { error }), z.maximum(max, { error }));
 }
 
@@ -89,12 +89,12 @@ export const duration = text(DURATION_FORM, 28, DURATION_PATTERN).check(z.meta({
 
 /** A time in RFC 3339. */
 export const time = text(
-  'a time with its zone, such as 2027-01-31T18:00:00Z',
+  'a timestamp with a time zone, such as 2027-01-31T18:00:00Z',
   35,
   /^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}([.][0-9]{1,9})?(Z|[+-][0-9]{2}:[0-9]{2})$/,
 ).check(z.meta({ title: 'time' }));
 
-const customForm = 'label:NAME, claim:NAME or tag:NAME (a tag in lower case), such as label:team';
+const customForm = 'label:NAME, claim:NAME or tag:NAME (tag names must be lower case), such as label:team';
 
 /** A label, a claim or a tag. */
 export const customPart = text(customForm, 69, CUSTOM_PART);
@@ -119,7 +119,7 @@ export function byPart<Value extends z.ZodMiniType>(part: typeof keyPart, value:
 
 /** A glob. Metacharacters of other pattern syntaxes are rejected. */
 export const glob = text(
-  'a glob of at most 128 characters: * is any run of characters, ? is one, and no other is special',
+  'a glob of at most 128 characters: the only wildcards are * (any characters) and ? (one character)',
   128,
   /^[^\s()[\]{}|^$\\]+$/,
 ).check(z.meta({ title: 'glob' }));
@@ -177,4 +177,4 @@ export function nested<Part extends z.ZodMiniType>(part: Part, description: stri
 /** A field that the cluster writes. The parser accepts it and does not read it. */
 export const clusterWritten = z
   .optional(z.unknown())
-  .check(z.meta({ description: 'Written by the cluster; accepted and not read.', readOnly: true }));
+  .check(z.meta({ description: 'Set by the cluster. Flyball accepts and ignores it.', readOnly: true }));

@@ -61,7 +61,7 @@ const rate = z.strictObject({
     amount,
     'Size of the bucket: the largest amount that is allowed at once. At least half a second of the rate. With ' +
       '`strict`: the largest call that must fit, from a fifth of `limit` to less than `limit`.',
-    '`limit`; with `strict` a fifth of it',
+    '`limit`, or a fifth of `limit` with `strict`',
   ),
   strict: defaulted(
     z.boolean({ error: 'true or false' }),
@@ -89,8 +89,8 @@ const budget = z.strictObject({
   ),
   resetAfterIdle: optional(
     duration,
-    'Forgets a key, such as a session, after this time without an allowed or denied call under this limit. If ' +
-      'the key returns, its usage starts at 0. From 1m to 744h; only with period Total.',
+    'Expires a key, such as a session, after this time without an allowed or denied call under this limit. If ' +
+'the key is used again, its usage starts at 0. From 1m to 744h; only with period Total.',
     'never',
   ),
   pace: optional(
@@ -101,21 +101,21 @@ const budget = z.strictObject({
           'be spent at the start of a period.',
       ),
     }),
-    'Spreads the budget over its period, so that it is not spent in the first hours. Not with period Total. Example: [Budgets that last](#budgets-that-last).',
+    'Spreads the budget over its period, so that it is not spent in the first hours. Cannot be combined with period Total. Example: [Budgets that last](#budgets-that-last).',
   ),
   tellModelAtPercent: optional(
     integer(1, 99),
     'Once this percentage is spent, or only about three more calls would fit, Flyball adds a note to the input of ' +
-      'each conversation: how much is left, and to finish or save the work. Its tokens are paid for. With ' +
-      '`reserve: Strict`, earlier calls get an output cap of at most half of what is left, which can cut off a ' +
-      'response. Only with units USD, Requests and those of tokens.',
-    'the model is not told',
+'each conversation. The note gives the remaining budget and instructs the model to finish or save its ' +
+'work. Its tokens are billed. With `reserve: Strict`, earlier calls get an output cap of at most half of ' +
+'the remaining budget, which can truncate a response. Only with unit USD, Requests or a token unit.',
+    'no note is added',
   ),
   scope: optional(
     z.enum(['Cluster', 'AllClusters']),
-    "Who shares the budget. AllClusters: all clusters that draw from one hub. The hub's `limit` and `overrides` " +
-      'then count, and a cluster without a hub denies the calls. Not with `pace`, `resetAfterIdle` or action Ask. ' +
-      'In mode Shadow and in a standalone process it is an ordinary budget.',
+    "Which clusters share the budget. AllClusters: all clusters that are connected to the same hub. The hub's " +
+'`limit` and `overrides` then apply, and a cluster without a hub denies the calls. Cannot be combined with ' +
+'`pace`, `resetAfterIdle` or action Ask. In mode Shadow and in a standalone process it is an ordinary budget.',
     '`Cluster`',
   ),
 });
@@ -132,8 +132,8 @@ const override = z.strictObject({
   ),
   until: optional(
     time,
-    'When the entry expires, in RFC 3339, by the clock of each process, also while it is disconnected.',
-    'no end',
+    'When the entry expires, in RFC 3339 format. Each process uses its local clock, even while it is disconnected.',
+    'never expires',
   ),
 });
 
@@ -191,8 +191,8 @@ const onLimit = z.strictObject({
   action: defaulted(
     z.enum(['Hold', 'Deny', 'Ask']),
     'Hold',
-    'Hold queues the call, in fair order and for at most `maxWait`. Deny denies it at once. Ask, only for a ' +
-      '`budget`, holds the call until a person allows more: see [Approvals](#approvals).',
+    'Hold queues the call, in fair order and for at most `maxWait`. Deny denies it immediately. Ask, only for a ' +
+'`budget`, holds the call until a person approves a top-up: see [Approvals](#approvals).',
   ),
   maxWait: optional(
     duration,
@@ -227,8 +227,8 @@ const limit = z
     ),
     rates: optional(
       list(rate, 'rates', 1, 4),
-      'Token buckets; a call must fit into all of them. Give exactly one of `rates`, `budget` and `max`. Unit ' +
-        'Sessions takes one rate.',
+      'Token buckets; a call must fit within all of them. Specify exactly one of `rates`, `budget` and `max`. ' +
+'Unit Sessions allows only one rate.',
     ),
     budget: optional(
       budget,
@@ -236,26 +236,26 @@ const limit = z
     ),
     max: optional(
       integer(0, MOST_CONCURRENT),
-      'Maximum number of concurrent calls, instead of `rates`. Only with unit Concurrency, which takes neither ' +
-        '`rates` nor `budget`.',
+      'Maximum number of concurrent calls, instead of `rates`. Only with unit Concurrency, which supports neither ' +
+'`rates` nor `budget`.',
     ),
     overrides: optional(
       list(override, 'overrides', 1),
-      'Other amounts for some keys. The first unexpired entry that matches applies. Only with `budget`, `max` or ' +
-        'a single rate. See [Overrides](#overrides).',
+      'Different amounts for specific keys. The first unexpired entry that matches applies. Only with `budget`, ' +
+'`max` or a single rate. See [Overrides](#overrides).',
     ),
     cacheReads: optional(
       z.enum(['Ignore', 'Count']),
-      'Whether to count input tokens that the provider read from its prompt cache. Ignore leaves them out, as ' +
-        "Anthropic's limits do. Count includes them, as OpenAI's limits do. Tokens written to a cache always " +
-        'count. Only with units InputTokens and TotalTokens; with unit USD, each kind of token has its own price.',
+      'Whether to count input tokens that the provider read from its prompt cache. Ignore excludes them, as ' +
+"Anthropic's limits do. Count includes them, as OpenAI's limits do. Tokens written to a cache always " +
+'count. Only with units InputTokens and TotalTokens; with unit USD, each kind of token has its own price.',
       '`Ignore`',
     ),
     reserve: optional(
       z.enum(['Strict', 'Learned']),
       "How much a call reserves while it runs. Strict: its maximum cost. If that does not fit, the call's cap " +
-        'on output tokens is lowered to what is available. Learned: what the call has used so far, plus twice ' +
-        'what similar calls go on to use. With Learned, the last calls of a budget may exceed it.',
+'on output tokens is lowered to the available amount. Learned: its usage so far, plus twice the ' +
+'remaining usage of similar calls. With Learned, the last calls under a budget may exceed it.',
       '`Learned`',
     ),
     cheaperModels: optional(
@@ -264,7 +264,7 @@ const limit = z
         'If several entries apply, the one with the highest `fromSpentPercent` is used. Example: [Budgets that ' +
         'last](#budgets-that-last).',
     ),
-    onLimit: nested(onLimit, 'What happens to a call that does not fit now.'),
+    onLimit: nested(onLimit, 'What happens to a call that would exceed the limit.'),
     warnAt: defaulted(
       list(integer(1, 100), 'percentages', 0, 10).check(distinct),
       [80],
@@ -291,7 +291,7 @@ const adaptive = z.strictObject({
         ),
         errors: optional(
           z.strictObject({
-            objective: required(integer(1, 100), 'Percentage of failed calls that is still acceptable.'),
+            objective: required(integer(1, 100), 'Maximum acceptable percentage of failed calls.'),
           }),
           'Shrinks the limits when the target fails more often than this. A failure is status 429, a status of 500 ' +
             'or above, or no response. If absent, the objective is 5 %.',
@@ -305,7 +305,7 @@ const adaptive = z.strictObject({
   minPercent: defaulted(integer(1, 100), 5, 'The limits never shrink below this percentage.'),
   mode: optional(
     mode,
-    'Shadow leaves the limits as written, and reports how far they would have shrunk.',
+    'Shadow leaves the limits unchanged, and reports how far they would have shrunk.',
     "the policy's `mode`",
   ),
 });
@@ -337,8 +337,8 @@ const sessions = z.strictObject({
   ),
   maxAge: optional(
     duration,
-    'Denies new calls of a session this long after its first call, pauses included; from 1s to 744h. Running ' +
-      'calls are not ended.',
+    'Denies new calls in a session this long after its first call, including idle time; from 1s to 744h. ' +
+'Running calls are not interrupted.',
   ),
 });
 
@@ -350,8 +350,8 @@ const longRunning = z.strictObject({
   after: defaulted(
     duration,
     '30s',
-    "A call that still runs after this time is answered with a task, from 0s (at once) to 1h. The caller's " +
-      '`Prefer: wait=N` overrides it. If several rules match a tool, the shortest time applies.',
+    "A call that is still running after this time returns a task, from 0s (immediately) to 1h. The caller's " +
+'`Prefer: wait=N` overrides it. If several rules match a tool, the shortest time applies.',
   ),
   resultTTL: defaulted(
     duration,
@@ -373,14 +373,14 @@ const stop = z.strictObject({
   ),
   allCalls: optional(
     z.boolean({ error: 'true' }),
-    'Write true to stop all calls of the agents that this policy selects. A stop has either this field, or ' +
-      'one or more of `agent`, `user`, `session` and `tool`, which must all match.',
+    'Set to true to stop all calls of the agents that this policy selects. A stop has either this field, or ' +
+'one or more of `agent`, `user`, `session` and `tool`, which must all match.',
   ),
   until: optional(
     time,
-    'When the stop expires, in RFC 3339, by the clock of each sidecar. An expired entry has no effect and may ' +
-      'stay in the policy.',
-    'no end',
+    'When the stop expires, in RFC 3339 format. Each sidecar uses its local clock. An expired entry has no ' +
+'effect and may remain in the policy.',
+    'never expires',
   ),
   reason: optional(
     // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what it excludes.
@@ -393,8 +393,8 @@ const anomaly = z.strictObject({
   action: defaulted(
     z.literal(['None', 'Alert', 'Throttle', 'Quarantine', 'Off', false]),
     'None',
-    'Alert notifies people. Throttle also slows the agent down, and Quarantine also stops it. `Off` ' +
-      'means `None`, and so does `false`, to which kubectl converts an unquoted `Off`.',
+    'Alert sends a notification. Throttle also slows the agent down, and Quarantine also stops it. `Off` ' +
+'means `None`, and so does `false`, because kubectl converts an unquoted `Off` to `false`.',
   ),
 });
 
@@ -415,7 +415,7 @@ const selector = z.strictObject({
   matchExpressions: defaulted(
     list(requirement, 'requirements', 0),
     [],
-    'Further requirements on labels, which must all be met too.',
+    'Additional label requirements, all of which must be met.',
   ),
 });
 
@@ -435,32 +435,32 @@ const spec = z.strictObject({
     z.enum(['Closed', 'Share', 'Open']),
     'Share',
     'What happens to calls under a shared limit while its owner, a control replica, is unavailable. Closed: ' +
-      'each sidecar uses its fallback allowance of a rate and its share of a budget or a concurrency limit, ' +
-      'and denies calls under other limits. ' +
-      'Share: the same, but if little was used, a sidecar may go into debt for one call. Open: each sidecar ' +
-      'enforces the whole limit by itself, so N sidecars together may use N times the limit. Budgets and ' +
-      'restrictedTools are always Closed.',
+'each sidecar uses its fallback allowance of a rate and its share of a budget or a concurrency limit, ' +
+'and denies calls under other limits. ' +
+'Share: like Closed, but if usage was low, a sidecar may go into debt for one call. Open: each sidecar ' +
+'enforces the full limit independently, so N sidecars together may use N times the limit. Budgets and ' +
+'restrictedTools are always Closed.',
   ),
   limits: optional(
     list(limit, 'limits', 1),
-    'The limits. A call must fit into every limit that matches it. A policy needs at least one of: limits, ' +
-      'rules on tools, stops.',
+    'The limits to enforce. A call must fit within every limit that matches it. A policy requires at least one ' +
+'limit, tool rule or stop.',
   ),
   restrictedTools: defaulted(
     globs(0),
     [],
-    'Tools that are denied, wherever they run. A bare `*` leaves out tools inside the agent unless ' +
-      '`governAgentTools` is All. Names are case-insensitive. An MCP tool matches with and without ' +
-      '`mcp__SERVER__`. An HTTP call matches by any path segment after `/upstream/NAME`.',
+    'Tools that are denied, wherever they run. A bare `*` excludes tools inside the agent unless ' +
+'`governAgentTools` is All. Names are case-insensitive. An MCP tool matches with and without ' +
+'`mcp__SERVER__`. An HTTP call matches by any path segment after `/upstream/NAME`.',
   ),
   restrictedCalls: optional(
     list(restrictedCall, 'rules', 1),
-    'Tools that are denied under a condition, such as one on their arguments. One rule that matches is enough. Example: [Tools](#tools).',
+    'Tools that are denied conditionally, for example based on their arguments. A call is denied if any rule matches. Example: [Tools](#tools).',
   ),
   requireApproval: optional(
     list(approvalRule, 'rules', 1),
-    'Tool calls that wait until a person approves them, one by one. One rule that matches is enough. ' +
-      'Restricted tools and calls stay denied. Example: [Approvals](#approvals).',
+    'Tool calls that wait until a person approves each one. A call requires approval if any rule matches. ' +
+'Restricted tools and calls are still denied. Example: [Approvals](#approvals).',
   ),
   restrictedActions: optional(
     list(z.enum(ACTIONS), 'actions', 1, ACTIONS.length).check(distinct),
@@ -491,15 +491,15 @@ const spec = z.strictObject({
     z.boolean({ error: 'true or false' }),
     false,
     'Removes the tools that this policy denies by name, or by `allowedTools`, from the `tools` of model ' +
-      'requests. The model then does not try to call them. Tools that are denied only under a condition stay. ' +
-      "When the list changes, prompts miss the provider's cache once. Calls of these tools are denied whether " +
-      'or not they are hidden.',
+'requests, so that the model does not try to call them. Conditionally denied tools are not removed. ' +
+"When the list changes, prompts miss the provider's cache once. Calls to these tools are denied whether " +
+'or not they are hidden.',
   ),
   stops: optional(
     list(stop, 'stops', 0),
     'Denies calls of the selected agents regardless of limits, and ends their calls in flight through the ' +
-      'sidecar. One entry that matches is enough. Remove the entry to resume, and write `[]` if none is left. ' +
-      'Entries are invalid in mode Shadow. Example: [Stops](#stops).',
+'sidecar. A call is stopped if any entry matches. Remove the entry to resume, and use `[]` if no entries ' +
+'remain. Entries are invalid in mode Shadow. Example: [Stops](#stops).',
   ),
   adaptive: optional(
     adaptive,
@@ -508,13 +508,13 @@ const spec = z.strictObject({
   ),
   longRunning: optional(
     list(longRunning, 'rules', 1),
-    'Tools whose calls may be answered with a task (202 and an address to poll, see ' +
-      'docs/guides/your-own-code.md#run-a-long-tool-as-a-task). Only for ' +
-      'callers that request it with `Prefer: respond-async` or MCP tasks; other callers wait for the result. ' +
-      'Has no effect in mode Shadow.',
+    'Tools whose calls may return a task (status 202 and a URL to poll, see ' +
+'docs/guides/your-own-code.md#run-a-long-tool-as-a-task). Only for ' +
+'callers that request it with `Prefer: respond-async` or MCP tasks; other callers wait for the result. ' +
+'Has no effect in mode Shadow.',
   ),
   sessions: optional(sessions, 'Bounds on each session of the selected agents: see [Sessions](#sessions).'),
-  anomaly: nested(anomaly, 'What to do about agents that run away: see [Runaways](#runaways).'),
+  anomaly: nested(anomaly, 'How to handle runaway agents: see [Runaways](#runaways).'),
 });
 
 const metadata = z.strictObject({
@@ -526,7 +526,7 @@ const metadata = z.strictObject({
     '`default`',
   ),
   labels: optional(labels, 'Labels of the policy itself.'),
-  annotations: optional(annotations, 'Notes on the policy; not read.'),
+  annotations: optional(annotations, 'Annotations of the policy. Flyball ignores them.'),
   creationTimestamp: clusterWritten,
   deletionGracePeriodSeconds: clusterWritten,
   deletionTimestamp: clusterWritten,
@@ -556,7 +556,7 @@ const aboutKind =
   'RateLimitPolicy applies to one namespace. ClusterRateLimitPolicy is cluster-scoped and applies to agents ' +
   'in many namespaces.';
 const aboutMetadata = 'Name of the policy, and its namespace if it has one.';
-const aboutSpec = 'What is limited, and how.';
+const aboutSpec = 'The limits and rules of the policy.';
 
 const namespacedPolicy = z
   .strictObject({

@@ -51,7 +51,7 @@ export function renderJsonSchema(): string {
     $schema: 'http://json-schema.org/draft-07/schema#',
     title: 'Flyball policies',
     description:
-      'RateLimitPolicy and ClusterRateLimitPolicy. `flyball check` applies more rules than a schema can say.',
+      'RateLimitPolicy and ClusterRateLimitPolicy. `flyball check` also validates rules that a schema cannot express.',
     oneOf: POLICY_KINDS.map(schemaOf),
   };
   return `${JSON.stringify(schema, null, 2)}\n`;

@@ -83,7 +83,7 @@ function conclude({ data, findings, filled }: Examined, age: PolicyAge): ParsedP
     age === 'stored' && meanwhile !== undefined ? [{ ...toProblem(finding, data), meanwhile }] : [],
   );
   if (outdated.length < errors.length) return { kind: 'invalid', problems: toProblems(errors, data) };
-  if (filled === undefined) throw new Error('a policy of the wrong shape has no finding');
+  if (filled === undefined) throw new Error('a policy failed schema validation but produced no findings');
   const policy = buildPolicy(filled);
   const doubts = findings.filter(({ isDoubt }) => isDoubt).map((doubt) => toProblem(doubt, data));
   const warnings = [
@@ -99,7 +99,7 @@ function withFinding(examined: Examined, finding: Finding): Examined {
 }
 
 function repeated(first: number): Finding {
-  const message = `is the name of document ${first + 1} of this set too: give each policy its own name`;
+  const message = `duplicates the name of document ${first + 1} of this set: policy names must be unique`;
   return invalid(['metadata', 'name'], message);
 }
 
@@ -185,7 +185,7 @@ export function copyPlainData(document: unknown): PlainCopy {
     return rejected(`is too large for a policy: it has more than ${MAX_VALUES} values`);
   } catch {
     // A getter or proxy in the caller's data threw. Its message is not reported.
-    return rejected('cannot be read: give plain data, as a YAML or JSON reader returns it');
+    return rejected('cannot be read: must be plain data, as returned by a YAML or JSON parser');
   }
 }
 
@@ -199,7 +199,7 @@ function copyValue(value: unknown, path: Path, progress: Progress): unknown {
   if (typeof value !== 'object' || value === null) return value;
   if (path.length >= MAX_DEPTH) {
     progress.findings.push(
-      invalid(path, `is nested deeper than ${MAX_DEPTH} levels, which no valid policy is`),
+      invalid(path, `exceeds the maximum nesting depth of ${MAX_DEPTH} levels`),
     );
     return null;
   }
@@ -223,7 +223,7 @@ function copyMap(map: object, path: Path, progress: Progress): Record<string, un
   }
   for (const key of keys) {
     if (key === '__proto__' || key.length > MAX_KEY_LENGTH) {
-      progress.findings.push(invalid([...path, key], 'is not a field of a policy: remove it'));
+      progress.findings.push(invalid([...path, key], 'is not a valid policy field: remove it'));
       continue;
     }
     const value: unknown = Reflect.get(map, key);

@@ -42,22 +42,22 @@ function explainUnknownFields(kind: PolicyKind, path: Path, names: readonly stri
   const place = placeOf(path);
   // Fields beyond MAX_PROBLEMS are never shown, so skip computing suggestions for them.
   const explain = (name: string, position: number) =>
-    position < MAX_PROBLEMS ? explainUnknownField(kind, place, name) : { message: 'is not a field here' };
+    position < MAX_PROBLEMS ? explainUnknownField(kind, place, name) : { message: 'is an unknown field' };
   return names.map((name, position) => ({ path: [...path, name], ...explain(name, position) }));
 }
 
 function explainIssue(kind: PolicyKind, issue: core.$ZodIssue, path: Path, value: unknown): string {
   const form = formOf(kind, issue, path);
-  if (value === undefined) return `is required: write ${form}`;
-  if (value === null) return `must be ${form}, not empty: give a value or remove the field`;
-  if (issue.code === 'invalid_key') return `has a bad key: write ${form}`;
+  if (value === undefined) return `is required: specify ${form}`;
+  if (value === null) return `must be ${form}, not empty: specify a value or remove the field`;
+  if (issue.code === 'invalid_key') return `has an invalid key: must be ${form}`;
   return `must be ${form}${issue.code === 'invalid_value' ? hintFor(issue.values, value) : toFix(spell(form, value))}`;
 }
 
 /** Suggests the correct syntax for a duration or integer in an unsupported notation. */
 function spell(form: string, value: unknown): string[] {
   if (form === DURATION_FORM) return spellDurations(value).filter((text) => DURATION_PATTERN.test(text));
-  const [, min, max] = /^a whole number from (\d+) to (\d+)$/.exec(form) ?? [];
+  const [, min, max] = /^an integer from (\d+) to (\d+)$/.exec(form) ?? [];
   return readNumbers(value)
     .filter((number) => Number.isInteger(number) && number >= Number(min) && number <= Number(max))
     .map(String);
@@ -127,16 +127,16 @@ function fieldsAt(kind: PolicyKind, place: string): readonly string[] {
  */
 function explainUnknownField(kind: PolicyKind, place: string, name: string): Omit<Finding, 'path'> {
   const here = fieldsAt(kind, place);
-  const suggest = (meant: string) => ({ message: `is not a field here: did you mean ${meant}?`, meant });
+  const suggest = (meant: string) => ({ message: `is an unknown field: did you mean ${meant}?`, meant });
   const slip = didYouMean(name, here, 1);
   if (slip !== undefined) return suggest(slip);
   const elsewhere = explainElsewhere(indexOf(kind), name);
   if (elsewhere !== undefined) return { message: elsewhere };
   const otherKind = POLICY_KINDS.find((other) => fieldsAt(other, place).includes(name));
-  if (otherKind !== undefined) return { message: `is a field of ${otherKind} only: remove it` };
+  if (otherKind !== undefined) return { message: `is only valid in a ${otherKind}: remove it` };
   const near = didYouMean(name, here);
   return near === undefined
-    ? { message: `is not a field here: the fields are ${here.join(', ')}` }
+    ? { message: `is an unknown field: valid fields are ${here.join(', ')}` }
     : suggest(near);
 }
 
@@ -146,7 +146,7 @@ function explainElsewhere(index: FieldIndex, name: string): string | undefined {
   const meant = names.includes(name) ? name : didYouMean(name, names, 1);
   return meant === undefined
     ? undefined
-    : `is not a field here: ${meant} belongs in ${placesWith(index, meant)}`;
+    : `is not allowed here: ${meant} belongs in ${placesWith(index, meant)}`;
 }
 
 function placesWith(index: FieldIndex, name: string): string {

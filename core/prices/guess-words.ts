@@ -1,6 +1,6 @@
 // Marks displayed costs that are based on a guessed price.
 
-export const GUESS_FIX = 'run flyball prices update, or give the price in a price file';
+export const GUESS_FIX = 'run flyball prices update, or add the price to a price file';
 
 /** Prefixes the amount with `~` if any part of it was guessed. */
 export function markGuess(amount: string, guessedMicros: number | undefined): string {

@@ -92,16 +92,16 @@ class PriceReader {
       this.#wrong(
         'extends',
         raw.extends,
-        `must be "${BUILT_IN}"; without it the file replaces the built-in table`,
+        `must be "${BUILT_IN}"; omit it to replace the built-in table`,
       );
     const extendsList = raw.extends === BUILT_IN;
     const rawModels = raw.models;
     if (!isMap(rawModels)) {
-      return this.#wrong('models', rawModels, 'must be an object: model name to its prices');
+      return this.#wrong('models', rawModels, 'must be an object that maps model names to prices');
     }
     const names = Object.keys(rawModels);
     if (names.length > MOST_MODELS)
-      return this.#wrong('models', names.length, `must have at most ${MOST_MODELS} names`);
+      return this.#wrong('models', names.length, `must have at most ${MOST_MODELS} model names`);
     const prices = this.#models(rawModels, (name) => extendsList && isListed(name));
     const prefixes = [...prices]
       .filter(([name]) => name.endsWith('*'))
@@ -113,7 +113,7 @@ class PriceReader {
 
   #date(raw: unknown): string | undefined {
     if (typeof raw === 'string' && DAY.test(raw)) return raw;
-    return this.#wrong('date', raw, 'must be the day of the prices, like "2025-11-30"');
+    return this.#wrong('date', raw, 'must be the date of the prices, such as "2025-11-30"');
   }
 
   #models(raw: RawObject, isListed: (model: string) => boolean): ReadonlyMap<string, TableEntry> {
@@ -121,7 +121,7 @@ class PriceReader {
     const others = new Map<string, string>();
     for (const [name, value] of Object.entries(raw)) {
       if (!MODEL_NAME.test(name)) {
-        this.#wrong(pathOf(name), name, 'must be a model name without spaces, with * at its end or nowhere');
+        this.#wrong(pathOf(name), name, 'must be a model name without spaces; * is allowed only at the end');
       } else if (typeof value === 'string') {
         others.set(name, value);
       } else {
@@ -143,7 +143,7 @@ class PriceReader {
     return [...others].flatMap(([name, other]) => {
       const price = find(other);
       if (price !== undefined) return [[name, price] as const];
-      this.#wrong(pathOf(name), other, 'must be an object with prices, or the name of a model that has them');
+      this.#wrong(pathOf(name), other, 'must be an object with prices, or the name of a model that has prices');
       return [];
     });
   }
@@ -169,7 +169,7 @@ class PriceReader {
       maxInputTokens: this.#count(path, raw, 'maxInputTokens', MOST_INPUT_TOKENS),
     };
     if (rates?.inputMicrosPerMTok === 0 && longContext.length + rest.tiers.size > 0) {
-      const message = 'must be above 0 with longContext or tierInputPerMTok, which scale with it';
+      const message = 'must be greater than 0 when longContext or tierInputPerMTok is set, because they scale with it';
       return this.#wrong(`${path}.inputPerMTok`, tokens.inputPerMTok, message);
     }
     return standard && { ...standard, ...rest, ...units, ...(isWithoutTokens && { isWithoutTokens }) };
@@ -257,7 +257,7 @@ class PriceReader {
     if (raw === undefined) return tiers;
     if (!isMap(raw))
       return (
-        this.#wrong(path, raw, 'must be an object: name of a service tier to its price of input') ?? tiers
+        this.#wrong(path, raw, 'must be an object that maps service tier names to input prices') ?? tiers
       );
     for (const tier of Object.keys(raw)) {
       const input = this.#price(path, raw, tier);
@@ -280,7 +280,7 @@ class PriceReader {
     return this.#wrong(
       `${path}.${field}`,
       value,
-      `must be USD${/PerMTok/.test(path + field) ? ' per million tokens' : ''}, below a million, as a string with at most six decimals, like "2.50"${toFix(micros === undefined ? spellAmounts('USD', value) : [])}`,
+      `must be a price in USD${/PerMTok/.test(path + field) ? ' per million tokens' : ''}, less than 1 million, as a string with at most six decimal places, such as "2.50"${toFix(micros === undefined ? spellAmounts('USD', value) : [])}`,
     );
   }
 
@@ -289,14 +289,14 @@ class PriceReader {
     const value = raw[field];
     if (value === undefined) return undefined;
     if (typeof value === 'number' && Number.isInteger(value) && value >= 0 && value <= most) return value;
-    return this.#wrong(`${path}.${field}`, value, `must be a whole number, at most ${most}`);
+    return this.#wrong(`${path}.${field}`, value, `must be an integer no greater than ${most}`);
   }
 
   #onlyFields(path: string, raw: RawObject, fields: readonly string[]): void {
     for (const name of Object.keys(raw)) {
       if (fields.includes(name)) continue;
       const place = path === '' ? name.slice(0, 80) : `${path}.${name.slice(0, 80)}`;
-      this.#wrong(place, raw[name], `is not a field here: the fields are ${fields.join(', ')}`);
+      this.#wrong(place, raw[name], `is an unknown field: valid fields are ${fields.join(', ')}`);
     }
   }
 

@@ -349,7 +349,7 @@ export class AdmissionQueue {
       return this.#waitAt(demand, rule, request, isReturning);
     });
     const [first, ...others] = waits;
-    if (first === undefined) throw new Error('a call that fits everywhere has nothing to wait for');
+    if (first === undefined) throw new Error('cannot queue a call that fits within all of its limits');
     const { demand: binding, waitMs, share } = others.reduce((a, b) => (b.waitMs > a.waitMs ? b : a), first);
     const maxHoldMs = Math.min(request.hold.maxHoldMs, ...waits.map((each) => each.maxHoldMs));
     const isSoon = waits.every(({ knownMs }) => knownMs <= maxHoldMs);

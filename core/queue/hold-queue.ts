@@ -215,7 +215,7 @@ export class HoldQueue {
 
   #entryOf(held: HeldCall): HeldEntry {
     const entry = this.#entries.get(held);
-    if (entry === undefined) throw new Error('a call that is not held is in no queue');
+    if (entry === undefined) throw new Error('the call has no queue entry because it is not held');
     return entry;
   }
 

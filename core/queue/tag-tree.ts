@@ -115,7 +115,7 @@ function withTag<Item>(root: Branch<Item>, tag: Tag<Item>): Tag<Item> {
 }
 
 function without<Item>(root: Branch<Item>, tag: Tag<Item>): Branch<Item> {
-  if (root === undefined) throw new Error('a tag is missing from its tree');
+  if (root === undefined) throw new Error('tag not found in the tag tree');
   if (root === tag) return merged(root.left, root.right);
   return isBefore(tag, root)
     ? linked(root, without(root.left, tag), root.right)

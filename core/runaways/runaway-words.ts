@@ -38,15 +38,15 @@ export function toFinding(verdict: RunawayVerdict, agent: string): string {
 
 /** The notice about a creep, for display. `target` is a phrase such as "the tool search at crm". */
 export function toCreepSentences({ calls, usualCalls }: Creep, target: string): string {
-  const found = `Many callers together made ${calls} calls of ${target} within a day, where ${usualCalls} are usual.`;
-  return `${found} The ${HEAVY_TODAY} heaviest are left out, so no single one explains it. No call was changed.`;
+  const found = `Many callers made a total of ${calls} calls to ${target} within a day, compared with the usual ${usualCalls}.`;
+  return `${found} The ${HEAVY_TODAY} heaviest callers are excluded, so no single caller explains the increase. No calls were affected.`;
 }
 
 /** The notice about repeated cache misses, for display. */
 export function toCacheSentences({ calls, totalMicros }: CacheLoss, agent: string, model: string): string {
   const dollars = (totalMicros / 1_000_000).toFixed(2);
-  const found = `${agent} missed the prompt cache of ${model} in ${calls} calls of one conversation, and lost ${dollars === '0.00' ? 'less than a cent' : `about $${dollars}`}.`;
-  return `${found} Check that caching is enabled, and that the system prompt and the tools stay the same. No call was changed.`;
+  const found = `${agent} missed the prompt cache of ${model} in ${calls} calls of one conversation, at an extra cost of ${dollars === '0.00' ? 'less than a cent' : `about $${dollars}`}.`;
+  return `${found} Check that caching is enabled, and that the system prompt and the tools do not change between calls. No calls were affected.`;
 }
 
 export type RunawayTextContext = {

@@ -19,17 +19,17 @@ const OF_ALL: readonly Part[] = [
   [
     'selector',
     ({ selector }) => selector.length > 0,
-    'Labels are not known: the policy was applied to every agent.',
+    'Agent labels are unknown, so the policy was applied to every agent.',
   ],
   [
     'namespaceSelector',
     ({ namespaceSelector }) => namespaceSelector.some(({ key }) => key !== NAMESPACE_NAME_LABEL),
-    'Labels of namespaces are not known: only their names were compared.',
+    'Namespace labels are unknown, so only namespace names were matched.',
   ],
   [
     'adaptive',
     ({ adaptive }) => adaptive !== undefined,
-    'Limits kept their full size, whatever the provider did.',
+    'Limits were simulated at their full size, regardless of provider latency and errors.',
   ],
 ];
 
@@ -37,30 +37,30 @@ const OF_LOGS: readonly Part[] = [
   [
     'restrictedActions',
     ({ restrictedActions }) => restrictedActions.length > 0,
-    'A log has no arguments: only the names of tools were judged, no shell command or query.',
+    'Logs do not contain arguments, so only tool names were checked, not shell commands or queries.',
   ],
   [
     'requireApproval',
     ({ requireApproval = [] }) => requireApproval.length > 0,
-    'Nobody was asked: these calls count as approved at once.',
+    'Approvals are not simulated: these calls count as approved immediately.',
   ],
   [
     'sessions.maxSubagentDepth',
     ({ sessions }) => sessions?.maxSubagentDepth !== undefined,
-    'A log does not tell subagents apart.',
+    'Logs do not distinguish between subagents.',
   ],
-  ['priority', ({ priority }) => priority !== 'Normal', 'All agents waited with the same priority.'],
+  ['priority', ({ priority }) => priority !== 'Normal', 'All agents were simulated with the same priority.'],
   [
     'anomaly',
     ({ anomaly }) => anomaly !== 'None',
-    'A log has no prompts, in which loops are found. Try --runaway.',
+    'Logs do not contain the prompts that loop detection requires. Try --runaway.',
   ],
 ];
 
 /** Lists the rules that are not simulated, in policy order. */
 export function unjudgedRules(policies: readonly Policy[], traffic: Traffic): UnjudgedRule[] {
   const parts = traffic === 'logged' ? [...OF_ALL, ...OF_LOGS] : OF_ALL;
-  const lacking = traffic === 'logged' ? 'A log has no' : 'The invented calls have no';
+  const lacking = traffic === 'logged' ? 'Logs do not contain' : 'Synthetic calls do not have';
   return policies.flatMap((policy) => {
     const unjudged = (rule: string, why: string): UnjudgedRule => ({
       policy: policyLabel(policy),
@@ -68,14 +68,14 @@ export function unjudgedRules(policies: readonly Policy[], traffic: Traffic): Un
       why,
     });
     const leftOut = (rule: string, lack: string | undefined): UnjudgedRule[] =>
-      lack === undefined ? [] : [unjudged(rule, `${lacking} ${lack}: it was left out.`)];
+      lack === undefined ? [] : [unjudged(rule, `${lacking} ${lack}, so this rule was skipped.`)];
     const restricted = traffic === 'logged' ? policy.restrictedCalls : [];
     return [
       ...policy.limits.flatMap((limit) => leftOut(`limits[${limit.name}]`, lackOf(limit))),
       ...policy.limits
         .filter(({ onLimit }) => onLimit.kind === 'Ask')
         .map(({ name }) =>
-          unjudged(`limits[${name}].onLimit`, 'Nobody was asked for more: these calls count as denied.'),
+          unjudged(`limits[${name}].onLimit`, 'Budget approvals are not simulated: these calls count as denied.'),
         ),
       ...restricted.flatMap(({ when }, at) => leftOut(`restrictedCalls[${at}]`, unloggedIn(when))),
       ...parts.filter(([, isThere]) => isThere(policy)).map(([rule, , why]) => unjudged(rule, why)),

@@ -44,7 +44,7 @@ const STATUS: Schema = {
   properties: {
     observedGeneration: {
       ...whole(
-        'The metadata.generation that this status is about; -1 until an operator has seen the policy.',
+        'The metadata.generation that this status is based on; -1 until an operator has observed the policy.',
       ),
       minimum: -1,
     },
@@ -62,21 +62,21 @@ const STATUS: Schema = {
       type: 'string',
       format: 'date-time',
       description:
-        'When an operator last found the condition Enforced to be correct. It ages while no operator runs.',
+        'The last time an operator confirmed the Enforced condition. Not updated while no operator is running.',
     },
     fullestLimit: {
       type: 'object',
       description:
-        'The shared limit with the highest use, at lastConfirmedTime. Absent if that is not known.',
+        'The shared limit with the highest usage at lastConfirmedTime. Absent if usage is unknown.',
       properties: {
         name: { type: 'string', description: 'The name of the limit.' },
-        usedPercent: whole('The use of its fullest key. For a rate, the percentage of its burst.'),
+        usedPercent: whole('The usage of the most heavily used key, in percent. For a rate, this is a percentage of its burst.'),
       },
     },
     conditions: {
       type: 'array',
       description:
-        'Accepted, Published, Enforced, and Ready, which summarizes those three. Warning exists while a name matches nothing or an entry has expired.',
+        'Accepted, Published, Enforced, and Ready, which summarizes those three. A Warning condition is present while a name in the policy matches nothing or an entry has expired.',
       'x-kubernetes-list-type': 'map',
       'x-kubernetes-list-map-keys': ['type'],
       items: {
@@ -85,7 +85,7 @@ const STATUS: Schema = {
         properties: {
           type: {
             type: 'string',
-            description: 'What the condition is about.',
+            description: 'The type of the condition.',
             maxLength: 316,
             pattern:
               '^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$',
@@ -95,7 +95,7 @@ const STATUS: Schema = {
             enum: ['True', 'False', 'Unknown'],
             description: 'Whether the condition is met.',
           },
-          observedGeneration: whole('The metadata.generation that the condition is about.'),
+          observedGeneration: whole('The metadata.generation that the condition is based on.'),
           lastTransitionTime: {
             type: 'string',
             format: 'date-time',
@@ -103,7 +103,7 @@ const STATUS: Schema = {
           },
           reason: {
             type: 'string',
-            description: 'The cause of the status, as one word for programs.',
+            description: 'A machine-readable, one-word reason for the status.',
             minLength: 1,
             maxLength: 1024,
             pattern: '^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$',
@@ -111,7 +111,7 @@ const STATUS: Schema = {
           message: {
             type: 'string',
             maxLength: 32_768,
-            description: 'The cause of the status, as a sentence for people.',
+            description: 'A human-readable explanation of the status.',
           },
         },
       },
@@ -126,7 +126,7 @@ type Schema = Readonly<Record<string, unknown>>;
 const RULES: Readonly<Record<string, Schema>> = {
   'limits[]': {
     rule: "has(self.max) == (self.unit == 'Concurrency')",
-    message: 'max goes with unit Concurrency, and with no other',
+    message: 'max is required with unit Concurrency, and may not be set with any other unit',
   },
   budget: {
     rule: "!has(self.timeZone) || self.period != 'Total'",
@@ -134,11 +134,11 @@ const RULES: Readonly<Record<string, Schema>> = {
   },
   onLimit: {
     rule: "!has(self.maxWait) || self.?action.orValue('Hold') == 'Hold'",
-    message: 'maxWait goes with action Hold',
+    message: 'maxWait may only be set with action Hold',
   },
   'matchExpressions[]': {
     rule: "(self.?values.orValue([]).size() > 0) == (self.operator in ['In', 'NotIn'])",
-    message: 'values go with operators In and NotIn, which need one',
+    message: 'values must be non-empty with operator In or NotIn, and empty otherwise',
   },
 };
 

@@ -28,21 +28,21 @@ function checkMatch(match: Fields, unit: Unit | undefined, path: Path): Finding[
   const findings: Finding[] = [];
   const isMetered = unit !== undefined && METERED_UNITS.has(unit);
   if (isMetered && match.tools !== undefined) {
-    const message = `has no effect with unit ${unit}, which tools do not cost: remove it or count ToolCalls`;
+    const message = `has no effect with unit ${unit}, because tool calls do not consume that unit: remove it, or use unit ToolCalls`;
     findings.push(invalid([...path, 'tools'], message));
   } else if (match.tools !== undefined && hasOnly(match.kinds, ['LLM'])) {
-    const message = 'has no effect without kind Tool, which every tool call has: add Tool or remove it';
+    const message = 'has no effect unless match.kinds includes Tool: add Tool to match.kinds, or remove this field';
     findings.push(invalid([...path, 'tools'], message));
   }
   if (isMetered && hasOnly(match.kinds, ['Tool', 'HTTP'])) {
-    const message = `has nothing to count with unit ${unit}, which only calls of kind LLM cost: add LLM or count Requests`;
+    const message = `matches no calls that consume ${unit}, because only LLM calls do: add LLM, or use unit Requests`;
     findings.push(invalid([...path, 'kinds'], message));
   }
   if (match.models !== undefined && hasOnly(match.kinds, ['Tool', 'HTTP'])) {
-    const message = 'has no effect without kind LLM, which alone has a model: add LLM or remove it';
+    const message = 'has no effect unless match.kinds includes LLM, because only LLM calls have a model: add LLM, or remove this field';
     findings.push(invalid([...path, 'models'], message));
   } else if (match.models !== undefined && match.tools !== undefined) {
-    const message = 'has no effect with tools, which have no model: write two limits';
+    const message = 'cannot be combined with match.tools, because tool calls have no model: use two separate limits';
     findings.push(invalid([...path, 'models'], message));
   }
   return findings;
@@ -57,29 +57,29 @@ function hasOnly(kinds: unknown, these: readonly CallKind[]): boolean {
 function checkToolUnit(match: Fields, unit: Unit | undefined, path: Path): Finding[] {
   if (unit !== 'ToolCalls') return [];
   if (hasOnly(match.kinds, ['LLM'])) {
-    const message = `has nothing to count with unit ${unit}, which only tools cost: add Tool or count Requests`;
+    const message = `matches no calls that consume ${unit}, because only tool calls do: add Tool, or use unit Requests`;
     return [invalid([...path, 'kinds'], message)];
   }
   if (match.models === undefined) return [];
   return [
-    invalid([...path, 'models'], `has no effect with unit ${unit}, since tools have no model: remove it`),
+    invalid([...path, 'models'], `has no effect with unit ${unit}, because tool calls have no model: remove it`),
   ];
 }
 
 function checkCacheReads({ cacheReads }: Fields, unit: Unit | undefined, path: Path): Finding[] {
   if (cacheReads === undefined || unit === undefined || unit in WITH_CACHE_READS) return [];
-  const why = unit === 'USD' ? 'which uses the price of cached tokens' : 'which counts no input tokens';
+  const why = unit === 'USD' ? 'which uses the price of cached tokens' : 'which does not count input tokens';
   return [invalid(path, `has no effect with unit ${unit}, ${why}: remove it`)];
 }
 
 function checkReserve({ reserve, rates }: Fields, unit: Unit | undefined, path: Path): Finding[] {
   if (reserve === 'Learned' && listOf(rates).some((rate) => mapOf(rate).strict === true)) {
     const message =
-      'must not be Learned beside strict, which reserves the most that a call can cost: remove it or write Strict';
+      'may not be Learned with a strict rate, which reserves the maximum cost of a call: remove it, or set it to Strict';
     return [invalid(path, message)];
   }
   if (reserve === undefined || unit === undefined || !COUNTED.has(unit)) return [];
-  return [invalid(path, `has no effect with unit ${unit}, in which every call costs exactly one: remove it`)];
+  return [invalid(path, `has no effect with unit ${unit}, because every call counts as exactly 1: remove it`)];
 }
 
 /** Findings for `onLimit` and `warnAt` in a limit of 0, under which no call waits and nothing is used. */
@@ -93,7 +93,7 @@ function checkBesideZero(limit: Fields, unit: Unit | undefined, path: Path): Fin
   return (['onLimit', 'warnAt'] as const)
     .filter((field) => saysSomething[field])
     .map((field) =>
-      invalid([...path, field], `has no effect with ${zero}, which forbids every call: remove it`),
+      invalid([...path, field], `has no effect with ${zero}, which denies every call: remove it`),
     );
 }
 

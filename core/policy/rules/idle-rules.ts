@@ -15,10 +15,10 @@ export function checkIdle(
   if (resetAfterIdle === undefined) return [];
   const at = [...path, 'resetAfterIdle'];
   if (typeof period === 'string' && period !== 'Total')
-    return [invalid(at, 'goes only with period Total, because other periods reset by themselves: remove it')];
+    return [invalid(at, 'requires period Total, because other periods reset automatically: remove it')];
   const idleMs = typeof resetAfterIdle === 'string' ? parseDuration(resetAfterIdle) : undefined;
   const isWithin = idleMs === undefined || (idleMs >= LEAST_IDLE_MS && idleMs <= MOST_IDLE_MS);
-  return isWithin ? [] : [invalid(at, 'must be from 1m to 744h: to never forget a key remove it')];
+  return isWithin ? [] : [invalid(at, 'must be from 1m to 744h: remove it if keys should never expire')];
 }
 
 /** One warning for each budget that would keep every session forever. */
@@ -26,7 +26,7 @@ export function warnAboutSessionBudgets({ limits }: Policy): string[] {
   return limits.flatMap(({ per, bound }, position) => {
     const isForGood =
       bound.kind === 'budget' && bound.calendar.period === 'Total' && bound.idleMs === undefined;
-    const cause = 'never forgets a session, so new ones end up sharing one bucket';
+    const cause = 'never expires idle sessions, so new sessions will eventually share one bucket';
     return isForGood && per.includes('session')
       ? [`spec.limits[${position}].budget ${cause}: add resetAfterIdle, such as 24h`]
       : [];

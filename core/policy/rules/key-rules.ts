@@ -27,7 +27,7 @@ export function customPartsOf(spec: Fields): CustomPart[] {
 /** Validates the key parts in a raw `spec`. */
 export function checkKeys(spec: Fields): Finding[] {
   const { length } = customPartsOf(spec);
-  const tooMany = `names ${length} labels, claims and tags, but a policy may name ${MAX_CUSTOM_PARTS}: name fewer`;
+  const tooMany = `references ${length} labels, claims and tags, but a policy may reference at most ${MAX_CUSTOM_PARTS}: remove some`;
   return [
     ...(length > MAX_CUSTOM_PARTS ? [invalid(['spec'], tooMany)] : []),
     ...listOf(spec.limits)

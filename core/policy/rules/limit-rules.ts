@@ -70,21 +70,21 @@ function checkBounds(limit: Fields, path: Path): Finding[] {
   const given = BOUNDS.filter((bound) => limit[bound] !== undefined);
   if (given.length === 1) return [];
   if (given.length > 1) {
-    return [invalid(path, `has ${given.join(' and ')}: keep exactly one of rates, budget and max`)];
+    return [invalid(path, `sets ${given.join(' and ')}: specify exactly one of rates, budget and max`)];
   }
   const wanted = limit.unit === 'Concurrency' ? 'max' : 'rates';
-  return [invalid(path, `needs exactly one of rates, budget and max: add ${wanted}`)];
+  return [invalid(path, `requires exactly one of rates, budget and max: add ${wanted}`)];
 }
 
 function checkUnit(limit: Fields, unit: Unit, path: Path): Finding[] {
   if (unit !== 'Concurrency') {
     if (limit.max === undefined) return [];
-    return [invalid([...path, 'max'], `goes only with unit Concurrency: give rates for ${unit}`)];
+    return [invalid([...path, 'max'], `requires unit Concurrency: use rates for unit ${unit}`)];
   }
   return BOUNDS.filter((bound) => bound !== 'max' && limit[bound] !== undefined).map((bound) =>
     invalid(
       [...path, bound],
-      'does not go with unit Concurrency: give max, the number of calls at the same time',
+      'may not be used with unit Concurrency: use max, the maximum number of concurrent calls',
     ),
   );
 }
@@ -113,7 +113,7 @@ function checkWindow(window: unknown, path: Path, { firstByWindow, position }: W
   const first = firstByWindow.get(windowMs);
   if (first !== undefined) {
     return [
-      invalid(path, `is the window of rates[${first}] too: keep one of the two rates or change its window`),
+      invalid(path, `duplicates the window of rates[${first}]: remove one of the two rates, or change its window`),
     ];
   }
   firstByWindow.set(windowMs, position);
@@ -127,12 +127,12 @@ function checkRateAmounts(rate: Fields, unit: Unit, path: Path): Finding[] {
   if (limit.kind === 'invalid' || burst.kind === 'invalid') return findings;
   if (limit.steps === 0 && burst.steps > 0) {
     findings.push(
-      invalid([...path, 'burst'], 'has no effect with limit 0, which forbids every call: remove burst'),
+      invalid([...path, 'burst'], 'has no effect with limit 0, which denies every call: remove burst'),
     );
   }
   if (limit.steps > 0 && burst.steps === 0) {
     findings.push(
-      invalid([...path, 'burst'], 'must be above 0, or no call ever fits: to forbid calls write limit: 0'),
+      invalid([...path, 'burst'], 'must be greater than 0: to deny all calls, set limit: 0'),
     );
   }
   return findings;
@@ -149,7 +149,7 @@ export function checkAmount(fields: Fields, name: string, unit: Unit, path: Path
   return [
     doubtful(
       [...path, name],
-      `counts as ${decimal}, because the dot begins decimals: write that, or ${thousands}`,
+      `is interpreted as ${decimal}, because the dot is a decimal point: use ${decimal} or ${thousands}`,
     ),
   ];
 }
@@ -168,7 +168,7 @@ function checkBudget(budget: Fields, unit: Unit | undefined, path: Path): Findin
 function checkAsk({ onLimit, budget }: Fields, path: Path): Finding[] {
   if (mapOf(onLimit).action !== 'Ask' || budget !== undefined) return [];
   const message =
-    'goes only with a budget: write Hold, or ask about single tool calls with spec.requireApproval';
+    'requires a budget: use Hold, or use spec.requireApproval to approve individual tool calls';
   return [invalid([...path, 'onLimit', 'action'], message)];
 }
 
@@ -176,12 +176,12 @@ function checkScope({ budget, onLimit }: Fields, path: Path): Finding[] {
   const { scope, pace, resetAfterIdle } = mapOf(budget);
   if (scope !== 'AllClusters') return [];
   const against = (fix: string, ...field: Path) =>
-    invalid([...path, ...field], `does not go with scope AllClusters: ${fix}`);
+    invalid([...path, ...field], `cannot be combined with scope AllClusters: ${fix}`);
   return [
-    ...(pace === undefined ? [] : [against('move it to a budget of one cluster', 'budget', 'pace')]),
+    ...(pace === undefined ? [] : [against('move it to a single-cluster budget', 'budget', 'pace')]),
     ...(resetAfterIdle === undefined ? [] : [against('remove it', 'budget', 'resetAfterIdle')]),
     ...(mapOf(onLimit).action === 'Ask'
-      ? [against('write Hold, and give more with flyball budget add at the hub', 'onLimit', 'action')]
+      ? [against('use Hold, and top up the budget by running flyball budget add against the hub', 'onLimit', 'action')]
       : []),
   ];
 }
@@ -189,7 +189,7 @@ function checkScope({ budget, onLimit }: Fields, path: Path): Finding[] {
 /** Findings for an `until` that is well-formed but not a real date, such as 30 February. */
 export function checkUntil({ until }: Fields, path: Path): Finding[] {
   if (typeof until !== 'string' || parseTimestamp(until) !== undefined) return [];
-  return [invalid([...path, 'until'], 'must be a time with its zone, such as 2027-01-31T18:00:00Z')];
+  return [invalid([...path, 'until'], 'must be a timestamp with a time zone, such as 2027-01-31T18:00:00Z')];
 }
 
 function checkOnLimit(onLimit: Fields, path: Path): Finding[] {
@@ -199,13 +199,13 @@ function checkOnLimit(onLimit: Fields, path: Path): Finding[] {
     return [
       invalid(
         [...path, 'maxWait'],
-        `has no effect with action ${onLimit.action}: remove it or write action: Hold`,
+        `has no effect with action ${onLimit.action}: remove it, or set action: Hold`,
       ),
     ];
   }
   const waitMs = typeof maxWait === 'string' ? parseDuration(maxWait) : undefined;
   if (waitMs === undefined || (waitMs >= 1 && waitMs <= 60 * SECOND_MS)) return [];
-  return [invalid([...path, 'maxWait'], 'must be from 1ms to 60s: to deny at once write action: Deny')];
+  return [invalid([...path, 'maxWait'], 'must be from 1ms to 60s: to deny immediately, set action: Deny')];
 }
 
 /** A finding for every duplicate item in a list. */
@@ -213,7 +213,7 @@ export function checkRepeats(list: unknown, path: Path): Finding[] {
   const items = listOf(list);
   return items.flatMap((item, position) => {
     if (items.indexOf(item) === position || typeof item === 'object') return [];
-    return [invalid([...path, position], 'is in the list twice: remove one')];
+    return [invalid([...path, position], 'is a duplicate entry: remove it')];
   });
 }
 
@@ -229,30 +229,30 @@ function checkLasting(limit: Fields, unit: Unit | undefined, path: Path): Findin
 function checkPace({ pace, period }: Fields, path: Path): Finding[] {
   if (pace === undefined || period !== 'Total') return [];
   return [
-    invalid(path, 'does not go with period Total, which never ends: remove it, or give another period'),
+    invalid(path, 'cannot be combined with period Total, which never ends: remove it, or use another period'),
   ];
 }
 
 function checkTellModel({ tellModelAtPercent }: Fields, unit: Unit | undefined, path: Path): Finding[] {
   if (tellModelAtPercent === undefined || unit === undefined) return [];
   if (unit === 'Requests' || METERED_UNITS.has(unit)) return [];
-  return [invalid(path, `may not be used with unit ${unit}: it needs a budget in USD, requests or tokens`)];
+  return [invalid(path, `may not be used with unit ${unit}: it requires a budget in USD, requests or tokens`)];
 }
 
 function checkCheaperModels(limit: Fields, unit: Unit | undefined, path: Path): Finding[] {
   if (limit.cheaperModels === undefined) return [];
   if (limit.budget === undefined || (unit !== undefined && unit !== 'USD'))
-    return [invalid(path, 'goes only with a budget in USD: move it to a limit with unit: USD and budget')];
+    return [invalid(path, 'requires a budget in USD: move it to a limit that has unit: USD and a budget')];
   const entries = listOf(limit.cheaperModels).map(mapOf);
   return entries.flatMap(({ fromSpentPercent, replace, with: model }, at) => {
     if (typeof replace !== 'string') return [];
     if (replace === model)
-      return [invalid([...path, at, 'with'], 'is the model that it replaces: name a cheaper one')];
+      return [invalid([...path, at, 'with'], 'must differ from the model that it replaces: specify a cheaper model')];
     const first = entries.findIndex(
       (other) =>
         other.fromSpentPercent === fromSpentPercent && other.replace === replace && other.with === model,
     );
-    return first >= 0 && first < at ? [invalid([...path, at], 'is in the list twice: remove one')] : [];
+    return first >= 0 && first < at ? [invalid([...path, at], 'is a duplicate entry: remove it')] : [];
   });
 }
 
@@ -261,7 +261,7 @@ function checkStrict(rate: Fields, unit: Unit, path: Path, hasOverrides: boolean
   const limit = parseAmount(unit, rate.limit);
   if (rate.strict !== true || limit.kind === 'invalid') return [];
   if (limit.steps === 0) {
-    const message = 'has no effect with limit 0, which forbids every call: remove it';
+    const message = 'has no effect with limit 0, which denies every call: remove it';
     return hasOverrides ? [] : [invalid([...path, 'strict'], message)];
   }
   const burst = parseAmount(unit, rate.burst);
@@ -271,7 +271,7 @@ function checkStrict(rate: Fields, unit: Unit, path: Path, hasOverrides: boolean
 }
 
 function besideLog(unit: Unit, path: Path): Finding {
-  const message = `has no effect beside strict, which counts up to ${MOST_LOGGED} ${unit} one by one: remove it`;
+  const message = `has no effect on a strict rate of up to ${MOST_LOGGED} ${unit}, which counts calls individually: remove it`;
   return invalid([...path, 'burst'], message);
 }
 
@@ -279,17 +279,17 @@ function besideLog(unit: Unit, path: Path): Finding {
 export function checkBucket(limit: number, burst: number | undefined, path: Path): Finding[] {
   const least = leastStrictBucket(limit);
   if (burst === undefined) {
-    const message = 'is too small to be strict: its bucket would hold one call and never refill; raise it';
+    const message = 'is too small for a strict rate, because the bucket would fit one call and never refill: increase it';
     return least < limit ? [] : [invalid([...path, 'limit'], message)];
   }
   if (burst >= limit) {
     const message =
-      'must be below limit if strict is true, or nothing is left to refill: lower it or remove it';
+      'must be less than limit when strict is true, or the bucket would never refill: lower it or remove it';
     return [invalid([...path, 'burst'], message)];
   }
   if (burst >= least) return [];
   const message =
-    'has no effect beside strict, where the bucket holds a fifth of limit: raise it above that or remove it';
+    'has no effect on a strict rate, whose burst is at least a fifth of limit: increase it or remove it';
   return [invalid([...path, 'burst'], message)];
 }
 
@@ -302,7 +302,7 @@ function checkSum(limit: Fields, unit: Unit, path: Path): Finding[] {
     return at(
       argument !== undefined,
       ['argument'],
-      `has no effect with unit ${unit}: remove it or count ArgumentSum`,
+      `has no effect with unit ${unit}: remove it, or use unit ArgumentSum`,
     );
   const checkZero = (bound: unknown, where: Path): Finding[] => {
     const amount = parseAmount(unit, mapOf(bound).limit);
@@ -310,15 +310,15 @@ function checkSum(limit: Fields, unit: Unit, path: Path): Finding[] {
     return at(
       isZero && limit.overrides === undefined,
       [...where, 'limit'],
-      'leaves nothing to sum: raise it, or deny the tool by restrictedTools',
+      'must be greater than 0 with unit ArgumentSum: increase it, or deny the tool with restrictedTools',
     );
   };
   return [
-    ...at(argument === undefined, [], 'does not say what ArgumentSum sums: add argument, such as amount'),
+    ...at(argument === undefined, [], 'requires the field argument with unit ArgumentSum: specify the tool argument to sum, such as amount'),
     ...at(
       mapOf(match).tools === undefined,
       [],
-      'would deny every call without that argument: add match.tools',
+      'would deny every call that lacks the summed argument: add match.tools',
     ),
     ...at(
       reserve !== undefined,
@@ -337,11 +337,11 @@ function checkTimeZone(name: unknown, path: Path): Finding[] {
   if (isTimeZone(name))
     return usual === undefined
       ? []
-      : [doubtful(path, `has no daylight saving time: write a place such as ${usual}`)];
+      : [doubtful(path, `does not observe daylight saving time: use a location-based time zone such as ${usual}`)];
   const resolved = placeOfAbbreviation(name);
-  const message = `is an abbreviation, which can mean several time zones: write a place such as ${usual ?? resolved}`;
+  const message = `is an ambiguous time zone abbreviation: use an IANA time zone such as ${usual ?? resolved}`;
   // Earlier versions accepted every name that Intl knows.
-  if (resolved !== undefined && resolved !== name) return [outdated(path, message, 'until then UTC counts')];
+  if (resolved !== undefined && resolved !== name) return [outdated(path, message, 'until then UTC is used')];
   return [
     invalid(path, usual === undefined ? 'must be an IANA time zone such as Europe/Paris or UTC' : message),
   ];

@@ -18,7 +18,7 @@ export function checkOverrides(limit: Fields, path: Path): Finding[] {
   if (limit.overrides === undefined) return [];
   const [rate, secondRate] = listOf(limit.rates).map(mapOf);
   if (secondRate !== undefined)
-    return [invalid([...path, 'overrides'], 'goes only with a single rate: write a limit for each window')];
+    return [invalid([...path, 'overrides'], 'may only be used with a single rate: define a separate limit for each window')];
   const unit = UNITS.find((known) => known === limit.unit);
   return listOf(limit.overrides)
     .map(mapOf)
@@ -30,7 +30,7 @@ export function checkOverrides(limit: Fields, path: Path): Finding[] {
           .map((part) =>
             invalid(
               [...at, 'key', part],
-              'is not in per: spell it as there, such as {"label:team": sales}, or add it to per',
+              'is not listed in per: use the same spelling as in per, such as {"label:team": sales}, or add it to per',
             ),
           ),
         ...(unit === undefined ? [] : checkAmount(override, 'limit', unit, at)),
@@ -55,7 +55,7 @@ function checkSize(override: Fields, rate: Fields | undefined, unit: Unit, path:
   const isLog = isLogged(unit, written.steps);
   if (isLog === isLogged(unit, amount.steps)) return isLog ? [] : checkBucket(amount.steps, undefined, path);
   const message =
-    `must be ${isLog ? 'at most' : 'above'} ${MOST_LOGGED} like the rate's limit, because strict counts up to ` +
-    `${MOST_LOGGED} ${unit} in another way: change it, or remove strict`;
+    `must be ${isLog ? 'at most' : 'above'} ${MOST_LOGGED}, like the rate's limit, because strict rates of up to ` +
+`${MOST_LOGGED} ${unit} use a different algorithm: change it, or remove strict`;
   return [invalid([...path, 'limit'], message)];
 }

@@ -77,7 +77,7 @@ const IDLE: Readonly<Record<string, (value: unknown) => boolean>> = {
 
 function checkPurpose(spec: unknown): Finding[] {
   if (!isMap(spec) || Object.entries(IDLE).some(([name, isIdle]) => !isIdle(spec[name]))) return [];
-  return [invalid(['spec'], 'has nothing to enforce: give limits, restrictedTools or allowedTools')];
+  return [invalid(['spec'], 'has nothing to enforce: specify limits, restrictedTools or allowedTools')];
 }
 
 function checkNames(limits: readonly unknown[]): Finding[] {
@@ -90,7 +90,7 @@ function checkNames(limits: readonly unknown[]): Finding[] {
       firstByName.set(name, position);
       return [];
     }
-    const message = `is the name of spec.limits[${first}] too: give each limit its own name`;
+    const message = `duplicates the name of spec.limits[${first}]: limit names must be unique`;
     return [invalid(['spec', 'limits', position, 'name'], message)];
   });
 }
@@ -106,12 +106,12 @@ function checkExpression(expression: Readonly<Record<string, unknown>>, path: Pa
   const { operator, values } = expression;
   const count = listOf(values).length;
   if (operator === 'In' || operator === 'NotIn') {
-    if (values === undefined) return [invalid(path, `needs values with operator ${operator}: add them`)];
+    if (values === undefined) return [invalid(path, `requires values with operator ${operator}: add at least one value`)];
     if (Array.isArray(values) && count === 0)
-      return [invalid([...path, 'values'], `must have a value with operator ${operator}`)];
+      return [invalid([...path, 'values'], `must contain at least one value with operator ${operator}`)];
   }
   if ((operator === 'Exists' || operator === 'DoesNotExist') && count > 0) {
-    const message = `goes only with operator In or NotIn: remove it, or write operator: ${operator === 'Exists' ? 'In' : 'NotIn'}`;
+    const message = `requires operator In or NotIn: remove it, or set operator: ${operator === 'Exists' ? 'In' : 'NotIn'}`;
     return [invalid([...path, 'values'], message)];
   }
   return [];
@@ -122,7 +122,7 @@ function checkStops(spec: Readonly<Record<string, unknown>>): Finding[] {
   const stops = listOf(spec.stops);
   if (stops.length > 0 && spec.mode === 'Shadow')
     return [
-      invalid(['spec', 'stops'], 'would stop nothing in mode Shadow: move them to a policy in mode Enforce'),
+      invalid(['spec', 'stops'], 'has no effect in mode Shadow: move the stops to a policy in mode Enforce'),
     ];
   return stops.flatMap((stop, at) => (isMap(stop) ? checkStop(stop, ['spec', 'stops', at]) : []));
 }
@@ -135,10 +135,10 @@ function checkStop(stop: Readonly<Record<string, unknown>>, path: Path): Finding
   const findings: Finding[] = [];
   if (!hasTarget && stop.allCalls !== true)
     findings.push(
-      invalid(path, 'names nothing to stop: give agent, user, session or tool, or allCalls: true'),
+      invalid(path, 'has no target: specify agent, user, session or tool, or set allCalls: true'),
     );
   if (hasTarget && stop.allCalls !== undefined)
-    findings.push(invalid([...path, 'allCalls'], 'does not go with agent, user, session or tool: remove it'));
+    findings.push(invalid([...path, 'allCalls'], 'cannot be combined with agent, user, session or tool: remove it'));
   return [...findings, ...checkUntil(stop, path)];
 }
 

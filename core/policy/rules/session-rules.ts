@@ -20,7 +20,7 @@ export function checkSessions(limit: Fields, path: Path): Finding[] {
         ? [
             invalid(
               [...path, 'per', at],
-              'must not be session with unit Sessions, or each bucket counts only one session: remove it',
+              'may not be session with unit Sessions, because each bucket would count only one session: remove it',
             ),
           ]
         : [],
@@ -34,11 +34,11 @@ export function checkSessions(limit: Fields, path: Path): Finding[] {
 function checkBound(limit: Fields, path: Path): Finding[] {
   if (limit.budget !== undefined) {
     const message =
-      'does not go with unit Sessions, which are not spent: give rates, such as {limit: 20, window: 10m}';
+      'may not be used with unit Sessions: use rates, such as {limit: 20, window: 10m}';
     return [invalid([...path, 'budget'], message)];
   }
   if (listOf(limit.rates).length < 2) return [];
-  return [invalid([...path, 'rates', 1], 'is one too many for unit Sessions: write a limit for each window')];
+  return [invalid([...path, 'rates', 1], 'is not allowed, because unit Sessions supports only one rate: define a separate limit for each window')];
 }
 
 function checkRate(rate: Fields, path: Path): Finding[] {
@@ -57,7 +57,7 @@ export function checkSessionBounds(sessions: unknown): Finding[] {
   if (!isMap(sessions)) return [];
   const path = ['spec', 'sessions'];
   if (Object.keys(sessions).length === 0)
-    return [invalid(path, 'bounds nothing: give maxSubagentDepth or maxAge')];
+    return [invalid(path, 'must not be empty: specify maxSubagentDepth or maxAge')];
   const ageMs = typeof sessions.maxAge === 'string' ? parseDuration(sessions.maxAge) : undefined;
   const isInRange = ageMs === undefined || (ageMs >= 1_000 && ageMs <= 744 * 3_600_000);
   return isInRange ? [] : [invalid([...path, 'maxAge'], 'must be from 1s to 744h')];

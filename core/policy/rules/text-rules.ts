@@ -39,7 +39,7 @@ const FREE_SUBJECTS: ReadonlySet<string | undefined> = new Set([
   undefined,
 ]);
 
-const MEANWHILE = 'until then it is compared as it is written';
+const MEANWHILE = 'until then it is matched exactly as written';
 
 type Flaw = { readonly message: string; readonly isCertain: boolean };
 
@@ -76,9 +76,9 @@ function findFlawInName(text: string, subject: string): Flaw | undefined {
   const isQuoted = /^["'`].*["'`]$/.test(oddity?.plain ?? text);
   if (oddity === undefined && !isQuoted) return findWrongCase(text, subject);
   const bare = toBareText(text);
-  const fix = bare === '' ? 'remove it' : `write "${bare}"`;
+  const fix = bare === '' ? 'remove it' : `use "${bare}"`;
   return {
-    message: `has ${oddity?.what ?? 'quotes inside its quotes'}, which a name would need too: ${fix}`,
+    message: `has ${oddity?.what ?? 'extra quotes'}, which must also appear in a name for it to match: ${fix}`,
     isCertain: isQuoted || !FREE_SUBJECTS.has(subject),
   };
 }
@@ -86,7 +86,7 @@ function findFlawInName(text: string, subject: string): Flaw | undefined {
 function findWrongCase(glob: string, subject: string | undefined): Flaw | undefined {
   const lower = glob.toLowerCase();
   if (lower === glob) return undefined;
-  const message = `has capitals, but the names of ${subject}s are case-sensitive: write "${lower}"`;
+  const message = `contains uppercase letters, but ${subject} names are case-sensitive: use "${lower}"`;
   if (
     subject === 'upstream' &&
     (PROVIDER_NAMES.includes(lower) || BUILT_IN_NAMES.some((name) => matchesGlob(lower, name)))
@@ -112,7 +112,7 @@ function checkExpression(source: string, path: Path): Finding[] {
       path,
     );
   if (oddity === undefined || textsIn(oddity.plain) === undefined) return [];
-  return [invalid(path, `has ${oddity.what}: write ${oddity.plain}`)];
+  return [invalid(path, `has ${oddity.what}: use ${oddity.plain}`)];
 }
 
 function findFlawInText({ text, attribute, isWhole }: WrittenText, source: string): Flaw | undefined {
@@ -122,14 +122,14 @@ function findFlawInText({ text, attribute, isWhole }: WrittenText, source: strin
     const isFree = FREE_SUBJECTS.has(attribute);
     const plain = JSON.stringify(isFree ? oddity.plain : toBareText(text));
     return {
-      message: `has ${oddity.what} in a text: write ${plain}, or a \\u escape if the character is meant`,
+      message: `has ${oddity.what} in a string: use ${plain}, or a \\u escape if the character is intentional`,
       isCertain: !isFree,
     };
   }
   if (attribute === 'kind') return findWrongKind(text, isWhole);
   if (attribute !== 'method' || text === text.toUpperCase()) return findWrongCase(text, attribute);
   return {
-    message: `has "${text}", but methods are in capitals: write "${text.toUpperCase()}"`,
+    message: `contains "${text}", but HTTP methods are uppercase: use "${text.toUpperCase()}"`,
     isCertain: true,
   };
 }
@@ -137,6 +137,6 @@ function findFlawInText({ text, attribute, isWhole }: WrittenText, source: strin
 function findWrongKind(text: string, isWhole: boolean): Flaw | undefined {
   if (text === '' || CALL_KINDS.some((kind) => (isWhole ? kind === text : kind.includes(text))))
     return undefined;
-  const message = `has "${text}", but call.kind is ${oneOf(CALL_KINDS)}${hintFor(CALL_KINDS, text)}`;
+  const message = `contains "${text}", but call.kind must be ${oneOf(CALL_KINDS)}${hintFor(CALL_KINDS, text)}`;
   return { message, isCertain: true };
 }

@@ -22,7 +22,7 @@ export function checkWhens(spec: Readonly<Record<string, unknown>>): Finding[] {
     if (read.kind === 'invalid') {
       const finding = invalid(path, read.message);
       findings.push(
-        read.wasValid ? { ...finding, meanwhile: 'until then it holds for every call' } : finding,
+        read.wasValid ? { ...finding, meanwhile: 'until then it matches every call' } : finding,
       );
       continue;
     }
@@ -31,8 +31,8 @@ export function checkWhens(spec: Readonly<Record<string, unknown>>): Finding[] {
   }
   if (total <= MAX_POLICY_PARTS) return findings;
   const message =
-    `is too long: the expressions of a policy may have ${MAX_POLICY_PARTS} parts together, where a macro counts once for ` +
-    `each element, and these have ${total}, this one ${largest.parts}: write fewer or simpler macros`;
+    `is too complex: the expressions of a policy may have at most ${MAX_POLICY_PARTS} syntax nodes in total (a macro counts ` +
+`once per element), but they have ${total}, including ${largest.parts} in this one: use fewer or simpler macros`;
   return [...findings, invalid(largest.path, message)];
 }
 

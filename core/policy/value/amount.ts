@@ -64,13 +64,13 @@ function stepsPerNumber(unit: Unit): number {
 
 function formOf(unit: Unit): string {
   if (unit === 'ArgumentSum')
-    return 'a whole number such as 500 or 50k, or a quoted decimal string such as "12.50"';
+    return 'an integer such as 500 or 50k, or a quoted decimal string such as "12.50"';
   return unit === 'USD'
-    ? 'dollars as a quoted decimal string with at most six decimals, such as "25.00"'
-    : 'a whole number with an optional k, M or G, such as 500, 50k or 2M';
+    ? 'a dollar amount as a quoted string with at most six decimal places, such as "25.00"'
+    : 'an integer with an optional suffix k, M or G, such as 500, 50k or 2M';
 }
 
 function tooLarge(unit: Unit): string {
   const most = MAX_STEPS / stepsPerNumber(unit);
-  return `is too large to count exactly: write at most ${most}${unit === 'USD' ? ' dollars' : ''}`;
+  return `is too large to count exactly: must be at most ${most}${unit === 'USD' ? ' dollars' : ''}`;
 }

@@ -29,8 +29,8 @@ export function warnAboutUpstreams({ limits }: Policy, names: readonly string[])
       .map((glob) => {
         const meant = didYouMean(glob, names);
         return (
-          `spec.limits[${at}].match.upstreams has "${glob}", which matches no upstream here, ` +
-          `unless a server of flyball mcp, limited() or a gRPC caller takes such a name${meant === undefined ? '' : ` (did you mean "${meant}"?)`}`
+          `spec.limits[${at}].match.upstreams contains "${glob}", which matches no configured upstream, ` +
+`unless a flyball mcp server, limited() or a gRPC caller uses a matching name${meant === undefined ? '' : ` (did you mean "${meant}"?)`}`
         );
       }),
   );
@@ -43,9 +43,9 @@ function warnAboutGlobs(field: string, globs: readonly string[]): string[] {
       .split(',')
       .filter((name) => name !== '');
     if (meant.length === 0 || meant[0] === glob) return [];
-    const fix = `write "${meant.join('", "')}"`;
+    const fix = `use "${meant.join('", "')}"`;
     return glob.includes(',')
-      ? `spec.${field} has "${glob}", which is one name with a comma in it: ${fix}`
-      : `spec.${field} has "${glob}", a glob that matches only names with a dot there: ${fix} (.?* where the dot is meant)`;
+      ? `spec.${field} contains "${glob}", which is treated as a single name, not a comma-separated list: ${fix}`
+      : `spec.${field} contains "${glob}", but a dot in a glob matches only a literal dot: ${fix} (or .?* if the dot is intentional)`;
   });
 }

@@ -14,9 +14,9 @@ export function warnAboutPartitions({ limits }: Policy): string[] {
     const isBounded = kindsOf(limit).every((kind) => limits.some((other) => bounds(other, limit, kind)));
     if (isBounded) return [];
     return [
-      `spec.limits[${position}].per counts each ${part} apart, and no limit here bounds the same ${limit.unit} of all ` +
-        `of them together: an agent that names N of them can spend N times this limit; add a limit with the same ` +
-        `unit and match whose per has no user, session or tag`,
+      `spec.limits[${position}].per counts each ${part} separately, and no limit in this policy caps their combined ${limit.unit}: ` +
+`an agent that supplies N different names can spend N times this limit; add a limit with the same ` +
+`unit and match, and without user, session or tag in per`,
     ];
   });
 }
@@ -30,8 +30,8 @@ export function warnAboutOverrides({ limits }: Policy): string[] {
       const [part] = Object.entries(override.key).find(isChosen) ?? [];
       if (part === undefined || amountOf(override.bound) <= amountOf(bound)) return [];
       return [
-        `spec.limits[${position}].overrides[${at}] gives more by ${part}, which a caller can choose: any caller ` +
-          'can claim this amount; give it by a label or by a claim of the user token, such as claim:sub',
+        `spec.limits[${position}].overrides[${at}] raises the limit based on ${part}, which the caller controls: any caller ` +
+'can obtain the higher limit; match on a label or a user token claim instead, such as claim:sub',
       ];
     }),
   );

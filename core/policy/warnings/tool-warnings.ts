@@ -17,7 +17,7 @@ export function warnAboutTools(policy: Policy): string[] {
       const cause = whyBlind(limit, policy);
       return cause === undefined
         ? []
-        : [`spec.limits[${at}] does not hold for tools inside the agent: ${cause}`];
+        : [`spec.limits[${at}] does not apply to tools inside the agent: ${cause}`];
     }),
     ...(policy.agentTools === 'Named' ? [] : warnAboutUpstreamLimits(policy)),
     ...warnAboutIdleFields(policy),
@@ -62,8 +62,8 @@ function isForToolsAlone({ unit, match: { kinds, ...match } }: Limit): boolean {
 function warnAboutAllTools(policy: Policy): string[] {
   const { restrictedTools, restrictedCalls, requireApproval = [], allowedTools, limits } = policy;
   const leavesOut = (field: string, change: string): string[] => [
-    `spec.${field} leaves out tools inside the agent, such as Bash and Read: with governAgentTools: All it would ${change} ` +
-      '(governAgentTools: Named keeps it as it is)',
+    `spec.${field} does not apply to tools inside the agent, such as Bash and Read: set governAgentTools: All to ${change} ` +
+'(or governAgentTools: Named to keep the current behavior)',
   ];
   const allowsAll = allowedTools === undefined || allowedTools.includes('*');
   return [
@@ -72,9 +72,9 @@ function warnAboutAllTools(policy: Policy): string[] {
       tools.every(isSpecificGlob) ? [] : leavesOut(`restrictedCalls[${at}]`, 'deny their calls too'),
     ),
     ...requireApproval.flatMap(({ tools }, at) =>
-      tools.every(isSpecificGlob) ? [] : leavesOut(`requireApproval[${at}]`, 'ask about their calls too'),
+      tools.every(isSpecificGlob) ? [] : leavesOut(`requireApproval[${at}]`, 'require approval for their calls too'),
     ),
-    ...(allowsAll ? [] : leavesOut('allowedTools', 'deny those that it does not list')),
+    ...(allowsAll ? [] : leavesOut('allowedTools', 'deny the unlisted ones')),
     ...limits.flatMap((limit, at) =>
       countsAgentTools(limit, 'All') && !limit.match.tools?.every(isSpecificGlob) && !limit.match.upstreams
         ? leavesOut(`limits[${at}]`, 'count them')
@@ -89,13 +89,13 @@ function whyBlind(limit: Limit, { agentTools }: Policy): string | undefined {
   if (match.upstreams !== undefined) return undefined;
   if (['ComputeSeconds', 'Concurrency', 'Sessions'].includes(unit))
     return matchesAgentTools(limit, agentTools ?? 'Named')
-      ? `${unit} cannot see them (where tool servers are meant, name them in match.upstreams)`
+      ? `unit ${unit} cannot measure them (to limit tool servers, list them in match.upstreams)`
       : undefined;
   const { when, kinds } = match;
   if (unit !== 'Requests' || when === undefined || kinds !== undefined || agentTools === 'Named')
     return undefined;
   return !speaksOfTools(limit) && (readsAttribute(when, 'tool') || readsAttribute(when, 'args'))
-    ? 'name them in match.tools, beside match.when (governAgentTools: Named keeps it as it is)'
+    ? 'list them in match.tools in addition to match.when (or set governAgentTools: Named to keep the current behavior)'
     : undefined;
 }
 
@@ -107,8 +107,8 @@ function warnAboutUpstreamLimits({ limits }: Policy): string[] {
   return limits.flatMap((limit, at) =>
     countsAgentTools(limit, 'Named') && limit.match.upstreams?.includes('*') === false
       ? [
-          `spec.limits[${at}] counts tools inside the agent only where match.upstreams names the upstream of their model: ` +
-            'leave it out to count them everywhere (governAgentTools: Named keeps it as it is)',
+          `spec.limits[${at}] counts tools inside the agent only if match.upstreams includes the upstream of their model: ` +
+'remove match.upstreams to always count them (or set governAgentTools: Named to keep the current behavior)',
         ]
       : [],
   );
@@ -121,10 +121,10 @@ function warnAboutIdleFields(policy: Policy): string[] {
     (allowedTools !== undefined && agentTools === 'All');
   return [
     ...(policy.hideRestrictedTools && !deniesTools
-      ? ['spec.hideRestrictedTools applies to nothing: this policy denies no tool of a model by its name']
+      ? ['spec.hideRestrictedTools has no effect: this policy does not deny any model-requested tool by name']
       : []),
     ...(policy.mode === 'Shadow' && policy.longRunning.length > 0
-      ? ['spec.longRunning applies to nothing in mode Shadow']
+      ? ['spec.longRunning has no effect in mode Shadow']
       : []),
   ];
 }

@@ -8,15 +8,15 @@ export const ATTRIBUTES = {
   kind: ['string', '`LLM`, `Tool` or `HTTP`. A tool call over HTTP has `HTTP`.'],
   namespace: ['string', 'Namespace of the agent.'],
   agent: ['string', 'Name of the agent.'],
-  user: ['string', 'User; `""` if the caller names none.'],
-  session: ['string', 'Session; the pod if the caller names none.'],
-  tool: ['string', 'First name of the tool; `match.tools` tests all names of a call. `""` for model calls.'],
-  model: ['string', 'Model; `""` for calls that name none.'],
+  user: ['string', 'Name of the user; `""` if the caller does not specify one.'],
+  session: ['string', 'Name of the session; defaults to the pod if the caller does not specify one.'],
+  tool: ['string', 'Primary name of the tool; `match.tools` tests all names of a call. `""` for model calls.'],
+  model: ['string', 'Name of the model; `""` if the call does not specify one.'],
   upstream: ['string', 'Name of the upstream.'],
   method: ['string', 'HTTP method; `""` for calls that are not HTTP.'],
-  path: ['dyn<string>', 'Path at the upstream, without query; `""` for calls that are not HTTP.'],
+  path: ['dyn<string>', 'Request path at the upstream, without the query string; `""` for calls that are not HTTP.'],
   inputTokens: ['int', 'Input tokens as estimated before the call; 0 for calls that are not model calls.'],
-  maxOutputTokens: ['int', 'The output cap that the caller set, over all choices; 0 if it set none.'],
+  maxOutputTokens: ['int', 'The output token cap that the caller set, summed over all choices; 0 if none is set.'],
   keys: [
     'map<string, string>',
     'Values of [Custom keys](#custom-keys), only as in `call.keys["label:team"]`; `""` for a missing value. ' +
@@ -24,8 +24,8 @@ export const ATTRIBUTES = {
   ],
   args: [
     'dyn',
-    'Arguments of a tool call, a map of JSON values; over HTTP the JSON body. `{}` if there are none, an ' +
-      'error if they cannot be read. Never recorded.',
+    'Arguments of a tool call, as a map of JSON values; for HTTP, the JSON body. `{}` if there are none, or an ' +
+'error if they cannot be read. Never recorded.',
   ],
 } as const;
 

@@ -8,7 +8,7 @@ export const MAX_ELEMENTS = 32;
 export const MAX_TEXT = 256;
 
 /** Thrown if an operation has no result. The expression then counts as true, so its rule applies. */
-const NOT_KNOWN = new Error('not known');
+const NOT_KNOWN = new Error('value is unknown');
 
 /**
  * Passes short strings, numbers, booleans and null to the library as they are, and wraps all other values in a Json.

@@ -41,17 +41,17 @@ const FUNCTIONS = ['has', 'size', 'int', 'double', 'startsWith', 'endsWith', 'co
 
 /** Hints, keyed by the library's error code. */
 const HINTS: Readonly<Record<string, string>> = {
-  expected_token: 'close every bracket, and write both answers of c ? a : b',
-  invalid_logical_operand: 'compare each side with something',
+  expected_token: 'close every bracket, and include both branches of c ? a : b',
+  invalid_logical_operand: 'each operand must be a boolean, such as a comparison',
   invalid_macro_argument:
-    'write has(call.args.a), "id" in call.args.a[0], or call.args.a.exists(x, x == "b")',
-  limit_exceeded: 'write a shorter expression, without maps',
-  no_matching_overload: 'write it as in call.path.startsWith("/a") or call.args.a.exists(x, x == "b")',
-  no_such_key: `call has ${Object.keys(ATTRIBUTES).join(', ')}`,
-  no_such_overload: 'compare texts with texts and numbers with numbers, and write a list after "in"',
-  unexpected_character: 'write ==, &&, || and !, and texts in quotes',
+    'use has(call.args.a), "id" in call.args.a[0], or call.args.a.exists(x, x == "b")',
+  limit_exceeded: 'use a shorter expression without map literals',
+  no_matching_overload: 'use a form such as call.path.startsWith("/a") or call.args.a.exists(x, x == "b")',
+  no_such_key: `the attributes of call are ${Object.keys(ATTRIBUTES).join(', ')}`,
+  no_such_overload: 'compare strings with strings and numbers with numbers, and use a list after "in"',
+  unexpected_character: 'use the operators ==, &&, || and !, and quote strings',
   unexpected_token: 'a value is missing here',
-  unknown_variable: 'attributes begin with call., and texts are in quotes',
+  unknown_variable: 'attributes must start with "call.", and strings must be quoted',
 };
 
 /**
@@ -87,7 +87,7 @@ export function readWhen(source: string): ReadWhen {
     const hint = Object.hasOwn(HINTS, code) ? `: ${HINTS[code]}` : '';
     return {
       kind: 'invalid',
-      message: `is wrong at character ${(range?.start ?? 0) + 1}: ${summary}${hint}`,
+      message: `is invalid at character ${(range?.start ?? 0) + 1}: ${summary}${hint}`,
       wasValid: ONCE_VALID.includes(code),
     };
   }
@@ -178,7 +178,7 @@ function customPartsBelow(node: ASTNode): CustomPart[] {
   }
   if (!isKeys(node)) return childrenOf(node).flatMap(customPartsBelow);
   throw new ParseError(
-    'call.keys needs a label, claim or tag in quotes: write call.keys["label:team"]',
+    'call.keys requires a quoted label, claim or tag, such as call.keys["label:team"]',
     node,
   );
 }
@@ -300,7 +300,7 @@ function parse(source: string): ParseResult {
   const known = prepared.get(source);
   if (known !== undefined) return known;
   if (source.length > MAX_SOURCE_LENGTH)
-    throw new ParseError(`it has more than ${MAX_SOURCE_LENGTH} characters`);
+    throw new ParseError(`expression is longer than ${MAX_SOURCE_LENGTH} characters`);
   const expression = environment().parse(source);
   const nodes = [expression.ast];
   for (const node of nodes) {
@@ -312,9 +312,9 @@ function parse(source: string): ParseResult {
   const { type, error } = expression.check();
   if (error !== undefined) throw error;
   customPartsBelow(expression.ast);
-  if (type !== 'bool') throw new ParseError(`it is of type ${type}: compare it with something`);
+  if (type !== 'bool') throw new ParseError(`expression must be of type bool, not ${type}: add a comparison`);
   if (nodes.every(({ op, args }) => op !== 'id' || args !== 'call')) {
-    throw new ParseError('it is the same for every call: read an attribute, such as call.user');
+    throw new ParseError('expression has the same result for every call: reference an attribute, such as call.user');
   }
   return expression;
 }
@@ -327,11 +327,11 @@ function parse(source: string): ParseResult {
 function denyLeftOut(node: ASTNode): void {
   const { op, args } = node;
   if ((op === 'call' || op === 'rcall') && !FUNCTIONS.includes(args[0]))
-    throw new ParseError(`there is no ${args[0]}(), only ${FUNCTIONS.join(', ')}`, node);
+    throw new ParseError(`unsupported function ${args[0]}(): must be one of ${FUNCTIONS.join(', ')}`, node);
   // Reject map literals and empty lists: their element type is unknown, which crashes the library instead of producing
   // an error.
   if (op === 'map' || (op === 'list' && args.length === 0))
-    throw new ParseError('an empty list or map has nothing in it: remove it', node);
+    throw new ParseError('empty lists and maps are not supported: remove the literal', node);
 }
 
 // Sets up the CEL library, which parses, type-checks and evaluates expressions. Only this folder imports it.

@@ -13,7 +13,7 @@ export type PriceChange = {
 };
 
 const VANISHED = 'it is no longer listed';
-const OUTDATED = 'it lacks the last change of its price';
+const OUTDATED = 'it is missing the latest price change';
 
 /** A pending update. All usable entries are initially accepted. */
 export class Draft {
@@ -71,7 +71,7 @@ export class Draft {
   refuseFor(name: string, model: PublishedModel, [doubt]: readonly string[]): number {
     if (doubt === undefined) return 0;
     this.taken.delete(model);
-    this.#refused.set(model.id, name === model.id ? doubt : `as ${name}, ${doubt}`);
+    this.#refused.set(model.id, name === model.id ? doubt : `under the name ${name}, ${doubt}`);
     return 1;
   }
 

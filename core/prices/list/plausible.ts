@@ -28,7 +28,7 @@ export function doubtAfter(
     if (before === undefined) continue;
     const amount = after === undefined ? 'tokens' : farAmount(before, after, isSuccessor);
     if (amount !== undefined)
-      return `its price of ${amount} is missing, or ${MAX_FACTOR} times higher or lower`;
+      return `its price for ${amount} is missing, or is ${MAX_FACTOR} times higher or lower than the known price`;
   }
   return undefined;
 }
@@ -52,9 +52,9 @@ export function doubtBeside(
     const known = paid.flatMap((price) => [price, ...price.tiers.values()].map((tier) => tier[rate]));
     const [least, most] = [Math.min(...known), Math.max(...known)];
     if (rates.some((each) => each[rate] * MAX_FACTOR < least))
-      return 'it costs less than a tenth of any model of its family';
+      return 'it costs less than a tenth as much as any model in its family';
     if (most > 0 && rates.some((each) => each[rate] > most * MAX_PREMIUM))
-      return `it costs more than ${MAX_PREMIUM} times as much as any model of its family`;
+      return `it costs more than ${MAX_PREMIUM} times as much as any model in its family`;
   }
   return undefined;
 }

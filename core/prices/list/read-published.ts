@@ -46,10 +46,10 @@ const TEXT_RULES = ['equals', 'starts_with', 'ends_with', 'contains'];
 /** Reads the providers with these ids, and ignores all others. */
 export function readPublished(raw: unknown, ids: readonly string[]): ReadPublished {
   const providers = isMap(raw) ? raw.providers : raw;
-  if (!Array.isArray(providers)) return { kind: 'damaged', problem: 'it is no list of providers' };
+  if (!Array.isArray(providers)) return { kind: 'damaged', problem: 'expected a list of providers' };
   try {
     const wanted = ids.flatMap((id) => providers.filter((each) => isMap(each) && each.id === id).slice(0, 1));
-    if (wanted.length === 0) throw new Damaged(`it has none of the providers ${ids.join(', ')}`);
+    if (wanted.length === 0) throw new Damaged(`none of the expected providers was found: ${ids.join(', ')}`);
     return { kind: 'read', providers: wanted.map(readProvider) };
   } catch (error) {
     if (error instanceof Damaged) return { kind: 'damaged', problem: error.message };
@@ -79,11 +79,11 @@ function readProvider(raw: Readonly<Record<string, unknown>>): ReadProvider {
 
 function readModel(id: string, raw: Readonly<Record<string, unknown>>): PublishedModel {
   const match = readRule(raw.match, 0);
-  if (NO_MODELS.some(toMatcher(match))) throw new Unusable('it matches any name');
+  if (NO_MODELS.some(toMatcher(match))) throw new Unusable('its match rule accepts every model name');
   const prices = Array.isArray(raw.prices)
     ? toList(raw.prices, 'prices').map(readConditional)
     : readPrices(raw.prices);
-  if (Array.isArray(prices) && prices.length === 0) throw new Damaged('its list of prices is empty');
+  if (Array.isArray(prices) && prices.length === 0) throw new Damaged('the list of prices is empty');
   const variants = toList(raw.price_variants ?? [], 'price_variants').map((variant) => {
     const when = Object.entries(toMap(toMap(variant, 'a variant').when, 'when'));
     const names = when.map(([key, value]) => [toName(key, 'when'), toName(value, 'when')]);
@@ -106,7 +106,7 @@ function readRule(raw: unknown, depth: number): MatchRule {
   if (TEXT_RULES.includes(kind)) return { [kind]: toName(value, 'match') } as MatchRule;
   if (kind === 'regex') return { regex: readPattern(toName(value, 'match')) };
   if ((kind !== 'or' && kind !== 'and') || depth === MAX_RULE_DEPTH)
-    throw new Unusable('its rule for names is unknown');
+    throw new Unusable('its model name match rule is not supported');
   const rules = toList(value, 'match').map((each) => readRule(each, depth + 1));
   return kind === 'or' ? { or: rules } : { and: rules };
 }
@@ -118,16 +118,16 @@ function readPattern(pattern: string): string {
   const shape = pattern.replaceAll(/\\[^1-9k]|\[[^\]]*\]/g, 'x').replaceAll(/\(\?[:=!]/g, '(');
   const count = (of: RegExp): number => shape.match(of)?.length ?? 0;
   if (/\)[*+{]|\\/.test(shape) || count(/[*+,]/g) > 1 || count(/[?|]/g) > 8)
-    throw new Unusable('its pattern for names could be slow');
+    throw new Unusable('its model name pattern could be slow to evaluate');
   try {
     return new RegExp(pattern) && pattern;
   } catch {
-    throw new Unusable('its pattern for names is not valid');
+    throw new Unusable('its model name pattern is invalid');
   }
 }
 
 function readConditional(raw: unknown): ConditionalPrices {
-  const { constraint, prices } = toMap(raw, 'an entry of its prices');
+  const { constraint, prices } = toMap(raw, 'a price entry');
   const isAlways = constraint === undefined || constraint === null;
   return { prices: readPrices(prices), ...(!isAlways && { constraint: readConstraint(constraint) }) };
 }
@@ -141,7 +141,7 @@ function readConstraint(raw: unknown): Constraint {
     ...others
   } = toMap(raw, 'a constraint');
   if (Object.keys(others).length > 0 || (date === undefined) === (start === undefined))
-    throw new Unusable('a condition of its prices is unknown');
+    throw new Unusable('its prices have an unsupported constraint');
   if (typeof date === 'string' && /^\d{4}-\d\d-\d\d$/.test(date) && Number.isFinite(Date.parse(date)))
     return { start_date: date };
   if (
@@ -150,14 +150,14 @@ function readConstraint(raw: unknown): Constraint {
     Number.isFinite(parseTime(start) + parseTime(end))
   )
     return { start_time: start, end_time: end };
-  throw new Damaged('a date or a time of its prices is not valid');
+  throw new Damaged('a price entry has an invalid date or time');
 }
 
 function readPrices(raw: unknown): PublishedPrices {
   const given = Object.entries(toMap(raw, 'prices')).filter(([, amount]) => amount !== null);
   const [unknown] = given.find(([key]) => !PRICE_KEYS.has(key)) ?? [];
   if (unknown !== undefined)
-    throw new Unusable(`its price ${toName(unknown, 'a price').slice(0, 60)} is unknown`);
+    throw new Unusable(`its price field ${toName(unknown, 'a price').slice(0, 60)} is not supported`);
   return Object.fromEntries(given.map(([key, amount]) => [key, readAmount(amount, key)]));
 }
 
@@ -166,7 +166,7 @@ function readAmount(raw: unknown, key: string): PublishedAmount {
   const tiers = toList(raw.tiers, key).map((tier) => {
     const { start, price } = toMap(tier, key);
     if (typeof start !== 'number' || !Number.isSafeInteger(start) || start < 0)
-      throw new Damaged(`a step of ${key} has no valid start`);
+      throw new Damaged(`a price tier of ${key} has an invalid start`);
     return { start, price: toUsd(price, key) };
   });
   return { base: toUsd(raw.base, key), tiers };
@@ -174,7 +174,7 @@ function readAmount(raw: unknown, key: string): PublishedAmount {
 
 function toUsd(raw: unknown, key: string): number {
   if (typeof raw === 'number' && raw >= 0 && raw * MICROS_PER_USD < MOST_MICROS) return raw;
-  throw new Damaged(`${key} is no amount from 0 to a million dollars`);
+  throw new Damaged(`${key} must be an amount from 0 to 1 million dollars`);
 }
 
 function toMap(raw: unknown, what: string): Readonly<Record<string, unknown>> {
@@ -189,5 +189,5 @@ function toList(raw: unknown, what: string, most = MAX_ITEMS): readonly unknown[
 
 function toName(raw: unknown, what: string): string {
   if (typeof raw === 'string' && NAME.test(raw)) return raw;
-  throw new Damaged(`${what} must be a text of 1 to 256 plain characters`);
+  throw new Damaged(`${what} must be a string of 1 to 256 plain characters`);
 }

@@ -65,14 +65,14 @@ function refuseOutdated(drafts: readonly Draft[]): string | undefined {
   for (const draft of drafts) draft.refuseOutdated();
   const outdated = total(drafts, 'outdated');
   return isMany(outdated, total(drafts, 'dated'))
-    ? `it is older than the prices in use: it lacks the last change of ${outdated} models`
+    ? `it is older than the active prices: it is missing the latest price change for ${outdated} models`
     : undefined;
 }
 
 function conclude(drafts: readonly Draft[], wallMs: number): Revision {
   const halved = drafts.flatMap((draft) => draft.halved(wallMs)).length;
   if (isMany(halved, total(drafts, 'offered')))
-    return refusal(`${halved} of its models would cost less than half of what they cost now`);
+    return refusal(`${halved} of its models would cost less than half their current price`);
   const changes = drafts.flatMap((draft) => draft.changes(wallMs));
   return { kind: 'revised', providers: drafts.map((draft) => draft.provider), changes };
 }
