@@ -26,7 +26,7 @@ export function warnAboutTargets({ adaptive, limits }: Policy): string[] {
       .map(
         (glob) =>
           `spec.adaptive.targets[${at}].upstreams contains "${glob}", which no limit in this policy references, so the target has no effect: ` +
-'add it to match.upstreams of a limit with rates or max (budgets and Sessions limits do not shrink)',
+          'add it to match.upstreams of a limit with rates or max (budgets and Sessions limits do not shrink)',
       ),
   );
 }

@@ -90,7 +90,7 @@ const budget = z.strictObject({
   resetAfterIdle: optional(
     duration,
     'Expires a key, such as a session, after this time without an allowed or denied call under this limit. If ' +
-'the key is used again, its usage starts at 0. From 1m to 744h; only with period Total.',
+      'the key is used again, its usage starts at 0. From 1m to 744h; only with period Total.',
     'never',
   ),
   pace: optional(
@@ -106,16 +106,16 @@ const budget = z.strictObject({
   tellModelAtPercent: optional(
     integer(1, 99),
     'Once this percentage is spent, or only about three more calls would fit, Flyball adds a note to the input of ' +
-'each conversation. The note gives the remaining budget and instructs the model to finish or save its ' +
-'work. Its tokens are billed. With `reserve: Strict`, earlier calls get an output cap of at most half of ' +
-'the remaining budget, which can truncate a response. Only with unit USD, Requests or a token unit.',
+      'each conversation. The note gives the remaining budget and instructs the model to finish or save its ' +
+      'work. Its tokens are billed. With `reserve: Strict`, earlier calls get an output cap of at most half of ' +
+      'the remaining budget, which can truncate a response. Only with unit USD, Requests or a token unit.',
     'no note is added',
   ),
   scope: optional(
     z.enum(['Cluster', 'AllClusters']),
     "Which clusters share the budget. AllClusters: all clusters that are connected to the same hub. The hub's " +
-'`limit` and `overrides` then apply, and a cluster without a hub denies the calls. Cannot be combined with ' +
-'`pace`, `resetAfterIdle` or action Ask. In mode Shadow and in a standalone process it is an ordinary budget.',
+      '`limit` and `overrides` then apply, and a cluster without a hub denies the calls. Cannot be combined with ' +
+      '`pace`, `resetAfterIdle` or action Ask. In mode Shadow and in a standalone process it is an ordinary budget.',
     '`Cluster`',
   ),
 });
@@ -192,7 +192,7 @@ const onLimit = z.strictObject({
     z.enum(['Hold', 'Deny', 'Ask']),
     'Hold',
     'Hold queues the call, in fair order and for at most `maxWait`. Deny denies it immediately. Ask, only for a ' +
-'`budget`, holds the call until a person approves a top-up: see [Approvals](#approvals).',
+      '`budget`, holds the call until a person approves a top-up: see [Approvals](#approvals).',
   ),
   maxWait: optional(
     duration,
@@ -228,7 +228,7 @@ const limit = z
     rates: optional(
       list(rate, 'rates', 1, 4),
       'Token buckets; a call must fit within all of them. Specify exactly one of `rates`, `budget` and `max`. ' +
-'Unit Sessions allows only one rate.',
+        'Unit Sessions allows only one rate.',
     ),
     budget: optional(
       budget,
@@ -237,25 +237,25 @@ const limit = z
     max: optional(
       integer(0, MOST_CONCURRENT),
       'Maximum number of concurrent calls, instead of `rates`. Only with unit Concurrency, which supports neither ' +
-'`rates` nor `budget`.',
+        '`rates` nor `budget`.',
     ),
     overrides: optional(
       list(override, 'overrides', 1),
       'Different amounts for specific keys. The first unexpired entry that matches applies. Only with `budget`, ' +
-'`max` or a single rate. See [Overrides](#overrides).',
+        '`max` or a single rate. See [Overrides](#overrides).',
     ),
     cacheReads: optional(
       z.enum(['Ignore', 'Count']),
       'Whether to count input tokens that the provider read from its prompt cache. Ignore excludes them, as ' +
-"Anthropic's limits do. Count includes them, as OpenAI's limits do. Tokens written to a cache always " +
-'count. Only with units InputTokens and TotalTokens; with unit USD, each kind of token has its own price.',
+        "Anthropic's limits do. Count includes them, as OpenAI's limits do. Tokens written to a cache always " +
+        'count. Only with units InputTokens and TotalTokens; with unit USD, each kind of token has its own price.',
       '`Ignore`',
     ),
     reserve: optional(
       z.enum(['Strict', 'Learned']),
       "How much a call reserves while it runs. Strict: its maximum cost. If that does not fit, the call's cap " +
-'on output tokens is lowered to the available amount. Learned: its usage so far, plus twice the ' +
-'remaining usage of similar calls. With Learned, the last calls under a budget may exceed it.',
+        'on output tokens is lowered to the available amount. Learned: its usage so far, plus twice the ' +
+        'remaining usage of similar calls. With Learned, the last calls under a budget may exceed it.',
       '`Learned`',
     ),
     cheaperModels: optional(
@@ -338,7 +338,7 @@ const sessions = z.strictObject({
   maxAge: optional(
     duration,
     'Denies new calls in a session this long after its first call, including idle time; from 1s to 744h. ' +
-'Running calls are not interrupted.',
+      'Running calls are not interrupted.',
   ),
 });
 
@@ -351,7 +351,7 @@ const longRunning = z.strictObject({
     duration,
     '30s',
     "A call that is still running after this time returns a task, from 0s (immediately) to 1h. The caller's " +
-'`Prefer: wait=N` overrides it. If several rules match a tool, the shortest time applies.',
+      '`Prefer: wait=N` overrides it. If several rules match a tool, the shortest time applies.',
   ),
   resultTTL: defaulted(
     duration,
@@ -374,12 +374,12 @@ const stop = z.strictObject({
   allCalls: optional(
     z.boolean({ error: 'true' }),
     'Set to true to stop all calls of the agents that this policy selects. A stop has either this field, or ' +
-'one or more of `agent`, `user`, `session` and `tool`, which must all match.',
+      'one or more of `agent`, `user`, `session` and `tool`, which must all match.',
   ),
   until: optional(
     time,
     'When the stop expires, in RFC 3339 format. Each sidecar uses its local clock. An expired entry has no ' +
-'effect and may remain in the policy.',
+      'effect and may remain in the policy.',
     'never expires',
   ),
   reason: optional(
@@ -394,7 +394,7 @@ const anomaly = z.strictObject({
     z.literal(['None', 'Alert', 'Throttle', 'Quarantine', 'Off', false]),
     'None',
     'Alert sends a notification. Throttle also slows the agent down, and Quarantine also stops it. `Off` ' +
-'means `None`, and so does `false`, because kubectl converts an unquoted `Off` to `false`.',
+      'means `None`, and so does `false`, because kubectl converts an unquoted `Off` to `false`.',
   ),
 });
 
@@ -435,23 +435,23 @@ const spec = z.strictObject({
     z.enum(['Closed', 'Share', 'Open']),
     'Share',
     'What happens to calls under a shared limit while its owner, a control replica, is unavailable. Closed: ' +
-'each sidecar uses its fallback allowance of a rate and its share of a budget or a concurrency limit, ' +
-'and denies calls under other limits. ' +
-'Share: like Closed, but if usage was low, a sidecar may go into debt for one call. Open: each sidecar ' +
-'enforces the full limit independently, so N sidecars together may use N times the limit. Budgets and ' +
-'restrictedTools are always Closed.',
+      'each sidecar uses its fallback allowance of a rate and its share of a budget or a concurrency limit, ' +
+      'and denies calls under other limits. ' +
+      'Share: like Closed, but if usage was low, a sidecar may go into debt for one call. Open: each sidecar ' +
+      'enforces the full limit independently, so N sidecars together may use N times the limit. Budgets and ' +
+      'restrictedTools are always Closed.',
   ),
   limits: optional(
     list(limit, 'limits', 1),
     'The limits to enforce. A call must fit within every limit that matches it. A policy requires at least one ' +
-'limit, tool rule or stop.',
+      'limit, tool rule or stop.',
   ),
   restrictedTools: defaulted(
     globs(0),
     [],
     'Tools that are denied, wherever they run. A bare `*` excludes tools inside the agent unless ' +
-'`governAgentTools` is All. Names are case-insensitive. An MCP tool matches with and without ' +
-'`mcp__SERVER__`. An HTTP call matches by any path segment after `/upstream/NAME`.',
+      '`governAgentTools` is All. Names are case-insensitive. An MCP tool matches with and without ' +
+      '`mcp__SERVER__`. An HTTP call matches by any path segment after `/upstream/NAME`.',
   ),
   restrictedCalls: optional(
     list(restrictedCall, 'rules', 1),
@@ -460,7 +460,7 @@ const spec = z.strictObject({
   requireApproval: optional(
     list(approvalRule, 'rules', 1),
     'Tool calls that wait until a person approves each one. A call requires approval if any rule matches. ' +
-'Restricted tools and calls are still denied. Example: [Approvals](#approvals).',
+      'Restricted tools and calls are still denied. Example: [Approvals](#approvals).',
   ),
   restrictedActions: optional(
     list(z.enum(ACTIONS), 'actions', 1, ACTIONS.length).check(distinct),
@@ -491,15 +491,15 @@ const spec = z.strictObject({
     z.boolean({ error: 'true or false' }),
     false,
     'Removes the tools that this policy denies by name, or by `allowedTools`, from the `tools` of model ' +
-'requests, so that the model does not try to call them. Conditionally denied tools are not removed. ' +
-"When the list changes, prompts miss the provider's cache once. Calls to these tools are denied whether " +
-'or not they are hidden.',
+      'requests, so that the model does not try to call them. Conditionally denied tools are not removed. ' +
+      "When the list changes, prompts miss the provider's cache once. Calls to these tools are denied whether " +
+      'or not they are hidden.',
   ),
   stops: optional(
     list(stop, 'stops', 0),
     'Denies calls of the selected agents regardless of limits, and ends their calls in flight through the ' +
-'sidecar. A call is stopped if any entry matches. Remove the entry to resume, and use `[]` if no entries ' +
-'remain. Entries are invalid in mode Shadow. Example: [Stops](#stops).',
+      'sidecar. A call is stopped if any entry matches. Remove the entry to resume, and use `[]` if no entries ' +
+      'remain. Entries are invalid in mode Shadow. Example: [Stops](#stops).',
   ),
   adaptive: optional(
     adaptive,
@@ -509,9 +509,9 @@ const spec = z.strictObject({
   longRunning: optional(
     list(longRunning, 'rules', 1),
     'Tools whose calls may return a task (status 202 and a URL to poll, see ' +
-'docs/guides/your-own-code.md#run-a-long-tool-as-a-task). Only for ' +
-'callers that request it with `Prefer: respond-async` or MCP tasks; other callers wait for the result. ' +
-'Has no effect in mode Shadow.',
+      'docs/guides/your-own-code.md#run-a-long-tool-as-a-task). Only for ' +
+      'callers that request it with `Prefer: respond-async` or MCP tasks; other callers wait for the result. ' +
+      'Has no effect in mode Shadow.',
   ),
   sessions: optional(sessions, 'Bounds on each session of the selected agents: see [Sessions](#sessions).'),
   anomaly: nested(anomaly, 'How to handle runaway agents: see [Runaways](#runaways).'),

@@ -56,6 +56,6 @@ function checkSize(override: Fields, rate: Fields | undefined, unit: Unit, path:
   if (isLog === isLogged(unit, amount.steps)) return isLog ? [] : checkBucket(amount.steps, undefined, path);
   const message =
     `must be ${isLog ? 'at most' : 'above'} ${MOST_LOGGED}, like the rate's limit, because strict rates of up to ` +
-`${MOST_LOGGED} ${unit} use a different algorithm: change it, or remove strict`;
+    `${MOST_LOGGED} ${unit} use a different algorithm: change it, or remove strict`;
   return [invalid([...path, 'limit'], message)];
 }

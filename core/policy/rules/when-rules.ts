@@ -32,7 +32,7 @@ export function checkWhens(spec: Readonly<Record<string, unknown>>): Finding[] {
   if (total <= MAX_POLICY_PARTS) return findings;
   const message =
     `is too complex: the expressions of a policy may have at most ${MAX_POLICY_PARTS} syntax nodes in total (a macro counts ` +
-`once per element), but they have ${total}, including ${largest.parts} in this one: use fewer or simpler macros`;
+    `once per element), but they have ${total}, including ${largest.parts} in this one: use fewer or simpler macros`;
   return [...findings, invalid(largest.path, message)];
 }
 

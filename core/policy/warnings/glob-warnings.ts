@@ -30,7 +30,7 @@ export function warnAboutUpstreams({ limits }: Policy, names: readonly string[])
         const meant = didYouMean(glob, names);
         return (
           `spec.limits[${at}].match.upstreams contains "${glob}", which matches no configured upstream, ` +
-`unless a flyball mcp server, limited() or a gRPC caller uses a matching name${meant === undefined ? '' : ` (did you mean "${meant}"?)`}`
+          `unless a flyball mcp server, limited() or a gRPC caller uses a matching name${meant === undefined ? '' : ` (did you mean "${meant}"?)`}`
         );
       }),
   );

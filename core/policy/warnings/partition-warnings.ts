@@ -15,8 +15,8 @@ export function warnAboutPartitions({ limits }: Policy): string[] {
     if (isBounded) return [];
     return [
       `spec.limits[${position}].per counts each ${part} separately, and no limit in this policy caps their combined ${limit.unit}: ` +
-`an agent that supplies N different names can spend N times this limit; add a limit with the same ` +
-`unit and match, and without user, session or tag in per`,
+        `an agent that supplies N different names can spend N times this limit; add a limit with the same ` +
+        `unit and match, and without user, session or tag in per`,
     ];
   });
 }
@@ -31,7 +31,7 @@ export function warnAboutOverrides({ limits }: Policy): string[] {
       if (part === undefined || amountOf(override.bound) <= amountOf(bound)) return [];
       return [
         `spec.limits[${position}].overrides[${at}] raises the limit based on ${part}, which the caller controls: any caller ` +
-'can obtain the higher limit; match on a label or a user token claim instead, such as claim:sub',
+          'can obtain the higher limit; match on a label or a user token claim instead, such as claim:sub',
       ];
     }),
   );

@@ -63,7 +63,7 @@ function warnAboutAllTools(policy: Policy): string[] {
   const { restrictedTools, restrictedCalls, requireApproval = [], allowedTools, limits } = policy;
   const leavesOut = (field: string, change: string): string[] => [
     `spec.${field} does not apply to tools inside the agent, such as Bash and Read: set governAgentTools: All to ${change} ` +
-'(or governAgentTools: Named to keep the current behavior)',
+      '(or governAgentTools: Named to keep the current behavior)',
   ];
   const allowsAll = allowedTools === undefined || allowedTools.includes('*');
   return [
@@ -108,7 +108,7 @@ function warnAboutUpstreamLimits({ limits }: Policy): string[] {
     countsAgentTools(limit, 'Named') && limit.match.upstreams?.includes('*') === false
       ? [
           `spec.limits[${at}] counts tools inside the agent only if match.upstreams includes the upstream of their model: ` +
-'remove match.upstreams to always count them (or set governAgentTools: Named to keep the current behavior)',
+            'remove match.upstreams to always count them (or set governAgentTools: Named to keep the current behavior)',
         ]
       : [],
   );

@@ -25,7 +25,7 @@ export const ATTRIBUTES = {
   args: [
     'dyn',
     'Arguments of a tool call, as a map of JSON values; for HTTP, the JSON body. `{}` if there are none, or an ' +
-'error if they cannot be read. Never recorded.',
+      'error if they cannot be read. Never recorded.',
   ],
 } as const;
 
