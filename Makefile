@@ -2,7 +2,7 @@
 .DEFAULT_GOAL := help
 SHELL := /bin/sh
 
-# The project brings its own Node: the system's Node only starts npm.
+# The project installs its own Node; the system Node is only used to run npm.
 NODE := node_modules/node/bin/node
 export PATH := $(CURDIR)/node_modules/.bin:$(PATH)
 
@@ -17,7 +17,8 @@ LIST_TARGETS = awk 'BEGIN {FS = ":.*\#\# "} /^\#\#@ / {printf "\n%s\n", substr($
 help:
 	@$(LIST_TARGETS) Makefile
 
-# Installs unless the last install used the same lock file. An old system Node only causes warnings.
+# Installs dependencies unless the lock file is unchanged since the last install. An old system Node only causes
+# warnings.
 node_modules/.installed: package.json scripts/bundled/package.json package-lock.json .npmrc
 	npm ci --loglevel=error
 	@touch $@
@@ -29,7 +30,7 @@ build: node_modules/.installed ## install the packages and build bin/flyball
 	@$(NODE) scripts/build.ts
 
 .PHONY: demo
-demo: build ## run three agents on a mock, with and without limits
+demo: build ## run three agents on a mock provider, with and without limits
 	@$(NODE) examples/demo/main.ts
 
 .PHONY: demo-real
@@ -43,7 +44,7 @@ test: build ## run the fast tests, which need only Node
 	vitest run --project 'fast*'
 	$(if $(E2E),$(MAKE) --no-print-directory e2e)
 
-# The names of the selected tests say what to build for them. Like vitest, ONLY matches any part of a path.
+# The file names of the selected tests determine their prerequisites. Like vitest, ONLY matches any part of a path.
 SELECTED := $(if $(ONLY),$(shell find test -name '*.test.ts' | grep -F $(addprefix -e ,$(ONLY:./%=%))),any.command.test.ts)
 UNIT_NEEDS := node_modules/.installed \
   $(if $(filter %.command.test.ts %.slow.test.ts %.system.test.ts test/real-model/%,$(SELECTED)),build) \
@@ -51,7 +52,7 @@ UNIT_NEEDS := node_modules/.installed \
   $(if $(filter test/real-model/%,$(SELECTED)),model-servers)
 
 .PHONY: unit
-unit: $(UNIT_NEEDS) ## run some tests in test/: ONLY=test/core/bucket by path, TEST='some words' by name
+unit: $(UNIT_NEEDS) ## run selected tests in test/: ONLY=test/core/bucket by path, TEST='some words' by name
 	vitest run $(or $(ONLY),--project 'fast*') $(if $(TEST),-t '$(TEST)')
 
 .PHONY: check
@@ -70,12 +71,12 @@ generate: node_modules/.installed ## regenerate protobuf code, CRDs, chart value
 	buf generate
 	for script in scripts/generate-*.ts; do $(NODE) $$script || exit 1; done
 
-# Tiers that wait for processes and sockets run in turn. The checks and the simulations of core/ never wait, and run
-# beside them on what CPU time is left. More at once is slower on two cores. Nothing may be rebuilt meanwhile.
+# Tiers that wait for processes and sockets run sequentially. The checks and the core/ simulations are CPU-bound, and
+# run in the background at low priority. More parallelism is slower on two cores. Nothing may be rebuilt during the run.
 BUILT = $(MAKE) --no-print-directory --keep-going --assume-old=build --assume-old=generated
 
 .PHONY: test-all
-test-all: test ## run the checks and every tier of tests, as CI does; needs root on Debian
+test-all: test ## run the checks and all test tiers, as CI does; needs root on Debian
 	@status=0; \
 	$(MAKE) --no-print-directory --keep-going generated test-programs || status=1; \
 	mkdir -p .cache; \
@@ -88,7 +89,7 @@ test-all: test ## run the checks and every tier of tests, as CI does; needs root
 ##@ More
 
 .PHONY: clean
-clean: ## remove what was built and installed
+clean: ## remove build output and installed packages
 	rm -rf dist clients/typescript/dist node_modules .venv
 
 .PHONY: help-all

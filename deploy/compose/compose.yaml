@@ -1,4 +1,4 @@
-# An agent's container beside Flyball: docs/guides/recipes.md#docker-compose.
+# Runs an agent container alongside Flyball: docs/guides/recipes.md#docker-compose.
 services:
   flyball:
     image: flyball.dev/flyball:0.4.0

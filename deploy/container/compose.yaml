@@ -1,5 +1,5 @@
 # A team server: docs/guides/team-server.md#in-a-container.
-# Tested: the command as its user, with these settings and folders. Not run: a container engine.
+# The command was tested as this user, with these settings and folders. Not tested with a container engine.
 name: flyball
 services:
   flyball:
@@ -8,10 +8,10 @@ services:
       dockerfile: Containerfile
     user: "65532:65532"
     env_file: /etc/flyball/flyball.env
-    # Only the port with TLS. The other ports need no token, and stay inside the container.
+    # Publish only the TLS port. The other ports need no token, and stay inside the container.
     ports:
       - "15443:15443"
-    # Folders and not files, so that a file that is replaced is seen.
+    # Mount folders rather than files, so that the container sees replaced files.
     volumes:
       - /etc/flyball:/etc/flyball:ro
       - /var/lib/flyball:/var/lib/flyball
@@ -24,5 +24,5 @@ services:
     security_opt:
       - no-new-privileges:true
     restart: unless-stopped
-    # FLYBALL_GRACE, and a few seconds to save.
+    # FLYBALL_GRACE plus a few seconds to save state.
     stop_grace_period: 140s

@@ -1,7 +1,7 @@
-# The policy of `make demo-crowd`. A limit counts calls when they leave, but their target counts them when they arrive.
-# Travel times vary, so under a rate of 100 alone the target would see more than 100 calls in some second. A call that
-# arrives within a second either left within it (at most 80) or was open when it began (at most 20). So the target never
-# sees more than 100, however slow the network is.
+# The policy of `make demo-crowd`. A limit counts calls when they are sent, but the target counts them when they arrive.
+# Network latency varies, so under a rate of 100 alone the target would see more than 100 calls in some second. A call
+# that arrives within a second was either sent within that second (at most 80) or in flight when it began (at most 20).
+# So the target never sees more than 100, however slow the network is.
 apiVersion: flyball.dev/v1alpha1
 kind: RateLimitPolicy
 metadata:

@@ -5,13 +5,14 @@ metadata:
   name: team
 spec:
   limits:
-    # All agents together. A call that does not fit waits up to eight seconds inside the sidecar; its SDK sees no error.
+    # Shared by all agents. A call that does not fit waits up to eight seconds inside the sidecar; its SDK sees no
+    # error.
     - name: tokens
       unit: TotalTokens
       rates:
         - { limit: 30k, window: 1m, burst: 3k }
       onLimit: { action: Hold, maxWait: 8s }
-    # Bounds the spending in dollars, whatever the agents do.
+    # Caps spending in dollars, whatever the agents do.
     - name: dollars
       match: { kinds: [LLM] }
       unit: USD
@@ -24,7 +25,7 @@ metadata:
   name: agents
 spec:
   limits:
-    # Each agent on its own. An agent in a loop is denied at once, with the time at which to retry.
+    # A separate limit for each agent. An agent in a loop is denied immediately, with the time at which to retry.
     - name: calls
       per: [agent]
       unit: Requests

@@ -1,6 +1,6 @@
-# The rate limit policy of an agentgateway route that asks Flyball. It follows the gateway's source of August 2026, and
-# was not run. See docs/guides/your-own-code.md.
-# Leave `model` out of the descriptor for requests. Give each descriptor for tokens a `cost`: the gateway then sends 0
+# The rate limit policy of an agentgateway route that uses Flyball. It is based on the gateway's source code as of
+# August 2026, and has not been tested. See docs/guides/your-own-code.md.
+# Omit `model` from the request descriptor. Give each token descriptor a `cost`: the gateway then sends 0
 # before the call, and the real count after it. It drops a descriptor whose expression fails, which `coalesce` prevents.
 # A call without a model in its body has no price. For limits per user, add `user` to the first two descriptors.
 remoteRateLimit:

@@ -1,4 +1,5 @@
-# An Envoy on 127.0.0.1:10000 that asks Flyball about each request to a service on 127.0.0.1:8080. See docs/guides/your-own-code.md#use-flyball-from-envoy.
+# An Envoy on 127.0.0.1:10000 that checks each request to a service on 127.0.0.1:8080 with Flyball. See
+# docs/guides/your-own-code.md#use-flyball-from-envoy.
 #
 #   flyball serve --policies examples/policies --grpc-port 15581
 #   envoy --config-path examples/envoy/envoy.yaml
@@ -18,7 +19,7 @@ static_resources:
                       domain: flyball
                       # Flyball may hold a call for a quarter of this time. Envoy's default is 20 ms.
                       timeout: 20s
-                      # Otherwise calls pass while Flyball does not answer.
+                      # Otherwise Envoy allows calls when Flyball does not respond.
                       failure_mode_deny: true
                       enable_x_ratelimit_headers: DRAFT_VERSION_03
                       rate_limit_service:
@@ -39,7 +40,7 @@ static_resources:
                             envoy.filters.http.ratelimit:
                               "@type": type.googleapis.com/envoy.extensions.filters.http.ratelimit.v3.RateLimitPerRoute
                               rate_limits:
-                                # Before the call: one request, and a check of the limits on tokens and dollars.
+                                # Before the call: count one request, and check the token and dollar limits.
                                 - actions:
                                     - &upstream {generic_key: {descriptor_key: upstream, descriptor_value: openai}}
                                     - &model {request_headers: {descriptor_key: model, header_name: x-model, skip_if_absent: true}}
@@ -48,7 +49,7 @@ static_resources:
                                     - &session {request_headers: {descriptor_key: session, header_name: x-session-id, skip_if_absent: true}}
                                 - actions: [{generic_key: {descriptor_key: unit, descriptor_value: total_tokens}}]
                                   hits_addend: {number: 0}
-                                # After the call: its tokens, under the same names.
+                                # After the call: report its tokens, with the same descriptor entries.
                                 - actions: [*upstream, *model, *agent, *user, *session, {generic_key: {descriptor_key: unit, descriptor_value: input_tokens}}]
                                   hits_addend: {format: "%RESP(x-input-tokens)%"}
                                   apply_on_stream_done: true

@@ -5,7 +5,7 @@ metadata:
   name: shared
 spec:
   limits:
-    # A healthy database serves 100 queries a second. Flyball detects by itself when it is degraded.
+    # A healthy database serves 100 queries a second. Flyball detects automatically when it is degraded.
     - name: queries
       match: { upstreams: [database] }
       unit: Requests

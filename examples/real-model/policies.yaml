@@ -1,4 +1,4 @@
-# The second run of `make demo-real`: no tool that deletes, and never more than 120 output tokens.
+# The second run of `make demo-real`: denies delete tools, and allows at most 120 output tokens in total.
 apiVersion: flyball.dev/v1alpha1
 kind: RateLimitPolicy
 metadata:

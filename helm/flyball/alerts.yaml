@@ -1,6 +1,6 @@
-# Alerts for the PrometheusRule of the chart, and for any other Prometheus. The chart replaces docs/help/runbook.md with
-# notices.runbookUrl. The series of a hub have the label control_plane="hub". Its release gets a copy of each rule that
-# excludes them, with that matcher inverted.
+# Alerts for the chart's PrometheusRule, or for any other Prometheus. The chart replaces docs/help/runbook.md with
+# notices.runbookUrl. A hub's series have the label control_plane="hub". A hub release gets a copy of each rule that
+# excludes those series, with that matcher inverted.
 groups:
 - name: flyball
   rules:
@@ -9,8 +9,8 @@ groups:
     for: 1m
     labels: {severity: critical}
     annotations:
-      summary: The control plane of Flyball cannot reach etcd
-      description: Sidecars use their fallback allowances for rates, and their shares of budgets and concurrency limits. Calls under strict windows and sessions are denied until etcd is back. Check the pods of etcd and their volumes.
+      summary: The Flyball control plane cannot reach etcd
+      description: Sidecars use their fallback allowances for rates, and their shares of budgets and concurrency limits. Calls under strict windows and sessions are denied until etcd recovers. Check the etcd pods and their volumes.
       runbook_url: docs/help/runbook.md#flyballwithoutetcd
   - alert: FlyballShardsWithoutOwner
     # If no replica runs, there is no series to sum.
@@ -18,8 +18,8 @@ groups:
     for: 2m
     labels: {severity: critical}
     annotations:
-      summary: '{{ $value }} of 64 shards of the shared limits have no owner'
-      description: Sidecars use their fallback allowances for rates, and their shares of budgets and concurrency limits. Calls under strict windows and sessions are denied. Check the pods of the control plane.
+      summary: '{{ $value }} of the 64 shared limit shards have no owner'
+      description: Sidecars use their fallback allowances for rates, and their shares of budgets and concurrency limits. Calls under strict windows and sessions are denied. Check the control plane pods.
       runbook_url: docs/help/runbook.md#flyballshardswithoutowner
   - alert: FlyballSidecarsWithoutOwner
     expr: count(count by (instance) (flyball_ownerless_limits)) > 0
@@ -27,7 +27,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: '{{ $value }} sidecars cannot reach the owner of a shared limit'
-      description: They stay ready, and use their fallback allowances for rates and their shares of budgets. failureMode decides about other calls. Run kubectl flyball doctor for the cause.
+      description: The sidecars stay ready, and use their fallback allowances for rates and their shares of budgets. Other calls are allowed or denied according to failureMode. Run kubectl flyball doctor for the cause.
       runbook_url: docs/help/runbook.md#flyballsidecarswithoutowner
   - alert: FlyballAgentsDenied
     # A takeover ends within the window, so it does not fire the alert.
@@ -35,16 +35,16 @@ groups:
     for: 3m
     labels: {severity: critical}
     annotations:
-      summary: 'Agents in {{ $labels.namespace }} are denied because their limits cannot be checked'
-      description: The cause is not an exceeded limit. A shared limit has no owner, a sidecar has no policies, or usage cannot be saved. Run kubectl flyball doctor to see which.
+      summary: 'Calls from agents in {{ $labels.namespace }} are being denied because their limits cannot be checked'
+      description: No limit was exceeded. Either a shared limit has no owner, a sidecar has no policies, or usage cannot be saved. Run kubectl flyball doctor to see which.
       runbook_url: docs/help/runbook.md#flyballagentsdenied
   - alert: FlyballHubUnreachable
-    # No `for`: the metric is a duration already, and the chunk of a new key may last only a minute.
+    # No `for`: the metric is already a duration, and the chunk leased for a new key may last only a minute.
     expr: max(flyball_control_hub_outage_seconds) > 30
     labels: {severity: critical}
     annotations:
-      summary: This cluster cannot draw budgets from its hub
-      description: Calls under budgets with scope AllClusters are denied once the cluster has spent its chunk, which is at most an hour of its usage. Run kubectl flyball doctor for the cause.
+      summary: This cluster cannot lease budgets from its hub
+      description: Calls under budgets with scope AllClusters are denied once the cluster has spent its leased chunk, which is at most an hour of its usage. Run kubectl flyball doctor for the cause.
       runbook_url: docs/help/runbook.md#flyballhubunreachable
   - alert: FlyballCertificateExpiring
     # Flyball and cert-manager renew a certificate when a third of its lifetime is left.
@@ -55,8 +55,8 @@ groups:
     for: 10m
     labels: {severity: warning}
     annotations:
-      summary: 'The certificate {{ $labels.certificate }} of Flyball expires in {{ $value | humanizeDuration }}'
-      description: It has not been renewed. Once it expires, new connections that depend on it fail.
+      summary: 'The Flyball certificate {{ $labels.certificate }} expires in {{ $value | humanizeDuration }}'
+      description: The certificate has not been renewed. Once it expires, new connections that depend on it will fail.
       runbook_url: docs/help/runbook.md#flyballcertificateexpiring
   - alert: FlyballPolicyNotEnforced
     expr: max by (policy, reason) (flyball_operator_unready_policies) > 0
@@ -72,8 +72,8 @@ groups:
     for: 1m
     labels: {severity: warning}
     annotations:
-      summary: '{{ $value }} pods in {{ $labels.namespace }} call {{ $labels.upstream }} past their sidecar'
-      description: No limit or budget counts these calls. Run kubectl flyball doctor to see the pods and the fix.
+      summary: '{{ $value }} pods in {{ $labels.namespace }} bypass their sidecar to call {{ $labels.upstream }}'
+      description: These calls do not count against any limit or budget. Run kubectl flyball doctor to see the pods and the fix.
       runbook_url: docs/help/runbook.md#flyballcallspastsidecar
   - alert: FlyballBudgetNearlySpent
     expr: max by (policy, limit) (flyball_budget_used_ratio) >= 0.9
@@ -81,7 +81,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: '{{ $value | humanizePercentage }} of the budget {{ $labels.policy }}/{{ $labels.limit }} is spent'
-      description: This is the budget's most used key. Its calls are denied once it is used up. Run kubectl flyball top to see the key.
+      description: The value is for the key with the highest usage. Calls for that key are denied once its budget is exhausted. Run kubectl flyball top to see the key.
       runbook_url: docs/help/runbook.md#flyballbudgetnearlyspent
   - alert: FlyballWebhookFailing
     # Retries are up to five minutes apart. A dropped notice is not retried, so one drop fires the alert.
@@ -94,10 +94,11 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: 'Flyball cannot deliver messages to the receiver for {{ $labels.receiver }}'
-      description: Limits are still enforced, but notifications may be lost. The log line "was not delivered" has the host and the status.
+      description: Limits are still enforced, but notifications may be lost. The "failed to deliver" log lines show the host and the status.
       runbook_url: docs/help/runbook.md#flyballwebhookfailing
   - alert: FlyballAdmissionFailing
-    # Only the API server knows of requests that never arrive. A series begins with its first failure, which increase() does not see.
+    # Only the API server can count requests that never reach the webhook. A series first appears with its first
+    # failure, which increase() misses.
     expr: >-
       sum(increase(apiserver_admission_webhook_fail_open_count{name=~".+[.]flyball[.]dev"}[10m])) > 0
       or sum(increase(apiserver_admission_webhook_rejection_count{name=~".+[.]flyball[.]dev",error_type="calling_webhook_error"}[10m])) > 0
@@ -106,7 +107,7 @@ groups:
     for: 1m
     labels: {severity: warning}
     annotations:
-      summary: The admission webhook of Flyball fails
+      summary: The Flyball admission webhook is failing
       description: New pods start without a sidecar, or are not created if failurePolicy is Fail. Run kubectl flyball doctor for the cause and the pods to restart.
       runbook_url: docs/help/runbook.md#flyballadmissionfailing
   - alert: FlyballSidecarsNotScraped
@@ -114,7 +115,7 @@ groups:
     for: 10m
     labels: {severity: warning}
     annotations:
-      summary: Sidecars are running, but Prometheus scrapes none of them
+      summary: Sidecars are running, but Prometheus is not scraping any of them
       description: Limits are still enforced, but the alerts on denied agents and on sidecars without an owner cannot fire. Check the PodMonitor, and the network policies for port 15582.
       runbook_url: docs/help/runbook.md#flyballsidecarsnotscraped
   - alert: FlyballWithoutPublisher
@@ -122,8 +123,8 @@ groups:
     for: 2m
     labels: {severity: warning}
     annotations:
-      summary: No replica publishes policies
-      description: Changes to policies do not take effect. Active policies stay active. Check the pods of the control plane and of etcd.
+      summary: No replica is publishing policies
+      description: Changes to policies do not take effect. Active policies stay active. Check the control plane and etcd pods.
       runbook_url: docs/help/runbook.md#flyballwithoutpublisher
   - alert: FlyballSidecarsBehind
     # Every replica counts every sidecar.
@@ -131,7 +132,7 @@ groups:
     for: 5m
     labels: {severity: warning}
     annotations:
-      summary: '{{ $value }} sidecars do not enforce the newest policies'
+      summary: '{{ $value }} sidecars are not enforcing the latest policies'
       description: Run kubectl get ratelimitpolicies.flyball.dev -A to see the affected policies.
       runbook_url: docs/help/runbook.md#flyballsidecarsbehind
   - alert: FlyballUseNotSaved
@@ -139,16 +140,16 @@ groups:
     for: 5m
     labels: {severity: warning}
     annotations:
-      summary: The usage of budgets cannot be saved
-      description: Calls under budgets are denied meanwhile. Check whether etcd is full.
+      summary: Flyball cannot save budget usage
+      description: Calls that count against a budget are denied until usage can be saved. Check whether etcd is full.
       runbook_url: docs/help/runbook.md#flyballusenotsaved
   - alert: FlyballEtcdNearlyFull
     expr: etcd_mvcc_db_total_size_in_bytes{pod=~".+-etcd-[0-9]+",control_plane!="hub"} / etcd_server_quota_backend_bytes{pod=~".+-etcd-[0-9]+"} > 0.8
     for: 10m
     labels: {severity: warning}
     annotations:
-      summary: 'The etcd {{ $labels.pod }} has used {{ $value | humanizePercentage }} of its storage quota'
-      description: Once it is full, policies and budgets cannot be written.
+      summary: 'The etcd member {{ $labels.pod }} has used {{ $value | humanizePercentage }} of its storage quota'
+      description: Once etcd is full, policies and budgets cannot be written.
       runbook_url: docs/help/runbook.md#flyballetcdnearlyfull
 # Slow growth of usage across all sidecars: docs/guides/stops-and-runaways.md#detect-runaways.
 - name: flyball-creep
@@ -173,6 +174,6 @@ groups:
     for: 1h
     labels: {severity: info}
     annotations:
-      summary: 'Many callers together use {{ $labels.upstream }} {{ $labels.model }} far more than a week ago'
-      description: The 4 heaviest callers are left out, so no single caller explains the growth. The series subject:flyball_use:increase1d shows the usage of each caller.
+      summary: 'Combined usage of {{ $labels.upstream }} {{ $labels.model }} by many callers is far higher than a week ago'
+      description: The 4 heaviest callers are excluded, so no single caller explains the growth. The series subject:flyball_use:increase1d shows the usage of each caller.
       runbook_url: docs/help/runbook.md#flyballusecreeps

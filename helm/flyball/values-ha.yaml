@@ -1,4 +1,5 @@
-# Values for production, which survive the loss of any one node. Pass them with -f when you install; etcd cannot grow later.
+# Production values that tolerate the loss of any one node. Pass them with -f at install time; etcd cannot be scaled up
+# later.
 replicas: 3
 
 etcd:
@@ -13,7 +14,7 @@ topologySpreadConstraints:
 webhook:
   failurePolicy: Fail
 
-# Name the groups whose members use kubectl flyball without a forwarded port. The default, system:authenticated, is
+# List the groups whose members use kubectl flyball without port forwarding. The default, system:authenticated, includes
 # every Google account on GKE.
 adminRequests:
   groups: []

@@ -47,15 +47,16 @@ priorityClassName: ''
 # docs/kubernetes/install.md#host-network.
 hostNetwork: false
 
-# How much of a budget is leased to sidecars: see docs/kubernetes/guarantees.md#shares-of-budgets. by-use: each gets at most an hour of its own usage, or five
-# calls. large: a quarter of the remaining budget in total. [by-use|large]
+# How much of a budget is leased to sidecars: see docs/kubernetes/guarantees.md#shares-of-budgets. by-use: each sidecar
+# gets at most one hour of its usage, or five calls. large: all sidecars together get a quarter of the remaining budget.
+# [by-use|large]
 budgetShares: by-use
 
 # The hub, which owns budgets with scope AllClusters: see docs/guides/teams-and-clusters.md#one-budget-over-several-clusters.
 hub:
   # URL of the hub, such as https://hub.example.com:15590. [address]
   url: ''
-  # Name of a Secret with the hub's ca.crt, and the tls.crt and tls.key of this cluster, or with `clusters` of the hub.
+  # Name of a Secret with the hub's ca.crt and this cluster's tls.crt and tls.key (the hub's, if `clusters` is set).
   # Changes are picked up without a restart.
   tlsSecret: ''
   # Makes this release the hub of these clusters, such as [eu, us], instead of a cluster's control plane. A hub has one
@@ -79,8 +80,8 @@ serviceAccount:
   # Annotations for the service account. [strings]
   annotations: {}
 
-# Settings of injected sidecars. Changes of resources and user id apply only to new pods. `prices` and the values below
-# it also reach running sidecars.
+# Settings for injected sidecars. Changes to resources and the user id apply only to new pods. Changes to `prices` and
+# the values below it also apply to running sidecars.
 sidecar:
   # CPU request. [quantity]
   cpu: 50m
@@ -90,32 +91,32 @@ sidecar:
   memory: 128Mi
   # Memory limit. A sidecar that exceeds it is killed and restarted. [quantity]
   memoryLimit: 512Mi
-  # User id of the sidecar. Agent containers should not use it. On OpenShift the id is from the namespace's range.
+  # User id of the sidecar. Agent containers should not use it. On OpenShift the id comes from the namespace's range.
   # [1..2147483647]
   uid: 15580
   # Capture mode for pods without the annotation flyball.dev/capture: see docs/guides/agents-and-providers.md#capture-in-a-pod. In a file, write 'off'
   # in quotes. [off|hooks|all]
   capture: 'off'
-  # stable: all runs of a workflow, runner, sandbox or generated Job are one agent. per-run: each is an agent with its
-  # own budgets. See docs/reference/pods.md#agent-names. [stable|per-run]
+  # How agents are named. stable: all runs of a workflow, runner, sandbox or generated Job count as one agent. per-run:
+  # each run is a separate agent with its own budgets. See docs/reference/pods.md#agent-names. [stable|per-run]
   agentNames: stable
-  # Whether containers that a later webhook adds to a pod, such as Dapr's, are governed. [govern|skip]
+  # Whether to govern containers that a later webhook, such as Dapr's, adds to a pod. [govern|skip]
   lateContainers: govern
   # A price table in JSON. Set it with `--set-file sidecar.prices=prices.json`: see docs/reference/files.md#price-table.
   prices: ''
-  # Where one operator fetches new list prices for all sidecars, once a day: see docs/guides/limits-and-budgets.md#update-prices. By default nothing is
-  # fetched.
+  # URL from which one operator fetches list prices for all sidecars, once a day: see
+  # docs/guides/limits-and-budgets.md#update-prices. By default nothing is fetched.
   pricesUrl: ''
-  # How limits in dollars treat a model without a price. newest: charge the price of the newest model of its family.
-  # family: of the most expensive one. deny: deny the call. [newest|family|deny]
+  # How dollar limits treat a model without a price. newest: charge the price of the newest model in its family. family:
+  # charge the price of the most expensive model in its family. deny: deny the call. [newest|family|deny]
   unpricedModels: newest
   # What happens to the calls of an agent that no policy selects: see docs/kubernetes/install.md#agents-without-a-policy.
   # Sidecars of earlier versions allow them. [allow|deny]
   withoutPolicy: allow
   # Public keys for verifying user tokens, as a JSON Web Key Set or in PEM: see docs/start/concepts.md#verified-users.
   userKeys: ''
-  # Or the https URL of the identity provider's key set, which each sidecar fetches. It needs userAudience. Sidecars of
-  # earlier versions use userKeys instead.
+  # HTTPS URL of the identity provider's key set, which each sidecar fetches, as an alternative to userKeys. Requires
+  # userAudience. Sidecars of earlier versions use userKeys instead.
   userKeysUrl: ''
   # Issuer (iss) that user tokens must have; by default any.
   userIssuer: ''
@@ -124,12 +125,12 @@ sidecar:
   # Claims that user tokens must have, as comma-separated CLAIM=GLOB pairs, such as hd=example.com. Sidecars of
   # earlier versions do not check them.
   userRequiredClaims: ''
-  # Claim that names the user; by default sub.
+  # Claim that identifies the user; by default sub.
   userClaim: ''
   # Header that carries the token; by default flyball-user-token.
   userTokenHeader: ''
 
-# Export of the traces and metrics of sidecars, and the metrics of operators, to an OpenTelemetry collector: see
+# Export sidecar traces and metrics, and operator metrics, to an OpenTelemetry collector: see
 # docs/guides/usage-and-web-ui.md#opentelemetry.
 otlp:
   # The collector's URL for OTLP over HTTP, such as http://collector.monitoring:4318. Running pods keep their old value.
@@ -146,19 +147,20 @@ webhook:
   failurePolicy: Ignore
   # Seconds that the API server waits for the webhook. [1..30]
   timeoutSeconds: 5
-  # Port at which the API server calls the replicas. Use 10250 if it can reach only 443 and 10250, as in some private
-  # clusters. [1..65535]
+  # Port on which the API server calls the webhook. Use 10250 if the API server can reach only 443 and 10250, as in
+  # some private clusters. [1..65535]
   port: 15594
 
 # The web UI, on port 15598 of the Service: see docs/kubernetes/security.md#web-ui-access.
 page:
-  # URL at which your Ingress or proxy serves the web UI, such as https://flyball.example.com. Links begin with it. If it
-  # is set, the NetworkPolicy opens the port. [address]
+  # URL at which your Ingress or proxy serves the web UI, such as https://flyball.example.com. Used as the base URL of
+  # links. If set, the NetworkPolicy opens the port. [address]
   url: ''
 
-# Commands of kubectl flyball without a forwarded port: see docs/kubernetes/security.md#who-may-use-kubectl-flyball.
+# kubectl flyball commands that are sent without port forwarding: see
+# docs/kubernetes/security.md#who-may-use-kubectl-flyball.
 adminRequests:
-  # Groups that may send them. Each user still needs permissions on policies. [texts]
+  # Groups that may send admin requests. Each user still needs permissions on policies. [texts]
   groups: ['system:authenticated']
 
 # The webhook for approval requests: see docs/reference/api.md#approval-webhook.
@@ -166,15 +168,15 @@ approvals:
   # Name of a Secret whose entry `keys` signs requests and verdicts. If it is set, the Service accepts signed verdicts on
   # port 15596.
   keySecret: ''
-  # URL to which each new approval request is sent. Needs keySecret.
+  # URL to which each new approval request is sent. Requires keySecret.
   url: ''
 
-# Notices of budgets, runaways and stops: see docs/kubernetes/production.md#notices-in-slack-and-alertmanager.
+# Notices about budgets, runaways and stops: see docs/kubernetes/production.md#notices-in-slack-and-alertmanager.
 notices:
   # Name of a Secret with the entries `slack` and `alertmanager` (comma-separated URLs) and `keys` (signing keys). Each
   # entry is optional.
   secret: ''
-  # The source that notices show, such as the name of the cluster.
+  # Source shown in notices, such as the cluster name.
   source: ''
   # URL of docs/help/runbook.md, or of your own version of it. Notices and alerts link to its sections.
   runbookUrl: ''
@@ -184,14 +186,14 @@ notices:
 crds:
   # Install the CRDs. If false, apply the files in crds/ yourself.
   enabled: true
-  # Keep the CRDs, and so every policy, when the chart is uninstalled.
+  # Keep the CRDs, and therefore all policies, when the chart is uninstalled.
   keep: true
 
 etcd:
   # Endpoints of your own etcd, which replaces the chart's etcd, such as [https://etcd.example:2379]. [texts]
   endpoints: []
-  # Prefix of all keys, such as /flyball-staging/; by default /flyball/. Each cluster that shares an etcd needs its own. A
-  # new prefix starts without data. [prefix]
+  # Prefix of all keys, such as /flyball-staging/; by default /flyball/. Clusters that share an etcd must use different
+  # prefixes. A new prefix starts empty. [prefix]
   prefix: ''
   # With endpoints: name of a Secret with ca.crt, tls.crt and tls.key. Changes are picked up without a restart.
   tlsSecret: ''
@@ -210,7 +212,7 @@ etcd:
     # Image pull policy. [IfNotPresent|Always|Never]
     pullPolicy: IfNotPresent
   persistence:
-    # Give each member a persistent volume. If false, the usage of budgets and the audit record are lost with the pod,
+    # Give each member a persistent volume. If false, budget usage and the audit record are lost with the pod,
     # so upgrades do not restart etcd. Cannot be changed later.
     enabled: true
     # Size of each member's volume. An existing volume keeps its size. [quantity]
@@ -224,7 +226,7 @@ etcd:
 
 # Scheduled backups of etcd: see docs/kubernetes/production.md#schedule-backups.
 backup:
-  # Schedule of the CronJob, such as @hourly or '0 3 * * *'. By default there is none.
+  # Schedule of the CronJob, such as @hourly or '0 3 * * *'. Backups are disabled by default.
   schedule: ''
   # Name of an existing PersistentVolumeClaim for the backups.
   claim: ''

@@ -14,7 +14,7 @@ build-bench: build
 BENCH_PEERS = .cache/proof/envoy/.installed $(if $(shell PATH="$$PATH:/usr/sbin" command -v nginx),,.cache/nginx/.installed)
 BENCH_PEERS += $(if $(filter turn,$(or $(ONLY),turn)),$(patsubst %,.cache/proof/%/.installed,$(filter-out $(SKIP),litellm agent-router)))
 
-# A peer that fails to install is reported as left out.
+# A peer that fails to install is reported as skipped.
 .PHONY: bench
 bench: build-bench ## measure against Envoy, nginx, Node, LiteLLM and Agent Router, and write bench/results.md; ONLY=turn selects one benchmark, WRITE=0 only prints
 	-@$(MAKE) --no-print-directory --silent --keep-going $(BENCH_PEERS)
@@ -36,7 +36,7 @@ bench-runaways: build-bench ## measure the calls and dollars that each kind of r
 bench-cluster: build-bench etcd testbed ## measure the overhead on a Kubernetes cluster
 	$(NODE) bench/main.ts cluster
 
-# Each `.installed` lists the versions, for the table.
+# Each `.installed` file lists the installed versions, for the results table.
 .cache/proof/litellm/.installed: bench/proof/litellm/requirements.txt
 	python3 -m venv --clear $(@D)
 	$(@D)/bin/pip install --quiet --disable-pip-version-check --no-deps --requirement $<
@@ -62,6 +62,6 @@ PROOF_PEERS = $(patsubst %,.cache/proof/%/.installed,$(call PROOF_WANTS,litellm)
 
 # A peer that fails to install is reported as not run.
 .PHONY: proof
-proof: build etcd ## compare how Flyball, LiteLLM and Envoy keep one budget under faults; ONLY='flyball envoy' selects some; 1 GB, needs Linux
+proof: build etcd ## compare how Flyball, LiteLLM and Envoy enforce one budget under faults; ONLY='flyball envoy' selects a subset; 1 GB, needs Linux
 	-@$(MAKE) --no-print-directory --silent --keep-going install $(PROOF_PEERS)
 	@unshare --map-root-user --net sh -c 'ip link set lo up && exec $(NODE) bench/proof/main.ts'

@@ -9,7 +9,7 @@ demo-governor: build etcd ## show priorities on a degraded database, a runaway l
 	@$(NODE) examples/governor/main.ts
 
 .PHONY: demo-crowd
-demo-crowd: build ## start 1,000 agents at once against a model that accepts 100 calls a second
+demo-crowd: build ## start 1,000 concurrent agents against a model that accepts 100 calls a second
 	@$(NODE) examples/crowd/main.ts
 
 .PHONY: e2e-up

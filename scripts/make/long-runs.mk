@@ -1,11 +1,11 @@
 ##@ Long runs: decisions and the lease protocol
 
 .PHONY: explore
-explore: build etcd kube-programs ## run the property tests with other seeds than `make test`; SEED=7 repeats a run
+explore: build etcd kube-programs ## run the property tests with different seeds from `make test`; SEED=7 repeats a run
 	@seed=$${SEED:-$$(date +%s)}; echo "SEED=$$seed"; SEED=$$seed vitest run $$(grep -rl fast-check test --include='*.test.ts')
 
 .PHONY: fuzz
-fuzz: build ## fuzz the parsers and the path of a call for ten minutes per file; options: MINUTES=1, SEED=7, ONLY='mcp gemini'
+fuzz: build ## fuzz the parsers and the request path for ten minutes per file; options: MINUTES=1, SEED=7, ONLY='mcp gemini'
 	@$(NODE) test/fuzz/main.ts
 
 # Mutates core/ by default: it makes the decisions, and its tests start no processes. FILES selects other files. The
@@ -16,18 +16,18 @@ LISTED = $$(echo '$(strip $(1))' | tr ' ' ,)
 
 .PHONY: mutate
 mutate: build ## run mutation tests on the code in core/ that differs from main
-	$(if $(FILES),stryker run --mutate "$(call LISTED,$(FILES))" --testFiles "$(call LISTED,$(TESTS))",@echo 'core/ is as on main')
+	$(if $(FILES),stryker run --mutate "$(call LISTED,$(FILES))" --testFiles "$(call LISTED,$(TESTS))",@echo 'no changes in core/ relative to main')
 
 .PHONY: verify
 verify: node_modules/.installed ## model-check the protocol between sidecars and owners, with and without faults
 	$(NODE) scripts/verify.ts
 
 .PHONY: sim
-sim: build ## simulate how sidecars share limits, and print the results; some minutes, SEEDS=3 sets the number of runs
+sim: build ## simulate how sidecars share limits, and print the results; takes a few minutes; SEEDS=3 sets the number of runs
 	@$(NODE) test/core/lease/main.ts
 
 .PHONY: sim-budgets
-sim-budgets: build ## simulate how exactly a budget holds when many streams share it; SEEDS=200 sets the number of runs
+sim-budgets: build ## simulate how accurately a budget is enforced when many streams share it; SEEDS=200 sets the number of runs
 	@$(NODE) test/core/budgets/main.ts
 
 .PHONY: sim-adaptive
@@ -37,7 +37,7 @@ sim-adaptive: build ## simulate adaptive limits against degraded targets; SEEDS=
 ##@ Long runs: real processes and agents
 
 .PHONY: storms
-storms: build .venv/.installed ## abort 10,000 calls in each protocol, and check that nothing stays behind
+storms: build .venv/.installed ## abort 10,000 calls in each protocol, and check for leaks
 	ABORTS=10000 vitest run abort-storm $$(grep -rl '/storm.ts' test --include='*.test.ts')
 
 .PHONY: faults
@@ -61,7 +61,7 @@ openclaw-service: build .cache/clients/.installed ## run the recipe for OpenClaw
 	$(NODE) test/real-agents/service/main.ts
 
 .PHONY: repeats
-repeats: .cache/clients/.installed ## measure how much of real agents' requests is not read again, and their cache alerts, on loopback only; needs Linux
+repeats: .cache/clients/.installed ## measure how much of real agents' requests the sidecar skips rescanning, and check cache-miss alerts, on loopback only; needs Linux
 	$(NODE) test/cli/capture/namespace.ts $(NODE) test/real-agents/repeats/main.ts
 
 .PHONY: upgrade-test
@@ -70,7 +70,7 @@ upgrade-test: build etcd .cache/released/$(RELEASED_COMMIT)/.built ## upgrade fr
 	@$(NODE) test/upgrade/main.ts .cache/released/$(RELEASED_COMMIT)
 
 .PHONY: otel-test
-otel-test: build ## test traces and metrics against the OpenTelemetry Collector; the first run builds it with Go, in some minutes
+otel-test: build ## test traces and metrics against the OpenTelemetry Collector; the first run builds it with Go, which takes a few minutes
 	program=$$(scripts/otelcol) && OTELCOL_BIN=$$program vitest run test/sidecar/observe/otlp
 
 .PHONY: identity-test
@@ -80,7 +80,7 @@ identity-test: build $(KEYCLOAK)/.installed ## test sign-in, groups and a key ro
 ##@ Long runs: clusters
 
 .PHONY: e2e
-e2e: build etcd testbed ## run all cluster tests, also the slow ones: upgrades, removal, outages, the doctor; KUBE=v1.35.0 selects the version
+e2e: build etcd testbed ## run all cluster tests, including the slow ones: upgrades, removal, outages, the doctor; KUBE=v1.35.0 selects the version
 	vitest run --config e2e/vitest.config.ts
 
 .PHONY: e2e-books

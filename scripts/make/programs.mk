@@ -1,15 +1,16 @@
 # Installs the programs that tests need, into .cache/ and .venv/ or the user's cache.
 
-# It comes before the user's own kind, which may be too old to enforce NetworkPolicies.
+# This version of kind takes precedence in PATH over the user's, which may be too old to enforce NetworkPolicies.
 KIND_VERSION := v0.33.0
 KIND := .cache/kind-$(KIND_VERSION)/kind
 export PATH := $(CURDIR)/$(dir $(KIND)):$(PATH)
 
-# What the tests of the tier `system` need, apart from the system's packages.
+# Prerequisites of the `system` test tier, other than system packages.
 SYSTEM_PROGRAMS := etcd kube-programs cosign docker-engine .cache/actionlint/actionlint $(KIND) .venv/.installed .cache/proof/envoy/.installed \
   .cache/toolchains/.installed
 
-# Everything that the tiers `system` and `cluster` install. It needs no Node, so CI runs it beside `make test`.
+# Installs everything that the `system` and `cluster` tiers need. It does not need Node, so CI runs it in parallel with
+# `make test`.
 .PHONY: test-programs
 test-programs: testbed
 	@scripts/system-packages system
@@ -36,7 +37,7 @@ $(KIND):
 	@command -v go >/dev/null || { echo "Go is needed to build kind, on Debian: apt-get install golang-go"; exit 1; }
 	GOBIN=$(CURDIR)/$(@D) go install sigs.k8s.io/kind/cmd/kind@$(KIND_VERSION)
 
-# What is needed to start a cluster.
+# Prerequisites for starting a test cluster.
 .PHONY: testbed
 testbed: $(if $(FLYBALL_TESTBED),,$(KIND))
 	@$(if $(FLYBALL_TESTBED),scripts/system-packages e2e,true)
@@ -66,7 +67,7 @@ KREW := v0.4.3
 .cache/krew/krew:
 	GOBIN=$(CURDIR)/$(@D) go install sigs.k8s.io/krew/cmd/krew@$(KREW)
 
-# The Python SDKs for the matrix.
+# The Python SDKs for the SDK test matrix.
 .venv/.installed: test/sdk/requirements.txt
 	@python3 -c 'import ensurepip, venv' || { echo "Python 3 with venv is needed for the SDK matrix, on Debian: apt-get install python3-venv"; exit 1; }
 	python3 -m venv .venv
@@ -92,7 +93,8 @@ KREW := v0.4.3
 	mvn --quiet --batch-mode --file $(<D) dependency:copy-dependencies -DoutputDirectory=$(CURDIR)/$(@D)
 	javac -parameters -cp '$(@D)/*' -d $(@D) $<
 
-# The toolchains of the differential test. pipx installs an agent, because the script that it writes is what is tested.
+# The toolchains of the differential test. pipx installs an agent, because the test covers the launcher script that pipx
+# generates.
 .cache/toolchains/.installed: $(wildcard test/real-agents/toolchains/*.* test/real-agents/toolchains/agent/*) | .venv/.installed
 	mkdir -p $(@D)
 	cp -r test/real-agents/toolchains/. .npmrc $(@D)
@@ -108,7 +110,7 @@ RELEASED ?= 0.3
 RELEASED_COMMIT := $(or $(shell sed -n 's/^| $(RELEASED) | `\([0-9a-f]*\)` |.*/\1/p' docs/reference/compatibility.md),$(RELEASED))
 
 .cache/released/%/.built:
-	@git cat-file -e '$*^{commit}' || { echo "the commit $* is not in this clone: git fetch --unshallow"; exit 1; }
+	@git cat-file -e '$*^{commit}' || { echo "commit $* not found in this clone: run git fetch --unshallow"; exit 1; }
 	rm -rf $(@D) && mkdir -p $(@D)
 	git archive $* | tar -x -C $(@D)
 	$(MAKE) -C $(@D) build

@@ -6,7 +6,8 @@ prices: node_modules/.installed ## update the built-in price list from published
 	python3 -B scripts/catalogs/renew_prices.py core/prices/data
 	vitest run test/core/prices
 
-# It prints each host and key variable that changed. Review them: the table decides whose TLS connections are opened.
+# Prints each host and API key variable that changed. Review them: the table determines which hosts' TLS connections are
+# intercepted.
 .PHONY: providers
 providers: node_modules/.installed .cache/clients/.installed ## update the provider table and its prices from public catalogs
 	python3 -B scripts/catalogs/renew_providers.py .cache/clients
@@ -24,7 +25,7 @@ plugin: node_modules/.installed ## build `kubectl flyball` as one file, kubectl-
 release: build ## build all files of a release in dist/release, for REGISTRY=HOST/PATH; DOWNLOAD_URL is where they will be served; needs Debian and Go
 	@$(NODE) scripts/build-release.ts '$(REGISTRY)' '$(DOWNLOAD_URL)'
 
-# The registry listens only inside the network of the test cluster.
+# The registry listens only inside the test cluster's network.
 .PHONY: release-test
 release-test: build etcd testbed .cache/krew/krew ## build a release, push it to a registry in a test cluster's network, and install from there; needs the testbed
 	@scripts/system-packages release

@@ -3,7 +3,7 @@
 SLOW := --project 'slow*'
 
 .PHONY: test-slow
-test-slow: build ## run the tests that need only Node, but take long: simulations, storms, large inputs
+test-slow: build ## run the slow tests that need only Node: simulations, storms, large inputs
 	vitest run $(SLOW)
 
 .PHONY: test-system

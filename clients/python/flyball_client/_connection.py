@@ -97,7 +97,7 @@ class Connection:
             elif not task.cancelled():
                 task.exception()  # Mark the exception as retrieved, in case the caller was cancelled.
         if not done:
-            raise TimeoutError(f"no reply within {request.timeout} s")
+            raise TimeoutError(f"no response within {request.timeout} s")
         task.result()
 
     def close(self) -> None:

@@ -55,7 +55,7 @@ def parse_denial(body: bytes) -> DeniedError:
             decision_id=facts["decisionId"],
         )
     except (ValueError, KeyError, TypeError):
-        return sidecar_unreachable(ValueError("the reply is not that of a sidecar"))
+        return sidecar_unreachable(ValueError("the response is not from a Flyball sidecar"))
 
 
 def sidecar_missing() -> DeniedError:

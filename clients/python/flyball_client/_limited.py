@@ -93,13 +93,13 @@ def limited(
             mailer.send(to)
     """
     if not isinstance(tool, str):
-        raise TypeError('limited takes the name of the tool first: @limited("send_email")')
+        raise TypeError('the first argument of limited must be the tool name: @limited("send_email")')
     if not timeout >= 0:
-        raise ValueError("timeout must be a number of at least 0")
+        raise ValueError("timeout must be a non-negative number")
 
     def decorate(fn: Callable[..., Any]) -> Callable[..., Any]:
         if inspect.isgeneratorfunction(fn) or inspect.isasyncgenfunction(fn):
-            raise TypeError("a generator would run after its call has ended: wrap the function that reads it")
+            raise TypeError("cannot wrap a generator, which would run after the call ends: wrap the function that consumes it")
         arguments = named_arguments(fn) if args is None else args
 
         def prepare(positional: tuple[Any, ...], keywords: dict[str, Any]) -> Reservation | None:
@@ -135,7 +135,7 @@ def _wrap(fn: Callable[..., Any], prepare: _Prepare, on_denied: Callable[[Denied
                 result = fn(*positional, **keywords)
                 if inspect.iscoroutine(result):
                     result.close()
-                    raise TypeError("a coroutine would run after its call has ended: wrap an `async def` function")
+                    raise TypeError("cannot wrap a function that returns a coroutine: wrap an `async def` function")
             except BaseException as error:
                 reservation.settle(_outcome_of(error), usage)
                 raise
@@ -188,7 +188,7 @@ def _find_sidecar() -> SplitResult | None:
 
 
 def _outcome_of(error: BaseException) -> str:
-    """CancelledError, KeyboardInterrupt and SystemExit say nothing about the health of the tool."""
+    """Returns the outcome to report. CancelledError, KeyboardInterrupt and SystemExit are not tool failures."""
     return "failed" if isinstance(error, Exception) else "cancelled"
 
 

@@ -1,4 +1,4 @@
-"""Reserves one call at the sidecar, and settles it.
+"""Reserves one call with the sidecar, and settles it.
 
 A reservation lasts as long as its connection, so it needs no renewal thread and ends with the process.
 """
@@ -62,7 +62,7 @@ class Reservation:
             except OSError as error:
                 denial = sidecar_unreachable(error)
             due = time.monotonic() + self._wait_after(denial)
-            # The timers of some loops fire a millisecond early.
+            # The timers of some event loops fire a millisecond early.
             while (left := due - time.monotonic()) > 0:
                 await asyncio.sleep(left)
 

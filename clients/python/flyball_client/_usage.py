@@ -31,5 +31,5 @@ def report_usage(
         if amount is None:
             continue
         if not 0 <= amount <= _MAX_AMOUNT:
-            raise ValueError(f"each amount of report_usage must be a number from 0 to {_MAX_AMOUNT:.0f}")
+            raise ValueError(f"each amount passed to report_usage must be a number from 0 to {_MAX_AMOUNT:.0f}")
         total[name] = min(_MAX_AMOUNT, total.get(name, 0) + float(amount))

@@ -34,7 +34,7 @@ https://{{ .Release.Name }}.{{ .Release.Namespace }}.svc:15590
 {{- if .Values.etcd.endpoints }}{{ join "," .Values.etcd.endpoints }}{{ else }}{{ $root := . }}{{ range $i := until (int .Values.etcd.replicas) }}{{ if $i }},{{ end }}https://{{ $root.Release.Name }}-etcd-{{ $i }}.{{ $root.Release.Name }}-etcd.{{ $root.Release.Namespace }}.svc:2379{{ end }}{{ end -}}
 {{- end }}
 
-{{- /* The variables with which a container reaches etcd. It mounts etcd.tlsSecret at /etc/etcd. */}}
+{{- /* Environment variables for connecting to etcd. The container must mount etcd.tlsSecret at /etc/etcd. */}}
 {{- define "flyball.etcdEnv" -}}
 - {name: FLYBALL_ETCD, value: '{{ include "flyball.etcd" . }}'}
 {{- with .Values.etcd }}
@@ -56,7 +56,7 @@ https://{{ .Release.Name }}.{{ .Release.Namespace }}.svc:15590
 {{- end }}
 {{- end }}
 
-{{- /* The name, namespace and labels of an object of a component. */}}
+{{- /* The name, namespace and labels of a component's object. */}}
 {{- define "flyball.metadata" -}}
 name: {{ .name }}
 namespace: {{ .root.Release.Namespace | quote }}
@@ -82,7 +82,7 @@ seccompProfile: {type: RuntimeDefault}
 {{ if .Capabilities.APIVersions.Has "security.openshift.io/v1" }}true{{ end }}
 {{- end }}
 
-{{- /* The securityContext of a pod that writes to a volume, or whose image may name no user. OpenShift assigns these ids
+{{- /* The securityContext of a pod that writes to a volume, or whose image may not specify a user. OpenShift assigns these ids
 from the namespace's range, and rejects any others. */}}
 {{- define "flyball.podSecurityContext" -}}
 {{ if include "flyball.isOpenShift" . }}{runAsNonRoot: true}{{ else }}{runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532}{{ end }}
@@ -94,12 +94,12 @@ from the namespace's range, and rejects any others. */}}
 {ports: [{port: {{ $port }}, protocol: UDP}, {port: {{ $port }}, protocol: TCP}]}
 {{- end }}
 
-{{- /* Labels and annotations of the pods of a component. No version label, so etcd does not restart on upgrades. */}}
+{{- /* Labels and annotations for a component's pods. The version label is omitted so that etcd does not restart on upgrades. */}}
 {{- define "flyball.podMetadata" -}}
 {{- $own := dict "app.kubernetes.io/component" .component "flyball.dev/inject" "disabled" -}}
 labels: {{- merge $own (include "flyball.selector" .root | fromYaml) .root.Values.podLabels | toYaml | nindent 2 }}
 {{- $platform := dict }}
-{{- /* A more permissive constraint of the service account, such as anyuid, would assign no ids. */}}
+{{- /* If the service account has a more permissive SCC, such as anyuid, that SCC would not assign user and group ids. */}}
 {{- if include "flyball.isOpenShift" .root }}{{ $platform = dict "openshift.io/required-scc" "restricted-v2" }}{{ end }}
 {{- with merge (.annotations | default dict) .root.Values.podAnnotations $platform }}
 annotations: {{- toYaml . | nindent 2 }}

@@ -1,6 +1,6 @@
 {{- if (.Values.backup).schedule }}
-{{- if not .Values.backup.claim }}{{ fail "backup.schedule needs backup.claim: see docs/kubernetes/production.md#schedule-backups" }}{{ end }}
-{{- /* The name of a CronJob may have 52 characters. */}}
+{{- if not .Values.backup.claim }}{{ fail "backup.schedule requires backup.claim: see docs/kubernetes/production.md#schedule-backups" }}{{ end }}
+{{- /* CronJob names are limited to 52 characters. */}}
 {{- $name := printf "%s-backup" (.Release.Name | trunc 38 | trimSuffix "-") }}
 {{- $ownEtcd := not .Values.etcd.endpoints }}
 {{- $hasTls := or $ownEtcd .Values.etcd.tlsSecret }}
@@ -44,7 +44,7 @@ spec:
           volumes:
           - {name: backups, persistentVolumeClaim: {claimName: {{ .Values.backup.claim | quote }}}}
           {{- if $ownEtcd }}
-          # Not the key of the CA.
+          # The CA's private key is not mounted.
           - name: etcd
             secret:
               secretName: {{ .Release.Name }}-etcd

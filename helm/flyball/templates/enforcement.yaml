@@ -1,6 +1,6 @@
 {{- if not (.Values.hub).clusters }}
-# Namespaces with the label flyball.dev/enforce=true reject pods without a valid sidecar. The API server enforces that
-# by itself, even while no replica runs.
+# Namespaces with the label flyball.dev/enforce=true reject pods without a valid sidecar. The API server enforces this
+# itself, even when no replica is running.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -29,7 +29,8 @@ spec:
     expression: >-
       namespaceObject.metadata.labels.map(k, k != 'kubernetes.io/metadata.name', k + '=' + namespaceObject.metadata.labels[k])
   # Accepts a sidecar of any version, so that old and new replicas can both serve during an upgrade. Cloud providers add
-  # their own variables and tokens to every container, so only what would make the sidecar run other code is rejected.
+  # their own variables and tokens to every container, so only changes that would make the sidecar run other code are
+  # rejected.
   # Numbered variables may hold anything, and are not checked further: thousands of them would exceed the cost budget of
   # the expression.
   - name: isGoverned
@@ -64,14 +65,14 @@ spec:
       variables.state.all(v, has(v.emptyDir)) &&
       (object.spec.containers + variables.inits.filter(c, c.name != 'flyball'))
       .all(c, c.?volumeMounts.orValue([]).all(m, !variables.state.exists(v, v.name == m.name)))
-  # A running pod is left alone; only its images can change.
+  # Updates to a running pod are accepted if its init container images are unchanged; only images are mutable.
   - name: isUnchanged
     expression: >-
       request.operation == 'UPDATE' &&
       variables.inits.map(c, c.image) == oldObject.spec.?initContainers.orValue([]).map(c, c.image)
   - name: uid
     expression: object.spec.?securityContext.?runAsUser.orValue(-1)
-  # On OpenShift the sidecar's user id is from the range of the namespace.
+  # On OpenShift the sidecar's user id comes from the namespace's range.
   - name: sidecarUid
     expression: >-
       has(namespaceObject.metadata.annotations) && 'openshift.io/sa.scc.uid-range' in namespaceObject.metadata.annotations &&
@@ -81,7 +82,7 @@ spec:
   validations:
   - expression: variables.isUnchanged || variables.isGoverned && (request.operation == 'UPDATE' || variables.isOfHere && variables.isStateOwn)
     message: >-
-      this namespace accepts only pods with the sidecar of Flyball (label flyball.dev/enforce). This pod has no sidecar,
+      this namespace accepts only pods with the Flyball sidecar (label flyball.dev/enforce). This pod has no sidecar,
       or a modified one. Check that the pod or its namespace is labelled flyball.dev/inject=enabled, and that the
       control plane is running.
   - expression: >-
@@ -89,12 +90,12 @@ spec:
       (object.spec.containers + variables.inits.filter(c, c.name != 'flyball'))
       .all(c, c.?securityContext.?runAsUser.orValue(variables.uid) != variables.sidecarUid)
     messageExpression: >-
-      'the user id ' + string(variables.sidecarUid) +
-      ' is reserved for the sidecar of Flyball; give the containers another one (runAsUser)'
+      'user id ' + string(variables.sidecarUid) +
+      ' is reserved for the Flyball sidecar; set a different runAsUser for the other containers'
   - expression: >-
       request.operation == 'UPDATE' || !object.spec.?shareProcessNamespace.orValue(false) && !object.spec.?hostPID.orValue(false)
     message: >-
-      containers that see the processes of the sidecar of Flyball can read its token and stop it; leave shareProcessNamespace and hostPID out
+      shareProcessNamespace and hostPID may not be enabled, because other containers could read the token of the Flyball sidecar and stop it
   - expression: >-
       request.subResource != 'ephemeralcontainers' || object.spec.?ephemeralContainers.orValue([]).all(c,
       c.?securityContext.?runAsUser.orValue(variables.uid) != variables.sidecarUid &&

@@ -24,7 +24,7 @@ spec:
     securityContext: {{- include "flyball.restricted" . | nindent 6 }}
 {{- end }}
 {{- end }}
-{{- /* If an image of etcd's pods cannot be pulled, the upgrade fails here before it changes anything.
+{{- /* If an image for the etcd pods cannot be pulled, the upgrade fails here before it changes anything.
 Otherwise a member would stop and not start again. */}}
 {{- if not .Values.etcd.endpoints }}
 {{- $image := include "flyball.image" .Values.etcd }}

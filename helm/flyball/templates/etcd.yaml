@@ -3,7 +3,7 @@
 {{- $domain := printf "%s.%s.svc" $name .Release.Namespace -}}
 - --name=$(POD_NAME)
 - --data-dir=/var/lib/etcd/data
-{{- /* To etcd, 0.0.0.0 is every address of both families. [::] would fail on a node without IPv6. */}}
+{{- /* etcd treats 0.0.0.0 as all IPv4 and IPv6 addresses. [::] would fail on a node without IPv6. */}}
 - --listen-client-urls=https://0.0.0.0:2379
 - --listen-peer-urls=https://0.0.0.0:2380
 - --listen-metrics-urls=http://0.0.0.0:2381
@@ -20,7 +20,7 @@
 - --peer-client-cert-auth
 - --auto-compaction-mode=periodic
 - --auto-compaction-retention=1h
-{{- /* By default etcd keeps its last 5,000 to 15,000 writes in memory, and those of the usage history are large. */}}
+{{- /* By default etcd keeps its last 5,000 to 15,000 writes in memory, and usage history writes are large. */}}
 - --snapshot-count=1000
 - --snapshot-catchup-entries=500
 {{- end }}
@@ -30,7 +30,7 @@
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | default dict }}
 {{- $members := dig "spec" "replicas" .Values.etcd.replicas $running | int }}
 {{- if ne $members (int .Values.etcd.replicas) }}
-{{- fail (printf "etcd.replicas: etcd has %d member(s), and the chart cannot change that: see docs/kubernetes/production.md#high-availability" $members) }}
+{{- fail (printf "etcd.replicas: cannot be changed after installation (etcd has %d member(s)): see docs/kubernetes/production.md#high-availability" $members) }}
 {{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -42,7 +42,7 @@ metadata:
 spec:
   serviceName: {{ $name }}
   replicas: {{ .Values.etcd.replicas }}
-  # Members find each other before they are ready.
+  # Members must discover each other before they are ready.
   podManagementPolicy: Parallel
   {{- if not .Values.etcd.persistence.enabled }}
   {{- $partition := 0 }}
@@ -120,7 +120,7 @@ spec:
   {{- if .Values.etcd.persistence.enabled }}
   volumeClaimTemplates:
   - metadata: {name: data}
-    {{- /* Volume claim templates are immutable, so a running StatefulSet keeps its own. */}}
+    {{- /* Volume claim templates are immutable, so reuse those of an existing StatefulSet. */}}
     {{- with dig "spec" "volumeClaimTemplates" (list) $running | first }}
     spec: {{- toYaml .spec | nindent 6 }}
     {{- else }}

@@ -1,12 +1,12 @@
-{{- /* With hub.clusters the release is a hub: `flyball control` and etcd, with no webhook, CRD or cluster-wide right. */}}
+{{- /* With hub.clusters the release is a hub: `flyball control` and etcd, with no webhooks, CRDs or cluster-wide permissions. */}}
 {{- if (.Values.hub).clusters }}
-{{- if .Values.hub.url }}{{ fail "hub.clusters cannot be combined with hub.url: install the hub as a release of its own" }}{{ end }}
-{{- if not .Values.hub.tlsSecret }}{{ fail "hub.clusters needs hub.tlsSecret: see docs/guides/teams-and-clusters.md#create-the-certificates" }}{{ end }}
-{{- if not .Values.hub.policies }}{{ fail "hub.clusters needs hub.policies: add --set-file hub.policies=FILE" }}{{ end }}
-{{- if not (or .Values.etcd.endpoints .Values.etcd.persistence.enabled) }}{{ fail "hub.clusters needs etcd.persistence.enabled: the hub's etcd holds the spending of all clusters" }}{{ end }}
+{{- if .Values.hub.url }}{{ fail "hub.clusters cannot be combined with hub.url: install the hub as a separate release" }}{{ end }}
+{{- if not .Values.hub.tlsSecret }}{{ fail "hub.clusters requires hub.tlsSecret: see docs/guides/teams-and-clusters.md#create-the-certificates" }}{{ end }}
+{{- if not .Values.hub.policies }}{{ fail "hub.clusters requires hub.policies: add --set-file hub.policies=FILE" }}{{ end }}
+{{- if not (or .Values.etcd.endpoints .Values.etcd.persistence.enabled) }}{{ fail "hub.clusters requires etcd.persistence.enabled: the hub's etcd stores the spending of all clusters" }}{{ end }}
 {{- $running := lookup "apps/v1" "Deployment" .Release.Namespace .Release.Name | default dict }}
 {{- if eq (dig "metadata" "labels" "app.kubernetes.io/component" "" $running) "operator" }}
-{{- fail "hub.clusters would replace this cluster's control plane: install the hub as a release of its own, in another namespace" }}
+{{- fail "hub.clusters would replace this cluster's control plane: install the hub as a separate release in another namespace" }}
 {{- end }}
 {{- $account := include "flyball.account" . }}
 {{- $ownEtcd := not .Values.etcd.endpoints }}
@@ -15,7 +15,8 @@ apiVersion: apps/v1
 kind: Deployment
 metadata: {{- include "flyball.metadata" (dict "root" . "component" "hub" "name" .Release.Name) | nindent 2 }}
 spec:
-  # A second replica would need an address of its own in every cluster. Clusters spend their chunks during a restart.
+  # A second replica would need a separate address in every cluster. During a restart, clusters spend the chunks that
+  # they have already leased.
   replicas: 1
   strategy: {type: Recreate}
   selector:
@@ -35,7 +36,7 @@ spec:
         - control
         - {{ printf "--clusters=%s" (join "," .Values.hub.clusters) | replace "$" "$$" | quote }}
         - --policies=/etc/policies/policies.yaml
-        # With one name for all its pods, a new pod waits for the old one and never redirects clusters to it.
+        # All hub pods use the same replica name, so a new pod waits for the old one and never redirects clusters to it.
         - --name={{ .Release.Name }}
         - --actor=helm
         - --listen=*:15590

@@ -15,14 +15,14 @@ spec:
     - {key: app.kubernetes.io/component, operator: In, values: [{{ include "flyball.controlPlane" $ }}, etcd]}
   podMetricsEndpoints:
   {{- if $isHub }}
-  # The alerts tell a hub from a cluster's control plane by this label.
+  # The alerts use this label to distinguish a hub from a cluster's control plane.
   - {port: health, relabelings: [{action: replace, targetLabel: control_plane, replacement: hub}]}
   - {port: metrics, relabelings: [{action: replace, targetLabel: control_plane, replacement: hub}]}
   {{- else }}
   - {port: health}
   - {port: metrics}
 ---
-# Scrapes every pod with a sidecar, in any namespace. No other pod has a port of this name.
+# Scrapes every pod with a sidecar, in any namespace. No other pod has a port with this name.
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:

@@ -14,19 +14,19 @@ spec:
   policyTypes: [Ingress, Egress]
   ingress:
   {{- if (.Values.hub).clusters }}
-  # Clusters, whose addresses a chart cannot know, and Prometheus.
+  # Allow traffic from clusters, whose addresses are not known in advance, and from Prometheus.
   - ports: [{port: control}]
   - from: [{namespaceSelector: {}}]
     ports: [{port: health}]
   {{- else }}
-  # Sidecars, and Prometheus.
+  # Allow traffic from sidecars and Prometheus.
   - from: [{namespaceSelector: {}}]
     ports: [{port: control}, {port: health}]
-  # The API server, whose address a chart cannot know.
+  # Allow traffic from the API server, whose address is not known in advance.
   - ports: [{port: webhook}]
   {{- end }}
   {{- if (.Values.page).url }}
-  # An Ingress or a proxy, which may be outside of the cluster. Forwarded ports need no rule.
+  # Allow traffic from an Ingress or a proxy, which may be outside the cluster. Port forwarding needs no rule.
   - ports: [{port: page}]
   {{- end }}
   {{- if (.Values.approvals).keySecret }}
@@ -75,7 +75,7 @@ spec:
   policyTypes: [Ingress, Egress]
   ingress:
   - ports: [{port: client}]
-    {{- /* No selector matches a pod in the network of its node. etcd still requires a client certificate. */}}
+    {{- /* Pod selectors do not match pods on the host network. etcd still requires a client certificate. */}}
     {{- if or (.Values.hub).clusters (not .Values.hostNetwork) }}
     from:
     - podSelector:
@@ -100,7 +100,7 @@ spec:
   {{- end }}
 {{- if not (.Values.hub).clusters }}
 ---
-# For the pod of `helm test`.
+# Network policy for the `helm test` pod.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -1,15 +1,15 @@
 {{- if not (.Values.hub).clusters }}
-{{- /* Helm would point the hub's Service at no pod before it fails on the Deployment's immutable selector. */}}
+{{- /* Without this check, Helm would leave the hub's Service without endpoints and then fail on the Deployment's immutable selector. */}}
 {{- $running := lookup "apps/v1" "Deployment" .Release.Namespace .Release.Name | default dict }}
 {{- if eq (dig "metadata" "labels" "app.kubernetes.io/component" "" $running) "hub" }}
 {{- fail "this release is a hub, but hub.clusters is not set: pass its values again, or add --reset-then-reuse-values" }}
 {{- end }}
 {{- $webhookPort := (.Values.webhook).port | default 15594 | int }}
 {{- if has $webhookPort (list 15590 15592 15596 15598) }}
-{{- fail (printf "webhook.port: the control plane uses %d for something else: choose another port, such as 10250" $webhookPort) }}
+{{- fail (printf "webhook.port: %d is already used by the control plane: choose another port, such as 10250" $webhookPort) }}
 {{- end }}
 {{- if and .Values.hostNetwork (or (lt $webhookPort 1024) (eq $webhookPort 10250)) }}
-{{- fail (printf "webhook.port: %d cannot be used with hostNetwork, because 10250 is kubelet's and ports below 1024 need root: use the default, 15594" $webhookPort) }}
+{{- fail (printf "webhook.port: %d cannot be used with hostNetwork, because the kubelet uses 10250 and ports below 1024 require root: use the default, 15594" $webhookPort) }}
 {{- end }}
 apiVersion: apps/v1
 kind: Deployment
@@ -22,7 +22,7 @@ spec:
   replicas: {{ .Values.replicas }}
   # Replace one replica at a time, so that each can hand over its shards.
   {{- if and .Values.hostNetwork (gt (int .Values.replicas) 1) }}
-  # A node has ports for one replica, and there may be no spare node.
+  # Host ports allow only one replica per node, and there may be no spare node.
   strategy: {rollingUpdate: {maxSurge: 0, maxUnavailable: 1}}
   {{- else }}
   strategy: {rollingUpdate: {maxSurge: 1, maxUnavailable: 0}}
@@ -82,11 +82,11 @@ spec:
         - {name: FLYBALL_SIDECAR_LATE_CONTAINERS, value: {{ . }}}
         {{- end }}
         {{- $sent := pick .Values.sidecar "prices" "unpricedModels" "userKeys" "userKeysUrl" "userIssuer" "userAudience" "userRequiredClaims" "userClaim" "userTokenHeader" }}
-        {{- /* Sidecars of earlier versions would refuse all settings for this word, which is the default anyway. */}}
+        {{- /* Sidecars of earlier versions would reject all settings if they saw "newest", so omit it; it is the default. */}}
         {{- if eq (toString $sent.unpricedModels) "newest" }}{{ $sent = omit $sent "unpricedModels" }}{{ end }}
         {{- if eq (toString .Values.sidecar.withoutPolicy) "deny" }}{{ $_ := set $sent "withoutPolicy" "deny" }}{{ end }}
         {{- $sent = toJson $sent }}
-        {{- if gt (len $sent) 130000 }}{{ fail "sidecar.prices and sidecar.userKeys exceed 127 KiB: write only your own prices, with \"extends\": \"built-in\"" }}{{ end }}
+        {{- if gt (len $sent) 130000 }}{{ fail "sidecar.prices and sidecar.userKeys exceed 127 KiB: list only your own prices, with \"extends\": \"built-in\"" }}{{ end }}
         - {name: FLYBALL_SIDECAR_SETTINGS, value: {{ $sent | replace "$" "$$" | quote }}}
         {{- with .Values.sidecar.pricesUrl }}
         - {name: FLYBALL_PRICES_URL, value: {{ replace "$" "$$" . | quote }}}
@@ -101,7 +101,7 @@ spec:
         - {name: FLYBALL_APPROVAL_LISTEN, value: '*:15596'}
         {{- end }}
         {{- with (.Values.approvals).url }}
-        {{- if not ($.Values.approvals).keySecret }}{{ fail "approvals.url needs approvals.keySecret" }}{{ end }}
+        {{- if not ($.Values.approvals).keySecret }}{{ fail "approvals.url requires approvals.keySecret" }}{{ end }}
         - {name: FLYBALL_APPROVAL_URL, value: {{ quote . }}}
         {{- end }}
         {{- with $secret := (.Values.notices).secret }}
@@ -119,7 +119,7 @@ spec:
         - {name: FLYBALL_BUDGET_SHARES, value: {{ . }}}
         {{- end }}
         {{- with (.Values.hub).url }}
-        {{- if not (and $.Values.hub.tlsSecret (hasPrefix "https:" .)) }}{{ fail "hub.url needs https:// and hub.tlsSecret" }}{{ end }}
+        {{- if not (and $.Values.hub.tlsSecret (hasPrefix "https:" .)) }}{{ fail "hub.url must start with https:// and requires hub.tlsSecret" }}{{ end }}
         - {name: FLYBALL_HUB, value: {{ quote . }}}
         - {name: FLYBALL_HUB_TLS, value: /etc/hub}
         {{- end }}

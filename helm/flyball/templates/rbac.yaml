@@ -12,7 +12,7 @@ metadata:
   {{- end }}
 ---
 {{- end }}
-# The rights of the control plane. operator/kube/rights.ts lists the same, and a test compares them.
+# The control plane's permissions. operator/kube/rights.ts has the same list, and a test compares them.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -28,15 +28,15 @@ rules:
 - apiGroups: ['']
   resources: [pods, namespaces]
   verbs: [get, list, watch]
-# The CPU and memory of a sidecar must fit its namespace.
+# Needed to keep a sidecar's CPU and memory within the constraints of its namespace.
 - apiGroups: ['']
   resources: [limitranges, resourcequotas]
   verbs: [list, watch]
-# A pod that was deleted by force may keep running while its node is not Ready.
+# A force-deleted pod may keep running while its node is not Ready.
 - apiGroups: ['']
   resources: [nodes]
   verbs: [get]
-# To say in an event of a pod what keeps its sidecar from the control plane.
+# Needed to report in a pod event why its sidecar cannot reach the control plane.
 - apiGroups: [networking.k8s.io]
   resources: [networkpolicies]
   verbs: [list]
@@ -54,11 +54,11 @@ rules:
 - apiGroups: [authentication.k8s.io]
   resources: [tokenreviews]
   verbs: [create]
-# To check which namespaces a user may see on the page.
+# Needed to check which namespaces a user may view in the web UI.
 - apiGroups: [authorization.k8s.io]
   resources: [subjectaccessreviews]
   verbs: [create]
-# To answer the commands of users who may not forward a port.
+# Needed to handle commands from users who are not allowed to port-forward.
 - apiGroups: [flyball.dev]
   resources: [adminrequests]
   verbs: [get, list, delete]
@@ -102,7 +102,7 @@ rules:
   resources: [secrets]
   resourceNames: [flyball-authority{{ if not .Values.etcd.endpoints }}, {{ .Release.Name }}-etcd{{ end }}]
   verbs: [get, update, patch, delete]
-# To verify that Helm is really uninstalling the release.
+# Needed to verify that Helm is really uninstalling the release.
 - apiGroups: ['']
   resources: [configmaps]
   resourceNames: [{{ .Release.Name }}-uninstall]
@@ -118,7 +118,7 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ .Release.Nam
 subjects:
 - {kind: ServiceAccount, name: {{ $account }}, namespace: {{ .Release.Namespace }}}
 ---
-# Users who may view or edit a namespace can read its policies, and see it on the page.
+# Users who may view or edit a namespace can read its policies, and view it in the web UI.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -132,7 +132,7 @@ rules:
   resources: [ratelimitpolicies, clusterratelimitpolicies]
   verbs: [get, list, watch]
 ---
-# Administrators set limits, not everyone who deploys an agent. They can also use the buttons of the page.
+# Only administrators may set limits, not everyone who deploys an agent. They can also perform actions in the web UI.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -144,8 +144,9 @@ rules:
   resources: [ratelimitpolicies, clusterratelimitpolicies]
   verbs: [get, list, watch, create, update, patch, delete, deletecollection]
 ---
-# Lets users send a command and read its reply. It allows no action: the operator checks their rights on policies.
-# Never add list or watch: only its random name keeps a reply secret.
+# Lets users send a command and read its reply. It authorizes no action by itself: the operator checks the user's
+# permissions on policies.
+# Never add list or watch: a reply is protected only by its random name.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -162,7 +163,7 @@ metadata:
   name: {{ .Release.Name }}-admin-requests
   labels: {{- include "flyball.labels" . | nindent 4 }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ .Release.Name }}-admin-requests}
-{{- /* The binding exists even without groups: `kubectl apply` would leave the subjects of a dropped one in place. */}}
+{{- /* The binding exists even without groups: `kubectl apply` would leave the subjects of an omitted binding in place. */}}
 {{- with (.Values.adminRequests).groups }}
 subjects:
 {{- range . }}

@@ -7,7 +7,7 @@ reinvocationPolicy: IfNeeded
 matchPolicy: Equivalent
 {{- end }}
 {{- /* Otherwise AKS edits each namespaceSelector, and the next server-side apply conflicts. Its edit protects system
-namespaces, whose pods these webhooks get only if they opt in. */}}
+namespaces, whose pods are sent to these webhooks only if they opt in. */}}
 {{- define "flyball.webhookAnnotations" -}}
 {admissions.enforcer/disabled: 'true'}
 {{- end }}
@@ -19,7 +19,7 @@ metadata:
   labels: {{- include "flyball.labels" . | nindent 4 }}
   annotations: {{ include "flyball.webhookAnnotations" . }}
 webhooks:
-# Injects the pods of namespaces that opt in.
+# Injects the sidecar into pods in namespaces that opt in.
 - name: namespaces.flyball.dev
   {{- include "flyball.webhook" . | nindent 2 }}
   failurePolicy: {{ .Values.webhook.failurePolicy }}
@@ -29,7 +29,7 @@ webhooks:
     matchLabels: {flyball.dev/inject: enabled}
     matchExpressions:
     - {key: kubernetes.io/metadata.name, operator: NotIn, values: [kube-system, {{ .Release.Namespace }}]}
-# Injects pods that opt in themselves, in any namespace.
+# Injects the sidecar into pods that opt in individually, in any namespace.
 - name: pods.flyball.dev
   {{- include "flyball.webhook" . | nindent 2 }}
   failurePolicy: {{ .Values.webhook.failurePolicy }}
@@ -54,7 +54,7 @@ webhooks:
     operations: [CREATE, UPDATE, DELETE]
     resources: [ratelimitpolicies, clusterratelimitpolicies]
   clientConfig: {service: {namespace: {{ .Release.Namespace }}, name: {{ .Release.Name }}, path: /policies}}
-# The hook of `helm uninstall`: policies must stop reporting that they are enforced.
+# Detects `helm uninstall`, so that policies stop reporting that they are enforced.
 - name: uninstall.flyball.dev
   admissionReviewVersions: [v1]
   sideEffects: NoneOnDryRun
@@ -65,7 +65,8 @@ webhooks:
   namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: {{ .Release.Namespace | quote }}}}
   objectSelector: {matchLabels: {app.kubernetes.io/name: flyball, app.kubernetes.io/component: uninstall}}
 ---
-# Tells an operator who has sent an AdminRequest. It validates, because only then the object has its uid.
+# Reports the sender of an AdminRequest to an operator. This is a validating webhook, because the object has no uid
+# before that phase.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration
 metadata:
