@@ -18,31 +18,29 @@ const TABLE = {
   from: {
     flag: '--from',
     parser: string('FILE'),
-    doc: 'Read an export instead of etcd: what `flyball audit list --json` printed.',
+    doc: 'Read an export from `flyball audit list --json` instead of etcd.',
   },
   json: {
     flag: '--json',
     parser: boolean(),
     default: 'false',
-    doc: 'list: every line of the record as it is stored, which is an export.',
+    doc: 'list: print the record as stored, for use as an export.',
   },
 } as const;
 
 /** Lists or verifies the audit record of the policy registry. */
 export const audit: Command<typeof TABLE> = reportingProblems({
   name: 'audit',
-  summary: 'who changed which policy when, and proof that the record is intact',
+  summary: 'list policy changes, or verify that the audit record is intact',
   group: 'observe',
-  exitCodes: { 1: 'verify: the record is broken or empty' },
+  exitCodes: { 1: 'verify: the audit record is corrupt or empty' },
   usage: ['audit list (--etcd URL | --from FILE) [--json]', 'audit verify (--etcd URL | --from FILE)'],
   description:
-    'Every change of the policies in etcd is an entry: who, when, and which policies were added, changed or deleted. Each entry\n' +
-    'has the digest of the one before. `verify` walks this chain and names the first broken link: an entry or a\n' +
-    'policy that was edited, taken out or moved. Its exit code is 1 then. What that proves and what not: docs/kubernetes/security.md#audit-record.',
+    'Each policy change in etcd is an entry: author, time, and the policies that were added, changed or deleted. Each entry\n' + 'contains the digest of the previous one. `verify` checks this chain, and exits with 1 at the first entry or\n' + 'policy that was edited, removed or moved. For what this proves, see docs/kubernetes/security.md#audit-record.',
   examples: [
-    ['flyball audit list --etcd http://127.0.0.1:2379', 'the changes, newest last'],
-    ['flyball audit list --etcd http://127.0.0.1:2379 --json > audit.jsonl', 'an export to keep elsewhere'],
-    ['flyball audit verify --from audit.jsonl', 'needs no etcd'],
+    ['flyball audit list --etcd http://127.0.0.1:2379', 'list changes, oldest first'],
+    ['flyball audit list --etcd http://127.0.0.1:2379 --json > audit.jsonl', 'export the record'],
+    ['flyball audit verify --from audit.jsonl', 'verify without etcd'],
   ],
   table: TABLE,
   run: async (invocation) => {
@@ -58,7 +56,7 @@ export const audit: Command<typeof TABLE> = reportingProblems({
  */
 export function readAuditVerb([verb, more]: readonly string[]): 'list' | 'verify' {
   if ((verb === 'list' || verb === 'verify') && more === undefined) return verb;
-  throw new Problem('INVALID', 'missing subcommand: write audit list or audit verify');
+  throw new Problem('INVALID', 'missing subcommand: use audit list or audit verify');
 }
 
 /** The settings that `flyball audit` and `kubectl flyball audit` have in common. */
@@ -77,7 +75,7 @@ async function readLines(settings: Invocation<typeof TABLE>['settings']): Promis
   if (address === undefined) {
     throw new Problem(
       'INVALID',
-      'missing source of the record: give --etcd URL, or --from FILE for an export',
+      'missing audit record source: pass --etcd URL, or --from FILE for an export',
     );
   }
   // Loaded lazily: this program also runs the sidecar, and the etcd client uses more memory than a whole sidecar.
@@ -99,7 +97,7 @@ export async function readExport(file: string): Promise<readonly string[]> {
   try {
     return (await readTextFile(file)).split('\n').filter((line) => line !== '');
   } catch (error) {
-    throw new Problem('INVALID', `cannot read ${file}: give a file that \`audit list --json\` wrote`, error);
+    throw new Problem('INVALID', `cannot read ${file}: expected a file written by \`audit list --json\``, error);
   }
 }
 
@@ -131,7 +129,7 @@ function verify({ terminal }: Audit, lines: readonly string[]): number {
   const verdict = verifyAuditLog(lines);
   switch (verdict.kind) {
     case 'empty':
-      terminal.out('there is no entry: nothing was published yet, or everything was deleted\n');
+      terminal.out('the audit record is empty: no policies have been published yet, or all entries were deleted\n');
       return EXIT.problems;
     case 'broken':
       terminal.out(`broken: ${verdict.problem}\n`);
@@ -143,7 +141,7 @@ function verify({ terminal }: Audit, lines: readonly string[]): number {
           ? 'unbroken'
           : `with ${gaps.length} ${gaps.length === 1 ? 'gap' : 'gaps'}, otherwise intact`;
       terminal.out(
-        `${whole}: ${verdict.entries} ${verdict.entries === 1 ? 'entry' : 'entries'}; the digest of the newest is ${verdict.newest}\n${gaps.join('')}`,
+        `${whole}: ${verdict.entries} ${verdict.entries === 1 ? 'entry' : 'entries'}; the latest digest is ${verdict.newest}\n${gaps.join('')}`,
       );
       return EXIT.ok;
     }

@@ -31,7 +31,7 @@ export async function saveInFolder(store: Store, folder: string, keep: number): 
   const names = await readdir(folder).catch((error: NodeJS.ErrnoException) => {
     throw new Problem(
       'INVALID',
-      `cannot read ${folder} (${error.code}): with --keep, give an existing folder`,
+      `cannot read ${folder} (${error.code}): --keep requires an existing folder`,
     );
   });
   const newestFirst = names
@@ -59,7 +59,7 @@ export async function readBackup(file: string): Promise<Backup> {
   const text = await readTextFile(file).catch((error: NodeJS.ErrnoException) => {
     throw new Problem(
       'INVALID',
-      `cannot read ${file} (${error.code}): give a file that \`backup save\` wrote`,
+      `cannot read ${file} (${error.code}): expected a file written by \`backup save\``,
     );
   });
   return parseBackup(text, file);
@@ -77,14 +77,14 @@ async function saveAfter(store: Store, file: string, earlier: readonly string[])
     if (lineageOf(before) === lineageOf(taken)) break;
     throw new Problem(
       'CONFLICT',
-      `${previous} is the backup of another etcd, or of this one before it was emptied: restore it, or give another ${previous === file ? 'file' : 'folder'}`,
+      `${previous} is a backup of a different etcd, or of this etcd before it was emptied: restore it, or choose another ${previous === file ? 'file' : 'folder'}`,
     );
   }
   await replaceFile(file, formatBackup(taken)).catch((error: NodeJS.ErrnoException) => {
     throw new Problem(
       'INVALID',
-      `cannot write ${file} (${error.code}): give a file that this user may write`,
+      `cannot write ${file} (${error.code}): choose a writable path`,
     );
   });
-  return `saved ${taken.entries.length} keys in ${file}\n`;
+  return `saved ${taken.entries.length} keys to ${file}\n`;
 }

@@ -11,7 +11,7 @@ import { reportingProblems } from '../command/problem-command.ts';
 import { systemUser } from '../command/system-user.ts';
 import { readBackup, save, saveInFolder } from './backup-files.ts';
 
-const TIME_HINT = 'a time with its zone, such as 2026-03-01T04:00:00Z';
+const TIME_HINT = 'a timestamp with a time zone, such as 2026-03-01T04:00:00Z';
 
 const TIME: SettingParser<number> = {
   form: 'TIME',
@@ -20,7 +20,7 @@ const TIME: SettingParser<number> = {
   parse: (text) => {
     const value = /^\d{4}-.*T.*(Z|[+-]\d\d:\d\d)$/.test(text) ? Date.parse(text) : Number.NaN;
     return Number.isNaN(value)
-      ? { kind: 'invalid', problem: `is not a time; write ${TIME_HINT}` }
+      ? { kind: 'invalid', problem: `is not a valid time; use ${TIME_HINT}` }
       : { kind: 'valid', value };
   },
 };
@@ -35,12 +35,12 @@ export const BACKUP_SETTINGS = {
   keep: {
     flag: '--keep',
     parser: count(1, 10_000),
-    doc: 'save: treat FILE as a folder. Add a backup that is named after the current time, and delete all but this many.',
+    doc: 'save: treat FILE as a folder. Add a timestamped backup to it, and keep only this many backups.',
   },
   snapshotTime: {
     flag: '--snapshot-time',
     parser: TIME,
-    doc: 'restore, in place of FILE: etcd was restored from a snapshot of its own, which was taken at this time.',
+    doc: 'restore, instead of FILE: etcd was already restored from a native snapshot taken at this time.',
   },
 } as const;
 
@@ -50,9 +50,7 @@ export const BACKUP_HELP = {
   summary: 'save budgets, audit record and usage from etcd, and restore them',
   group: 'operate',
   description:
-    '`save` writes all that the control plane keeps in etcd into a file, while it runs. `restore` replaces what etcd has with that;\n' +
-    'stop the control plane first. Sidecars continue without a restart, and the audit record shows the gap. Not all spending since\n' +
-    'the backup can be recovered: say how much to write off. The steps are in docs/kubernetes/production.md#backup-and-restore.',
+    '`save` writes all control plane state from etcd to a file, without downtime. `restore` replaces the state in etcd with it;\n' + 'stop the control plane first. Sidecars continue without a restart, and the audit record shows the gap. Not all spending since\n' + 'the backup can be recovered, so specify how much to write off. See docs/kubernetes/production.md#backup-and-restore.',
 } as const;
 
 /** A save or restore operation. `by` is the user name. Resolves to the text to print. */
@@ -67,17 +65,17 @@ export const backup: Command<typeof TABLE> = reportingProblems({
     'backup restore (FILE | --snapshot-time TIME) --spent-percent COUNT --etcd URL',
   ],
   examples: [
-    ['flyball backup save flyball.backup --etcd http://127.0.0.1:2379', 'while replicas run'],
+    ['flyball backup save flyball.backup --etcd http://127.0.0.1:2379', 'while replicas are running'],
     [
       'flyball backup restore flyball.backup --spent-percent 5 --etcd http://127.0.0.1:2379',
-      'while none does',
+      'with all replicas stopped',
     ],
   ],
   table: TABLE,
   run: async (invocation) => {
     const task = await toBackupTask(invocation);
     const address = toEtcdAddress(invocation.settings);
-    if (address === undefined) throw new Problem('INVALID', 'missing address of etcd: give --etcd URL');
+    if (address === undefined) throw new Problem('INVALID', 'missing etcd address: pass --etcd URL');
     return runBackupTask(task, address, systemUser(), invocation.terminal);
   },
 });
@@ -94,16 +92,16 @@ export async function toBackupTask({
   if (verb === 'save' && file !== undefined && more === undefined)
     return (store) => (keep === undefined ? save(store, file) : saveInFolder(store, file, keep));
   if (verb === 'restore' && keep !== undefined)
-    throw new Problem('INVALID', '--keep cannot be combined with restore: give the file of one backup');
+    throw new Problem('INVALID', '--keep cannot be combined with restore: specify a single backup file');
   if (verb !== 'restore' || more !== undefined || (file === undefined) === (snapshotTime === undefined))
     throw new Problem(
       'INVALID',
-      'write `backup save FILE`, `backup restore FILE` or `backup restore --snapshot-time TIME`',
+      'expected `backup save FILE`, `backup restore FILE` or `backup restore --snapshot-time TIME`',
     );
   if (spentPercent === undefined) {
     throw new Problem(
       'INVALID',
-      'missing --spent-percent: give the most that any budget can have spent since the backup, from 0 to 100 (docs/kubernetes/production.md#what-budgets-count-after-a-restore)',
+      'missing --spent-percent: specify the highest percentage of any budget that may have been spent since the backup, from 0 to 100 (docs/kubernetes/production.md#what-budgets-count-after-a-restore)',
     );
   }
   const from = file === undefined ? { takenMs: snapshotTime ?? 0 } : await readBackup(file);
@@ -111,11 +109,9 @@ export async function toBackupTask({
   return async (store, by) => {
     const { entry, budgetKeys } = await restore({ store, clock: createClock(), from, spentPercent, by });
     const writtenOff =
-      `budget keys with ${spentPercent}% written off: ${budgetKeys}; \`budget history\` lists them once the control plane runs\n` +
-      'up to 27.5% more stays set aside for two minutes, and while a sidecar of the backup is missing\n';
+      `budget keys with ${spentPercent}% written off: ${budgetKeys}; \`budget history\` lists them once the control plane is running\n` + 'up to 27.5% more stays reserved for two minutes, and for as long as any sidecar in the backup is missing\n';
     return (
-      `restored the state of ${entry.gap?.since}; entry ${entry.revision} of the audit record shows the gap\n` +
-      `${spentPercent > 0 ? writtenOff : ''}start the control plane now\n`
+      `restored the state as of ${entry.gap?.since}; entry ${entry.revision} of the audit record shows the gap\n` + `${spentPercent > 0 ? writtenOff : ''}start the control plane now\n`
     );
   };
 }

@@ -28,11 +28,11 @@ const HOST = '127.0.0.1';
 export const CONTROL_PAGE_SETTINGS = {
   pagePort: {
     ...PAGE_PORT,
-    doc: `Port of the page, on ${HOST}; 0 = any, off = no page. By default ${USUAL_PORT}, or any if that is taken.`,
+    doc: `Web UI port on ${HOST}; 0 = any free port, off = disabled. Defaults to ${USUAL_PORT}, or any if that is in use.`,
   },
   confirmation: {
     ...CONFIRMATION,
-    doc: 'Who may use the buttons of the page: a person who types the code that the terminal shows at the start (code), a person who types the code that has this SHA-256 hash (sha256:HASH), or any program on this machine (none).',
+    doc: 'Who may perform actions in the web UI: anyone who enters the code printed at startup (code), anyone who enters the code with this SHA-256 hash (sha256:HASH), or any program on this machine (none).',
   },
 } as const;
 
@@ -55,14 +55,11 @@ const TABLE = {
 /** Publishes policies, and manages the limits that sidecars share. */
 export const control: Command<typeof TABLE> = {
   name: 'control',
-  summary: 'a replica of the control plane: one set of limits for many sidecars',
+  summary: 'run a control plane replica, to share limits among sidecars',
   group: 'operate',
   usage: ['control --policies PATH --etcd URL[,URL] [settings]'],
   description:
-    'Starts a replica of the control plane in the foreground. Any number of them divide the work among themselves, and each takes\n' +
-    'over from one that stops. One of them publishes the policies of its directory; the directories of all should be alike, and\n' +
-    '/readyz says where they are not. Sidecars connect with `flyball serve --control`.\n' +
-    'SIGTERM and SIGINT shut it down gracefully: the other replicas take over its shards at once.',
+    'Starts a control plane replica in the foreground. Replicas divide the work among themselves, and take over from any\n' + 'replica that stops. One replica publishes the policies in its folder. All replicas should have the same policies;\n' + '/readyz reports differences. Sidecars connect with `flyball serve --control`.\n' + 'SIGTERM and SIGINT trigger a graceful shutdown: the other replicas take over the shards immediately.',
   examples: [
     ['flyball control --policies policies/ --etcd http://127.0.0.1:2379', 'for sidecars on this machine'],
     [
@@ -75,14 +72,14 @@ export const control: Command<typeof TABLE> = {
   positionals: {
     max: 0,
     includesRest: true,
-    hint: () => 'This command takes only flags; see flyball control --help',
+    hint: () => 'This command accepts only flags; see flyball control --help',
   },
   run: async (invocation) => {
     const { settings, terminal, fail } = invocation;
     if (settings.policies === undefined)
-      return fail('missing policies: give --policies PATH, a file or a directory', EXIT.usage);
+      return fail('missing policies: pass --policies PATH, a file or a folder', EXIT.usage);
     if (settings.etcd === undefined)
-      return fail('missing address of etcd: give --etcd URL, such as http://127.0.0.1:2379', EXIT.usage);
+      return fail('missing etcd address: pass --etcd URL, such as http://127.0.0.1:2379', EXIT.usage);
     try {
       const confirmation = chooseConfirmation(settings.confirmation, terminal);
       const { replica, close } = await start(invocation, confirmation);
@@ -111,13 +108,13 @@ type Control = Invocation<typeof TABLE>;
 async function start({ settings, terminal }: Control, confirmation: Confirmation) {
   const { policies = [] } = settings;
   const address = toEtcdAddress(settings);
-  if (address === undefined) throw new Problem('INVALID', 'missing address of etcd: give --etcd URL');
+  if (address === undefined) throw new Problem('INVALID', 'missing etcd address: pass --etcd URL');
   // Fail at startup if a path is wrong. After startup, a missing path only leaves the active policies unchanged.
   for (const path of policies) {
     await access(path, constants.R_OK).catch((error: NodeJS.ErrnoException) => {
       throw new Problem(
         'INVALID',
-        `--policies ${path} cannot be read (${error.code}): name a file or a directory`,
+        `cannot read --policies ${path} (${error.code}): expected a file or a folder`,
       );
     });
   }
@@ -151,11 +148,11 @@ async function start({ settings, terminal }: Control, confirmation: Confirmation
   return { replica, close: () => replica.close().then(etcd.close) };
 }
 
-const OTHERS_PUBLISHED = 'flyball: the valid policies are published; none is removed until all are valid\n';
+const OTHERS_PUBLISHED = 'flyball: the valid policies are published; no policy is removed until all policies are valid\n';
 
 function describeLoad(load: PolicyLoad): string {
   return load.kind === 'broken'
-    ? `flyball: the policies are not valid; the previous ones stay active:\n${describeProblems(load)}${load.documents?.length ? OTHERS_PUBLISHED : ''}`
+    ? `flyball: invalid policies; the previous policies stay active:\n${describeProblems(load)}${load.documents?.length ? OTHERS_PUBLISHED : ''}`
     : load.warnings.map((warning) => `flyball: warning: ${warning}\n`).join('');
 }
 
@@ -164,9 +161,9 @@ function describe(error: unknown): string {
     readonly port?: number;
   };
   if (code === 'EADDRINUSE')
-    return `port ${port} is taken; choose others with --listen, --health and --page-port`;
+    return `port ${port} is already in use; choose other ports with --listen, --health and --page-port`;
   if (error instanceof Problem) return error.message;
-  return error instanceof Error ? error.message : 'could not start';
+  return error instanceof Error ? error.message : 'failed to start';
 }
 
 // The web UI of `flyball control`. As with `serve`, it listens on loopback and requires the confirmation code.
@@ -184,5 +181,5 @@ function toControlPage(
 /** Returns the startup message for the web UI, or '' if it is disabled. */
 function describePage(port: number | undefined, confirmation: Confirmation): string {
   if (port === undefined) return '';
-  return `flyball control: the page is at http://${HOST}:${port}/\n${describeCode(confirmation)}`;
+  return `flyball control: the web UI is at http://${HOST}:${port}/\n${describeCode(confirmation)}`;
 }

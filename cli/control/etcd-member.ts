@@ -11,13 +11,12 @@ import { untilStopped } from '../command/stop-signal.ts';
 /** The `etcd-member` command, which runs in a pod that the chart creates. */
 export const etcdMember: Command<Record<never, never>> = reportingProblems({
   name: 'etcd-member',
-  summary: "prepares a member of the chart's etcd for its start: `helm install` runs it",
+  summary: "prepare a member of the chart's etcd for startup (run by the Helm chart)",
   group: 'operate',
   usage: ['etcd-member FILE -- FLAGS'],
   description:
-    'Writes the flags of etcd into FILE, for `etcd --config-file`. A member that has lost its data is first replaced in its\n' +
-    'cluster, and then copies the data from the others. See docs/kubernetes/production.md#replace-one-etcd-member.',
-  examples: [['helm install flyball helm/flyball --set etcd.replicas=3', 'the way to run it']],
+    'Writes the etcd flags to FILE, for `etcd --config-file`. A member that has lost its data is first replaced in its\n' + 'cluster, and then copies the data from the other members. See docs/kubernetes/production.md#replace-one-etcd-member.',
+  examples: [['helm install flyball helm/flyball --set etcd.replicas=3', 'runs this command']],
   table: {},
   run: async ({ words: [file], rest }) => {
     if (file === undefined) throw new Problem('INVALID', 'missing argument FILE');

@@ -16,14 +16,14 @@ import { tableLines } from '../terminal/table.ts';
 export const INSTANCE_SETTING = {
   flag: '--instance',
   parser: string('ID'),
-  doc: 'Which one, where several sidecars have the name: the command lists them.',
+  doc: 'The instance to forget, if several sidecars have the same name. The command lists their IDs.',
 } as const;
 
 const TABLE = {
   control: {
     flag: '--control',
     parser: url('http://127.0.0.1:15592'),
-    doc: 'The health address of any control replica; it takes this from programs of its own machine alone.',
+    doc: 'The health address of any control replica. The replica accepts this request only from its own machine.',
   },
   instance: INSTANCE_SETTING,
 } as const;
@@ -31,31 +31,28 @@ const TABLE = {
 /** Reports a dead sidecar to the control plane. */
 export const forget: Command<typeof TABLE> = reportingProblems({
   name: 'forget',
-  summary: 'free the allowances and slots that a dead sidecar held',
+  summary: 'release the allowances and slots of a dead sidecar',
   group: 'operate',
-  exitCodes: { 1: 'the sidecar is connected or unknown, or several have this name' },
+  exitCodes: { 1: 'the sidecar is connected or unknown, or the name is ambiguous' },
   usage: ['forget NAMESPACE/NAME --control URL [--instance ID]'],
   description:
-    'If a sidecar disappears without shutting down, its allowances and slots stay reserved, because it may only be disconnected. If\n' +
-    'you know that it is dead, this frees them at once, at all replicas. A connected sidecar is not forgotten.\n' +
-    'Be sure: a sidecar that still runs can go on with what it held, and limits can be exceeded by as much. When it connects again, it\n' +
-    'counts as before.',
+    'If a sidecar disappears without shutting down, its allowances and slots stay reserved, because it may only be disconnected. If\n' + 'you know that it is dead, this command releases them immediately on all replicas. A connected sidecar cannot be forgotten.\n' + 'Warning: a sidecar that is still running can continue to use them, so limits can be exceeded by that amount. If it reconnects,\n' + 'it is counted again.',
   examples: [
-    ['flyball top --control http://127.0.0.1:15592', 'which sidecars are disconnected, and for how long'],
-    ['flyball forget default/worker-7 --control http://127.0.0.1:15592', 'its machine is gone for good'],
+    ['flyball top --control http://127.0.0.1:15592', 'list disconnected sidecars, and for how long'],
+    ['flyball forget default/worker-7 --control http://127.0.0.1:15592', 'after its machine is permanently lost'],
   ],
   table: TABLE,
-  positionals: { max: 1, hint: () => 'Give one sidecar at a time' },
+  positionals: { max: 1, hint: () => 'Specify one sidecar at a time' },
   problemExitCode: EXIT.failed,
   run: async ({ settings: { control, instance }, words: [sidecar = ''], terminal, fail }) => {
     if (!/^[^/]+\/./.test(sidecar))
       return fail(
-        'missing argument NAMESPACE/NAME: name the sidecar, as flyball top --control URL shows it',
+        'missing argument NAMESPACE/NAME: specify the sidecar as shown by flyball top --control URL',
         EXIT.usage,
       );
     if (control === undefined)
       return fail(
-        'missing address of the control plane: give --control URL, such as http://127.0.0.1:15592',
+        'missing control plane address: pass --control URL, such as http://127.0.0.1:15592',
         EXIT.usage,
       );
     return forgetAt(control, { sidecar, instance }, terminal);
@@ -76,10 +73,10 @@ async function postForget(control: URL, sidecar: string, instance: string | unde
   const fetched = await postAction(control, `/v1/forget?${query}`);
   if (fetched.kind === 'answered' && isForgetReply(fetched.body)) return fetched.body;
   if (fetched.kind === 'rejected' && fetched.status === 500)
-    throw new Problem('UNAVAILABLE', 'the replica could not notify the others: does etcd answer? Try again');
+    throw new Problem('UNAVAILABLE', 'failed to notify the other replicas: check that etcd is reachable, and try again');
   throw new Problem(
     'UNAVAILABLE',
-    `no control replica that knows this command answers at ${control.origin}; is it running? Give the address of its --health, not that for sidecars`,
+    `no control replica that supports this command responded at ${control.origin}; check that it is running, and use its --health address, not its address for sidecars`,
   );
 }
 
@@ -99,28 +96,28 @@ function show(
   switch (outcome) {
     case 'forgotten':
       terminal.out(
-        `${sidecar} is forgotten: its allowances and slots are free. Its shares of budgets count as spent; budget history shows how to give them back.\n`,
+        `Forgot ${sidecar} and released its allowances and slots. Its budget shares count as spent; budget history shows how to refund them.\n`,
       );
       terminal.err(
-        'flyball forget: warning: if it still runs and is only disconnected, it can go on with what it held, and limits can be exceeded by as much: stop it\n',
+        'flyball forget: warning: if the sidecar is only disconnected, stop it: it can continue to use its allowances and slots, so limits can be exceeded by that amount\n',
       );
       return EXIT.ok;
     case 'connected':
       terminal.err(
-        `flyball forget: ${sidecar} is connected to ${sidecars[0]?.connectedTo.join(', ')}, so it lives and keeps what it holds. One that died just now counts as connected for up to 15 s: try again then\n`,
+        `flyball forget: ${sidecar} is still connected to ${sidecars[0]?.connectedTo.join(', ')}, so nothing was released. A sidecar counts as connected for up to 15 s after it dies: try again after that\n`,
       );
       return EXIT.problems;
     case 'several':
       terminal.err(
-        `flyball forget: ${sidecars.length} sidecars have the name ${sidecar}. Choose one with --instance ID\n`,
+        `flyball forget: ${sidecars.length} sidecars are named ${sidecar}. Choose one with --instance ID\n`,
       );
       terminal.out(listOf(sidecars, terminal));
       return EXIT.problems;
     case 'unknown':
       terminal.err(
         sidecars.length === 0
-          ? `flyball forget: no replica knows a sidecar ${sidecar}: it holds nothing, or the name is another one; flyball top --control URL lists disconnected sidecars\n`
-          : `flyball forget: no sidecar ${sidecar} has the instance ${instance}; these are known\n`,
+          ? `flyball forget: sidecar ${sidecar} not found on any replica: it has nothing to release, or the name is wrong; flyball top --control URL lists disconnected sidecars\n`
+          : `flyball forget: instance ${instance} of sidecar ${sidecar} not found; known instances:\n`,
       );
       terminal.out(sidecars.length === 0 ? '' : listOf(sidecars, terminal));
       return EXIT.problems;

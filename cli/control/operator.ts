@@ -17,16 +17,13 @@ const TABLE = { ...OPERATOR_SETTINGS, ...INJECTION_SETTINGS, ...API_SETTINGS, ..
 /** The `operator` command, which runs in a pod that the chart creates. */
 export const operator: Command<typeof TABLE> = {
   name: 'operator',
-  summary: 'the control plane of a Kubernetes cluster: `helm install` runs it',
+  summary: 'run the control plane in Kubernetes (started by the Helm chart)',
   group: 'operate',
   usage: ['operator --etcd URL[,URL] --sidecar-image IMAGE --sidecar-control URL [settings]'],
   description:
-    'Starts a replica of the control plane in a pod. As flyball control, with the policies that `kubectl apply` brings, and the\n' +
-    'pods of the cluster as its sidecars: it injects them, identifies them by their service accounts, and reports in the status\n' +
-    'of each policy whether it is enforced. The chart in helm/flyball gives it all of its settings. With --kubeconfig it runs\n' +
-    'outside the cluster: docs/kubernetes/install.md#an-operator-outside-the-cluster.',
+    'Starts a control plane replica in a pod. It works like flyball control, but reads policies from Kubernetes resources. It\n' + 'also injects sidecars into pods, authenticates them by service account, and reports in the status of each policy\n' + 'whether it is enforced. The chart in helm/flyball provides all settings. With --kubeconfig, the operator runs\n' + 'outside the cluster: docs/kubernetes/install.md#an-operator-outside-the-cluster.',
   examples: [
-    ['helm install flyball helm/flyball --namespace flyball --create-namespace --wait', 'the way to run it'],
+    ['helm install flyball helm/flyball --namespace flyball --create-namespace --wait', 'runs this command'],
   ],
   table: TABLE,
   commonFlags: ['--etcd', '--sidecar-image', '--sidecar-control', '--namespace', '--kubeconfig'],
@@ -40,7 +37,7 @@ export const operator: Command<typeof TABLE> = {
       await running.close();
       return EXIT.ok;
     } catch (error) {
-      const message = error instanceof Error ? error.message : 'could not start';
+      const message = error instanceof Error ? error.message : 'failed to start';
       terminal.err(`flyball operator: ${message}\n`, 'error');
       return error instanceof Problem && error.code === 'INVALID' ? EXIT.usage : EXIT.failed;
     }
@@ -49,7 +46,7 @@ export const operator: Command<typeof TABLE> = {
 
 async function start({ settings, given }: Invocation<typeof TABLE>) {
   const address = toEtcdAddress(settings);
-  if (address === undefined) throw new Problem('INVALID', 'missing address of etcd: give --etcd URL');
+  if (address === undefined) throw new Problem('INVALID', 'missing etcd address: pass --etcd URL');
   // Fail early: a replica with invalid sidecar settings, such as prices, must not replace a running one.
   parseClusterSettings(settings.sidecarSettings ?? '');
   const injection = toInjectionSettings(settings, PROVIDERS);

@@ -50,17 +50,17 @@ export type ReadCluster = HelmTarget & NonNullable<InstallSnapshot['found']>;
 
 const tooOld: Check<InstallSnapshot> = {
   name: 'kubernetes-old',
-  title: `Kubernetes is older than 1.${MIN_MINOR}: helm does not install the chart.`,
+  title: `Kubernetes is older than 1.${MIN_MINOR}: Helm refuses to install the chart.`,
   severity: 'mistake',
   find: ({ version }) =>
     Number(/^v1\.(\d+)/.exec(version)?.[1]) < MIN_MINOR
-      ? [{ where: 'cluster', problem: `it runs ${version}`, fix: `upgrade it to 1.${MIN_MINOR} or later` }]
+      ? [{ where: 'cluster', problem: `the Kubernetes version is ${version}`, fix: `upgrade Kubernetes to 1.${MIN_MINOR} or later` }]
       : [],
 };
 
 const rights: Check<InstallSnapshot> = {
   name: 'rights-missing',
-  title: 'You lack the rights to create all resources of the chart. The checks below are then skipped.',
+  title: "You lack permission to create some of the chart's resources. The checks below are then skipped.",
   severity: 'mistake',
   find: ({ user, missingRights }) =>
     missingRights.length === 0
@@ -68,8 +68,8 @@ const rights: Check<InstallSnapshot> = {
       : [
           {
             where: `user ${user}`,
-            problem: `it may not ${missingRights.join(', ')}`,
-            note: 'an administrator installs, or runs the fix and deletes the binding afterwards',
+            problem: `missing permission to ${missingRights.join(', ')}`,
+            note: 'ask an administrator to install Flyball, or to run the fix and delete the binding afterwards',
             fix: `kubectl create clusterrolebinding flyball-installer --clusterrole=cluster-admin --user=${quoted(user)}`,
           },
         ],
@@ -77,12 +77,12 @@ const rights: Check<InstallSnapshot> = {
 
 const installed: Check<ReadCluster> = {
   name: 'already-installed',
-  title: 'The cluster has an installation, perhaps one that failed. It takes only one.',
+  title: 'Flyball is already installed, possibly by a failed release. A cluster supports only one installation.',
   severity: 'mistake',
   find: (cluster) =>
     operatorsIn(cluster).map((operator) => ({
       where: `deployment ${operator.metadata.namespace}/${operator.metadata.name}`,
-      problem: 'Flyball is installed already',
+      problem: 'Flyball is already installed',
       note: 'if it is in use, upgrade it instead: docs/kubernetes/production.md#upgrade',
       fix: `helm uninstall ${releaseOf(operator)} -n ${operator.metadata.namespace}`,
     })),
@@ -91,7 +91,7 @@ const installed: Check<ReadCluster> = {
 const leftover: Check<ReadCluster> = {
   name: 'leftover',
   title:
-    'A CustomResourceDefinition, role, webhook or admission policy is left from another release: helm does not take it over.',
+    'A CustomResourceDefinition, role, webhook or admission policy is left over from another release: Helm will not adopt it.',
   severity: 'mistake',
   find: (cluster) =>
     operatorsIn(cluster).length > 0 ? [] : cluster.resources.flatMap((each) => findLeftover(each, cluster)),
@@ -106,7 +106,7 @@ const ending: Check<ReadCluster> = {
       .filter(({ metadata }) => metadata.name === cluster.namespace && metadata.deletionTimestamp)
       .map(({ metadata: { name } }) => ({
         where: `namespace ${name}`,
-        problem: 'it is being deleted',
+        problem: 'the namespace is being deleted',
         fix: `kubectl wait --for=delete namespace/${name} --timeout=5m`,
       })),
 };
@@ -115,7 +115,7 @@ const DEFAULT_CLASS = 'storageclass.kubernetes.io/is-default-class';
 
 const noStorage: Check<ReadCluster> = {
   name: 'no-default-storage',
-  title: 'There is no default StorageClass, and no free volume without a class: etcd waits for ever.',
+  title: 'There is no default StorageClass, and no available volume without a class: etcd stays Pending.',
   severity: 'mistake',
   find: (cluster) => {
     const classes = ofKind(cluster, 'StorageClass');
@@ -130,8 +130,8 @@ const noStorage: Check<ReadCluster> = {
     return [
       {
         where: 'cluster',
-        problem: `no StorageClass is the default (it has ${names})`,
-        note: 'the fix is for the whole cluster; for Flyball alone, install with --set etcd.persistence.storageClassName=CLASS',
+        problem: `there is no default StorageClass (available: ${names})`,
+        note: 'the fix affects the whole cluster; to affect only Flyball, install with --set etcd.persistence.storageClassName=CLASS',
         fix: `kubectl annotate --overwrite storageclass CLASS ${DEFAULT_CLASS}=true`,
       },
     ];
@@ -141,7 +141,7 @@ const noStorage: Check<ReadCluster> = {
 const denied: Check<ReadCluster> = {
   name: 'pods-denied',
   title:
-    'The API server denies a pod like those of Flyball in the namespace: a LimitRange, Pod Security, or an admission policy.',
+    "A LimitRange, Pod Security or an admission policy would reject Flyball's pods in the namespace.",
   severity: 'mistake',
   find: ({ namespace, podDenial, limitRanges }) => {
     if (podDenial === undefined) return [];
@@ -150,7 +150,7 @@ const denied: Check<ReadCluster> = {
       {
         where: `namespace ${namespace}`,
         problem: `a dry run of a pod was denied: ${podDenial}`,
-        note: 'or install with values that meet the rule, such as resources or podLabels',
+        note: 'alternatively, install with chart values that satisfy the rule, such as resources or podLabels',
         fix: isOfLimitRange
           ? `kubectl edit limitrange -n ${namespace}`
           : 'ask the owner of the rule for an exception',
@@ -161,20 +161,20 @@ const denied: Check<ReadCluster> = {
 
 const volumeLeft: Check<ReadCluster> = {
   name: 'volume-left',
-  title: 'A volume of an earlier etcd exists: the new etcd continues with its budgets and its record.',
+  title: 'A volume from an earlier etcd exists: the new etcd reuses its budget usage and audit record.',
   severity: 'risk',
   find: (cluster) =>
     (operatorsIn(cluster).length > 0 ? [] : ownClaims(cluster)).map(({ metadata: { name, namespace } }) => ({
       where: `pvc ${namespace}/${name}`,
-      problem: 'the new etcd would go on with its data, and must have as many members as the old one',
-      note: 'run the fix only to begin empty: the use of budgets and the record of changes are lost',
+      problem: 'the new etcd would reuse the data on this volume, and must have as many members as the old one',
+      note: 'run the fix only to start with no data: it deletes budget usage and the audit record',
       fix: `kubectl delete pvc ${name} -n ${namespace}`,
     })),
 };
 
 const fenced: Check<ReadCluster> = {
   name: 'traffic-restricted',
-  title: 'The namespace has a NetworkPolicy: operators may not reach etcd and the API server.',
+  title: 'The namespace has a NetworkPolicy: operators may be unable to reach etcd and the API server.',
   severity: 'risk',
   find: ({ networkPolicies }) =>
     networkPolicies
@@ -182,7 +182,7 @@ const fenced: Check<ReadCluster> = {
       .slice(0, 1)
       .map(({ metadata: { name, namespace } }) => ({
         where: `networkpolicy ${namespace}/${name}`,
-        problem: 'it may block the control plane',
+        problem: 'this policy may block control plane traffic',
         fix: 'install with --set networkPolicy.enabled=true',
       })),
 };
@@ -220,7 +220,7 @@ function findLeftover(resource: FoundResource, { release, namespace }: HelmTarge
   const where = `${kind.toLowerCase()} ${metadata.name}`;
   if (!clusterNamesOf(release)[kind]?.includes(metadata.name))
     return kind === 'MutatingWebhookConfiguration' && isOurs(resource as WebhookConfiguration)
-      ? [{ where, problem: 'it calls operators that are gone', fix: `kubectl delete ${where}` }]
+      ? [{ where, problem: 'the webhook calls operators that no longer exist', fix: `kubectl delete ${where}` }]
       : [];
   // Mirrors Helm's `checkOwnership` in pkg/action/validate.go.
   const owner = { 'meta.helm.sh/release-name': release, 'meta.helm.sh/release-namespace': namespace };
@@ -233,8 +233,8 @@ function findLeftover(resource: FoundResource, { release, namespace }: HelmTarge
   return [
     {
       where,
-      problem: `it does not belong to the release ${release} in ${namespace}`,
-      note: 'the fix hands it to the new release, and deletes nothing',
+      problem: `the resource does not belong to the release ${release} in ${namespace}`,
+      note: 'the fix transfers the resource to the new release, and deletes nothing',
       fix: `kubectl annotate --overwrite ${where} ${annotations} && kubectl label --overwrite ${where} app.kubernetes.io/managed-by=Helm`,
     },
   ];

@@ -17,40 +17,40 @@ const FIRST_CALL_MS = 600_000;
 
 const past: Check = {
   name: 'calls-past-sidecar',
-  title: 'Pods connect to an upstream without their sidecar: no limit counts these calls.',
+  title: 'Pods bypass their sidecar and connect directly to an upstream: no limit counts these calls.',
   severity: 'mistake',
   find: (cluster) =>
     findPods(cluster, (traffic) => traffic.past).map(({ where, pods, seen, orCapture }) => ({
       where,
-      problem: `calls of ${pods} go past the sidecar, to ${seen.upstream} at ${seen.address}`,
+      problem: `calls from ${pods} bypass the sidecar and go directly to ${seen.upstream} at ${seen.address}`,
       fix: toFix(seen, orCapture),
     })),
 };
 
 const mayGoPast: Check = {
   name: 'calls-may-go-past',
-  title: 'Pods connect without their sidecar to the address of an upstream, which other sites may share.',
+  title: "Pods connect directly to an upstream's address, which other sites may share.",
   severity: 'risk',
   find: (cluster) =>
     findPods(cluster, (traffic) => (traffic.past ? undefined : traffic.mayGoPast)).map(
       ({ where, pods, seen, orCapture }) => ({
         where,
-        problem: `calls of ${pods} may go past the sidecar: ${seen.address} is an address of ${seen.upstream}, and perhaps of other sites`,
-        fix: `if it is ${seen.upstream}, ${toFix(seen, orCapture)}`,
+        problem: `calls from ${pods} may bypass the sidecar: ${seen.address} is an address of ${seen.upstream}, but other sites may share it`,
+        fix: `if the calls go to ${seen.upstream}, ${toFix(seen, orCapture)}`,
       }),
     ),
 };
 
 const unused: Check = {
   name: 'sidecar-never-called',
-  title: 'Pods have run for ten minutes or more, and never called through their sidecar.',
+  title: 'Pods have been running for at least ten minutes without any calls through their sidecar.',
   severity: 'risk',
   find: (cluster) =>
     findPods(cluster, (traffic) => toUnusedMs(traffic, cluster.wallMs)).map(
       ({ where, pods, seen, orCapture }) => ({
         where,
-        problem: `${pods} never called through the sidecar, in ${toDuration(seen)}`,
-        fix: `if it calls models, let it take its base URL from ${BASE_URLS}${orCapture}: docs/kubernetes/security.md#fix-a-bypass`,
+        problem: `${pods} made no calls through the sidecar in ${toDuration(seen)}`,
+        fix: `if the workload calls models, configure it to read its base URL from ${BASE_URLS}${orCapture}: docs/kubernetes/security.md#fix-a-bypass`,
       }),
     ),
 };
@@ -64,7 +64,7 @@ const BASE_URLS = standardProviders(PROVIDERS)
 function toFix({ upstream }: Sighting, orCapture: string): string {
   const variable = PROVIDERS.find(({ name }) => name === upstream)?.baseUrlVariables[0];
   const base = variable ?? `FLYBALL_URL, followed by /upstream/${upstream}`;
-  return `let the agent take its base URL from ${base}${orCapture}: docs/kubernetes/security.md#fix-a-bypass`;
+  return `configure the agent to read its base URL from ${base}${orCapture}: docs/kubernetes/security.md#fix-a-bypass`;
 }
 
 /** Returns a clause suggesting the next broader capture mode, or '' if the pod already uses the broadest. */
@@ -73,7 +73,7 @@ function describeCapture({ spec }: PodResource): string {
   const mode = sidecar?.env?.find(({ name }) => name === SIDECAR_SETTINGS.podCapture.env)?.value;
   if (mode === 'all') return '';
   const next = mode === 'hooks' ? 'all' : 'hooks (for Node and Python) or all';
-  return `, or set the annotation ${POD_KEYS.capture.key} of its pods to ${next}`;
+  return `, or set the pod annotation ${POD_KEYS.capture.key} to ${next}`;
 }
 
 /**

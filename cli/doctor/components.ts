@@ -155,7 +155,7 @@ export function orNetworkPolicy(
 ): string {
   const found = networkPolicies.find(({ metadata }) => namespaces.includes(metadata.namespace));
   if (found === undefined) return '';
-  return `; a NetworkPolicy in ${found.metadata.namespace} may block it: docs/kubernetes/install.md#networkpolicies`;
+  return `; a NetworkPolicy in ${found.metadata.namespace} may be blocking traffic: docs/kubernetes/install.md#networkpolicies`;
 }
 
 /** Formats a pod count, such as `1 pod` or `3 pods`. */

@@ -20,7 +20,7 @@ const missing: Check = {
   find: (cluster) =>
     POLICY_KINDS.filter((kind) => schemaOf(cluster, kind) === undefined).map((kind) => ({
       where: `crd ${POLICY_PLURALS[kind]}.flyball.dev`,
-      problem: 'it is not there',
+      problem: 'the CRD is not installed',
       // Helm does not adopt a definition that another tool created.
       fix: operatorsOf(cluster).length === 0 ? INSTALL : APPLY,
     })),
@@ -39,7 +39,7 @@ type UnknownField = {
 const old: Check = {
   name: 'crd-old',
   title:
-    'A CustomResourceDefinition is older than Flyball: newer fields of policies are rejected or dropped.',
+    'A CustomResourceDefinition is older than Flyball: newer policy fields are rejected or dropped.',
   severity: 'mistake',
   find: (cluster) =>
     POLICY_KINDS.flatMap((kind) => {
@@ -51,7 +51,7 @@ const old: Check = {
       return [
         {
           where: `crd ${POLICY_PLURALS[kind]}.flyball.dev`,
-          problem: `it is older than this version: it does not know ${abbreviateList(lacking, 1)}`,
+          problem: `the CRD is older than this version of Flyball: it lacks ${abbreviateList(lacking, 1)}`,
           fix: APPLY,
         },
       ];
@@ -62,7 +62,7 @@ const APPLIED = 'kubectl.kubernetes.io/last-applied-configuration';
 
 const dropped: Check = {
   name: 'field-dropped',
-  title: 'A policy was applied with a field that the API server does not know, and dropped.',
+  title: 'A policy was applied with an unknown field, which the API server dropped.',
   severity: 'mistake',
   find: (cluster) =>
     cluster.policies.flatMap((policy) => {
@@ -73,9 +73,9 @@ const dropped: Check = {
         const nearest = didYouMean(name, known);
         return {
           where: whereOf(policy),
-          problem: `it was applied with ${path}, which means nothing and was dropped`,
+          problem: `the policy was applied with the unknown field ${path}, which was dropped`,
           note:
-            nearest === undefined ? 'take it out of its file first' : `write ${nearest} in its file first`,
+            nearest === undefined ? 'first remove the field from the manifest' : `first rename the field to ${nearest} in the manifest`,
           fix: 'kubectl apply -f FILE',
         };
       });

@@ -14,7 +14,7 @@ const GUIDE = 'docs/guides/teams-and-clusters.md#one-budget-over-several-cluster
 const unreachable: Check = {
   name: 'hub-unreachable',
   title:
-    'An operator cannot draw from the hub: calls under budgets with scope AllClusters are denied once the chunk is spent.',
+    'An operator cannot lease from the hub: calls under budgets with scope AllClusters are denied once the leased chunk is spent.',
   severity: 'mistake',
   find: ({ replicas }) => {
     const failing = replicas.flatMap(({ pod, control }) =>
@@ -25,9 +25,9 @@ const unreachable: Check = {
     return [
       {
         where: `hub ${longest.url}`,
-        problem: `${failing.map(({ pod }) => pod).join(', ')} failed to draw from it for ${toDuration(longest.durationMs)}: ${longest.problem}`,
-        note: 'calls under budgets with scope AllClusters pass only until this cluster has spent its chunk',
-        fix: 'restore the link: see docs/help/runbook.md#flyballhubunreachable',
+        problem: `${failing.map(({ pod }) => pod).join(', ')} failed to lease from the hub for ${toDuration(longest.durationMs)}: ${longest.problem}`,
+        note: 'calls under budgets with scope AllClusters are allowed only until this cluster has spent its leased chunk',
+        fix: 'restore the connection to the hub: see docs/help/runbook.md#flyballhubunreachable',
       },
     ];
   },
@@ -42,7 +42,7 @@ const missing: Check = {
       .filter(({ status }) => conditionOf(mapOf(status), 'Enforced').reason === 'HubMissing')
       .map((policy) => ({
         where: whereOf(policy),
-        problem: 'it has a budget with scope AllClusters, but hub.url is not set',
+        problem: 'the policy has a budget with scope AllClusters, but hub.url is not set',
         note: `remove the scope, or connect a hub: ${GUIDE}`,
         fix: `kubectl edit ${wordsOf(policy)}`,
       })),
@@ -51,7 +51,7 @@ const missing: Check = {
 /** The only check that applies to a cluster which runs a hub and no operator. */
 export const HUB_NOT_READY: Check = {
   name: 'hub-not-ready',
-  title: 'A hub in this cluster is not ready: no cluster can draw from it.',
+  title: 'A hub in this cluster is not ready: no cluster can lease budget from it.',
   severity: 'mistake',
   find: (cluster) =>
     hubsOf(cluster)

@@ -25,14 +25,14 @@ import type { PodResource } from './resources.ts';
 
 const LABEL = POD_KEYS.injectLabel.key;
 
-const REPLACES_PODS = 'only new pods get a sidecar, so the fix ends these; a Job counts that as a failure';
+const REPLACES_PODS = 'only new pods get a sidecar, so the fix terminates the existing pods; a Job counts that as a failure';
 
 /** The maximum edit distance at which a label key is considered a typo of ours. */
 const MAX_EDITS = 4;
 
 const misspelt: Check = {
   name: 'label-misspelt',
-  title: `A label is almost \`${LABEL}=enabled\`: its pods get no sidecar.`,
+  title: `A label looks like a misspelling of \`${LABEL}=enabled\`: pods in the namespace get no sidecar.`,
   severity: 'mistake',
   find: ({ namespaces }) =>
     namespaces.flatMap(({ metadata: { name, labels = {} } }) => {
@@ -41,7 +41,7 @@ const misspelt: Check = {
       return [
         {
           where: `namespace ${name}`,
-          problem: `its label ${wrong}=${labels[wrong]} means nothing`,
+          problem: `the label ${wrong}=${labels[wrong]} has no effect`,
           fix: `kubectl label namespace ${name} ${wrong === LABEL ? '--overwrite' : `${wrong}-`} ${LABEL}=enabled`,
         },
       ];
@@ -65,7 +65,7 @@ const notLabelled: Check = {
       const here = pods.filter(({ metadata }) => metadata.namespace === namespace);
       return {
         where: `namespace ${namespace}`,
-        problem: `policies select ${countPods(here)} here without a sidecar, and the namespace has no label ${LABEL}`,
+        problem: `policies select ${countPods(here)} without a sidecar, and the namespace has no ${LABEL} label`,
         note: REPLACES_PODS,
         fix: `kubectl label namespace ${namespace} ${LABEL}=enabled && ${byWorkload(here).map(restartOf).join(' && ')}`,
       };
@@ -75,13 +75,13 @@ const notLabelled: Check = {
 
 const olderThanLabel: Check = {
   name: 'pods-not-restarted',
-  title: 'Pods started before their namespace was labelled, or while no operator ran: they have no sidecar.',
+  title: 'Pods started before their namespace was labelled, or while no operator was running: they have no sidecar.',
   severity: 'mistake',
   find: (cluster) =>
     byWorkload(ungoverned(cluster).filter((pod) => decide(cluster, pod).kind === 'injected')).map(
       (group) => ({
         where: `${group.workload} in ${group.namespace}`,
-        problem: `${countPods(group.pods)} started without the sidecar that the namespace or the pod asks for`,
+        problem: `${countPods(group.pods)} started without a sidecar, although injection is enabled for the namespace or pod`,
         note: `${REPLACES_PODS}${orNetworkPolicy(cluster, operatorsOf(cluster)[0]?.metadata.namespace)}`,
         fix: restartOf(group),
       }),
@@ -91,7 +91,7 @@ const olderThanLabel: Check = {
 const skipped: Check = {
   name: 'pods-skipped',
   title:
-    'Pods ask for a sidecar and cannot have one: with `hostNetwork`, or an annotation that is not valid.',
+    'Sidecar injection is enabled but not possible: pods use `hostNetwork`, or have an invalid annotation.',
   severity: 'mistake',
   find: (cluster) =>
     byWorkload(ungoverned(cluster)).flatMap((group) => {
@@ -104,8 +104,8 @@ const skipped: Check = {
       return [
         {
           where: `${group.workload} in ${group.namespace}`,
-          problem: `${countPods(group.pods)} can have no sidecar: ${reason}`,
-          note: `change that, or give the pods the label ${LABEL}=disabled`,
+          problem: `cannot inject a sidecar into ${countPods(group.pods)}: ${reason}`,
+          note: `correct the pod template, or label the pods ${LABEL}=disabled`,
           fix: `kubectl edit ${group.workload} -n ${group.namespace}`,
         },
       ];
@@ -114,36 +114,36 @@ const skipped: Check = {
 
 const past: Check = {
   name: 'calls-ungoverned',
-  title: 'Pods have a sidecar, and some of their calls go past it: where they went before cannot be known.',
+  title: 'Pods have a sidecar, but some of their calls bypass it because the original destination cannot be determined.',
   severity: 'mistake',
   find: (cluster) =>
     byWorkload(
       livePods(cluster).filter(({ metadata }) => metadata.annotations?.[UNGOVERNED] !== undefined),
     ).map((group) => ({
       where: `${group.workload} in ${group.namespace}`,
-      problem: `calls of ${countPods(group.pods)} go past the sidecar: ${group.pods[0].metadata.annotations?.[UNGOVERNED]}`,
+      problem: `calls from ${countPods(group.pods)} bypass the sidecar: ${group.pods[0].metadata.annotations?.[UNGOVERNED]}`,
       fix: `kubectl edit ${group.workload} -n ${group.namespace}`,
     })),
 };
 
 const agentsOptedOut: Check = {
   name: 'agents-opted-out',
-  title: "A policy selects pods that have a provider's variable and opted out: nothing limits their calls.",
+  title: "A policy selects pods that set a provider's environment variable but opted out of injection: their calls are not limited.",
   severity: 'mistake',
   find: (cluster) =>
-    byWorkload(optedOut(cluster, isAgent)).map((group) => toOptIn(group, "with a provider's variable")),
+    byWorkload(optedOut(cluster, isAgent)).map((group) => toOptIn(group, "with a provider's environment variable")),
 };
 
 const unknownOptedOut: Check = {
   name: 'pods-opted-out',
-  title: 'A policy selects pods that opted out and may be agents: their `envFrom` may hold a key.',
+  title: 'A policy selects pods that opted out of injection and may be agents: their `envFrom` may contain an API key.',
   severity: 'risk',
   find: (cluster) =>
     byWorkload(
       optedOut(cluster, (pod) => !isAgent(pod)).filter(({ spec }) =>
         spec.containers.some(({ envFrom }) => (envFrom ?? []).length > 0),
       ),
-    ).map((group) => toOptIn(group, "whose envFrom may hold a provider's key")),
+    ).map((group) => toOptIn(group, "whose envFrom may contain a provider's API key")),
 };
 
 export const INJECTION_CHECKS: readonly Check[] = [
@@ -162,7 +162,7 @@ function toOptIn(group: PodGroup, evidence: string): CheckFinding {
   return {
     where: `${group.workload} in ${group.namespace}`,
     problem: `policies select ${countPods(group.pods)} ${evidence} that opted out of the sidecar`,
-    note: 'the fix replaces the pods; to exempt them, exclude them in the selectors of the policies; a namespace with the label flyball.dev/enforce=true rejects such pods',
+    note: 'the fix replaces the pods; to exempt them instead, exclude them from the policy selectors; a namespace with the label flyball.dev/enforce=true rejects such pods',
     fix: optInCommandOf(group),
   };
 }

@@ -31,7 +31,7 @@ export const CHART_NEEDS: Readonly<Record<string, string>> = {
 
 const tooSmall: Check<Quotas> = {
   name: 'quota-too-small',
-  title: 'A ResourceQuota of the namespace has no room for two operators and etcd.',
+  title: 'A ResourceQuota in the namespace is too small for two operators and etcd.',
   severity: 'mistake',
   find: ({ quotas }) =>
     quotas.filter(countsOurPods).flatMap(({ metadata: { name, namespace }, spec, status }) => {
@@ -49,7 +49,7 @@ const tooSmall: Check<Quotas> = {
         {
           where: `resourcequota ${namespace}/${name}`,
           problem: `Flyball needs ${short.map(({ says }) => says).join(', ')}`,
-          note: 'an upgrade needs room for one more operator',
+          note: 'an upgrade needs quota for one additional operator',
           fix: `kubectl patch resourcequota ${name} -n ${namespace} -p '${JSON.stringify(patch)}'`,
         },
       ];
@@ -58,7 +58,7 @@ const tooSmall: Check<Quotas> = {
 
 const cpuLimit: Check<Quotas> = {
   name: 'quota-demands-cpu-limit',
-  title: 'A ResourceQuota of the namespace demands `limits.cpu`, which operators and etcd do not have.',
+  title: 'A ResourceQuota in the namespace requires `limits.cpu`, which the operators and etcd do not set.',
   severity: 'mistake',
   find: ({ quotas, limitRanges }) => {
     const hasDefault = limitRanges.some(({ spec }) =>
@@ -76,8 +76,8 @@ const cpuLimit: Check<Quotas> = {
     return [
       {
         where: `resourcequota ${namespace}/${name}`,
-        problem: 'it demands limits.cpu of every container',
-        note: 'the fix is for the whole namespace; for Flyball alone, install with --set resources.limits.cpu=1,etcd.resources.limits.cpu=1',
+        problem: 'the quota requires every container to set limits.cpu',
+        note: 'the fix affects the whole namespace; to affect only Flyball, install with --set resources.limits.cpu=1,etcd.resources.limits.cpu=1',
         fix: `echo '${JSON.stringify(range)}' | kubectl create -n ${namespace} -f -`,
       },
     ];

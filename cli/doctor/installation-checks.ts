@@ -20,7 +20,7 @@ const BEFORE_INSTALL =
 
 const missing: Check = {
   name: 'not-installed',
-  title: 'There is no operator.',
+  title: 'No operator is installed.',
   severity: 'mistake',
   find: (cluster) =>
     operatorsOf(cluster).length > 0
@@ -30,15 +30,15 @@ const missing: Check = {
 
 const twice: Check = {
   name: 'installed-twice',
-  title: 'There are two installations: each counts separately, so agents can use a limit twice.',
+  title: 'Flyball is installed twice: each installation counts usage separately, so agents can use twice the limit.',
   severity: 'mistake',
   find: (cluster) =>
     operatorsOf(cluster)
       .slice(1)
       .map((operator) => ({
         where: `deployment ${nameOf(operator)}`,
-        problem: `there is another installation beside ${nameOf(operatorsOf(cluster)[0])}`,
-        note: 'this is the newer one; start the pods again whose sidecars follow it',
+        problem: `this is a second installation, in addition to ${nameOf(operatorsOf(cluster)[0])}`,
+        note: 'this is the newer installation; restart the pods whose sidecars connect to it',
         fix: `helm uninstall ${releaseOf(operator)} -n ${operator.metadata.namespace}`,
       })),
 };
@@ -65,16 +65,16 @@ export function whyDown(
   const replicas = component === 'hub' ? 1 : 2;
   if (deployment.spec.replicas === 0)
     return {
-      problem: 'it has no pod',
+      problem: 'the deployment has no pods',
       fix: `kubectl scale deployment/${name} -n ${namespace} --replicas=${replicas}`,
     };
   const denied = deployment.status?.conditions?.find(({ type }) => type === 'ReplicaFailure');
-  const problem = pods.length === 0 ? 'it has no pod' : `none of its ${pods.length} pods is ready`;
+  const problem = pods.length === 0 ? 'the deployment has no pods' : `0 of ${pods.length} pods are ready`;
   if (pods.some(({ status }) => status?.phase === 'Running'))
-    return { problem, note: 'their log says why', fix: logsOf(deployment, component) };
+    return { problem, note: 'check the pod logs for the cause', fix: logsOf(deployment, component) };
   return {
     problem: denied === undefined ? problem : `${problem}: ${denied.message}`,
-    note: 'the events say why',
+    note: 'check the events for the cause',
     fix: warningsIn(namespace),
   };
 }
@@ -88,14 +88,14 @@ const alone: Check = {
       .filter(({ spec }) => spec.replicas === 1)
       .map((operator) => ({
         where: `deployment ${nameOf(operator)}`,
-        problem: 'it has one replica',
+        problem: 'the deployment has only one replica',
         fix: helmUpgrade(operator, 'replicas=2'),
       })),
 };
 
 const etcdUnwell: Check = {
   name: 'etcd-unwell',
-  title: 'etcd is full, or does not answer: policies and budgets cannot be written.',
+  title: 'etcd is full or not responding: policies and budgets cannot be written.',
   severity: 'mistake',
   find: (cluster) => {
     const waiting = cluster.pods.filter((pod) => isPart(pod, 'etcd')).flatMap(findUnscheduled);
@@ -117,7 +117,7 @@ const etcdForeign: Check = {
         .map(({ control }) => control?.storeProblem)
         .find((each) => each !== undefined);
       if (problem === undefined) return [];
-      const note = 'the fix starts without data, below a NAME that no other installation has';
+      const note = 'the fix starts with no data; choose a NAME that no other installation uses';
       const fix = helmUpgrade(operator, 'etcd.prefix=/NAME/');
       return [{ where: `deployment ${nameOf(operator)}`, problem, note, fix }];
     }),
@@ -125,27 +125,27 @@ const etcdForeign: Check = {
 
 const FULL: CheckFinding = {
   where: 'etcd',
-  problem: 'it is full and takes no writes (alarm NOSPACE)',
-  note: 'etcdctl needs its address and certificates; if it stays full, see docs/help/runbook.md#when-etcd-is-full',
+  problem: 'etcd is full and rejects writes (alarm NOSPACE)',
+  note: 'etcdctl needs the etcd address and certificates; if etcd stays full, see docs/help/runbook.md#when-etcd-is-full',
   fix: 'etcdctl defrag --cluster && etcdctl alarm disarm',
 };
 
 /** Explains why the store is unavailable to an operator. `asking` is the NAMESPACE/NAME of the operator's pod. */
 function whyUnavailable(cluster: ClusterSnapshot, asking: string): Omit<CheckFinding, 'where'> {
   const isHere = ({ metadata }: WorkloadResource): boolean => asking.startsWith(`${metadata.namespace}/`);
-  const problem = `it does not answer ${asking}`;
+  const problem = `etcd is not responding to ${asking}`;
   const [namespace, pod] = asking.split('/');
   const etcd = cluster.statefulSets.find((each) => isPart(each, 'etcd') && isHere(each));
   const operator = operatorsOf(cluster).find(isHere);
   const members = (operator && variableOf(operator, 'FLYBALL_ETCD'))?.split(',').length ?? 1;
   if (etcd !== undefined && (etcd.spec.replicas ?? 1) < members)
     return {
-      problem: `${problem}, and is scaled to ${etcd.spec.replicas} of ${members}`,
+      problem: `${problem}, and is scaled to ${etcd.spec.replicas} of ${members} members`,
       fix: `kubectl scale statefulset/${etcd.metadata.name} -n ${namespace} --replicas=${members}`,
     };
   return {
     problem,
-    note: `the log says why${orNetworkPolicy(cluster, namespace)}`,
+    note: `check the logs for the cause${orNetworkPolicy(cluster, namespace)}`,
     fix: etcd === undefined ? `kubectl logs ${pod} -n ${namespace} --tail=20` : logsOf(etcd, 'etcd'),
   };
 }
@@ -154,13 +154,13 @@ function whyUnavailable(cluster: ClusterSnapshot, asking: string): Omit<CheckFin
 function findUnscheduled({ metadata: { name, namespace }, status }: PodResource): readonly CheckFinding[] {
   const scheduled = status?.conditions?.find(({ type }) => type === 'PodScheduled');
   if (scheduled?.status !== 'False') return [];
-  const found = { where: `pod ${namespace}/${name}`, problem: `it does not start: ${scheduled.message}` };
+  const found = { where: `pod ${namespace}/${name}`, problem: `the pod cannot be scheduled: ${scheduled.message}` };
   if (!/unbound.*PersistentVolumeClaims/.test(scheduled.message ?? ''))
-    return [{ ...found, note: 'the events say more', fix: warningsIn(namespace) }];
+    return [{ ...found, note: 'check the events for details', fix: warningsIn(namespace) }];
   return [
     {
       ...found,
-      note: 'without a default StorageClass, name one of kubectl get storageclass; a claim that has one cannot be given another',
+      note: "if there is no default StorageClass, choose one from kubectl get storageclass; a claim's class cannot be changed once it is set",
       fix: `kubectl patch pvc data-${name} -n ${namespace} -p '{"spec":{"storageClassName":"CLASS"}}'`,
     },
   ];
@@ -169,7 +169,7 @@ function findUnscheduled({ metadata: { name, namespace }, status }: PodResource)
 const etcdForgets: Check = {
   name: 'etcd-forgets',
   title:
-    'etcd has no persistent volume: when its pod is deleted, budget usage and the record of changes are lost.',
+    'etcd has no persistent volume: when its pod is deleted, budget usage and the audit record are lost.',
   severity: 'risk',
   find: ({ statefulSets }) =>
     statefulSets
@@ -179,8 +179,8 @@ const etcdForgets: Check = {
       )
       .map((etcd) => ({
         where: `statefulset ${nameOf(etcd)}`,
-        problem: 'its data lies in an emptyDir',
-        note: 'the fix begins with an empty etcd: the use of budgets and the record of changes are lost, and agents must start again, unless you save before and restore after it (docs/kubernetes/production.md#backup-and-restore)',
+        problem: 'etcd stores its data in an emptyDir',
+        note: 'the fix starts with an empty etcd: budget usage and the audit record are lost, and agents must be restarted, unless you save a backup first and restore it afterwards (docs/kubernetes/production.md#backup-and-restore)',
         // A volume cannot be added to an existing StatefulSet, and running operators reject an etcd that is suddenly
         // empty. Their pods are deleted, because a rollout would hang while an old operator stays the publisher.
         fix: [
@@ -197,7 +197,7 @@ const MAX_SKEW_MS = 10_000;
 const clock: Check = {
   name: 'clock-off',
   title:
-    'The clock of a node is off: budgets there begin and end at the wrong time, and certificates are rejected.',
+    "A node's clock is skewed: budget periods on that node start and end at the wrong time, and certificates are rejected.",
   severity: 'mistake',
   find: ({ nodeLeases }) =>
     nodeLeases.flatMap(({ metadata, spec }): CheckFinding[] => {
@@ -207,8 +207,8 @@ const clock: Check = {
       return [
         {
           where: `node ${metadata.name}`,
-          problem: `its clock is ${Math.round(Math.abs(skewMs) / 1_000)} s ${skewMs > 0 ? 'ahead of' : 'behind'} that of the API server`,
-          fix: 'start a time service on that node, such as chrony',
+          problem: `the node's clock is ${Math.round(Math.abs(skewMs) / 1_000)} s ${skewMs > 0 ? 'ahead of' : 'behind'} the API server's`,
+          fix: 'run a time synchronization service, such as chrony, on the node',
         },
       ];
     }),

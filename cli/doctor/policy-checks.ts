@@ -19,7 +19,7 @@ import { whereOf, wordsOf } from './policy-words.ts';
 const notAccepted: Check = {
   name: 'policy-not-accepted',
   title:
-    'A policy is not valid, and was stored while no operator answered: the previous version stays active.',
+    'An invalid policy was stored while no operator was available to validate it: the previous version stays active.',
   severity: 'mistake',
   find: ({ policies }) =>
     policies.flatMap((resource) => {
@@ -30,7 +30,7 @@ const notAccepted: Check = {
       return [
         {
           where: whereOf(resource),
-          problem: `it is not active: ${accepted.message}`,
+          problem: `the policy is not active: ${accepted.message}`,
           fix: `kubectl edit ${wordsOf(resource)}`,
         },
       ];
@@ -54,7 +54,7 @@ const idle: Check = {
           where: whereOf(resource),
           problem: `no pod has the labels ${toSelectorText(policy.selector)}${meant}`,
           ...(typo === undefined
-            ? { note: 'start its agents, or change its selector', fix: `kubectl edit ${wordsOf(resource)}` }
+            ? { note: "start the agents, or change the policy's selector", fix: `kubectl edit ${wordsOf(resource)}` }
             : { fix: toPatch(resource, typo) }),
         };
       }),
@@ -78,22 +78,22 @@ const unmatched: Check = {
 const partitioned: Check = {
   name: 'limit-per-caller-only',
   title:
-    'A policy limits each user or session, and nothing limits all of them together: agents name them as they like.',
+    'A policy limits each user or session, but not their total: agents can choose any user or session name.',
   severity: 'risk',
   find: (cluster) =>
     selectingPolicies(cluster)
       .filter(({ policy }) => warnAboutPartitions(policy).length > 0)
       .map(({ resource }) => ({
         where: whereOf(resource),
-        problem: 'an agent that names N users or sessions can spend N times its limits',
-        note: 'add a limit with the same unit whose per has neither',
+        problem: 'an agent that uses N user or session names can spend N times the limit',
+        note: 'add a limit with the same unit whose per includes neither user nor session',
         fix: `kubectl edit ${wordsOf(resource)}`,
       })),
 };
 
 const uncoveredTools: Check = {
   name: 'tools-not-covered',
-  title: 'A rule on tools leaves out the tools inside the agent, or applies to nothing.',
+  title: "A tool rule does not cover the agent's built-in tools, or matches no tools.",
   severity: 'risk',
   find: (cluster) =>
     selectingPolicies(cluster).flatMap((selecting) => [
@@ -118,13 +118,13 @@ const unconfirmed: Check = {
       .filter(({ status }) => conditionOf(status, 'Enforced').reason !== UNINSTALLED);
     const [oldest, ...others] = findUnconfirmed(policies, nowMs);
     if (oldest === undefined) return [];
-    const more = others.length === 0 ? '' : `, and that of ${others.length} more is overdue too`;
+    const more = others.length === 0 ? '' : `, and confirmation is overdue for ${others.length} more`;
     const namespace = operatorsOf(cluster)[0]?.metadata.namespace ?? 'flyball';
     return [
       {
         where: whereOf(oldest.resource),
-        problem: `its status was last confirmed ${toDuration(nowMs - confirmedMsOf(oldest.status))} ago${more}`,
-        note: 'an operator confirms only while it reaches etcd and the API server; the log says which fails',
+        problem: `the policy status was last confirmed ${toDuration(nowMs - confirmedMsOf(oldest.status))} ago${more}`,
+        note: 'an operator must reach both etcd and the API server to confirm the status; its logs show which is failing',
         fix: `kubectl logs -l ${COMPONENT_LABEL}=operator -n ${namespace} --tail=20`,
       },
     ];
@@ -163,7 +163,7 @@ function findIdleRules(
   ].map((problem) => ({
     where: whereOf(resource),
     problem,
-    note: `name tool servers in the annotation ${key} of its pods, or change the rule; see ${TOOLS_PAGE}`,
+    note: `list tool servers in the pod annotation ${key}, or change the rule; see ${TOOLS_PAGE}`,
     fix: `kubectl edit ${wordsOf(resource)}`,
   }));
 }

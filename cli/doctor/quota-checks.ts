@@ -22,7 +22,7 @@ import type { PodResource, WorkloadResource } from './resources.ts';
 
 const rangeWithoutRoom: Check = {
   name: 'limit-range-without-room',
-  title: 'The maximum of a LimitRange leaves too little for a sidecar: the next pod of a workload is denied.',
+  title: "A LimitRange maximum is too low to fit a sidecar: the workload's next pod will be rejected.",
   severity: 'mistake',
   find: (cluster) =>
     plannedIn(cluster, cluster.limitRanges).flatMap(({ namespace, workload, noRoom }) =>
@@ -105,11 +105,11 @@ function findShortage(
   if (short.length === 0) return [];
   const { name, namespace } = quota.metadata;
   const patch = { spec: { hard: Object.fromEntries(short.map((each) => [each.name, each.needed])) } };
-  const amounts = short.map((each) => `${each.needed} of ${each.name}, and it allows ${each.hard}`);
+  const amounts = short.map((each) => `${each.needed} of ${each.name}, but the quota allows ${each.hard}`);
   return [
     {
       where: `resourcequota ${namespace}/${name}`,
-      problem: `with their sidecars its pods need ${amounts.join('; ')}`,
+      problem: `including sidecars, the pods need ${amounts.join('; ')}`,
       fix: `kubectl patch resourcequota ${name} -n ${namespace} --type merge -p '${JSON.stringify(patch)}'`,
     },
   ];

@@ -15,7 +15,7 @@ export function reportFindings(
   if (json) terminal.out(found.map((each) => `${JSON.stringify(each)}\n`).join(''));
   else printCauses(found, terminal);
   if (found.some(({ severity }) => severity === 'mistake')) return EXIT.problems;
-  terminal.err(`${checks} checks found no error\n`);
+  terminal.err(`${checks} checks found no errors\n`);
   return EXIT.ok;
 }
 
@@ -24,7 +24,7 @@ function printCauses(found: readonly Diagnosis[], terminal: Terminal): void {
   terminal.out(causes.map((each) => `${describe(each)}\n`).join(''), 'prose');
   const leftOut = found.length - causes.length;
   if (leftOut > 0)
-    terminal.err(`left out, because they follow from these: ${leftOut} more; --json lists them\n`);
+    terminal.err(`findings omitted because they are caused by those above: ${leftOut}; --json lists them\n`);
 }
 
 /** Formats a finding with the fix last, so that it is easy to copy. */

@@ -30,7 +30,7 @@ import { type ContainerStatus, type PodResource, PULL_FAILURES, type WorkloadRes
 
 const notPulled: Check = {
   name: 'image-not-pulled',
-  title: 'The image of an operator, of etcd or of sidecars cannot be pulled.',
+  title: 'The operator, etcd or sidecar image cannot be pulled.',
   severity: 'mistake',
   find: (cluster) =>
     byWorkload(livePods(cluster).filter((pod) => unpulled(pod) !== undefined)).map(
@@ -38,8 +38,8 @@ const notPulled: Check = {
         const { image = '', state } = unpulled(pods[0]) ?? {};
         return {
           where: `${workload} in ${namespace}`,
-          problem: `${countPods(pods)} cannot get the image ${image} (${state?.waiting?.reason})`,
-          note: 'correct its name, push it there, or give imagePullSecrets to the service account; the events say what the registry answers',
+          problem: `${countPods(pods)} cannot pull the image ${image} (${state?.waiting?.reason})`,
+          note: "correct the image name, push the image, or add imagePullSecrets to the service account; the events show the registry's response",
           fix: `kubectl events --for pod/${pods[0].metadata.name} -n ${namespace}`,
         };
       },
@@ -66,7 +66,7 @@ const outOfMemory: Check = {
 
 const notReady: Check = {
   name: 'sidecar-not-ready',
-  title: 'Sidecars are not ready: they crash, or have no policies yet. Their agents get no calls through.',
+  title: 'Sidecars are crashing or have not received policies yet: all calls from their agents fail.',
   severity: 'mistake',
   find: (cluster) =>
     toFindings(
@@ -79,19 +79,19 @@ const notReady: Check = {
 const notConnected: Check = {
   name: 'sidecar-not-connected',
   title:
-    'Sidecars run and are connected to no operator: they get no changes of policies, and use their fallback allowances.',
+    'Sidecars are running but not connected to an operator: they receive no policy updates, and use their fallback allowances.',
   severity: 'mistake',
   find: (cluster) =>
     toFindings(
       unconnectedPods(cluster).filter(({ status }) => status?.ready === true),
-      (pods) => `the sidecars of ${countPods(pods)} are connected to no operator`,
+      (pods) => `the sidecars of ${countPods(pods)} are not connected to an operator`,
       ({ pods }) => lookAtLog(cluster, pods[0]),
     ),
 };
 
 const hidden: Check = {
   name: 'control-plane-hidden',
-  title: "A NetworkPolicy or a pod's DNS keeps sidecars from the control plane.",
+  title: "A NetworkPolicy or a pod's DNS settings prevent sidecars from reaching the control plane.",
   severity: 'mistake',
   find: (cluster) => {
     const [installation] = operatorsOf(cluster);
@@ -118,13 +118,13 @@ const hidden: Check = {
 const missing: Check = {
   name: 'sidecar-missing',
   title:
-    'No operator has seen a sidecar for a minute or more, and it is not known to be dead: its allowances and slots stay reserved, for a day at most.',
+    'No operator has seen a sidecar for a minute or more, and it is not known to be dead: its allowances and slots stay reserved for up to a day.',
   severity: 'risk',
   find: ({ replicas }) =>
     [...longMissing(replicas.flatMap(({ control }) => control ?? []))].map(([sidecar, missingMs]) => ({
       where: `sidecar ${sidecar}`,
-      problem: `it was last seen ${toDuration(missingMs)} ago, and its part of shared limits stays set aside`,
-      note: 'run the fix only if it is dead, as when its node is off',
+      problem: `the sidecar was last seen ${toDuration(missingMs)} ago, and its part of the shared limits is still reserved`,
+      note: 'run the fix only if the sidecar is dead, for example because its node is powered off',
       fix: `kubectl flyball forget ${quoted(sidecar)}`,
     })),
 };
@@ -140,7 +140,7 @@ const outdated: Check = {
     const images = operators.map((operator) => variableOf(operator, 'FLYBALL_SIDECAR_IMAGE'));
     return toFindings(
       governedPods(cluster).filter(({ image }) => !images.includes(image)),
-      (pods) => `the sidecars of ${countPods(pods)} are not of the image ${images[0]}`,
+      (pods) => `the sidecars of ${countPods(pods)} are not running the image ${images[0]}`,
       toUpgrade,
     );
   },
@@ -148,7 +148,7 @@ const outdated: Check = {
 
 const labelsNotFollowed: Check = {
   name: 'labels-not-followed',
-  title: 'Labels have changed which policies select a pod, and its sidecar is too old to follow.',
+  title: 'A label change affects which policies select a pod, but its sidecar is too old to detect label changes.',
   severity: 'mistake',
   find: (cluster) => {
     const misselected = findMisselectedPods(cluster);
@@ -157,8 +157,8 @@ const labelsNotFollowed: Check = {
         misselected.has(`${metadata.namespace}/${metadata.name}`),
       ),
       (pods) =>
-        `the sidecars of ${countPods(pods)} still select policies by the labels from the pod's creation`,
-      (group) => ({ ...toUpgrade(group), note: 'upgrade the control plane first, if it is as old' }),
+        `the sidecars of ${countPods(pods)} still select policies by the labels that were set at pod creation`,
+      (group) => ({ ...toUpgrade(group), note: 'if the control plane is also outdated, upgrade it first' }),
     );
   },
 };
@@ -237,7 +237,7 @@ function untilReplaced(cluster: ClusterSnapshot, operator: WorkloadResource): st
 function lookAtLog(cluster: ClusterSnapshot, { metadata: { name, namespace } }: PodResource): Fix {
   const between = orNetworkPolicy(cluster, namespace, operatorsOf(cluster)[0]?.metadata.namespace);
   return {
-    note: `the log says why${between}`,
+    note: `check the logs for the cause${between}`,
     fix: `kubectl logs ${name} -n ${namespace} -c flyball --tail=20`,
   };
 }

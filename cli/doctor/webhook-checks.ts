@@ -19,7 +19,7 @@ const missing: Check = {
       .filter((operator) => configurationOf(cluster, operator) === undefined)
       .map((operator) => ({
         where: `mutatingwebhookconfiguration ${serviceOf(operator)}`,
-        problem: 'it is not there, so no pod gets a sidecar',
+        problem: 'the webhook configuration is missing, so new pods get no sidecar',
         fix: helmUpgrade(operator),
       })),
 };
@@ -27,7 +27,7 @@ const missing: Check = {
 const unreachable: Check = {
   name: 'webhook-unreachable',
   title:
-    'The Service of the webhook leads to no ready operator: new pods start without a sidecar, or not at all.',
+    "The webhook's Service has no ready operator: new pods start without a sidecar, or not at all.",
   severity: 'mistake',
   find: (cluster) =>
     cluster.webhookConfigurations.flatMap((configuration): CheckFinding[] => {
@@ -46,10 +46,10 @@ const unreachable: Check = {
       return [
         {
           where: `mutatingwebhookconfiguration ${configuration.metadata.name}`,
-          problem: `the Service ${namespace}/${name} that it calls has no ready endpoint`,
+          problem: `the webhook's Service ${namespace}/${name} has no ready endpoints`,
           ...(operator === undefined
             ? {
-                note: 'it is left from an installation that is gone',
+                note: 'the webhook is left over from a removed installation',
                 fix: `kubectl delete mutatingwebhookconfiguration ${configuration.metadata.name}`,
               }
             : { note: 'helm restores the Service and its selector', fix: helmUpgrade(operator) }),
@@ -69,7 +69,7 @@ const distrusted: Check = {
       return [
         {
           where: `pod ${pod}`,
-          problem: `the caBundle of its webhook does not match its certificate (${certificate.distrust})`,
+          problem: `the webhook's caBundle does not match the operator's certificate (${certificate.distrust})`,
           note: 'an operator writes the caBundle when it starts',
           fix: `kubectl delete pod ${nameOf(pod)}`,
         },
@@ -87,8 +87,8 @@ const ending: Check = {
       return [
         {
           where: `pod ${pod}`,
-          problem: `its certificate ends at ${new Date(certificate.endsMs).toISOString()}, and was not renewed`,
-          note: 'an operator makes a new one when it starts; read first in its log why it did not',
+          problem: `the certificate is valid only until ${new Date(certificate.endsMs).toISOString()}, and has not been renewed`,
+          note: 'an operator issues a new certificate at startup; first check its logs for why renewal failed',
           fix: `kubectl delete pod ${nameOf(pod)}`,
         },
       ];
@@ -110,7 +110,7 @@ const failsOpen: Check = {
       .map((operator) => ({
         where: `mutatingwebhookconfiguration ${serviceOf(operator)}`,
         problem:
-          'its failurePolicy is Ignore, so a pod that is created while no operator responds runs without limits',
+          'failurePolicy is Ignore, so pods created while no operator responds run without limits',
         note: 'with Fail, such a pod is not created, and its controller retries',
         fix: helmUpgrade(operator, 'webhook.failurePolicy=Fail'),
       })),

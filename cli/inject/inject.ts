@@ -36,7 +36,7 @@ const TABLE = {
     flag: '--namespace',
     parser: name(),
     default: 'default',
-    doc: 'Namespace of workloads that name none.',
+    doc: 'Namespace for workloads that do not specify one.',
   },
   namespaceLabels: SIDECAR_SETTINGS.namespaceLabels,
 } as const;
@@ -46,24 +46,18 @@ const MAX_LINE = 4_096;
 /** Prints the input workloads with sidecars injected. */
 export const inject: Command<typeof TABLE> = reportingProblems({
   name: 'inject',
-  summary: 'put the sidecar into workloads of Kubernetes',
+  summary: 'inject the sidecar into Kubernetes workloads',
   group: 'operate',
-  exitCodes: { 1: 'the file is not valid, or a workload was rejected' },
+  exitCodes: { 1: 'the file is invalid, or a workload was rejected' },
   usage: ['inject -f FILE|- --sidecar-image IMAGE --sidecar-control URL [settings]'],
   description:
-    'Reads workloads and writes them with the sidecar in their pods, as the webhook does it in a namespace with the label\n' +
-    `${POD_KEYS.injectLabel.key}=enabled. Everything else is written as it was read. A report goes to standard error.\n` +
-    '`kubectl flyball inject` does the same with the settings of the cluster.\n' +
-    'These labels and annotations of a pod configure it:\n' +
-    Object.values(POD_KEYS)
-      .map(({ key, kind, parser, doc }) => `  ${kind} ${key}: ${parser.form}\n    ${withoutLinks(doc)}`)
-      .join('\n'),
+    'Reads workloads and prints them with the sidecar injected, as the webhook does in a namespace with the label\n' + `${POD_KEYS.injectLabel.key}=enabled. Everything else is printed unchanged. A report is written to standard error.\n` + "`kubectl flyball inject` does the same with the cluster's settings.\n" + 'These pod labels and annotations configure the sidecar:\n' + Object.values(POD_KEYS) .map(({ key, kind, parser, doc }) => `  ${kind} ${key}: ${parser.form}\n    ${withoutLinks(doc)}`) .join('\n'),
   examples: [
     ['flyball inject -f agent.yaml | kubectl apply -f -', 'image and control plane from the environment'],
-    ['kubectl get deploy coder -o yaml | flyball inject -f - | kubectl apply -f -', 'what runs already'],
+    ['kubectl get deploy coder -o yaml | flyball inject -f - | kubectl apply -f -', 'a running workload'],
   ],
   table: TABLE,
-  positionals: { max: 0, hint: (word) => `For a file: -f ${word}` },
+  positionals: { max: 0, hint: (word) => `To read a file, use -f ${word}` },
   problemExitCode: EXIT.usage,
   run: async ({ settings, terminal }) => {
     const { file } = settings;
@@ -72,7 +66,7 @@ export const inject: Command<typeof TABLE> = reportingProblems({
     if (settings.image === undefined || settings.control === undefined)
       throw new Problem(
         'INVALID',
-        'give --sidecar-image and --sidecar-control, or use `kubectl flyball inject`: it takes them from the cluster',
+        'pass --sidecar-image and --sidecar-control, or use `kubectl flyball inject`, which reads them from the cluster',
       );
     const namespaceLabels = Object.fromEntries(settings.namespaceLabels ?? []);
     return injectFile(file, terminal, {
@@ -117,7 +111,7 @@ async function read(file: string): Promise<string> {
   try {
     return decodeText(await (file === '-' ? buffer(process.stdin) : readFile(file)));
   } catch (error) {
-    throw new Problem('INVALID', `the file ${file} cannot be read`, error);
+    throw new Problem('INVALID', `cannot read ${file}`, error);
   }
 }
 
@@ -136,7 +130,7 @@ function describe({ found: { resource }, injection }: InjectedPod): string[] {
     case 'injected':
       return [`${resource}: injected`, ...injection.warnings.map((each) => `${resource}: warning: ${each}`)];
     case 'skipped':
-      return [`${resource}: left as it is: ${injection.reason}`];
+      return [`${resource}: unchanged: ${injection.reason}`];
     case 'refused':
       return [`${resource}: rejected: ${injection.problem}`];
   }

@@ -16,30 +16,29 @@ import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';
 
 export const clusterAgents = clusterCommand({
   name: 'agents',
-  summary: 'every agent with its pods, owner, policies and last call',
+  summary: 'list agents with their pods, owner, policies and last call',
   group: 'observe',
   usage: ['agents [-n NAMESPACE | -A] [--json]'],
   description:
-    `Lists the agents that have pods, or have called in the last ${RECORD_DAYS} days. NONE marks those that no policy selects. A policy\n` +
-    'that begins with / is a ClusterRateLimitPolicy.',
+    `Lists agents that have pods or made calls in the last ${RECORD_DAYS} days. NONE marks agents that no policy selects. A policy\n` + 'name that begins with / is a ClusterRateLimitPolicy.',
   examples: [
     ['kubectl flyball agents -n team-a', 'the agents of one namespace'],
     [
       "kubectl flyball agents -A --json | jq '.[] | select(.podsWithoutPolicy != [])'",
-      'those that nothing limits',
+      'agents without a policy',
     ],
   ],
   table: {
-    ...namespaceFlags('By default that of the context.', 'All that you may see.'),
+    ...namespaceFlags("Defaults to the current context's namespace.", 'All namespaces that you can access.'),
     json: {
       flag: '--json',
       parser: boolean(),
       default: 'false',
-      doc: 'A JSON list, with the names of all pods and owners.',
+      doc: 'Print a JSON list, with the names of all pods and owners.',
     },
     ...KUBECTL_SETTINGS,
   },
-  positionals: { max: 0, hint: () => 'For a namespace: -n NAME' },
+  positionals: { max: 0, hint: () => 'To select a namespace, use -n NAME' },
   run: async ({ settings, terminal }) => {
     const kubectl = new Kubectl(settings);
     const namespace = settings.allNamespaces
@@ -70,7 +69,7 @@ export function agentLines(
     lastCallText(each, wallMs),
   ]);
   const unselected = agents.filter(({ podsWithoutPolicy }) => podsWithoutPolicy.length > 0).length;
-  const advice = `No policy selects ${unselected} of ${agents.length} agents. The chart value sidecar.withoutPolicy=deny denies their calls.`;
+  const advice = `${unselected} of ${agents.length} agents are not selected by any policy. To deny their calls, set the chart value sidecar.withoutPolicy=deny.`;
   return [...tableLines({ head, words: head.length }, rows, style), ...(unselected > 0 ? ['', advice] : [])];
 }
 

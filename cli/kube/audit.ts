@@ -10,18 +10,16 @@ import { withReadyOperator } from './ready-operator.ts';
 
 export const clusterAudit = clusterCommand({
   name: 'audit',
-  summary: 'who changed which policy when, and proof that the record is intact',
+  summary: 'list policy changes, or verify that the audit record is intact',
   group: 'observe',
-  exitCodes: { 1: 'verify: the record is broken or empty' },
+  exitCodes: { 1: 'verify: the audit record is corrupt or empty' },
   usage: ['audit list [--json]', 'audit verify [--from FILE]'],
   description:
-    'Every change of the policies is an entry: who, when, and which policies were added, changed or deleted. Each has the\n' +
-    'digest of the one before, and `verify` names the first broken link; its exit code is 1 then. An operator reads\n' +
-    'the record from etcd, and it is verified here; an export needs no cluster.',
+    'Each policy change is an entry: author, time, and the policies that were added, changed or deleted. Each entry contains\n' + 'the digest of the previous one, and `verify` exits with 1 at the first broken link. The record is fetched from\n' + 'etcd through an operator, and verified locally. Verifying an export does not require a cluster.',
   examples: [
-    ['kubectl flyball audit list', 'the changes, newest last'],
-    ['kubectl flyball audit list --json > audit.jsonl', 'an export to keep elsewhere'],
-    ['kubectl flyball audit verify --from audit.jsonl', 'needs no cluster'],
+    ['kubectl flyball audit list', 'list changes, oldest first'],
+    ['kubectl flyball audit list --json > audit.jsonl', 'export the record'],
+    ['kubectl flyball audit verify --from audit.jsonl', 'verify without a cluster'],
   ],
   table: { ...RECORD_SETTINGS, ...KUBECTL_SETTINGS },
   run: async (invocation) => {
@@ -37,6 +35,6 @@ function readRecord(kubectl: Kubectl): Promise<readonly string[]> {
   return withReadyOperator(kubectl, async (health, pod) => {
     const fetched = await getRawView(health, '/v1/audit');
     if (fetched.kind === 'answered' && Array.isArray(fetched.body)) return fetched.body.map(String);
-    throw new Problem('UNAVAILABLE', `${pod} did not return the record: its log says why`);
+    throw new Problem('UNAVAILABLE', `failed to fetch the audit record from ${pod}: check its logs`);
   });
 }

@@ -26,14 +26,14 @@ export const clusterBackup = clusterCommand({
     'backup restore (FILE | --snapshot-time TIME) --spent-percent COUNT',
   ],
   examples: [
-    ['kubectl flyball backup save flyball.backup', 'while operators run'],
-    ['kubectl flyball backup restore flyball.backup --spent-percent 5', 'while none does'],
+    ['kubectl flyball backup save flyball.backup', 'while operators are running'],
+    ['kubectl flyball backup restore flyball.backup --spent-percent 5', 'with all operators stopped'],
   ],
   table: {
     ...BACKUP_SETTINGS,
     namespace: {
       ...NAMESPACE_SETTING,
-      doc: "The namespace of a hub; by default that of the cluster's operators.",
+      doc: "The namespace of a hub. Defaults to the namespace of the cluster's operators.",
     },
     ...KUBECTL_SETTINGS,
   },
@@ -47,7 +47,7 @@ export const clusterBackup = clusterCommand({
     if (secret === undefined)
       throw new Problem(
         'INVALID',
-        `this installation uses an etcd of yours: run \`flyball backup\` with --etcd URL --etcd-prefix ${prefix}`,
+        `this installation uses an external etcd: run \`flyball backup\` with --etcd URL --etcd-prefix ${prefix}`,
       );
     const [name, tls, by] = await Promise.all([
       findMember(kubectl, namespace),
@@ -70,7 +70,7 @@ async function findControlPlane(kubectl: Kubectl, namespace: string | undefined)
   if (found !== undefined && another === undefined) return found;
   throw new Problem(
     'NOT_FOUND',
-    `namespace "${namespace}" must have exactly one release of Flyball: helm list -A shows them`,
+    `namespace "${namespace}" must have exactly one Flyball release: list releases with helm list -A`,
   );
 }
 
@@ -79,7 +79,7 @@ async function findMember(kubectl: Kubectl, namespace: string): Promise<string> 
     ({ metadata, status }) => metadata.namespace === namespace && status?.containerStatuses?.[0]?.ready,
   );
   if (member === undefined)
-    throw new Problem('UNAVAILABLE', 'no member of etcd is ready: kubectl flyball doctor says why');
+    throw new Problem('UNAVAILABLE', 'no etcd member is ready: run kubectl flyball doctor to find the cause');
   return member.metadata.name;
 }
 

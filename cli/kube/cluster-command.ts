@@ -11,12 +11,12 @@ import { withClusterAdmin } from './cluster-admin.ts';
 import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';
 
 const OF_INSTALLATION = namespaceFlags(
-  'Rejected: this command concerns the whole installation.',
-  'The default: this command concerns the whole installation.',
+  'Not supported: this command applies to the whole installation.',
+  'The default: this command applies to the whole installation.',
 );
 
 const OF_ONE_NAMESPACE = {
-  allNamespaces: { ...OF_INSTALLATION.allNamespaces, doc: 'Rejected: this command works on one namespace.' },
+  allNamespaces: { ...OF_INSTALLATION.allNamespaces, doc: 'Not supported: this command applies to one namespace.' },
 };
 
 /**
@@ -34,11 +34,11 @@ export function clusterCommand<Table extends SettingsTable>(command: Command<Tab
           row.short === short && invocation.given.has(name) && mapOf(invocation.settings)[name],
       );
     if (isGiven('-n') && isGiven('-A'))
-      throw new Problem('INVALID', '-n does not go with -A: give one of them');
+      throw new Problem('INVALID', '-n cannot be combined with -A');
     if (isGiven('-n') && !has('-n'))
-      throw new Problem('INVALID', 'this command concerns the whole installation: leave -n out');
+      throw new Problem('INVALID', '-n is not supported: this command applies to the whole installation');
     if (isGiven('-A') && has('-n') && !has('-A'))
-      throw new Problem('INVALID', 'this command works on one namespace: give -n instead of -A');
+      throw new Problem('INVALID', 'this command applies to one namespace: use -n instead of -A');
     return command.run(invocation);
   };
   return reportingProblems({ ...command, table, run });

@@ -20,7 +20,7 @@ import { clusterUsage } from './usage.ts';
 
 export const KUBECTL_FLYBALL: Program = {
   name: 'kubectl flyball',
-  purpose: 'Flyball in the cluster that kubectl uses: the same contexts, credentials and proxies.',
+  purpose: 'Manage Flyball in a cluster, using the same contexts, credentials and proxies as kubectl.',
   start: 'kubectl flyball doctor',
   commands: [
     ...[clusterDoctor, clusterAgents, clusterTop, clusterExplain, clusterForget],

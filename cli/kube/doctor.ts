@@ -15,36 +15,34 @@ import { readSnapshot } from './snapshot.ts';
 
 export const clusterDoctor = clusterCommand({
   name: 'doctor',
-  summary: 'what is wrong with Flyball in this cluster, and the fix',
+  summary: 'diagnose problems with Flyball in this cluster, and suggest fixes',
   group: 'observe',
-  exitCodes: { 1: 'there is an error; warnings do not count' },
+  exitCodes: { 1: 'an error was found; warnings do not count' },
   usage: ['doctor [--json]', 'doctor --before-install [-n NAMESPACE] [--release NAME] [--json]'],
   description:
-    `Runs ${CHECKS.length} checks and changes nothing. Each line says what is wrong, where, and how to fix it. A finding that\n` +
-    'is only caused by another one is left out. The exit code is 1 if there is an error. A warning, such as for a single\n' +
-    'replica, does not change the exit code. docs/reference/command-line.md#doctor-checks lists the checks.',
+    `Runs ${CHECKS.length} read-only checks. Each line describes a problem, its location and its fix. Findings that\n` + 'are caused by another finding are omitted. The exit code is 1 if there is an error. A warning, such as for a single\n' + 'replica, does not change the exit code. docs/reference/command-line.md#doctor-checks lists the checks.',
   examples: [
     ['kubectl flyball doctor', 'the current cluster'],
-    ['kubectl flyball doctor --before-install', 'would helm install work here?'],
-    ["kubectl flyball doctor --json | jq -r 'select(.cause | not).fix'", 'only what to do'],
+    ['kubectl flyball doctor --before-install', 'check that helm install would succeed'],
+    ["kubectl flyball doctor --json | jq -r 'select(.cause | not).fix'", 'print only the fixes'],
   ],
   table: {
     json: {
       flag: '--json',
       parser: boolean(),
       default: 'false',
-      doc: 'One line of JSON for each finding, also for those that follow from another: they have a `cause`.',
+      doc: 'Print one line of JSON for each finding, including findings caused by another, which have a `cause`.',
     },
     beforeInstall: {
       flag: '--before-install',
       parser: boolean(),
       default: 'false',
-      doc: 'Look for what would make helm install with the default values fail.',
+      doc: 'Check for problems that would make helm install fail with the default values.',
     },
     namespace: {
       ...NAMESPACE_SETTING,
       default: 'flyball',
-      doc: 'With --before-install: where it will be installed.',
+      doc: 'With --before-install: the namespace to install into.',
     },
     allNamespaces: {
       ...NARROWING_FLAGS.allNamespaces,
@@ -54,7 +52,7 @@ export const clusterDoctor = clusterCommand({
       flag: '--release',
       parser: string('NAME'),
       default: 'flyball',
-      doc: 'With --before-install: the name that helm will be given.',
+      doc: 'With --before-install: the Helm release name.',
     },
     ...KUBECTL_SETTINGS,
   },
@@ -65,7 +63,7 @@ export const clusterDoctor = clusterCommand({
     if (flag !== undefined && !beforeInstall)
       throw new Problem(
         'INVALID',
-        `${flag} is for --before-install; without it the whole cluster is looked at`,
+        `${flag} requires --before-install; otherwise the doctor checks the whole cluster`,
       );
     const kubectl = new Kubectl(settings);
     if (beforeInstall) {
@@ -84,7 +82,6 @@ function explainDenial(error: unknown): never {
   if (rights === undefined) throw error;
   throw new Problem(
     'FORBIDDEN',
-    `permission denied: the doctor reads the whole cluster, and you may not ${rights} there. Ask a cluster administrator ` +
-      'to run it. For one namespace, run kubectl describe frlp -n NAMESPACE and kubectl flyball top -n NAMESPACE',
+    `permission denied: the doctor requires cluster-wide permission to ${rights}. Ask a cluster administrator ` + 'to run it. For one namespace, run kubectl describe frlp -n NAMESPACE and kubectl flyball top -n NAMESPACE',
   );
 }

@@ -11,15 +11,13 @@ import { withPortForward } from './port-forward.ts';
 
 export const clusterExplain = clusterCommand({
   name: 'explain',
-  summary: 'the limits of a pod, or why one of its calls was allowed, held or denied',
+  summary: "show a pod's limits, or why a call was allowed, held or denied",
   group: 'observe',
   usage: ['explain POD [-n NAMESPACE] [--json]', 'explain POD ID [-n NAMESPACE] [--json]'],
   description:
-    'Queries the sidecar of a pod. Without an ID it shows the agents of the pod and the usage of its limits. ID is the\n' +
-    'header flyball-decision of an answer: the sidecar remembers its last 10,000 decisions, and says which policy, limit and\n' +
-    'revision decided, for which key, with which numbers. POD may be deployment/NAME: kubectl takes one of its pods.',
+    "Queries the sidecar of a pod. Without an ID, it shows the pod's agents and the usage of its limits. ID is the\n" + 'flyball-decision header of a response. The sidecar stores its last 10,000 decisions, each with the deciding policy, limit,\n' + 'revision, key and amounts. POD may be deployment/NAME, in which case kubectl picks one of its pods.',
   examples: [
-    ['kubectl flyball explain deployment/code-review -n agents', 'the limits that apply to it'],
+    ['kubectl flyball explain deployment/code-review -n agents', 'the limits that apply to the pod'],
     ['kubectl flyball explain code-review-7d9f8 01JD8ZK3Q6V7N2M5R8T0W4X1Y3 -n agents', 'one decision'],
   ],
   table: { namespace: NAMESPACE_SETTING, json: EXPLAIN_JSON, ...KUBECTL_SETTINGS },
@@ -35,13 +33,13 @@ export const clusterExplain = clusterCommand({
       const sidecar = forward.addressOf(CALL_PORT);
       if (id === undefined) {
         if (await showTop(watchSidecar(sidecar, json), { once: true, json }, terminal)) return EXIT.ok;
-        throw new Problem('UNAVAILABLE', `${name} has no sidecar that answers`);
+        throw new Problem('UNAVAILABLE', `no sidecar responded in ${name}`);
       }
       const entry = await fetchDecision(sidecar, id);
       if (entry === undefined)
         throw new Problem(
           'NOT_FOUND',
-          `${name} remembers no decision ${id}: was it another pod, or long ago?`,
+          `decision ${id} not found in ${name}: it may be too old, or belong to another pod`,
         );
       printDecision(entry, json, terminal);
       return EXIT.ok;

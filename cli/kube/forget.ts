@@ -11,10 +11,10 @@ export const clusterForget = clusterCommand({
   name: 'forget',
   summary: forget.summary,
   group: 'operate',
-  exitCodes: { 1: 'the sidecar is connected or unknown, or several have this name' },
+  exitCodes: { 1: 'the sidecar is connected or unknown, or the name is ambiguous' },
   usage: ['forget (NAMESPACE/POD | POD -n NAMESPACE) [--instance ID]'],
-  description: `${forget.description} It needs the right to forward ports to an operator.`,
-  examples: [['kubectl flyball forget agents/code-review-7d9f8', 'its node is off for good']],
+  description: `${forget.description} This command requires permission to port-forward to an operator.`,
+  examples: [['kubectl flyball forget agents/code-review-7d9f8', 'after its node is permanently lost']],
   table: {
     ...namespaceFlags('The namespace of POD.', 'The default: NAMESPACE/POD may be in any namespace.'),
     instance: INSTANCE_SETTING,
@@ -24,7 +24,7 @@ export const clusterForget = clusterCommand({
     const [word = ''] = words;
     const sidecar = settings.namespace === undefined ? word : `${settings.namespace}/${word}`;
     if (words.length > 1 || !/^[^/]+\/./.test(sidecar))
-      throw new Problem('INVALID', 'name one sidecar as NAMESPACE/POD, as kubectl flyball doctor shows it');
+      throw new Problem('INVALID', 'specify one sidecar as NAMESPACE/POD, as shown by kubectl flyball doctor');
     return withReadyOperator(new Kubectl(settings), (health) =>
       forgetAt(health, { sidecar, instance: settings.instance }, terminal),
     );

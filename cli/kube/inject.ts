@@ -17,18 +17,17 @@ import { KUBECTL_SETTINGS, Kubectl, NAMESPACE_SETTING } from './kubectl.ts';
 
 export const clusterInject = clusterCommand({
   name: 'inject',
-  summary: 'put the sidecar into workloads before they are applied',
+  summary: 'inject the sidecar into workloads before they are applied',
   group: 'operate',
-  exitCodes: { 1: 'the file is not valid, or a workload was rejected' },
+  exitCodes: { 1: 'the file is invalid, or a workload was rejected' },
   usage: ['inject -f FILE|- [-n NAMESPACE]'],
   description:
-    'Reads workloads and writes them with the sidecar in their pods, as the webhook does it in a labelled namespace: with the\n' +
-    'image and the settings of the installation, and the labels, LimitRanges and quotas that the namespaces have in the cluster.',
+    'Reads workloads and prints them with the sidecar injected, as the webhook does in a labelled namespace. It uses the\n' + "installation's image and settings, and the labels, LimitRanges and quotas of the namespaces in the cluster.",
   examples: [
-    ['kubectl flyball inject -f agent.yaml | kubectl apply -f -', 'where the webhook is not wanted'],
+    ['kubectl flyball inject -f agent.yaml | kubectl apply -f -', 'inject without the webhook'],
   ],
   table: { file: INJECT_FILE, namespace: NAMESPACE_SETTING, ...KUBECTL_SETTINGS },
-  positionals: { max: 0, hint: (word) => `For a file: -f ${word}` },
+  positionals: { max: 0, hint: (word) => `To read a file, use -f ${word}` },
   run: async ({ settings, terminal }) => {
     const { file } = settings;
     if (file === undefined)

@@ -12,12 +12,12 @@ export const KUBECTL_SETTINGS = {
   context: {
     flag: '--context',
     parser: string('NAME'),
-    doc: 'The cluster, by its context in the kubeconfig; by default the current one.',
+    doc: 'The kubeconfig context to use. Defaults to the current context.',
   },
   kubeconfig: {
     flag: '--kubeconfig',
     parser: string('FILE'),
-    doc: 'The kubeconfig; by default that of kubectl, with the variable KUBECONFIG.',
+    doc: "The kubeconfig file. Defaults to kubectl's, which honors KUBECONFIG.",
   },
 } as const satisfies SettingsTable;
 
@@ -26,7 +26,7 @@ export const NAMESPACE_SETTING = {
   flag: '--namespace',
   short: '-n',
   parser: string('NAMESPACE'),
-  doc: 'The namespace; by default that of the context.',
+  doc: "The namespace. Defaults to the current context's namespace.",
 } as const;
 
 /** The output limit, sized for resource lists from large clusters. */
@@ -61,7 +61,7 @@ export class Kubectl {
       const child = execFile('kubectl', [...this.select, ...words], options, (error, out, complaint) => {
         if (error === null) return resolve(out);
         const isMissing = 'code' in error && error.code === 'ENOENT';
-        const message = isMissing ? 'not found: install it, and put it on the PATH' : withoutLog(complaint);
+        const message = isMissing ? 'command not found: install it, and add it to your PATH' : withoutLog(complaint);
         reject(new Problem('UNAVAILABLE', `kubectl: ${toPrintable(message, MAX_MESSAGE)}`, error));
       });
       // kubectl may exit before it has read all input.

@@ -59,8 +59,8 @@ export function namespacePage(view: NamespaceView, style = PLAIN): readonly stri
     style,
   );
   const rest =
-    read < running ? '; the others are not in these figures: kubectl flyball explain POD shows one' : '';
-  return lines.toSpliced(1, 0, `${read} of ${running} sidecars read${rest}`);
+    read < running ? '; the others are not included: use kubectl flyball explain POD to inspect one' : '';
+  return lines.toSpliced(1, 0, `showing data from ${read} of ${running} sidecars${rest}`);
 }
 
 function add<Row extends object>(sum: Row, row: Row): Row {

@@ -26,27 +26,27 @@ const SWITCH = { parser: boolean(), default: 'false' } as const;
 const LINK_FLAGS = {
   namespace: {
     ...NAMESPACE_SETTING,
-    doc: 'The namespace, or several with commas between them; by default that of the context.',
+    doc: "Comma-separated namespaces. Defaults to the current context's namespace.",
   },
-  allNamespaces: { ...SWITCH, flag: '--all-namespaces', short: '-A', doc: 'All that you may see.' },
-  act: { ...SWITCH, flag: '--act', doc: 'Its holder may also answer, stop, resume and allow more.' },
+  allNamespaces: { ...SWITCH, flag: '--all-namespaces', short: '-A', doc: 'All namespaces that you can access.' },
+  act: { ...SWITCH, flag: '--act', doc: 'Also let users of the link approve, deny, stop, resume and top up.' },
   for: {
     flag: '--for',
     parser: duration(1_000, MAX_LINK_MS),
     default: '8h',
-    doc: 'It expires after this time; at most 168h.',
+    doc: 'How long the link is valid; at most 168h.',
   },
   to: {
     flag: '--to',
     parser: string('NAME'),
-    doc: 'The person that the link is for. The Activity view shows this name beside yours.',
+    doc: 'The recipient of the link. The Activity view shows this name next to yours.',
   },
-  forward: { ...SWITCH, flag: '--forward', doc: 'Forward a port even where the page has an address.' },
+  forward: { ...SWITCH, flag: '--forward', doc: 'Forward a port even if the web UI has a URL.' },
 } as const;
 
 const TABLE = {
   ...LINK_FLAGS,
-  revokeAll: { ...SWITCH, flag: '--revoke-all', doc: 'End every link and every sign-in, of everybody.' },
+  revokeAll: { ...SWITCH, flag: '--revoke-all', doc: 'Revoke all links and sign out all users.' },
   ...KUBECTL_SETTINGS,
 } as const;
 
@@ -54,19 +54,17 @@ type Page = Invocation<typeof TABLE>;
 
 export const clusterPage = clusterCommand({
   name: 'page',
-  summary: 'an expiring link to the page, also for people without kubectl',
+  summary: 'create an expiring link to the web UI, usable without kubectl',
   group: 'observe',
   usage: ['page [-n NAMESPACE | -A] [--act] [--for DURATION] [--to NAME] [--forward]', 'page --revoke-all'],
   description:
-    'Prints a link that signs in anyone who opens it. It is read-only unless you give --act, and never has more rights than you have.\n' +
-    'If the chart has no page.url, it forwards a port and runs until you end it. It needs the right to forward ports to an\n' +
-    'operator; others sign in with a token. More: docs/kubernetes/security.md#web-ui-access.',
+    'Prints a link that signs in anyone who opens it. The link is read-only without --act, and never exceeds your own permissions.\n' + 'If the chart has no page.url, the command forwards a port until you stop it. It requires permission to port-forward to an\n' + 'operator; users without that permission sign in with a token. See docs/kubernetes/security.md#web-ui-access.',
   examples: [
     ['kubectl flyball page -A --act', 'for yourself'],
-    ['kubectl flyball page -n team-a --to maria --for 72h', 'for a team lead, to read'],
+    ['kubectl flyball page -n team-a --to maria --for 72h', 'read-only, for a team lead'],
   ],
   table: TABLE,
-  positionals: { max: 0, includesRest: true, hint: (word) => `For a namespace write -n ${word}` },
+  positionals: { max: 0, includesRest: true, hint: (word) => `To select a namespace, use -n ${word}` },
   run: async (invocation) => {
     const kubectl = new Kubectl(invocation.settings);
     return invocation.settings.revokeAll ? revokeAll(kubectl, invocation) : showLink(kubectl, invocation);
@@ -76,12 +74,12 @@ export const clusterPage = clusterCommand({
 async function revokeAll(kubectl: Kubectl, { given, terminal }: Page): Promise<number> {
   const other = Object.keys(LINK_FLAGS).find((name) => given.has(name));
   if (other !== undefined)
-    throw new Problem('INVALID', `--revoke-all ends the links of everybody: leave ${given.get(other)} out`);
+    throw new Problem('INVALID', `--revoke-all cannot be combined with ${given.get(other)}`);
   const query = new URLSearchParams({ by: await kubectl.currentUser() });
   await withReadyOperator(kubectl, async (health, pod) =>
     bodyOf(await postRawAction(health, `${REVOKE_PATH}?${query}`), pod),
   );
-  terminal.out('Every link and every sign-in has ended.\n');
+  terminal.out('Revoked all links and signed out all users.\n');
   return EXIT.ok;
 }
 
@@ -106,9 +104,9 @@ async function showLink(kubectl: Kubectl, { settings, terminal }: Page): Promise
   return withPortForward(kubectl, { namespace, name, ports: [PAGE_PORT] }, async (forward) => {
     const stopped = untilStopped().then(() => true);
     show(forward.addressOf(PAGE_PORT).href);
-    terminal.err('It works on this machine until you press Ctrl-C. For others, set page.url in the chart.\n');
+    terminal.err('The link works on this machine until you press Ctrl-C. To share links, set page.url in the chart.\n');
     if (await Promise.race([stopped, forward.ended.then(() => false)])) return EXIT.ok;
-    throw new Problem('UNAVAILABLE', `the port of ${pod} is no longer forwarded: run this again`);
+    throw new Problem('UNAVAILABLE', `port forwarding to ${pod} has stopped: run this command again`);
   });
 }
 
@@ -126,16 +124,16 @@ async function toRequest(kubectl: Kubectl, settings: Page['settings']): Promise<
 function bodyOf(fetched: ViewResponse, pod: string): unknown {
   if (fetched.kind === 'answered') return fetched.body;
   const reasons: Readonly<Record<number, string>> = {
-    404: 'has no page: upgrade the chart',
-    431: 'cannot put so many groups and namespaces into a link: name fewer, or sign in with a token',
+    404: 'does not serve the web UI: upgrade the chart',
+    431: 'cannot fit this many groups and namespaces into a link: specify fewer, or sign in with a token',
   };
-  const reason = fetched.kind === 'rejected' ? reasons[fetched.status] : 'does not answer in time: try again';
-  throw new Problem('UNAVAILABLE', `${pod} ${reason ?? 'could not do it: its log says why'}`);
+  const reason = fetched.kind === 'rejected' ? reasons[fetched.status] : 'did not respond in time: try again';
+  throw new Problem('UNAVAILABLE', `${pod} ${reason ?? 'failed to handle the request: check its logs'}`);
 }
 
 function describe({ namespaces, mayAct }: LinkRequest, { name, untilMs }: Link): string {
-  const where = namespaces?.join(', ') ?? 'every namespace that you may see';
+  const where = namespaces?.join(', ') ?? 'all namespaces that you can access';
   const until = new Date(untilMs).toISOString().replace(/\.\d+/, '');
-  const actions = mayAct ? `, and act there as "${name}",` : '';
+  const actions = mayAct ? `, and perform actions as "${name}",` : '';
   return `Anyone with this link can read ${where}${actions} until ${until}.`;
 }

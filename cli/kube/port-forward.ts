@@ -49,7 +49,7 @@ export class PortForward {
     const opened = await untilOpen(child, ports.length);
     clearTimeout(timer);
     if (opened.kind === 'open') return new PortForward(child, opened.local);
-    throw new Problem('UNAVAILABLE', `${name} cannot be reached: ${opened.complaint}`);
+    throw new Problem('UNAVAILABLE', `cannot reach ${name}: ${opened.complaint}`);
   }
 
   /** Whether kubectl is still running. It exits when the pod no longer exists. */
@@ -105,7 +105,7 @@ function untilOpen(child: ChildProcess, count: number): Promise<Opened> {
     });
     child.once('error', ({ message }) => resolve({ kind: 'ended', complaint: message }));
     child.once('close', () =>
-      resolve({ kind: 'ended', complaint: complaint === '' ? 'it does not answer' : complaint.trim() }),
+      resolve({ kind: 'ended', complaint: complaint === '' ? 'no response' : complaint.trim() }),
     );
   });
 }

@@ -36,7 +36,7 @@ async function open(kubectl: Kubectl): Promise<{ readonly forward: PortForward; 
   const { pods } = await findInstallation(kubectl);
   const pod = pods.find(({ status }) => status?.containerStatuses?.every(({ ready }) => ready));
   if (pod === undefined)
-    throw new Problem('UNAVAILABLE', 'no operator is ready: kubectl flyball doctor says why');
+    throw new Problem('UNAVAILABLE', 'no operator is ready: run kubectl flyball doctor to find the cause');
   const { namespace, name } = pod.metadata;
   const forward = await PortForward.open(kubectl, { namespace, name, ports: [OPERATOR_PORTS.health] });
   return { forward, pod: `${namespace}/${name}` };
@@ -45,6 +45,6 @@ async function open(kubectl: Kubectl): Promise<{ readonly forward: PortForward; 
 function refuse(message: string): never {
   throw new Problem(
     'FORBIDDEN',
-    `this needs the right to forward ports to an operator: ask a cluster administrator (${message})`,
+    `this command requires permission to port-forward to an operator: ask a cluster administrator (${message})`,
   );
 }

@@ -34,7 +34,7 @@ const ASK_ADMINISTRATOR = 'ask a cluster administrator to';
 const FIXES: readonly (readonly [RegExp, string])[] = [
   [
     /failed calling webhook/,
-    `no operator answers; try again with -n, or ${ASK_ADMINISTRATOR} run the doctor`,
+    `no operator responded; try again with -n, or ${ASK_ADMINISTRATOR} run kubectl flyball doctor`,
   ],
   [/no matches for kind/, `${ASK_ADMINISTRATOR} install or upgrade the chart and its CRDs`],
   [/forbidden/i, `${ASK_ADMINISTRATOR} add your group to the chart's adminRequests.groups`],
@@ -89,6 +89,6 @@ async function untilAnswered(kubectl: Kubectl, name: string): Promise<AdminReque
   }
   throw new Problem(
     'TIMEOUT',
-    `no operator has answered within ${WAIT_MS / 1_000} s. It may still have acted: look before you repeat this`,
+    `no operator responded within ${WAIT_MS / 1_000} s. The request may still have been applied: check before you repeat it`,
   );
 }

@@ -49,7 +49,7 @@ export async function readSnapshot(kubectl: Kubectl): Promise<SnapshotReading> {
   const skipped = new Set<string>();
   const skip = (checks: string, error: unknown): readonly never[] => {
     const rights = describeMissingRights(error);
-    const cause = rights === undefined ? toProblem(error).message : `you may not ${rights}`;
+    const cause = rights === undefined ? toProblem(error).message : `missing permission to ${rights}`;
     skipped.add(`skipped the checks of ${checks}: ${cause}`);
     return [];
   };

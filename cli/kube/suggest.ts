@@ -21,22 +21,20 @@ const AT_ONCE = 4;
 
 export const clusterSuggest = clusterCommand({
   name: 'suggest',
-  summary: 'limits to start with, from the decision logs of pods',
+  summary: 'suggest initial limits from the decision logs of pods',
   group: 'policies',
-  exitCodes: { 1: 'the logs have no allowed call' },
+  exitCodes: { 1: 'the logs contain no allowed calls' },
   usage: [
     'suggest [-n NAMESPACE] [-l SELECTOR] [--headroom FACTOR] [--units UNIT,...] [--json | --markdown]',
   ],
   description:
-    `As flyball suggest, from the logs of the pods with the annotation ${POD_KEYS.decisionLog.key}: "true". It needs the right\n` +
-    'to read their logs. A node keeps only the newest 10 MiB of each, by default, and none of a pod that is gone: for a longer\n' +
-    'time give flyball suggest what your log store has.',
+    `Like flyball suggest, but reads the logs of pods annotated ${POD_KEYS.decisionLog.key}: "true". It requires permission\n` + 'to read their logs. By default, a node retains only the last 10 MiB of each log, and none for deleted pods. To cover a longer\n' + 'period, run flyball suggest on an export from your log store.',
   examples: [
     [
       'kubectl flyball suggest -n agents > suggested.yaml',
-      'then read it, and kubectl apply -f suggested.yaml',
+      'then review it, and kubectl apply -f suggested.yaml',
     ],
-    ['kubectl flyball suggest -n agents -l app=code-review', 'from some of the pods'],
+    ['kubectl flyball suggest -n agents -l app=code-review', 'from selected pods only'],
   ],
   table: {
     namespace: NAMESPACE_SETTING,
@@ -44,12 +42,12 @@ export const clusterSuggest = clusterCommand({
       flag: '--selector',
       short: '-l',
       parser: string('SELECTOR'),
-      doc: 'Only pods with these labels, as kubectl takes them.',
+      doc: 'Only pods that match this label selector, in kubectl syntax.',
     },
     ...SUGGEST_SETTINGS,
     ...KUBECTL_SETTINGS,
   },
-  positionals: { max: 0, hint: (word) => `For a file: flyball suggest ${word}` },
+  positionals: { max: 0, hint: (word) => `To read a file, use flyball suggest ${word}` },
   run: async ({ settings, terminal }) => {
     const kubectl = new Kubectl(settings);
     const namespace = settings.namespace ?? (await kubectl.currentNamespace());
@@ -57,7 +55,7 @@ export const clusterSuggest = clusterCommand({
     const folder = await mkdtemp(join(tmpdir(), 'flyball-suggest-'));
     try {
       const paths = await fetchLogs(kubectl, { namespace, pods, folder }, terminal);
-      const empty = `the pods of ${namespace} have logged no allowed call; try again once they have worked`;
+      const empty = `the pods in ${namespace} have logged no allowed calls; try again after they have made some calls`;
       return await suggestFrom({ paths, command: NAME, empty }, settings, terminal);
     } finally {
       await rm(folder, { recursive: true, force: true });
@@ -81,14 +79,14 @@ async function findLoggingPods(
     return sidecar === undefined ? [] : [{ pod: metadata.name, logs }];
   });
   const pods = sidecars.filter(({ logs }) => logs).map(({ pod }) => pod);
-  const fix = `give their template the annotation ${POD_KEYS.decisionLog.key}: "true"`;
+  const fix = `add the annotation ${POD_KEYS.decisionLog.key}: "true" to their pod template`;
   if (pods.length === 0) {
     const which = selector === undefined ? '' : ` with the labels ${selector}`;
-    throw new Problem('NOT_FOUND', `no pods of ${namespace}${which} log their decisions; ${fix}`);
+    throw new Problem('NOT_FOUND', `no pods in ${namespace}${which} log their decisions; ${fix}`);
   }
   if (pods.length < sidecars.length)
     terminal.err(
-      `${NAME}: warning: ${sidecars.length - pods.length} of ${sidecars.length} pods log no decisions and are left out; ${fix}\n`,
+      `${NAME}: warning: skipping ${sidecars.length - pods.length} of ${sidecars.length} pods that do not log decisions; ${fix}\n`,
     );
   return pods;
 }
@@ -117,7 +115,7 @@ async function fetchLogs(
   await Promise.all(Array.from({ length: AT_ONCE }, work));
   for (const [pod, problem] of failures) {
     if (paths.length === 0) throw problem;
-    terminal.err(`${NAME}: warning: the pod ${pod} is left out: ${problem.message}\n`);
+    terminal.err(`${NAME}: warning: skipping pod ${pod}: ${problem.message}\n`);
   }
   return paths.sort();
 }

@@ -13,27 +13,25 @@ import { namespacePage } from './namespace-view.ts';
 import { PortForward } from './port-forward.ts';
 
 const TABLE = {
-  ...namespaceFlags('Only this namespace, as its sidecars see it.', 'The whole cluster; the default.'),
+  ...namespaceFlags('Only this namespace, as reported by its sidecars.', 'The whole cluster; the default.'),
   ...SHOWN_SETTINGS,
   ...KUBECTL_SETTINGS,
 } as const;
 
 export const clusterTop = clusterCommand({
   name: 'top',
-  summary: 'live use: shared limits, and the share of each sidecar',
+  summary: "show live usage of shared limits, and each sidecar's share",
   group: 'observe',
   usage: ['top [-n NAMESPACE | -A] [--once] [--json]'],
   description:
-    'Shows the limits that the pods of the cluster share, the most used first: their usage, the share of each sidecar, and\n' +
-    'the disconnected sidecars. It refreshes every second until Ctrl-C. It queries every operator through ports that kubectl forwards.\n' +
-    'With -n it shows the agents and limits of one namespace. It asks up to 20 sidecars there, and needs no right elsewhere.',
+    'Shows the shared limits of the cluster, highest usage first, with the share of each sidecar, and lists disconnected\n' + 'sidecars. It refreshes every second until you press Ctrl-C. It queries every operator through kubectl port-forward.\n' + 'With -n, it shows the agents and limits of one namespace, from up to 20 sidecars, and needs permissions only in that namespace.',
   examples: [
     ['kubectl flyball top', 'the current cluster'],
-    ['kubectl flyball top -n agents', 'with the role edit in that namespace'],
+    ['kubectl flyball top -n agents', 'with the edit role in that namespace'],
     ['kubectl flyball top --once --json | jq .limits', 'for a script'],
   ],
   table: TABLE,
-  positionals: { max: 0, hint: () => 'For one pod: explain POD' },
+  positionals: { max: 0, hint: () => 'To inspect one pod, use explain POD' },
   run: async ({ settings, terminal }) => {
     if (settings.namespace !== undefined) return showNamespace(settings.namespace, { settings, terminal });
     const operators = new Operators(new Kubectl(settings));
@@ -41,7 +39,7 @@ export const clusterTop = clusterCommand({
       const poll: TopWatch = async (style) =>
         pollControlPlane(await operators.addresses(), settings.json, style);
       if (await showTop(poll, settings, terminal)) return EXIT.ok;
-      throw new Problem('UNAVAILABLE', 'no operator answers: kubectl flyball doctor says why');
+      throw new Problem('UNAVAILABLE', 'no operator responded: run kubectl flyball doctor to find the cause');
     } finally {
       operators.close();
     }
@@ -60,7 +58,7 @@ async function showNamespace(
   };
   try {
     if (await showTop(poll, settings, terminal)) return EXIT.ok;
-    throw new Problem('UNAVAILABLE', `no sidecar in ${namespace} answers: kubectl get pods -n ${namespace}`);
+    throw new Problem('UNAVAILABLE', `no sidecar in ${namespace} responded: check kubectl get pods -n ${namespace}`);
   } finally {
     sidecars.close();
   }

@@ -19,16 +19,14 @@ export const clusterUninstall = clusterCommand({
   group: 'operate',
   usage: ['uninstall [--dry-run] [--yes] [--timeout DURATION]'],
   description:
-    'Shows its steps and asks. Then it takes the labels off namespaces, restarts each workload that has sidecars, sets ENFORCED of\n' +
-    'every policy to Unknown, and runs helm uninstall. It names the pods that it cannot restart. Policies and the volumes of etcd\n' +
-    'stay. Run it again to go on after a failure, or after another tool has removed the control plane.',
+    'Prints a plan and asks for confirmation. It then removes namespace labels, restarts each workload that has sidecars, sets\n' + 'ENFORCED to Unknown on every policy, and runs helm uninstall. It lists pods that it cannot restart. Policies and etcd volumes\n' + 'are kept. Run it again to continue after a failure, or after another tool has removed the control plane.',
   examples: [
-    ['kubectl flyball uninstall --dry-run', 'what it would do'],
+    ['kubectl flyball uninstall --dry-run', 'print the plan'],
     ['kubectl flyball uninstall --yes', 'in a script'],
   ],
   table: {
     dryRun: { ...SWITCH, flag: '--dry-run', doc: 'Only print what would be done.' },
-    yes: { ...SWITCH, flag: '--yes', doc: 'Do not ask.' },
+    yes: { ...SWITCH, flag: '--yes', doc: 'Skip the confirmation prompt.' },
     timeout: {
       flag: '--timeout',
       parser: duration(1_000),
@@ -37,7 +35,7 @@ export const clusterUninstall = clusterCommand({
     },
     ...KUBECTL_SETTINGS,
   },
-  positionals: { max: 0, hint: () => 'The command finds the installation by itself' },
+  positionals: { max: 0, hint: () => 'This command detects the installation automatically' },
   run: async ({ settings, terminal }) => {
     const kubectl = new Kubectl(settings);
     const plan = planRemoval(await surveyCluster(kubectl));
@@ -64,13 +62,13 @@ async function checkRelease(kubectl: Kubectl, release: string, namespace: string
   if (chart !== 'flyball')
     throw new Problem(
       'CONFLICT',
-      `the release ${release} holds more than Flyball: take Flyball out of the chart ${chart}, and run this again`,
+      `the release ${release} contains more than Flyball: remove Flyball from the chart ${chart}, and run this command again`,
     );
 }
 
 function describe({ kept }: RemovalPlan, steps: readonly RemovalStep[]): string {
   const lines = [
-    steps.length === 0 ? 'Nothing is left to do.' : 'Steps:',
+    steps.length === 0 ? 'Nothing left to do.' : 'Steps:',
     ...steps.map(({ words }) => `  ${words}`),
     ...(kept.length === 0 ? [] : [KEPT]),
     ...kept.map(
@@ -80,16 +78,16 @@ function describe({ kept }: RemovalPlan, steps: readonly RemovalStep[]): string 
   return `${lines.join('\n')}\n`;
 }
 
-const KEPT = 'These keep their sidecars, which without a control plane may deny calls under shared limits:';
+const KEPT = 'These workloads keep their sidecars, which may deny calls under shared limits without a control plane:';
 
 async function confirm(terminal: Terminal): Promise<void> {
-  const answer = await terminal.readLine('Agents will run without limits. Go on? [y/N] ');
+  const answer = await terminal.readLine('Agents will run without limits. Continue? [y/N] ');
   if (!/^y(?:es)?$/i.test(answer.trim()))
-    throw new Problem('FORBIDDEN', 'nothing was changed: answer y, or give --yes');
+    throw new Problem('FORBIDDEN', 'nothing was changed: enter y to confirm, or pass --yes');
 }
 
 function sumUp({ installation }: RemovalPlan): string {
   if (installation !== undefined && installation.release === undefined)
-    return `The control plane in ${installation.namespace} still runs, because another tool than helm manages it: remove it there, and run this again.`;
-  return 'Flyball is uninstalled. To delete policies and the volumes of etcd too: docs/kubernetes/install.md#remove-policies-and-volumes';
+    return `The control plane in ${installation.namespace} is still running because it is not managed by Helm: remove it with the tool that manages it, and run this command again.`;
+  return 'Flyball is uninstalled. To also delete policies and etcd volumes, see docs/kubernetes/install.md#remove-policies-and-volumes';
 }

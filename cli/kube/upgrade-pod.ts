@@ -48,7 +48,7 @@ export async function upgradePod(
   if (seen !== undefined && isUpgraded(seen)) return;
   const { namespace = '', name } = pod.metadata;
   const cause =
-    seen === undefined ? 'does not become ready' : `cannot be pulled (${reasonOf(seen) || 'see its events'})`;
+    seen === undefined ? 'did not become ready' : `could not be pulled (${reasonOf(seen) || 'see the pod events'})`;
   const outcome = await rollBack(sidecar, old);
   throw new Problem(
     'UNAVAILABLE',
@@ -62,10 +62,10 @@ async function rollBack(sidecar: PodSidecar, image: string): Promise<string> {
   try {
     await sidecar.setImage(image);
   } catch (error) {
-    return `and ${shown} could not be put back (${toProblem(error).message}), so correct the chart's image and upgrade again`;
+    return `and the rollback to ${shown} failed (${toProblem(error).message}), so correct the chart's image and upgrade again`;
   }
   const isReady = (await sidecar.until(({ ready }) => ready)) !== undefined;
-  return isReady ? `which runs ${shown} again` : `which has ${shown} again but is not ready yet`;
+  return isReady ? `which was rolled back to ${shown}` : `which was rolled back to ${shown} but is not ready yet`;
 }
 
 class PodSidecar {

@@ -27,16 +27,13 @@ type UpgradeRequest = {
 
 export const clusterUpgrade = clusterCommand({
   name: 'upgrade',
-  summary: 'give running sidecars the image of the control plane, without a restart of their agents',
+  summary: "upgrade running sidecars to the control plane's image, without restarting their agents",
   group: 'operate',
   usage: ['upgrade [-n NAMESPACE | -A] [--dry-run] [--pause DURATION]'],
   description:
-    'Pods keep the sidecar that they started with. This changes its image in the running pods of a namespace, one after the\n' +
-    'other: Kubernetes restarts that container alone, and until it is up, for some seconds, connections of the agent are\n' +
-    'refused, and SDKs retry them. It stops at the first sidecar whose image cannot be pulled or that does not\n' +
-    'become ready, and gives that one its old image back.',
+    'Pods keep the sidecar that they started with. This command updates the sidecar image in the running pods of a namespace,\n' + "one pod at a time. Kubernetes restarts only that container. For a few seconds, the agent's connections are\n" + 'refused, and SDKs retry them. The command stops at the first sidecar that fails to pull the image or to\n' + 'become ready, and rolls that sidecar back.',
   examples: [
-    ['kubectl flyball upgrade -A --dry-run', 'which sidecars are of another version'],
+    ['kubectl flyball upgrade -A --dry-run', 'list sidecars that run a different version'],
     ['kubectl flyball upgrade -n agents --pause 30s', 'slowly'],
   ],
   table: {
@@ -49,10 +46,10 @@ export const clusterUpgrade = clusterCommand({
       doc: 'In all namespaces.',
     },
     dryRun: { flag: '--dry-run', parser: boolean(), default: 'false', doc: 'Only print what would be done.' },
-    pause: { flag: '--pause', parser: duration(), default: '5s', doc: 'Between two pods.' },
+    pause: { flag: '--pause', parser: duration(), default: '5s', doc: 'How long to wait between pods.' },
     ...KUBECTL_SETTINGS,
   },
-  positionals: { max: 0, hint: () => 'Give a namespace with -n' },
+  positionals: { max: 0, hint: () => 'To select a namespace, use -n NAME' },
   run: async ({ settings, terminal }) => {
     const kubectl = new Kubectl(settings);
     const namespace = settings.all ? undefined : (settings.namespace ?? (await kubectl.currentNamespace()));
@@ -82,7 +79,7 @@ export const clusterUpgrade = clusterCommand({
 });
 
 function sumUp(due: readonly GovernedPod[], image: string, isDryRun: boolean): string {
-  if (due.length === 0) return `every sidecar has the image ${image} already`;
+  if (due.length === 0) return `all sidecars already use the image ${image}`;
   return `${countPods(due)} ${isDryRun ? 'would be' : 'were'} upgraded`;
 }
 
@@ -92,7 +89,7 @@ export function planUpgrade({ image, operatorImages, governed }: UpgradeRequest)
   if (older !== undefined)
     return {
       kind: 'rejected',
-      problem: `the control plane is older (${older}) than ${image}: helm upgrade it first, and wait for kubectl rollout status`,
+      problem: `the control plane (${older}) is older than ${image}: run helm upgrade first, and wait for kubectl rollout status`,
     };
   const due = governed.filter((each) => each.image !== image);
   const newer = due.find((each) => isOlder(image, each.image));
@@ -100,7 +97,7 @@ export function planUpgrade({ image, operatorImages, governed }: UpgradeRequest)
   const { namespace, name } = newer.pod.metadata;
   return {
     kind: 'rejected',
-    problem: `the control plane is older (${image}) than the sidecar of ${namespace}/${name} (${newer.image}): helm upgrade it first`,
+    problem: `the control plane (${image}) is older than the sidecar of ${namespace}/${name} (${newer.image}): run helm upgrade first`,
   };
 }
 

@@ -9,24 +9,24 @@ import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';
 
 export const clusterUsage = clusterCommand({
   name: 'usage',
-  summary: 'who spent what',
+  summary: 'show usage and spending',
   group: 'observe',
   usage: ['usage [--since TIME] [--by NAME,...] [--json | --csv | --focus] [-n NAMESPACE | -A]'],
   description:
-    'Shows what the agents of a namespace have used, by the days of this machine (TZ). It needs the role view there.',
+    'Shows the usage of the agents in a namespace, in days of the local time zone (TZ). Requires the view role in that namespace.',
   examples: [
-    ['kubectl flyball usage --since 7d --by agent,model,user -n team-a', 'today and the six days before'],
-    ['kubectl flyball usage --period last-month --by namespace -A', 'what each namespace has cost'],
+    ['kubectl flyball usage --since 7d --by agent,model,user -n team-a', 'today and the previous six days'],
+    ['kubectl flyball usage --period last-month --by namespace -A', 'the cost of each namespace'],
   ],
   table: {
     ...HISTORY_FLAGS,
     ...namespaceFlags(
-      'By default that of the context.',
-      'All that you may see; then rows are by namespace and agent, unless --by says otherwise.',
+      "Defaults to the current context's namespace.",
+      'All namespaces that you can access. Rows are grouped by namespace and agent, unless --by is set.',
     ),
     ...KUBECTL_SETTINGS,
   },
-  positionals: { max: 0, hint: () => 'For a namespace: -n NAME' },
+  positionals: { max: 0, hint: () => 'To select a namespace, use -n NAME' },
   run: async ({ settings, terminal }) => {
     const { allNamespaces, by, focus } = settings;
     const flags =

@@ -22,20 +22,18 @@ const ACCESS: PageAccess = {
 
 export const page: Command<typeof TABLE> = {
   name: 'page',
-  summary: 'open the web UI with the saved usage, also after a run',
+  summary: 'open the web UI with saved usage, even after a run has ended',
   group: 'observe',
   usage: ['page [--state DIR]'],
   description:
-    'Serves a read-only web UI on 127.0.0.1 until you press Ctrl-C, and opens it with the program in BROWSER, or else with\n' +
-    'that of the system. It shows saved spending, budgets, denied calls and stops, and does not affect running processes.\n' +
-    'For live states and buttons, use flyball run --open or flyball serve.',
-  examples: [['flyball page', 'where the money of earlier runs went']],
+    'Serves a read-only web UI on 127.0.0.1 until you press Ctrl-C, and opens it with the program in BROWSER, or with\n' + 'the default browser. It shows saved spending, budgets, denied calls and stops, and does not affect running processes.\n' + 'For live status and actions, use flyball run --open or flyball serve.',
+  examples: [['flyball page', 'review the spending of earlier runs']],
   table: TABLE,
   positionals: { max: 0, hint: () => 'To watch a command while it runs: flyball run --open -- COMMAND' },
   run: async ({ settings, terminal, fail }) => {
     const folder = settings.state ?? userStateFolder(terminal.env) ?? '';
     try {
-      checkSavedFolder(folder, settings.state, 'use flyball run --open, or give --state DIR');
+      checkSavedFolder(folder, settings.state, 'use flyball run --open, or pass --state DIR');
     } catch (error) {
       return fail(toProblem(error).message, EXIT.usage);
     }
@@ -53,7 +51,7 @@ export const page: Command<typeof TABLE> = {
     const stopped = untilStopped();
     const url = `http://${address.host}:${server.port}/`;
     terminal.out(`${url}\n`);
-    terminal.err(`It shows what is saved in ${folder}, until you press Ctrl-C.\n`);
+    terminal.err(`Showing the data saved in ${folder}. Press Ctrl-C to stop.\n`);
     openBrowser(url, terminal);
     await stopped;
     await server.close(0);

@@ -64,7 +64,7 @@ export function openSavedSource(
     policies: [],
   });
   const fail = (error: NodeJS.ErrnoException): never => {
-    const cause = `failed to read ${home} (${error.code}): check its rights and the disk`;
+    const cause = `failed to read ${home} (${error.code}): check its permissions and the disk`;
     throw error instanceof Problem ? error : new Problem('UNAVAILABLE', cause, error);
   };
   const refuse = (): Promise<never> => Promise.reject(new Problem('FORBIDDEN', READ_ONLY));
@@ -83,9 +83,9 @@ export function openSavedSource(
 /** Lists the running processes, which may have waiting calls that this UI cannot show. Returns '' if there are none. */
 function describeRunning(env: NodeJS.ProcessEnv): string {
   const names = findLocalSidecars(env).map(({ name, books }) =>
-    books === 'shared' ? name : `${name}, which keeps its usage elsewhere`,
+    books === 'shared' ? name : `${name}, which stores its usage elsewhere`,
   );
   return names.length === 0
     ? ''
-    : `Running now: ${names.join('; ')}. For calls that wait, see flyball top and flyball approvals.`;
+    : `Running now: ${names.join('; ')}. For held calls, see flyball top and flyball approvals.`;
 }

@@ -54,9 +54,9 @@ function etcdLines({ withoutEtcd, ownerless }: ControlPlaneView): string[] {
   const silentMs = Math.min(...withoutEtcd.map((each) => each.silentMs ?? 0));
   const time = silentMs === 0 ? '' : ` for ${toSeconds(silentMs)}`;
   if (ownerless === SHARDS)
-    return [`etcd has not answered${time}: shared limits have no owner until it does`];
+    return [`etcd has not responded${time}: shared limits have no owner until it recovers`];
   const names = withoutEtcd.map(({ replica }) => replica).join(', ');
-  return [`etcd has not answered ${names}${time}: a replica owns no shared limit without it`];
+  return [`etcd has not responded to ${names}${time}: a replica cannot own shared limits without etcd`];
 }
 
 /** The tables of shared limits and of the sidecars' shares, as the owners report them. */
@@ -65,8 +65,8 @@ function limitLines(view: ControlPlaneView, style: OutputStyle): string[] {
   return [
     '',
     ...(limits.length === 0
-      ? ['No shared limit is active here.']
-      : table(LIMITS, limits.map(sharedLimitCells), [omittedKeys, 'less used keys'], style)),
+      ? ['No shared limits are active.']
+      : table(LIMITS, limits.map(sharedLimitCells), [omittedKeys, 'keys with lower usage'], style)),
     '',
     ...(view.clusters === undefined ? holderLines(view, style) : clusterLines(view, style)),
   ];
@@ -75,7 +75,7 @@ function limitLines(view: ControlPlaneView, style: OutputStyle): string[] {
 function holderLines(view: ControlPlaneView, style: OutputStyle): string[] {
   const holders = holderRows(view);
   return holders.length === 0
-    ? ['No call is open under these limits, and no share is leased to a sidecar.']
+    ? ['No calls are in flight under these limits, and no shares are leased to sidecars.']
     : table(HOLDERS, holders, [view.omittedShares + view.omittedLeases, 'smaller shares'], style);
 }
 
@@ -84,12 +84,12 @@ function clusterLines(
   { clusters = [], omittedClusters = 0 }: ControlPlaneView,
   style: OutputStyle,
 ): string[] {
-  if (clusters.length === 0) return ['No cluster has drawn from a budget.'];
+  if (clusters.length === 0) return ['No cluster has leased from a budget.'];
   const rows = clusters.map((row) => [
     ...nameCells({ ...row, sidecar: row.cluster }),
     ...[keyOf(row), amountCell(row, row.spent), amountCell(row, row.held), toLastSeen(row.silentMs, 'share')],
   ]);
-  return table(CLUSTERS, rows, [omittedClusters, 'more, which --json lists'], style);
+  return table(CLUSTERS, rows, [omittedClusters, 'more (use --json to list all)'], style);
 }
 
 function table(
@@ -112,7 +112,7 @@ function problemLines(
   return [
     ...unavailable.map(
       ({ name, healthPort }) =>
-        `${name} does not answer: its limits are not shown. If it is on another machine, forward its port ${healthPort} and name that in --control`,
+        `${name} is not responding, so its limits are not shown. If it runs on another machine, forward its port ${healthPort} and add that address to --control`,
     ),
     ...(ownerless === 0
       ? []
@@ -121,15 +121,15 @@ function problemLines(
         ]),
     ...awaited.map(
       (cluster) =>
-        `the hub leases nothing until ${cluster} has reported. If that cluster is lost, remove it from --clusters`,
+        `the hub grants no leases until ${cluster} reports its usage. If that cluster no longer exists, remove it from --clusters`,
     ),
     ...missing.slice(0, MAX_ROWS).map(({ sidecar, replicas: reporters, missingMs, isHolding }) => {
-      const line = `${sidecar} is disconnected from ${reporters.join(', ')} for ${toSeconds(missingMs)}`;
+      const line = `${sidecar} has been disconnected from ${reporters.join(', ')} for ${toSeconds(missingMs)}`;
       const fix =
         control === undefined
-          ? 'kubectl flyball doctor says how to free that'
+          ? 'kubectl flyball doctor shows how to release them'
           : forgetCommand(sidecar, control.origin);
-      return isHolding ? `${line}, and holds shares of limits. If it is dead: ${fix}` : line;
+      return isHolding ? `${line}, and still has leased shares. If it is dead: ${fix}` : line;
     }),
   ];
 }

@@ -31,7 +31,7 @@ export function topPage(view: TopView, rateOf: (agent: string) => AgentRate, sty
     `flyball ${view.flyball}, namespace ${view.namespace}, revision ${view.revision}`,
     '',
     ...(agents.length === 0
-      ? ['No agent has called yet.']
+      ? ['No agent has made a call yet.']
       : tableLines(
           AGENTS,
           agents.map((agent) => agentCells(agent, rateOf(agent.agent))),
@@ -40,7 +40,7 @@ export function topPage(view: TopView, rateOf: (agent: string) => AgentRate, sty
     ...describeGuesses(agents),
     '',
     ...(limits.length === 0 ? [nothingOf(view)] : tableLines(LIMITS, limits.map(limitCells), style)),
-    ...(omittedKeys === 0 ? [] : [`and ${omittedKeys} less used keys`]),
+    ...(omittedKeys === 0 ? [] : [`and ${omittedKeys} keys with lower usage`]),
   ];
 }
 
@@ -53,7 +53,7 @@ function describeGuesses(agents: readonly AgentView[]): string[] {
  * Returns the message for an empty view. A sidecar with a control plane may still be waiting for its first policies.
  */
 function nothingOf({ revision }: TopView): string {
-  return revision === 0 ? 'No policies have been received yet: every call is denied.' : 'No limit is active.';
+  return revision === 0 ? 'No policies have been received yet: every call is denied.' : 'No limits are active.';
 }
 
 function agentCells(agent: AgentView, rate: AgentRate): string[] {

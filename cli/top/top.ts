@@ -44,7 +44,7 @@ const TABLE = {
     flag: '--json',
     parser: boolean(),
     default: 'false',
-    doc: 'One line of JSON instead of tables.',
+    doc: 'Print one line of JSON instead of tables.',
   },
 } as const;
 
@@ -53,20 +53,18 @@ const REFRESH_MS = 1_000;
 /** Shows the usage of every limit and agent. */
 export const top: Command<typeof TABLE> = {
   name: 'top',
-  summary: 'live use: limits, keys and agents',
+  summary: 'show live usage by limit, key and agent',
   group: 'observe',
   usage: ['top [--url URL] [--once] [--json]', 'top --control URL[,URL] [--once] [--json]'],
   description:
-    'Shows the agents of a running sidecar and the usage of its limits, the most used first. It refreshes every second; Ctrl-C\n' +
-    'ends it. Rates are what the sidecar counted in the last minute.\n' +
-    'With --control it shows the shared limits: their usage, the share of each sidecar, and the disconnected sidecars.',
+    'Shows the agents of a running sidecar and the usage of its limits, highest usage first. It refreshes every second until\n' + 'you press Ctrl-C. Rates are measured over the last minute.\n' + 'With --control, it shows the shared limits: their usage, the share of each sidecar, and the disconnected sidecars.',
   examples: [
     ['flyball top', 'the sidecar on this machine'],
     ['flyball top --once --json | jq .agents', 'for a script'],
     ['flyball top --control http://127.0.0.1:15592', 'the control plane'],
   ],
   table: TABLE,
-  positionals: { max: 0, hint: () => 'Give an address with --url' },
+  positionals: { max: 0, hint: () => 'To specify an address, use --url' },
   run: async ({ settings, terminal, fail }) => {
     const { control, url: sidecar, json } = settings;
     const watch = control === undefined ? watchSidecar(sidecar, json) : watchCluster(control, json);
@@ -152,12 +150,12 @@ export async function pollControlPlane(
 }
 
 function noSidecar({ origin }: URL): string {
-  return `no sidecar answers at ${origin}; give its address with --url`;
+  return `no sidecar responded at ${origin}; specify its address with --url`;
 }
 
 function noReplica(addresses: readonly URL[]): string {
   const origins = addresses.map(({ origin }) => origin).join(', ');
-  return `no control replica answers at ${origins}; is it running? Give the address of its --health, not that for sidecars`;
+  return `no control replica responded at ${origins}; check that it is running, and use its --health address, not its address for sidecars`;
 }
 
 /** Recognizes the response of a sidecar. The other fields are not validated. */

@@ -66,7 +66,7 @@ function Waiting({ problem }: { readonly problem: string }) {
     );
   return (
     <h1 tabIndex={-1}>
-      The figures cannot be shown. <span>{problem}</span>
+      Failed to load data. <span>{problem}</span>
     </h1>
   );
 }

@@ -12,6 +12,6 @@ export type Acting = { readonly source: PageSource; readonly context: ViewerCont
 export function toLate({ context }: Acting, by: string, did: string, atMs: number): Problem {
   return new Problem(
     'CONFLICT',
-    `${fromAuthor(by).who} was first, and ${did} at ${describeTime(atMs, context)}.`,
+    `${fromAuthor(by).who} already ${did} at ${describeTime(atMs, context)}.`,
   );
 }

@@ -42,11 +42,11 @@ function toReply(acting: Acting, outcomes: readonly AnswerOutcome[], allow: bool
   const [first] = done;
   if (first === undefined) throw toFailure(acting, outcomes[0]);
   const others =
-    done.length < outcomes.length ? ` ${outcomes.length - done.length} could not be answered any more.` : '';
+    done.length < outcomes.length ? ` ${outcomes.length - done.length} could no longer be approved or denied.` : '';
   const recipient = done.length === 1 ? first.agent : `${done.length} requests`;
   // No undo: a denied request cannot be reopened, and an approved tool call starts immediately.
   if (!allow || first.budget === undefined)
-    return { message: `${allow ? 'Allowed the call of' : 'Denied'} ${recipient}.${others}`, undo: null };
+    return { message: `${allow ? 'Allowed the tool call for' : 'Denied'} ${recipient}.${others}`, undo: null };
   const sum = done.reduce((all, { budget }) => all + (budget?.amount ?? 0), 0);
   return {
     message: `Allowed ${describeAmount(first.budget.unit, sum)} more for ${recipient}.${others}`,
@@ -70,11 +70,11 @@ function findRequests({ context }: Acting, id: string, all: readonly Approval[])
 function toFailure(acting: Acting, outcome: AnswerOutcome | undefined): Problem {
   if (outcome?.outcome === 'invalid') return new Problem('INVALID', `"amount" ${outcome.problem}.`);
   if (outcome?.outcome === 'failed')
-    return new Problem('UNAVAILABLE', `It is answered, but ${outcome.problem}.`);
+    return new Problem('UNAVAILABLE', `The verdict was recorded, but ${outcome.problem}.`);
   return toAnswered(acting, outcome && 'approval' in outcome ? outcome.approval : undefined);
 }
 
 function toAnswered(acting: Acting, first: Approval | undefined): Problem {
-  if (first === undefined) return new Problem('NOT_FOUND', 'There is no such request: it may have ended.');
+  if (first === undefined) return new Problem('NOT_FOUND', 'Approval request not found: it may have ended.');
   return toLate(acting, first.by, first.state === 'denied' ? 'denied it' : 'allowed it', first.answeredMs);
 }

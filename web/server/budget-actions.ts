@@ -15,17 +15,17 @@ import type { Acting } from './acting.ts';
 import { toUndoToken } from './undo-token.ts';
 
 const FAILURES: Readonly<Record<BudgetFailure, readonly [ProblemCode, string]>> = {
-  unknown: ['NOT_FOUND', 'This budget is not active any more.'],
-  forbidden: ['INVALID', 'Its limit is 0, which forbids every call: edit the policy.'],
-  'at-hub': ['INVALID', 'This budget is over all clusters: change it at the hub.'],
-  overflow: ['INVALID', 'This key shares its budget with others that found no room: edit the policy.'],
-  'too-large': ['INVALID', 'So much cannot be counted exactly: allow less.'],
-  expired: ['CONFLICT', 'The period of this budget has ended meanwhile.'],
-  'no-such-act': ['NOT_FOUND', 'That amount is not known in this period of the budget.'],
-  spent: ['CONFLICT', 'All of it is spent, held by open calls, or taken back already.'],
+  unknown: ['NOT_FOUND', 'This budget is no longer active.'],
+  forbidden: ['INVALID', 'This budget has a limit of 0, which forbids all calls: edit the policy.'],
+  'at-hub': ['INVALID', 'This budget is shared by all clusters: change it at the hub.'],
+  overflow: ['INVALID', 'This key shares an overflow bucket with other keys, because the limit has too many keys: edit the policy.'],
+  'too-large': ['INVALID', 'The amount is too large to count exactly: enter a smaller amount.'],
+  expired: ['CONFLICT', 'The budget period has already ended.'],
+  'no-such-act': ['NOT_FOUND', 'Top-up not found in the current budget period.'],
+  spent: ['CONFLICT', 'The entire top-up is already spent, reserved by running calls, or reverted.'],
   pending: [
     'UNAVAILABLE',
-    'It is not saved yet, and may still happen: look at Activity before you repeat it.',
+    'The change is not saved yet, but may still be applied: check the Activity view before you repeat it.',
   ],
 };
 
@@ -38,21 +38,21 @@ export async function allowMore(
   limit: ShownLimit | undefined,
   units: number,
 ): Promise<ActionReply> {
-  if (limit === undefined) throw new Problem('NOT_FOUND', 'There is no such limit any more.');
+  if (limit === undefined) throw new Problem('NOT_FOUND', 'This limit no longer exists.');
   const { policy, name, key, unit, period } = limit.row;
   checkRight(acting.context.acts, namespaceOfPolicy(policy));
   if (period === null)
-    throw new Problem('INVALID', 'Only a budget can be given more: for a rate, edit the policy.');
+    throw new Problem('INVALID', 'Only budgets can be topped up. To change a rate, edit the policy.');
   const { verifiedUser = '' } = limit.view;
   const search = { limit: `${policy}/${name}`, key: { ...key, ...(verifiedUser && { user: verifiedUser }) } };
   const [bucket, other] = (await acting.source.findBudgets(search)).buckets.filter(
     (each) => each.key[1] === verifiedUser && each.key.length === 2 + Object.keys(key).length,
   );
   if (bucket === undefined || other !== undefined)
-    throw new Problem('NOT_FOUND', 'This row is not one key of the budget: use the command budget add.');
+    throw new Problem('NOT_FOUND', 'This row does not match exactly one budget key: use the budget add command.');
   const { id, result } = await change(acting, bucket, { kind: 'add', units });
   if (!isDone(result)) throw new Problem(...FAILURES[result.outcome]);
-  const message = `Allowed ${describeKey(key)} ${describeAmount(unit, units)} more.`;
+  const message = `Allowed ${describeAmount(unit, units)} more for ${describeKey(key)}.`;
   return { message, undo: toUndoToken({ of: 'extra', id, bucket }) };
 }
 
@@ -67,7 +67,7 @@ export async function takeBack(acting: Acting, gifts: readonly AddedAmount[]): P
     else failure = result.outcome;
   }
   if (units === 0) throw new Problem(...FAILURES[failure]);
-  return { message: `Took back ${describeAmount(rules[0]?.unit ?? 'Requests', units)}.`, undo: null };
+  return { message: `Reverted ${describeAmount(rules[0]?.unit ?? 'Requests', units)} of the top-up.`, undo: null };
 }
 
 async function change({ source, context, by }: Acting, bucket: BucketName, what: BudgetChange) {

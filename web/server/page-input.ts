@@ -30,7 +30,7 @@ export function parseContext({ reads, acts }: Viewer, query: URLSearchParams, wa
   if (!/^[A-Za-z][\w/+-]{0,63}$/.test(timeZone) || !isTimeZone(timeZone))
     throw invalid('timeZone', 'the name of a time zone, such as Europe/Berlin');
   if (namespace !== undefined && !reaches(reads, namespace))
-    throw new Problem('FORBIDDEN', 'You may not read this namespace: choose another.');
+    throw new Problem('FORBIDDEN', 'You do not have permission to read this namespace: choose another.');
   return {
     reads,
     acts,
@@ -43,7 +43,7 @@ export function parseContext({ reads, acts }: Viewer, query: URLSearchParams, wa
 
 export function parseOffset(query: URLSearchParams): number {
   const after = query.get('after') || '0';
-  if (!/^\d{1,9}$/.test(after)) throw invalid('after', 'what the page before has answered with');
+  if (!/^\d{1,9}$/.test(after)) throw invalid('after', 'the cursor returned with the previous page');
   return Number(after);
 }
 
@@ -53,7 +53,7 @@ export function parseRowsQuery(query: URLSearchParams): RowsQuery {
   const order = ORDERS.find((each) => each === wanted.replace(/^-/, ''));
   if (by === undefined) throw invalid('by', `one of ${GROUPINGS.join(', ')}, or a part such as label:team`);
   if (order === undefined)
-    throw invalid('order', `one of ${ORDERS.join(', ')}, with - for the largest first`);
+    throw invalid('order', `one of ${ORDERS.join(', ')}, prefixed with - for descending order`);
   return {
     by,
     order,
@@ -65,7 +65,7 @@ export function parseRowsQuery(query: URLSearchParams): RowsQuery {
 
 export function parseAgent(name: string): string {
   if (name.length <= MAX_ID_LENGTH) return name;
-  throw new Problem('INVALID', `The name of an agent has ${MAX_ID_LENGTH} characters at most.`);
+  throw new Problem('INVALID', `An agent name must be at most ${MAX_ID_LENGTH} characters.`);
 }
 
 export function parseAnswer({ allow, amount }: Body): AnswerRequest {
@@ -76,7 +76,7 @@ export function parseAnswer({ allow, amount }: Body): AnswerRequest {
 export function parseSteps(amount: unknown): number {
   if (typeof amount === 'number' && Number.isInteger(amount) && amount > 0 && amount <= MAX_STEPS)
     return amount;
-  throw invalid('amount', 'a whole number above 0 and at most 10^15; of dollars, their millionths');
+  throw invalid('amount', 'an integer from 1 to 10^15 (for USD, in millionths of a dollar)');
 }
 
 export function parseStop({ on, until = null, reason = '' }: Body, wallMs: number): Omit<Stop, 'by'> {
@@ -85,7 +85,7 @@ export function parseStop({ on, until = null, reason = '' }: Body, wallMs: numbe
     throw invalid('on', 'the "namespace" and the "agent" of one agent, without * or ?');
   const untilMs = until === null ? Number.POSITIVE_INFINITY : (parseTimestamp(until) ?? 0);
   if (untilMs <= wallMs || (until !== null && untilMs > LATEST_MS))
-    throw invalid('until', 'a time in the future, in ISO 8601, or null for no end');
+    throw invalid('until', 'a future time in ISO 8601 format, or null for no expiry');
   if (typeof reason !== 'string' || toPrintable(reason, MAX_REASON_LENGTH) !== reason)
     throw invalid('reason', `one line of at most ${MAX_REASON_LENGTH} characters`);
   return { target: { namespace, agent }, untilMs, reason };
@@ -96,7 +96,7 @@ export function parseSegment(segment: string): string {
   try {
     return decodeURIComponent(segment);
   } catch {
-    throw new Problem('INVALID', 'The path has a % that begins no character: write it as %25.');
+    throw new Problem('INVALID', 'The path contains invalid percent-encoding: encode a literal % as %25.');
   }
 }
 

@@ -95,7 +95,7 @@ export class PageRoutes {
     if ('status' in actor) return toProblemReply(actor);
     // Reject read-only viewers early: every action, even a failed one, queues behind the others and clears the caches.
     if (actor.acts !== 'all' && actor.acts.size === 0)
-      throw new Problem('FORBIDDEN', 'You may only read: ask somebody who may act.');
+      throw new Problem('FORBIDDEN', 'You have read-only access: ask a user who has permission to perform actions.');
     const body = await readBody(request);
     const done = this.#lastAct
       .then(() => {
@@ -127,7 +127,7 @@ export class PageRoutes {
     const isPost = request.method === 'POST';
     if (access.signIn === undefined || !(isPost || request.method === 'DELETE')) throw toUnknownRoute();
     const { token } = await readBody(request);
-    if (isPost && typeof token !== 'string') throw new Problem('INVALID', '"token" must be a text.');
+    if (isPost && typeof token !== 'string') throw new Problem('INVALID', '"token" must be a string.');
     const cookie = await access.signIn(request, isPost ? String(token) : undefined);
     if (typeof cookie !== 'string') return toProblemReply(cookie);
     const reply: ActionReply = { message: isPost ? 'Signed in.' : 'Signed out.', undo: null };
@@ -136,7 +136,7 @@ export class PageRoutes {
 }
 
 export function toUnknownRoute(): Problem {
-  return new Problem('NOT_FOUND', 'There is no such route: docs/reference/api.md#web-ui-routes lists them.');
+  return new Problem('NOT_FOUND', 'Route not found: see docs/reference/api.md#web-ui-routes.');
 }
 
 async function addExtra(
@@ -174,7 +174,7 @@ function checkOrigin({ headers }: IncomingMessage): void {
   const isOwn = site
     ? site === 'same-origin'
     : origin === undefined || hosts.includes(URL.parse(origin)?.host ?? '');
-  if (!isOwn) throw new Problem('FORBIDDEN', 'This request comes from another site: use the page itself.');
+  if (!isOwn) throw new Problem('FORBIDDEN', 'Cross-site requests are not allowed: use the web UI directly.');
 }
 
 /** The JSON object of a POST; an empty object for other methods. Rejects with a Problem. */
@@ -195,14 +195,14 @@ async function readBody(request: IncomingMessage): Promise<Body> {
 
 function readText(request: IncomingMessage): Promise<string> {
   return new Promise((resolve, reject) => {
-    const gone = (): void => reject(new Problem('CANCELLED', 'The request has ended before its body.'));
+    const gone = (): void => reject(new Problem('CANCELLED', 'The request body was truncated.'));
     if (request.destroyed) return gone();
     const chunks: Buffer[] = [];
     let bytes = 0;
     request.on('data', (chunk: Buffer) => {
       bytes += chunk.length;
       if (bytes <= MAX_BODY_BYTES) chunks.push(chunk);
-      else reject(new Problem('TOO_LARGE', `The body may have ${MAX_BODY_BYTES} bytes at most.`));
+      else reject(new Problem('TOO_LARGE', `The request body must be at most ${MAX_BODY_BYTES} bytes.`));
     });
     request.on('end', () => resolve(Buffer.concat(chunks).toString()));
     request.on('error', gone).on('close', gone);

@@ -52,7 +52,7 @@ export async function createPageServer(options: PageServerOptions): Promise<Page
   };
   const toFailure = (error: unknown): PageReply => {
     const { code, meaning, message } = toProblem(error);
-    if (code === 'INTERNAL') log.error('the page cannot answer', { error });
+    if (code === 'INTERNAL') log.error('failed to handle a web UI request', { error });
     return toProblemReply({ status: meaning.httpStatus, detail: message });
   };
   const server = createServer(
@@ -68,10 +68,10 @@ export async function createPageServer(options: PageServerOptions): Promise<Page
   const port = await listen(server, host, options.port).catch((error: NodeJS.ErrnoException) => {
     throw new Problem(
       'UNAVAILABLE',
-      `the page cannot listen on ${writeHostPort({ host, port: options.port })} (${error.code})`,
+      `the web UI failed to listen on ${writeHostPort({ host, port: options.port })} (${error.code})`,
       error,
     );
   });
-  server.on('error', (error) => log.warn('page server', { error }));
+  server.on('error', (error) => log.warn('web UI server error', { error }));
   return { port, close: (graceMs) => closeServer(server, graceMs) };
 }

@@ -21,7 +21,7 @@ export async function stop(acting: Acting, wanted: Omit<Stop, 'by'>): Promise<Ac
   const before = active.find(({ target }) => idOfTarget(target, context) === id);
   if (before !== undefined) throw toLate(acting, before.by, 'stopped it', before.atMs);
   if ((await source.stop(authorizeStop(context.acts, action, active))).outcome === 'full')
-    throw new Problem('EXHAUSTED', 'There are too many stops: resume one first.');
+    throw new Problem('EXHAUSTED', 'Too many stops are active: lift one first.');
   const undo = toUndoToken({ of: 'stop', id, second: toSecond(action.atMs) });
   return { message: `Stopped ${describeTarget(action.target)}.`, undo };
 }
@@ -49,7 +49,7 @@ export async function undoStop(acting: Acting, { of, id, second }: UndoToken & {
     (action) => action.kind === 'stop' && toSecond(action.atMs) === second,
   );
   if (lifted === undefined || lifted.untilMs <= acting.context.wallMs)
-    throw new Problem('NOT_FOUND', 'That stop would have ended by now: make a new one.');
+    throw new Problem('NOT_FOUND', 'That stop would already have expired: create a new one.');
   const { target, untilMs, reason } = lifted;
   return stop(acting, { target, untilMs, reason });
 }
@@ -72,7 +72,7 @@ async function toGone(acting: Acting, id: string): Promise<Problem> {
   const last = (await actsOn(acting, id)).at(-1);
   return last?.kind === 'resume'
     ? toLate(acting, last.by, 'resumed it', last.atMs)
-    : new Problem('NOT_FOUND', 'There is no such stop. One in a policy is lifted by editing the policy.');
+    : new Problem('NOT_FOUND', 'Stop not found. To lift a stop that is defined in a policy, edit the policy.');
 }
 
 function toSecond(wallMs: number): number {

@@ -29,7 +29,7 @@ export function parseUndoToken(token: unknown): UndoToken {
   if ((of === 'stop' || of === 'resume') && isId(id) && typeof second === 'number') return { of, id, second };
   if (of === 'extra' && isId(id) && bucket !== undefined) return { of, id, bucket };
   if (of === 'answers' && Array.isArray(ids) && ids.every(isId)) return { of, ids };
-  throw new Problem('INVALID', '"undo" must be the text that the act has answered with.');
+  throw new Problem('INVALID', '"undo" must be the token that the action returned.');
 }
 
 function decode(token: unknown): Readonly<Record<string, unknown>> {

@@ -22,7 +22,7 @@ export const CLIENT_CHECKS: readonly LaptopCheck[] = [
         .filter(({ variable, url }) => url === undefined && !env[variable])
         .map(({ variable, file = '' }) => ({
           where: file,
-          problem: `its ${variable} is not a plain URL, so calls to that address are not captured`,
+          problem: `${variable} in this file is not a plain URL, so calls to that address are not captured`,
           fix: `export ${variable} before flyball run`,
         })),
   },
@@ -31,9 +31,9 @@ export const CLIENT_CHECKS: readonly LaptopCheck[] = [
 function ofCodex(env: NodeJS.ProcessEnv): CheckFinding[] {
   const where = join(codexHome(env), 'config.toml');
   const [top = ''] = readText(where).split(/^\s*\[/m);
-  const problem = 'Codex uses the base_url of its own model_provider';
+  const problem = 'Codex uses the base_url of the custom model_provider';
   return /^\s*model_provider\s*=\s*["'](?!openai["'])/m.test(top)
-    ? [{ where, problem, fix: 'remove model_provider, and write that URL as openai_base_url' }]
+    ? [{ where, problem, fix: 'remove model_provider, and set openai_base_url to its URL' }]
     : [];
 }
 
@@ -43,7 +43,7 @@ function ofClaudeCode(env: NodeJS.ProcessEnv): CheckFinding[] {
     .filter(({ file, url }) => file?.endsWith('.json') && url?.protocol !== 'https:')
     .map(({ variable, file = '' }) => ({
       where: file,
-      problem: `Claude Code takes ${variable} from there, and its calls without TLS are not captured`,
-      fix: `remove it there, and export ${variable} before flyball run`,
+      problem: `Claude Code reads ${variable} from this file, and its calls without TLS are not captured`,
+      fix: `remove the setting from the file, and export ${variable} before flyball run`,
     }));
 }

@@ -37,7 +37,7 @@ const TABLE = {
     default: 'false',
     doc: 'Also contact other hosts: a team server, or the upstreams in use. No API key is sent.',
   },
-  json: { flag: '--json', parser: boolean(), default: 'false', doc: 'One line of JSON for each finding.' },
+  json: { flag: '--json', parser: boolean(), default: 'false', doc: 'Print one line of JSON for each finding.' },
   policies,
   labels,
   namespace,
@@ -63,21 +63,18 @@ type DoctorInvocation = Invocation<typeof TABLE>;
 /** Prints the findings of all checks. The exit code is 1 if one is an error. */
 export const doctor: Command<typeof TABLE> = reportingProblems({
   name: 'doctor',
-  summary: 'what is wrong with Flyball on this machine, and the fix',
+  summary: 'diagnose problems with Flyball on this machine, and suggest fixes',
   group: 'observe',
-  exitCodes: { 0: 'there is no error; there may be warnings', 1: 'there is an error' },
+  exitCodes: { 0: 'no errors were found; there may be warnings', 1: 'an error was found' },
   usage: ['doctor [--connect] [--json] [settings of run]'],
   description:
-    'Checks policies, prices, the state folder, ports, running servers, base URLs,\n' +
-    'proxies, CAs, and clients that would bypass Flyball. Each line says what is\n' +
-    'wrong and how to fix it. Without --policies it reads policies/. It contacts no\n' +
-    'other host without --connect. docs/reference/command-line.md#checks-of-flyball-doctor lists the checks.',
+    'Checks policies, prices, the state folder, ports, running servers, base URLs,\n' + 'proxies, CAs, and clients that would bypass Flyball. Each line describes a\n' + 'problem and its fix. --policies defaults to policies/. No other host is contacted\n' + 'without --connect. docs/reference/command-line.md#checks-of-flyball-doctor lists the checks.',
   examples: [
-    ['flyball doctor', 'this shell and this directory'],
-    ['flyball doctor --connect', 'can the providers be reached?'],
+    ['flyball doctor', 'check this shell and folder'],
+    ['flyball doctor --connect', 'also check that providers are reachable'],
   ],
   table: TABLE,
-  positionals: { max: 0, hint: () => 'Give policies as --policies PATH' },
+  positionals: { max: 0, hint: () => 'Specify policies with --policies PATH' },
   run: async (invocation) => {
     const { settings, given, terminal } = invocation;
     const problem = memberProblem(given, settings.join?.protocol === 'https:');

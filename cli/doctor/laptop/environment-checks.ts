@@ -29,7 +29,7 @@ export const ENVIRONMENT_CHECKS: readonly LaptopCheck[] = [
     find: ({ env }) => {
       const own = ownUpstreams(env);
       const problems = own.kind === 'invalid' ? own.problems : [];
-      return problems.map((problem) => fromMessage('environment', problem, 'correct it, or unset it'));
+      return problems.map((problem) => fromMessage('environment', problem, 'correct or unset the variable'));
     },
   },
   { name: 'base-url-doubtful', severity: 'risk', find: findDoubtfulUrls },
@@ -44,7 +44,7 @@ export const ENVIRONMENT_CHECKS: readonly LaptopCheck[] = [
     find: ({ env }) =>
       PROXIES.filter((name) => !isProxy(env[name] ?? '')).map((where) => ({
         where,
-        problem: 'it is not the URL of a proxy',
+        problem: 'the value is not a valid proxy URL',
         fix: `export ${where}=http://HOST:PORT`,
       })),
   },
@@ -81,10 +81,10 @@ function findDoubtfulUrls(laptop: Laptop): CheckFinding[] {
     const where = `the base URL of ${name}`;
     const isHere = THIS_MACHINE.test(hostname);
     if (isHere && pathname.includes('/@')) {
-      const problem = `it is that of a sidecar at ${host}, so calls pass two, and fail once that one has ended`;
-      return [{ where, problem, fix: 'unset it; to share a sidecar, use flyball run --join' }];
+      const problem = `the URL points to a sidecar at ${host}, so calls pass through two sidecars, and fail once that sidecar exits`;
+      return [{ where, problem, fix: 'unset the base URL; to share a sidecar, use flyball run --join' }];
     }
-    const problem = `keys and prompts go to ${host} without TLS`;
+    const problem = `API keys and prompts are sent to ${host} without TLS`;
     return protocol === 'http:' && !isHere ? [{ where, problem, fix: 'use an https:// address' }] : [];
   });
 }
@@ -118,17 +118,17 @@ function findDoubtfulProxies({ env }: Laptop): CheckFinding[] {
   const all = ['ALL_PROXY', 'all_proxy'].find((name) => env[name]);
   const found: CheckFinding[] = [];
   if (all !== undefined && !env.HTTPS_PROXY && !env.https_proxy) {
-    const problem = 'Flyball does not read it, and connects to providers directly';
+    const problem = 'Flyball ignores this variable, and connects to providers directly';
     found.push({ where: all, problem, fix: `export HTTPS_PROXY="$${all}"` });
   }
   if (env.HTTPS_PROXY && env.https_proxy && env.HTTPS_PROXY !== env.https_proxy) {
-    const problem = 'https_proxy differs, and Flyball uses that one';
-    found.push({ where: 'HTTPS_PROXY', problem, fix: 'unset one of them' });
+    const problem = 'https_proxy has a different value, and takes precedence in Flyball';
+    found.push({ where: 'HTTPS_PROXY', problem, fix: 'unset one of the two variables' });
   }
   const direct = (env.no_proxy || env.NO_PROXY || '').split(/[\s,]+/);
   if ((env.HTTP_PROXY || env.http_proxy || all) && !direct.includes('127.0.0.1') && !direct.includes('*')) {
     const problem =
-      'it lacks 127.0.0.1, so an agent that flyball run did not start calls its sidecar through the proxy';
+      '127.0.0.1 is not listed, so agents not started by flyball run call their sidecar through the proxy';
     found.push({ where: 'NO_PROXY', problem, fix: 'add 127.0.0.1 to NO_PROXY and no_proxy' });
   }
   return found;
@@ -141,9 +141,9 @@ function findInvalidCas({ env, settings }: Laptop): CheckFinding[] {
     if (!file || certificates.some(({ validToDate }) => validToDate.getTime() > Date.now())) return [];
     const problem =
       certificates.length === 0
-        ? `${file} cannot be read as certificates in PEM`
+        ? `cannot read PEM certificates from ${file}`
         : `every certificate in ${file} has expired`;
-    return [{ where, problem, fix: "name a file with your CA's current certificate" }];
+    return [{ where, problem, fix: "specify a file that contains your CA's current certificate" }];
   });
 }
 
@@ -152,13 +152,13 @@ function findDoubtfulCas({ env, settings }: Laptop): CheckFinding[] {
   const files = [settings.upstreamCa, env.NODE_EXTRA_CA_CERTS];
   const where = CAS_OF_OTHERS.find((name) => env[name]);
   if (where !== undefined && !files.some(Boolean) && captureOf(env) === 'off') {
-    const problem = 'Flyball connects to providers in place of the agent, and does not read it';
+    const problem = "Flyball connects to providers on the agent's behalf, and ignores this variable";
     found.push({ where, problem, fix: `export FLYBALL_UPSTREAM_CA=${toShellWord(env[where] ?? '')}` });
   }
   if (env.NODE_TLS_REJECT_UNAUTHORIZED === '0') {
     const name = 'NODE_TLS_REJECT_UNAUTHORIZED';
-    const fix = `unset ${name}, and give a private CA as --upstream-ca FILE`;
-    found.push({ where: name, problem: 'it turns off the check of certificates', fix });
+    const fix = `unset ${name}, and pass any private CA with --upstream-ca FILE`;
+    found.push({ where: name, problem: 'this variable disables TLS certificate verification', fix });
   }
   return found;
 }

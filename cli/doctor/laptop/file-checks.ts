@@ -26,7 +26,7 @@ const OLD_LIST_DAYS = 14;
 const OLD_TABLE_DAYS = 90;
 const LOW_DISK_BYTES = 64 * 2 ** 20;
 
-const OTHER_FOLDER = 'give another folder as --state DIR';
+const OTHER_FOLDER = 'choose another folder with --state DIR';
 
 export const FILE_CHECKS: readonly LaptopCheck[] = [
   {
@@ -36,7 +36,7 @@ export const FILE_CHECKS: readonly LaptopCheck[] = [
       (policies?.load.kind === 'broken' ? policies.load.problems : []).map((problem) => ({
         where: problem.where,
         problem: describeProblem(problem),
-        fix: `correct it, and run ${checkCommand(policies?.paths)}`,
+        fix: `correct the policy, and run ${checkCommand(policies?.paths)}`,
       })),
   },
   {
@@ -46,7 +46,7 @@ export const FILE_CHECKS: readonly LaptopCheck[] = [
       (policies?.load.warnings ?? []).map((problem) => ({
         where: 'policies',
         problem,
-        fix: `correct it, and run ${checkCommand(policies?.paths)}`,
+        fix: `correct the policy, and run ${checkCommand(policies?.paths)}`,
       })),
   },
   {
@@ -57,7 +57,7 @@ export const FILE_CHECKS: readonly LaptopCheck[] = [
         ? [
             {
               where: 'policies/',
-              problem: 'there is none, and no --policies, so nothing is limited',
+              problem: 'the folder does not exist and --policies is not set, so no limits apply',
               fix: 'flyball init',
             },
           ]
@@ -71,8 +71,8 @@ export const FILE_CHECKS: readonly LaptopCheck[] = [
         .filter((policy) => !selects(policy, agentLabels(settings), 'process'))
         .map((policy) => ({
           where: `policy ${policyLabel(policy)}`,
-          problem: 'its selectors ask for labels that this run does not have',
-          fix: 'give them to flyball run as --label KEY=VALUE or --namespace-label KEY=VALUE',
+          problem: "the policy's selectors require labels that this run does not have",
+          fix: 'pass the labels to flyball run with --label KEY=VALUE or --namespace-label KEY=VALUE',
         })),
   },
   {
@@ -85,7 +85,7 @@ export const FILE_CHECKS: readonly LaptopCheck[] = [
           {
             where: '--prices',
             problem: toProblem(error).message,
-            fix: 'correct it: see docs/reference/files.md#price-table',
+            fix: 'correct the price table: see docs/reference/files.md#price-table',
           },
         ],
       ),
@@ -112,21 +112,21 @@ function readBook({ settings, env, hang }: Laptop, ignored?: (file: string) => v
 }
 
 async function findOldPrices(laptop: Laptop): Promise<CheckFinding[]> {
-  const update = 'run flyball prices update, or give run and serve --prices-url for a daily update';
+  const update = 'run flyball prices update, or pass --prices-url to run and serve for daily updates';
   const findings: CheckFinding[] = [];
   const book = await readBook(laptop, (where) =>
-    findings.push({ where, problem: 'these saved prices cannot be used, and are ignored', fix: update }),
+    findings.push({ where, problem: 'the saved prices are unusable and are ignored', fix: update }),
   ).catch(() => undefined);
   const sources = [
     ['the list prices', book?.dates.list, OLD_LIST_DAYS, update],
-    [laptop.settings.prices ?? '', book?.dates.table, OLD_TABLE_DAYS, 'renew the prices and their date'],
+    [laptop.settings.prices ?? '', book?.dates.table, OLD_TABLE_DAYS, 'update the prices and their date'],
   ] as const;
   for (const [where, date = '', mostDays, fix] of sources) {
     const days = Math.floor((Date.now() - Date.parse(date)) / DAY_MS);
     if (days > mostDays)
       findings.push({
         where,
-        problem: `they are of ${date}, ${days} days ago, so dollars may be counted wrongly`,
+        problem: `the prices date from ${date}, ${days} days ago, so costs may be inaccurate`,
         fix,
       });
   }
@@ -138,18 +138,18 @@ function findUnusableState(laptop: Laptop): CheckFinding[] {
   const where = stateFolderOf(laptop);
   if (where === undefined)
     return [
-      { where: 'state folder', problem: 'there is none, so budgets reset at each run', fix: 'set HOME' },
+      { where: 'state folder', problem: 'no state folder is available, so budgets reset on every run', fix: 'set HOME' },
     ];
   if (laptop.hang !== undefined) return [fromMessage('state folder', laptop.hang, OTHER_FOLDER)];
   const nearest = nearestExisting(where);
   if (!statSync(nearest).isDirectory())
-    return [{ where, problem: `${nearest} is not a directory`, fix: `move it away, or ${OTHER_FOLDER}` }];
+    return [{ where, problem: `${nearest} is not a folder`, fix: `move the file, or ${OTHER_FOLDER}` }];
   if (!isWritable(nearest))
     return [
       {
         where,
-        problem: `this user may not write to ${nearest}`,
-        fix: `change its rights, or ${OTHER_FOLDER}`,
+        problem: `${nearest} is not writable by the current user`,
+        fix: `change its permissions, or ${OTHER_FOLDER}`,
       },
     ];
   try {
@@ -165,8 +165,8 @@ function findLowDisk(laptop: Laptop): CheckFinding[] {
   if (where === undefined || laptop.hang !== undefined || !isWritable(nearestExisting(where))) return [];
   const { bavail, bsize } = statfsSync(nearestExisting(where));
   if (bavail * bsize >= LOW_DISK_BYTES) return [];
-  const problem = `its disk has ${Math.floor((bavail * bsize) / 2 ** 20)} MiB left; on a full one, budgets deny calls`;
-  return [{ where, problem, fix: `make room, or ${OTHER_FOLDER}` }];
+  const problem = `the disk has only ${Math.floor((bavail * bsize) / 2 ** 20)} MiB free; if it fills up, calls under budgets are denied`;
+  return [{ where, problem, fix: `free up disk space, or ${OTHER_FOLDER}` }];
 }
 
 async function findStops({ env, hang }: Laptop): Promise<CheckFinding[]> {
@@ -175,8 +175,8 @@ async function findStops({ env, hang }: Laptop): Promise<CheckFinding[]> {
     folder === undefined || hang !== undefined ? [] : await new StopFile(folder).read().catch(() => []);
   return activeAt(replay(actions), Date.now()).map(({ target }) => ({
     where: describeTarget(target),
-    problem: 'it is stopped, so its calls are denied',
-    fix: 'see flyball stops, and lift it with flyball resume',
+    problem: 'a stop is active, so matching calls are denied',
+    fix: 'list stops with flyball stops, and lift this one with flyball resume',
   }));
 }
 

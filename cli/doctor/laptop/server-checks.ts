@@ -29,7 +29,7 @@ export const SERVER_CHECKS: readonly LaptopCheck[] = [
       const problems =
         join === undefined || (join.protocol === 'https:' && !mayConnect) ? [] : await tryJoin(join);
       return problems.map((problem) =>
-        fromMessage(`--join ${join?.origin}`, problem, 'ask the owner of the server'),
+        fromMessage(`--join ${join?.origin}`, problem, "contact the server's administrator"),
       );
     },
   },
@@ -38,7 +38,7 @@ export const SERVER_CHECKS: readonly LaptopCheck[] = [
     severity: 'risk',
     find: ({ join, mayConnect }) =>
       join?.protocol === 'https:' && !mayConnect
-        ? [{ where: `--join ${join.origin}`, problem: 'that host was not contacted', fix: 'add --connect' }]
+        ? [{ where: `--join ${join.origin}`, problem: 'the host was not contacted', fix: 'add --connect' }]
         : [],
   },
   { name: 'upstream-unreachable', severity: 'mistake', find: findUnreachable },
@@ -60,15 +60,15 @@ async function findTakenPorts(laptop: Laptop, ofDefaults: boolean): Promise<Chec
   for (const each of ports.filter(({ isDefault }) => isDefault === ofDefaults)) {
     if (await isFree(each.port)) continue;
     const effect = ofDefaults
-      ? 'flyball run takes another, and flyball serve does not start'
-      : 'Flyball does not start';
+      ? 'flyball run uses another port, and flyball serve fails to start'
+      : 'Flyball fails to start';
     const where = `port ${each.port}`;
     if (owner === undefined || each.port !== port) {
-      found.push({ where, problem: `it is not free, so ${effect}`, fix: `give another ${each.flag}` });
+      found.push({ where, problem: `the port is already in use, so ${effect}`, fix: `choose another port with ${each.flag}` });
       continue;
     }
-    const fix = `share its limits with flyball run --join ${owner.origin.origin}, or give other ports`;
-    return [{ where, problem: `${owner.name} has it, so ${effect}`, fix }];
+    const fix = `share that server's limits with flyball run --join ${owner.origin.origin}, or choose other ports`;
+    return [{ where, problem: `the port is in use by ${owner.name}, so ${effect}`, fix }];
   }
   return found;
 }
@@ -83,10 +83,10 @@ function isFree(port: number): Promise<boolean> {
 async function examine({ origin, name, pid }: LocalSidecar, { version }: Laptop): Promise<CheckFinding[]> {
   const about = await getView(origin, '/v1/about');
   if (about.kind === 'unavailable')
-    return [{ where: name, problem: 'it does not answer', fix: `if it is suspended: kill -CONT ${pid}` }];
+    return [{ where: name, problem: 'the server is not responding', fix: `if the process is suspended, run kill -CONT ${pid}` }];
   const theirs = about.kind === 'answered' ? mapOf(about.body).flyball : version;
-  const problem = `it is version ${theirs}, and this is ${version}, so it cannot be joined`;
-  return theirs === version ? [] : [{ where: name, problem, fix: 'restart it' }];
+  const problem = `the server runs version ${theirs}, so this version (${version}) cannot join it`;
+  return theirs === version ? [] : [{ where: name, problem, fix: 'restart the server' }];
 }
 
 async function findUnreachable(laptop: Laptop): Promise<CheckFinding[]> {
@@ -95,7 +95,7 @@ async function findUnreachable(laptop: Laptop): Promise<CheckFinding[]> {
   const found = [...usedUpstreams(laptop)].map(async ([name, url]) => {
     const code = await reach(url, laptop).catch((error: NodeJS.ErrnoException) => String(error.code));
     const where = `upstream ${name} at ${url.host}`;
-    return code === undefined ? [] : [{ where, problem: `it cannot be reached (${code})`, fix: fixOf(code) }];
+    return code === undefined ? [] : [{ where, problem: `the upstream is unreachable (${code})`, fix: fixOf(code) }];
   });
   return (await Promise.all(found)).flat();
 }
@@ -114,8 +114,8 @@ async function reach(url: URL, { env, settings }: Laptop): Promise<string | unde
 
 function fixOf(code: string): string {
   if (/CERT|SIGNATURE/.test(code))
-    return 'if its certificate is from a private CA, give that as --upstream-ca FILE';
+    return "if the upstream's certificate is signed by a private CA, pass the CA with --upstream-ca FILE";
   if (code.includes('PROXY'))
-    return "check the proxy's password in HTTPS_PROXY, or ask its owner to allow this host";
+    return 'check the proxy password in HTTPS_PROXY, or ask the proxy administrator to allow this host';
   return 'check the address, the network, and HTTPS_PROXY and NO_PROXY';
 }

@@ -18,7 +18,7 @@ export function runHelm({ select }: Kubectl, ...words: readonly string[]): Promi
     execFile('helm', [...where, ...words], (error, printed, complaint) => {
       if (error === null) return resolve(printed);
       const message =
-        error.code === 'ENOENT' ? 'not found: install it, and put it on the PATH' : complaint.trim();
+        error.code === 'ENOENT' ? 'command not found: install it, and add it to your PATH' : complaint.trim();
       reject(new Problem('UNAVAILABLE', `helm: ${toPrintable(message, MAX_MESSAGE)}`, error));
     });
   });

@@ -103,7 +103,7 @@ function findRelease({ controllers, webhookConfigurations }: RemovalSurvey): Rem
   const deployments = controllers.filter(({ kind }) => kind === 'Deployment');
   const [operator, another]: readonly Controller[] = operatorsOf({ deployments, webhookConfigurations });
   if (another !== undefined)
-    throw new Problem('CONFLICT', 'Flyball is installed there twice: kubectl flyball doctor says the fix');
+    throw new Problem('CONFLICT', 'Flyball is installed twice in this cluster: run kubectl flyball doctor for the fix');
   if (operator === undefined) return undefined;
   const { namespace = '', labels = {}, annotations = {} } = operator.metadata;
   const isOfFlux = 'helm.toolkit.fluxcd.io/name' in labels;
@@ -112,13 +112,13 @@ function findRelease({ controllers, webhookConfigurations }: RemovalSurvey): Rem
 
 function judge({ workload, pods }: PodGroup, controller: Controller | undefined): Fate {
   const [kind] = workload.split('/');
-  if (kind === 'pod') return { why: 'nothing would create it again; delete and create it yourself' };
-  if (kind === 'job') return { why: 'a restart would lose its work; let it finish, or create it again' };
+  if (kind === 'pod') return { why: 'no controller would recreate the pod; delete and recreate it manually' };
+  if (kind === 'job') return { why: 'a restart would lose its progress; let it finish, or recreate it' };
   if (controller === undefined || controller.metadata.ownerReferences?.some((owner) => owner.controller))
-    return { why: 'its controller is not known here; restart it in its own way' };
+    return { why: 'its controller is not supported; restart it manually' };
   const needed = NEEDS_SIDECAR.find((key) => pods[0].metadata.annotations?.[key] !== undefined);
   if (needed !== undefined)
-    return { why: `it needs its sidecar for ${needed}; give its containers that, and remove the annotation` };
+    return { why: `it depends on its sidecar for ${needed}; configure that in its containers, and remove the annotation` };
   return judgeRestart(controller, pods[0].metadata.name);
 }
 
@@ -126,12 +126,12 @@ function judgeRestart(controller: Controller, pod: string): Fate {
   const kind = controller.kind?.toLowerCase();
   const { template, paused, updateStrategy } = controller.spec;
   if (template.spec.initContainers?.some(({ name }) => name === SIDECAR))
-    return { why: 'the sidecar is in its template; apply it again without kubectl flyball inject' };
+    return { why: 'the sidecar is part of its pod template; reapply it without kubectl flyball inject' };
   if (kind === 'replicaset' || kind === 'replicationcontroller') return { way: 'delete' };
-  if (paused === true) return { why: 'its rollout is paused; resume it, and run this again' };
+  if (paused === true) return { why: 'its rollout is paused; resume the rollout, and run this command again' };
   if (updateStrategy?.type === 'OnDelete' || (updateStrategy?.rollingUpdate?.partition ?? 0) > 0)
     return {
-      why: `its updateStrategy leaves restarts to you; delete its pods, such as ${pod}`,
+      why: `its updateStrategy requires manual restarts; delete its pods, such as ${pod}`,
     };
   return { way: 'rollout' };
 }

@@ -27,7 +27,7 @@ const POLL_MS = 500;
 export function toSteps(plan: RemovalPlan, kubectl: Kubectl, timeoutMs: number): readonly RemovalStep[] {
   const { namespaces, webhookConfigurations, restarts, policies } = plan;
   const status = {
-    words: `set ENFORCED of ${policies.length === 1 ? '1 policy' : `${policies.length} policies`} to Unknown`,
+    words: `set ENFORCED to Unknown on ${policies.length === 1 ? '1 policy' : `${policies.length} policies`}`,
     run: () => markPolicies(kubectl),
   };
   return [
@@ -87,7 +87,7 @@ async function restartAgents(kubectl: Kubectl, restart: Restart, timeoutMs: numb
     await (way === 'rollout' ? rollOut : deleteInTurn)(kubectl, restart, timeoutMs);
   } catch (error) {
     const fix =
-      'Flyball stays installed for the sidecars that run. Fix it or scale it to 0, and run this again';
+      'Flyball stays installed for the remaining sidecars. Fix the workload or scale it to 0, and run this command again';
     const message = `${workload} in ${namespace} did not become ready without a sidecar (${toProblem(error).message}). ${fix}`;
     throw new Problem('UNAVAILABLE', message, error);
   }

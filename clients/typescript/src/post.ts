@@ -30,7 +30,7 @@ export function post(url: string, { headers, body, timeoutMs, signal }: PostOpti
   const allHeaders = { 'content-type': 'application/json', ...headers };
   const sent = request(url, { method: 'POST', headers: allHeaders, agent: false });
   const close = (): void => void sent.destroy();
-  const timer = setTimeout(() => sent.destroy(new Error(`no reply within ${timeoutMs} ms`)), timeoutMs);
+  const timer = setTimeout(() => sent.destroy(new Error(`no response within ${timeoutMs} ms`)), timeoutMs);
   // Do not use the `signal` option of `request`: it would also end the reservation while the wrapped function is still
   // running.
   signal?.addEventListener('abort', close);

@@ -85,7 +85,7 @@ function withBigInts(_key: string, value: unknown): unknown {
 
 function toResult(route: string, { reservationId, body, close }: Reply): Settle | DeniedError {
   if (reservationId === undefined)
-    return parseDenial(body) ?? sidecarUnreachable(new Error('the reply is not that of a sidecar'));
+    return parseDenial(body) ?? sidecarUnreachable(new Error('the response is not from a Flyball sidecar'));
   return async (outcome, usage) => {
     const report = JSON.stringify({ ...usage, outcome });
     await post(`${route}/${reservationId}`, { body: report, timeoutMs: MIN_REPLY_MS }).then(close, close);

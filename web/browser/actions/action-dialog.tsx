@@ -18,7 +18,7 @@ import { SignInForm } from './sign-in.tsx';
 
 /** Maps each option label to the stop's expiry time. */
 const ENDS: Readonly<Record<string, (nowMs: number) => number | undefined>> = {
-  'somebody resumes it': () => undefined,
+  'resumed manually': () => undefined,
   'in one hour': (ms) => ms + HOUR_MS,
   'tomorrow, 00:00': nextMidnight,
 };
@@ -37,7 +37,7 @@ export function ActionDialog() {
       return <CodeDialog act={open.act} />;
     case 'sign-in':
       return (
-        <Dialog kind="ask" title="Sign in to answer" onClose={closeDialog}>
+        <Dialog kind="ask" title="Sign in to take action" onClose={closeDialog}>
           <SignInForm onCancel={closeDialog} />
         </Dialog>
       );
@@ -74,7 +74,7 @@ function StopDialog({ agent: { name, namespace } }: { readonly agent: AgentRef }
       verb="Stop"
       toChange={toChange}
     >
-      <p>Its open answers end within a second, new calls are denied, and its subagents stop too.</p>
+      <p>Running calls end within a second, new calls are denied, and subagents are also stopped.</p>
       <fieldset>
         <legend>Until</legend>
         {Object.keys(ENDS).map((end, at) => (
@@ -94,7 +94,7 @@ function MoreDialog({ who, limit }: { readonly who: string; readonly limit: Limi
   const fifth = toField(unit, Math.ceil(Number((quota / 5).toPrecision(2))));
   const toChange = (entered: Entered): WriteRequest | string => {
     const amount = parseField(unit, entered('amount'));
-    if (amount === undefined) return `Write an amount above 0, such as ${fifth}.`;
+    if (amount === undefined) return `Enter an amount greater than 0, such as ${fifth}.`;
     return { method: 'POST', path: 'extras', body: { limit: limit.id, amount } satisfies ExtraRequest };
   };
   const label = `More ${unitWord(unit)} ${spanWords(limit)}`;
@@ -108,7 +108,7 @@ function MoreDialog({ who, limit }: { readonly who: string; readonly limit: Limi
       verb="Allow"
       toChange={toChange}
     >
-      <p>Only this once: the policy stays as it is.</p>
+      <p>This is a one-time top-up. The policy is not changed.</p>
       <p class="quiet">
         <LimitName limit={limit} />, for <bdi>{keyWords(limit)}</bdi>: {usedWords(limit)}.
       </p>

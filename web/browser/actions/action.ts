@@ -59,7 +59,7 @@ export async function perform(change: WriteRequest, code: string): Promise<strin
   const reply = await send<ActionReply>(change, code);
   refresh();
   if (reply.kind === 'failed' && reply.status === 0)
-    return `${reply.detail} Activity shows whether this was done.`;
+    return `${reply.detail} Check the Activity view to see whether the action was applied.`;
   if (reply.kind === 'failed' && reply.status !== 409) return reply.detail;
   batch(() => {
     closeDialog();

@@ -11,13 +11,13 @@ export function SignInView() {
   if (session.value?.proof !== 'sign-in')
     return (
       <h1 tabIndex={-1}>
-        You may not read this page. <span>Ask whoever runs Flyball for access.</span>
+        You do not have access to this page. <span>Contact your Flyball administrator.</span>
       </h1>
     );
   return (
     <section>
       <h1 tabIndex={-1}>
-        Sign in. <span>You see the namespaces that you may read.</span>
+        Sign in. <span>You will see the namespaces that you have access to.</span>
       </h1>
       <Note text={linkProblem.value} />
       <SignInForm />
@@ -30,7 +30,7 @@ export function SignInForm({ onCancel }: { readonly onCancel?: () => void }) {
     <Form verb="Sign in" onSubmit={submit} onCancel={onCancel}>
       <p>
         Open the link that <code>kubectl flyball page</code> or <code>flyball control</code> prints, or paste
-        a token of the cluster.
+        a Kubernetes token.
       </p>
       <Field label="Token or link" name="token" type="password" required />
     </Form>
@@ -43,7 +43,7 @@ async function submit(entered: Entered): Promise<string> {
   if (problem !== '') return problem;
   await readSession();
   if (session.value?.name === null)
-    return 'The browser has not kept the sign-in. Allow cookies for this page.';
+    return 'The browser did not store the session cookie. Allow cookies for this page.';
   closeDialog();
   refresh();
   return '';

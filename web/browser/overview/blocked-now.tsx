@@ -35,7 +35,7 @@ export function BlockedNow({ overview }: { readonly overview: Overview }) {
         )}
         {isLive && isCalm && agents.count > 1 && (
           <li class="calm">
-            None of the {counted(agents.count, 'agent')} is denied, stopped or waiting for an answer.
+            None of the {counted(agents.count, 'agent')} is denied, stopped or waiting for approval.
           </li>
         )}
       </ul>
@@ -99,10 +99,10 @@ function When({ blocked }: { readonly blocked: Blocked }) {
 }
 
 function whenWords({ state, answerBy, until, since }: Blocked, now: number): [string, string] {
-  if (answerBy !== null) return [`Answer by ${clockTime(answerBy, now)}`, 'then it expires'];
+  if (answerBy !== null) return [`Respond by ${clockTime(answerBy, now)}`, 'then it expires'];
   if (until !== null) return [`Until ${clockTime(until, now)}`, `in ${duration(Date.parse(until) - now)}`];
-  const lasted = since === null ? '' : `began ${duration(now - Date.parse(since))} ago`;
-  return [state === 'stopped' ? 'No end' : 'No end known', lasted];
+  const lasted = since === null ? '' : `started ${duration(now - Date.parse(since))} ago`;
+  return [state === 'stopped' ? 'No expiry' : 'End time unknown', lasted];
 }
 
 /** If there is only one agent, it is shown even while it runs. */

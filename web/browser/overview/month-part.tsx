@@ -52,7 +52,7 @@ export function TodayPart({ overview: { month, hours } }: { readonly overview: O
       </dl>
       <figure>
         <HourChart hours={hours} />
-        <figcaption>What {nameOf(month)} will cost shows here after 3 full days.</figcaption>
+        <figcaption>The forecast for {nameOf(month)} appears after 3 full days.</figcaption>
       </figure>
     </section>
   );
@@ -71,7 +71,7 @@ function dayWords(month: Month, day: number): string | undefined {
     markGuess(usd(spent), month.guessedDays?.[day]),
     markGuess(usd(sum), guessedUntil(month, day)),
   ];
-  return `${weekdayOf(noonOf(month, day))}: ${ofDay}, together ${together} since ${dateOf(noonOf(month, 0))}.`;
+  return `${weekdayOf(noonOf(month, day))}: ${ofDay}, ${together} in total since ${dateOf(noonOf(month, 0))}.`;
 }
 
 function DayByDay({ month }: { readonly month: Month }) {
@@ -110,7 +110,7 @@ function HourChart({ hours }: { readonly hours: readonly number[] }) {
   // The day on which clocks go back has 25 hours.
   const step = width / Math.max(24, hours.length);
   const label =
-    most === 0 ? 'Nothing was spent today' : `Spend by the hour, most from ${dearest}:00: ${usd(most)}`;
+    most === 0 ? 'Nothing was spent today' : `Hourly spend, peaking at ${dearest}:00: ${usd(most)}`;
   return (
     <svg ref={ref} class="chart" height={HEIGHT} role="img" aria-label={label}>
       <line class="axis" x2={width} y1={BASE} y2={BASE} />

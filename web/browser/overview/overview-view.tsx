@@ -32,24 +32,24 @@ function FirstSteps({ overview: { limits, month, sidecars, savedNote } }: { read
   if (savedNote !== undefined)
     return (
       <h1 tabIndex={-1}>
-        No call of this month is saved here. <span>For earlier months, use flyball usage --since.</span>
+        No calls are saved for this month. <span>For earlier months, use flyball usage --since.</span>
       </h1>
     );
   return (
     <>
       <h1 tabIndex={-1}>
-        No agent has called this month. <span>This page fills itself with the first call.</span>
+        No agent has made a call this month. <span>Data appears after the first call.</span>
       </h1>
       <ul class="steps">
         <Step title="On this machine" command="flyball run --join URL -- python agent.py">
-          URL is where flyball serve listens. For flyball control, write --control URL. If flyball run has
+          URL is where flyball serve listens. For flyball control, use --control URL. If flyball run has
           opened this page, just wait.
         </Step>
         <Step title="In a cluster" command="kubectl label namespace my-team flyball.dev/inject=enabled">
           Pods that start after this get a sidecar.
         </Step>
         <li>
-          <h2>What is ready</h2>
+          <h2>Current setup</h2>
           <p>
             {counted(limits, 'limit is', 'limits are')} active.{' '}
             {month.budget !== null && `${nameOf(month)}’s budget is ${plainUsd(month.budget)}. `}

@@ -34,7 +34,7 @@ export function SpendPart({ overview }: { readonly overview: Overview }) {
     <section class="spend" aria-labelledby="spend">
       <div class="bar">
         <h2 id="spend" tabIndex={-1}>
-          Who spends what
+          Spend breakdown
         </h2>
         <fieldset class="choices" aria-label="Group by">
           {choices.map((each) => (

@@ -26,7 +26,7 @@ type Column = {
 };
 
 const FULLEST: Column = {
-  title: 'Fullest limit',
+  title: 'Most used limit',
   class: 'roomy',
   order: 'limit',
   cell: (row) => <Fullest row={row} />,
@@ -69,7 +69,7 @@ export function SpendTable({
   );
   if (reply.count === 0)
     return (
-      <p class="nothing">{asked.has('q') ? `No ${by} has that in its name.` : `No ${by} this month.`}</p>
+      <p class="nothing">{asked.has('q') ? `No ${by} matches your search.` : `No ${by} this month.`}</p>
     );
   return (
     <table>

@@ -57,7 +57,7 @@ export function LimitUse({ limit }: { readonly limit: LimitRow }) {
         <rect width={64 * share} height="6" />
       </svg>
       {usedWords(limit)}
-      {limit.isShadow && <span class="quiet">, only watched</span>}
+      {limit.isShadow && <span class="quiet">, not enforced</span>}
     </>
   );
 }

@@ -12,7 +12,7 @@ export function restoreTheme(): void {
 
 export function ThemeButton() {
   return (
-    <button type="button" class="icon" aria-label="Dark or light" onClick={toggleTheme}>
+    <button type="button" class="icon" aria-label="Toggle dark mode" onClick={toggleTheme}>
       <svg width="16" height="16" aria-hidden="true">
         <circle cx="8" cy="8" r="6.5" fill="none" stroke="currentColor" stroke-width="1.5" />
         <path d="M8 1.5a6.5 6.5 0 0 1 0 13z" fill="currentColor" />

@@ -22,7 +22,7 @@ export function ToolArguments({ text }: { readonly text: string | null | undefin
         ))}
       </code>
       {/\[(CUT|ROUNDED): /.test(text) && (
-        <p class="caveat">An approval also covers what is marked [CUT] or [ROUNDED].</p>
+        <p class="caveat">An approval also covers the values marked [CUT] or [ROUNDED].</p>
       )}
     </>
   );

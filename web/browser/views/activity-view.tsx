@@ -38,7 +38,7 @@ const DENIALS: readonly Column<DenialRow>[] = [
         </span>
         {why}
         <span class="below">
-          <bdi>{call}</bdi> · {count > 1 && `${whole(count)} times lately · `}
+          <bdi>{call}</bdi> · {count > 1 && `${whole(count)} times recently · `}
           <code class="id">{id}</code>
         </span>
       </>
@@ -54,13 +54,13 @@ export function ActivityView() {
   return (
     <section class="list">
       <h1 tabIndex={-1}>
-        Activity. <span>Denied calls, and who allowed, stopped and changed what.</span>
+        Activity. <span>Denied calls, approvals, stops and changes.</span>
       </h1>
       <Note text={value ? '' : problem} />
       {value && pages.skipped === 0 && <DeniedCalls activity={value} />}
-      {value && <h2>Who did what</h2>}
+      {value && <h2>Action history</h2>}
       {value && actions.length === 0 && (
-        <p class="nothing">Nobody has allowed, stopped or changed anything yet.</p>
+        <p class="nothing">No approvals, stops or changes yet.</p>
       )}
       {actions.length > 0 && <Table rows={actions} columns={COLUMNS} />}
       <Pager pages={pages} rows={actions.length} />
@@ -73,13 +73,13 @@ function DeniedCalls({ activity: { denials, denialsNotListed } }: { readonly act
     <div class="denials">
       <h2>Denied calls</h2>
       {denials.length === 0 ? (
-        <p class="nothing">None of late.</p>
+        <p class="nothing">No recent denials.</p>
       ) : (
         <Table rows={denials} columns={DENIALS} />
       )}
       {denialsNotListed > 0 && (
         <p class="foot">
-          {whole(denialsNotListed)} older rows are not listed. The view of an agent has its own.
+          {whole(denialsNotListed)} older rows are not listed. Open an agent to see its denials.
         </p>
       )}
     </div>

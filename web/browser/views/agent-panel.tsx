@@ -48,7 +48,7 @@ const PARTS: readonly Column<PartRow>[] = [
 const DECISIONS: readonly Column<DecisionRow>[] = [
   ['At', ({ at }) => clockTime(at, nowMs.peek(), 'second'), 'time'],
   [
-    'Call, why, and the id of the decision',
+    'Call, reason and decision ID',
     ({ id, outcome, call, why }) => (
       <>
         {why}
@@ -108,7 +108,7 @@ function AgentStatus({ agent }: { readonly agent: AgentReply }) {
       <p class="why">{agent.sentence}</p>
       <ToolArguments text={blocked?.toolArguments} />
       {blocked?.mayAct && blocked.count > 1 && (
-        <p class="why quiet">This holds for {counted(blocked.count, 'agent')}, and so does your answer.</p>
+        <p class="why quiet">This applies to {counted(blocked.count, 'agent')}, and so does your action.</p>
       )}
       <div class="buttons">
         {blocked && <BlockedButtons key={blocked.state + blocked.id} blocked={blocked} />}
@@ -143,18 +143,18 @@ function Lists({ agent }: { readonly agent: AgentReply }) {
         title="Limits"
         rows={agent.limits}
         columns={LIMITS}
-        none="None is known for this agent. The Limits view has all."
+        none="No known limits for this agent. The Limits view lists all limits."
       />
       <List title="Models today" rows={agent.models} columns={PARTS} />
       <List title="Tools today" rows={agent.tools} columns={PARTS} />
       <List title="Sessions today" rows={agent.sessions} columns={PARTS} />
       <List
-        title="Who did what"
+        title="Action history"
         rows={agent.acts}
         columns={ACTS}
-        none="Nobody stopped it or allowed it more."
+        none="No stops or top-ups for this agent."
       />
-      <List title="Denied and held calls" rows={agent.decisions} columns={DECISIONS} none="None of late." />
+      <List title="Denied and held calls" rows={agent.decisions} columns={DECISIONS} none="No recent denied or held calls." />
     </>
   );
 }

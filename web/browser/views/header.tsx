@@ -86,7 +86,7 @@ function Viewer({ mayAct }: { readonly mayAct: boolean }) {
       {!mayAct && proof !== 'sign-in' && <span class="quiet">Read only</span>}
       {!mayAct && proof === 'sign-in' && (
         <button type="button" class="link shown" onClick={open}>
-          Sign in to answer
+          Sign in to take action
         </button>
       )}
       {name !== null && proof === 'sign-in' && (

@@ -40,10 +40,10 @@ const COLUMNS: readonly Column<LimitRow>[] = [
 ];
 const EXPECTED: Column<LimitRow> = [
   'Expected',
-  (limit) => endWords(limit, nowMs.peek()) || <span class="quiet">has room</span>,
+  (limit) => endWords(limit, nowMs.peek()) || <span class="quiet">within limit</span>,
   'mid',
 ];
-const MORE: Column<LimitRow> = ['This once', moreOf, 'num mid act'];
+const MORE: Column<LimitRow> = ['Top-up', moreOf, 'num mid act'];
 
 const keyOfLimit = ({ id }: LimitRow): string => id;
 
@@ -60,18 +60,18 @@ export function LimitsView({ isSaved }: { readonly isSaved: boolean }) {
   return (
     <section class="list">
       <h1 tabIndex={-1}>
-        Limits. <span>The fullest first.</span>
+        Limits. <span>Highest usage first.</span>
       </h1>
       <Note text={value ? '' : problem} />
       {value && rows.length === 0 && !isSaved && (
-        <p class="nothing">No limit is active: Flyball only measures.</p>
+        <p class="nothing">No limits are active: Flyball only measures usage.</p>
       )}
       {rows.length > 0 && <Table rows={rows} keyOf={keyOfLimit} columns={columns} />}
       <Pager pages={pages} rows={rows.length} />
       {value && rows.length > 0 && !isSaved && <p class="foot">{enforcement(value)}</p>}
       {value && isSaved && (
         <p class="foot">
-          Only saved budgets are listed, in their current period. The budget of one run ends with it.
+          Only saved budgets are listed, in their current period. A per-run budget ends with its run.
         </p>
       )}
     </section>
@@ -84,5 +84,5 @@ function moreOf(limit: LimitRow) {
 
 function enforcement({ revision, sidecars: { connected, behind } }: LimitsReply): string {
   const who = `${whole(connected - behind)} of ${counted(connected, 'sidecar')}`;
-  return `Revision ${revision} of the policies is enforced by ${who}.`;
+  return `Policy revision ${revision} is enforced by ${who}.`;
 }

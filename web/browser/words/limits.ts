@@ -17,12 +17,12 @@ const WINDOWS: Readonly<Record<number, string>> = { 1: 'second', 60: 'minute', 3
 
 /**
  * Formats a limit's key, such as `agent researcher, user lead`. Returns `each agent` if no key has been used yet, and
- * `everybody` for a single-bucket limit.
+ * `everyone` for a single-bucket limit.
  */
 export function keyWords({ key, per }: LimitRow): string {
   const parts = Object.entries(key).map(([part, value]) => `${part} ${value}`);
   if (parts.length > 0) return parts.join(', ');
-  return per.length === 0 ? 'everybody' : `each ${per.join(' and ')}`;
+  return per.length === 0 ? 'everyone' : `each ${per.join(' and ')}`;
 }
 
 /** Formats a limit's period or window: `today`, `this month`, `per hour`, `at a time`. */
@@ -30,7 +30,7 @@ export function spanWords({ period, windowSeconds }: LimitRow): string {
   if (period === 'Day') return 'today';
   if (period === 'Total') return 'in total';
   if (period !== null) return `this ${period.toLowerCase()}`;
-  return windowSeconds === 0 ? 'at once' : `per ${WINDOWS[windowSeconds] ?? duration(1_000 * windowSeconds)}`;
+  return windowSeconds === 0 ? 'at a time' : `per ${WINDOWS[windowSeconds] ?? duration(1_000 * windowSeconds)}`;
 }
 
 /** Formats a quota, such as `$25.00` or `2M tokens`. */
@@ -55,8 +55,8 @@ export const isFull = ({ used, quota, isBlocking }: LimitRow): boolean => isBloc
  */
 export function endWords(limit: LimitRow, nowMs: number): string {
   if (limit.used >= limit.quota) return 'used up';
-  if (isFull(limit)) return limit.isBlocking ? 'blocks calls' : 'almost used up';
-  return limit.usedUpAt === null ? '' : `used up about ${clockTime(limit.usedUpAt, nowMs)}`;
+  if (isFull(limit)) return limit.isBlocking ? 'blocking calls' : 'almost used up';
+  return limit.usedUpAt === null ? '' : `runs out around ${clockTime(limit.usedUpAt, nowMs)}`;
 }
 
 /** Formats a blocked state, such as `Asks for $5.00`, `Denied` or `Stopped by Flyball`. */

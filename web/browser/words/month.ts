@@ -16,9 +16,9 @@ export const endOf = (curve: readonly number[]): number => curve.at(-1) ?? 0;
 
 /** The first sentence of the headline. */
 export function blockedSentence({ headline: { blocked, asking }, may, savedNote }: Overview): string {
-  if (blocked === 0) return savedNote === undefined ? 'Nobody is blocked.' : 'Saved usage.';
+  if (blocked === 0) return savedNote === undefined ? 'No agents are blocked.' : 'Saved usage.';
   const who = `${counted(blocked, 'agent is', 'agents are')} blocked`;
-  const waits = `${asking === 1 ? 'waits' : 'wait'} for ${may.answer ? 'your' : 'an'} answer`;
+  const waits = `waiting for ${may.answer ? 'your approval' : 'approval'}`;
   if (asking === 0) return `${who}.`;
   return asking === blocked ? `${who} and ${waits}.` : `${who}, ${whole(asking)} of them ${waits}.`;
 }
@@ -27,13 +27,13 @@ export function blockedSentence({ headline: { blocked, asking }, may, savedNote 
 export function monthSentence(month: Month): string {
   const { budget, forecast, spent } = month;
   const ofBudget = `${nameOf(month)}’s budget of ${plainUsd(budget ?? 0)}`;
-  if (budget !== null && spent >= budget) return `${ofBudget} is spent.`;
+  if (budget !== null && spent >= budget) return `${ofBudget} is used up.`;
   if (forecast === null)
-    return `Today cost ${markGuess(usd(endOf(month.days)), month.guessedDays?.at(-1))} so far.`;
+    return `Spent ${markGuess(usd(endOf(month.days)), month.guessedDays?.at(-1))} so far today.`;
   const cost = `${nameOf(month)} will cost about ${aboutUsd(endOf(forecast.mid))}`;
   if (budget === null) return `${cost}.`;
   if (endOf(forecast.mid) <= budget) return `${cost}; its budget is ${plainUsd(budget)}.`;
-  return `${ofBudget} will be spent around ${dayAbove(month, forecast.mid, budget)}.`;
+  return `${ofBudget} will run out around ${dayAbove(month, forecast.mid, budget)}.`;
 }
 
 /** Returns the month's expected cost, capped at the budget, and an explanatory caption. */
@@ -42,18 +42,18 @@ export function expectation(month: Month, forecast: Forecast): { figure: string;
   const [low, high] = [endOf(forecast.low), endOf(forecast.high)];
   const free = range(aboutUsd(low), aboutUsd(high));
   if (budget === null || high <= budget) {
-    const caption = '8 in 10 months end in this range if spending goes on as in the last two weeks.';
+    const caption = 'There is an 80% chance that the month ends in this range, if spending continues as in the last two weeks.';
     return { figure: free, caption };
   }
   if (low <= budget) {
-    const caption = `The budget may be spent from ${dayAbove(month, forecast.high, budget)} on; calls are then denied.`;
+    const caption = `The budget may run out as early as ${dayAbove(month, forecast.high, budget)}; calls will then be denied.`;
     return { figure: range(aboutUsd(low), plainUsd(budget)), caption };
   }
   const when =
     spent >= budget
-      ? ', so calls are denied'
-      : ` around ${dayAbove(month, forecast.mid, budget)}; from then on calls are denied`;
-  const caption = `The budget is spent${when}. Without it ${nameOf(month)} would cost ${free}.`;
+      ? ' is used up, so calls are denied'
+      : ` will run out around ${dayAbove(month, forecast.mid, budget)}; calls will then be denied`;
+  const caption = `The budget${when}. Without the budget, ${nameOf(month)} would cost ${free}.`;
   return { figure: spent > budget ? aboutUsd(spent) : plainUsd(budget), caption };
 }
 
