@@ -236,7 +236,7 @@ export class ControlReplica implements ClaimUser {
     const { store, clock, log } = this.#options;
     const reply = await forgetSidecar(store, request, (name) => this.#isMember(name), readClock(clock));
     if (reply.outcome === 'forgotten')
-      log.warn('a sidecar was declared dead: what it held is free', { name: request.sidecar });
+      log.warn('a sidecar was declared dead: released its leases', { name: request.sidecar });
     return reply;
   }
 
@@ -323,21 +323,21 @@ export class ControlReplica implements ClaimUser {
     this.#storeKind = kind;
     if (kind === 'silent')
       log.error(
-        'etcd does not answer: shared limits have no owner until it does, and sidecars use their fallback allowances',
+        'etcd is unavailable: until it recovers, shared limits have no owner and sidecars use their fallback allowances',
       );
     else if (kind === 'full') log.error('etcd is full: policies and budgets cannot be written');
-    else if (kind === 'well') log.info('etcd answers again');
+    else if (kind === 'well') log.info('etcd is available again');
   }
 
   async #sweep(): Promise<void> {
     const { store, clock, log } = this.#options;
     this.#logStore();
-    this.#tasks.sweep().catch((error: unknown) => log.debug('expired tasks were not deleted', { error }));
+    this.#tasks.sweep().catch((error: unknown) => log.debug('failed to delete expired tasks', { error }));
     this.jobs.refresh().catch((error: unknown) => log.debug('failed to read the open jobs', { error }));
     if (this.policyFlow.publisher.isActive && clock.nowMs() >= this.#pruneAtMs) {
       this.#pruneAtMs = clock.nowMs() + PRUNE_MS;
       Promise.all([pruneHistories(store), this.jobs.prune()]).catch((error: unknown) =>
-        log.debug('old records were not deleted', { error }),
+        log.debug('failed to delete old records', { error }),
       );
     }
     this.#register.sweep((sidecar) => this.#shards.gone(sidecar, 'permanent'));

@@ -108,9 +108,9 @@ export class PolicyFlow {
       log.error('the newest policies are not enforced by this replica', { revision, problem });
       return;
     }
-    if (problem !== '') log.error('this replica cannot read a policy, and enforces the others', { problem });
+    if (problem !== '') log.error('failed to parse a policy: this replica enforces the remaining policies', { problem });
     for (const warning of load.warnings)
-      if (!this.#warnings.has(warning)) log.warn('a stored policy must be changed', { problem: warning });
+      if (!this.#warnings.has(warning)) log.warn('a stored policy needs to be updated', { problem: warning });
     this.#warnings = new Set(load.warnings);
     this.#receivers.owners.apply(load.policies, revision, problem !== '');
   }

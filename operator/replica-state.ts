@@ -34,11 +34,11 @@ export type ReplicaState = {
 
 const SOURCE_DETAILS: Readonly<Record<SourceState, string>> = {
   unknown: 'the active policies are not known yet',
-  'in-force': 'the policies of the source are active',
-  publish: 'the policies of the source will be published',
+  'in-force': "this replica's policy source is active",
+  publish: "this replica's policy source will be published",
   differs:
-    'the policies of the source are NOT active: give all replicas the same policies, or change a file where the publisher runs',
-  broken: 'the policies of the source are not valid: `flyball check` says why',
+    "this replica's policy source is NOT active: give all replicas the same policies, or change a file on the publishing replica",
+  broken: "this replica's policy source is invalid: run `flyball check` for details",
 };
 
 /**
@@ -74,8 +74,8 @@ export function toReadiness(state: ReplicaState): readonly ReadinessCheck[] {
       ok: broken.length === 0,
       detail:
         broken.length === 0
-          ? `${shards.size} of ${SHARDS} shards of shared limits are kept here`
-          : `the saved usage of the shards ${broken.join(', ')} cannot be read: the log says which key`,
+          ? `this replica owns ${shards.size} of ${SHARDS} shards of shared limits`
+          : `failed to read the saved usage of shards ${broken.join(', ')}: see the log for the affected key`,
     },
   ];
 }
@@ -87,29 +87,29 @@ function isUsable({ kind }: StoreHealth): boolean {
 function describeStore({ store, nowMs }: ReplicaState): string {
   switch (store.kind) {
     case 'well':
-      return 'it answers';
+      return 'etcd is available';
     case 'full':
-      return 'it is full: policies and budgets cannot be written until space is freed';
+      return 'etcd is full: policies and budgets cannot be written until space is freed';
     case 'silent':
-      return `it has not answered for ${Math.round((nowMs - store.sinceMs) / 1_000)} s: sidecars use their fallback allowances until it does`;
+      return `etcd has been unavailable for ${Math.round((nowMs - store.sinceMs) / 1_000)} s: sidecars use their fallback allowances until it recovers`;
     case 'foreign':
       return store.problem;
   }
 }
 
 function describeMember({ store, isMember, replica }: ReplicaState): string {
-  if (isMember) return 'the others see it';
+  if (isMember) return 'visible to the other replicas';
   return isUsable(store)
-    ? `it is not listed in etcd: if that lasts, is another one called ${replica}?`
-    : 'without etcd the others do not see it';
+    ? `not registered in etcd: if this persists, check whether another replica is named ${replica}`
+    : 'not visible to the other replicas while etcd is unavailable';
 }
 
 function describeRegistry(registry: RegistryState | undefined): string {
   switch (registry?.kind) {
     case undefined:
-      return 'the registry was not read yet';
+      return 'the registry has not been read yet';
     case 'empty':
-      return 'none were ever published';
+      return 'no policies have been published';
     case 'current':
       return `revision ${registry.policies.revision} is active`;
     case 'doubtful':

@@ -104,7 +104,7 @@ export async function startReplica(settings: ReplicaSettings, parts: ReplicaPart
   lifecycle.onStop('store', () => parts.store.close(), CLOSE_GRACE_MS);
   const close = async (): Promise<void> => {
     for (const { name, error } of await lifecycle.stop(LEAVE_GRACE_MS + 2 * CLOSE_GRACE_MS))
-      parts.log.error('stop failed', { name, error });
+      parts.log.error('shutdown failed', { name, error });
   };
   try {
     lifecycle.onStop('access', () => parts.access.close(), 0);
@@ -150,7 +150,7 @@ async function start(
     scrape: () => telemetry.scrape(),
     ...toRoutes(replica, store, page?.routes ?? {}),
     clock,
-    onError: (error) => log.warn('the health port failed', { error }),
+    onError: (error) => log.warn('the health server failed', { error }),
   });
   lifecycle.onStop('health server', () => health.close(CLOSE_GRACE_MS), CLOSE_GRACE_MS);
   await replica.policyFlow.start(lifecycle, policiesRead);

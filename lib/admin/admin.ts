@@ -179,7 +179,7 @@ export const ROUTES: { readonly [Action in AdminAction]: Route<InputOf<Action>, 
     topic: 'budgets',
     parseBody: (body) =>
       parseBudgetResult(body) ??
-      fail('the request was not understood: use the same version of flyball on both sides'),
+      fail('the server did not recognize the request: use the same version of flyball on both sides'),
   },
   usage: {
     ...jsonInQuery('/v1/history', 'query', parseHistoryQuery),
@@ -272,7 +272,7 @@ function postStop(path: string): Route<StopAction, StopResult> {
       const { outcome, unsaved } = mapOf(body);
       return outcome === 'done' || outcome === 'unchanged' || outcome === 'full'
         ? { outcome, ...(unsaved === true && { unsaved }) }
-        : fail('the replica did not understand this: use the flyball of its version');
+        : fail('the replica did not recognize the request: use the same version of flyball as the replica');
     },
   };
 }
@@ -292,7 +292,7 @@ function parseUsageRows(body: unknown, { by, fromMs, toMs }: HistoryQuery, from?
     AMOUNTS.every((name) => typeof row[name] === 'number') &&
     by.every((name) => (name === 'hourMs' ? isTime(row[name]) : typeof row[name] === 'string'));
   if (isMap(body) && body.outcome === 'invalid')
-    throw new Problem('INVALID', `${from?.origin ?? 'it'} keeps no usage by label, claim or tag: upgrade it`);
+    throw new Problem('INVALID', `${from?.origin ?? 'the server'} does not record usage by label, claim or tag: upgrade it`);
   // Default the amounts that earlier versions do not send.
   const absent = { guessedMicros: 0, cacheReadTokens: 0, cacheLostMicros: 0 };
   const rows = Array.isArray(body)
@@ -300,7 +300,7 @@ function parseUsageRows(body: unknown, { by, fromMs, toMs }: HistoryQuery, from?
     : undefined;
   return rows?.every(isRow)
     ? rows
-    : fail(`${from?.origin ?? 'it'} did not answer with usage data: is it flyball?`);
+    : fail(`${from?.origin ?? 'the server'} did not return usage data: check that it is a Flyball address`);
 }
 
 function fail(message: string): never {

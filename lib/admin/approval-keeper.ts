@@ -135,8 +135,8 @@ export class ApprovalKeeper implements ApprovalService {
     if (added === undefined || isDone(added)) return result;
     const problem =
       added.outcome === 'pending'
-        ? 'the amount is added only once the budget has an owner and can be saved: do not give it again'
-        : `the budget has not taken the amount (${added.outcome}): where calls still wait, they open a new request`;
+        ? 'the top-up is pending until the budget has an owner and can be saved: do not submit it again'
+        : `the top-up was not applied to the budget (${added.outcome}): calls that are still held will open a new request`;
     return { outcome: 'failed', problem };
   }
 

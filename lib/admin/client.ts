@@ -7,10 +7,10 @@ import { getRawView, getView, postAction, postRawAction, type ViewResponse } fro
 /** The timeout for usage queries, which take longer than any other view on a large cluster. */
 const USAGE_TIMEOUT_MS = 60_000;
 
-const ASK_FOR_LESS = 'group by less, or ask for less time';
+const ASK_FOR_LESS = 'group by fewer fields, or use a shorter time range';
 
 const NO_ANSWER =
-  'gives no answer: do the replica and its etcd run, and is this the address of its --health?';
+  'is not responding: check that the replica and its etcd are running, and that this is its --health address';
 
 /**
  * Creates an `Admin` client. `control` is the health address of a replica.
@@ -42,10 +42,10 @@ export function adminClient(control: URL, usageTimeoutMs = USAGE_TIMEOUT_MS): Ad
     usage: async (query) => {
       const fetched = await fetchUsage(control, query, usageTimeoutMs);
       if (!hasFailed(fetched)) return parse('usage', query, fetched);
-      const causes = `either the answer has too many rows (${ASK_FOR_LESS}), or etcd does not answer`;
+      const causes = `either the result has too many rows (${ASK_FOR_LESS}), or etcd is unavailable`;
       throw new Problem(
         'UNAVAILABLE',
-        `${control.origin} cannot give this usage: ${causes}. Its log says which`,
+        `failed to get usage from ${control.origin}: ${causes}. See the replica's log for the cause`,
       );
     },
   };
@@ -78,7 +78,7 @@ export async function fetchUsage(
   if (fetched.kind !== 'unavailable' || !fetched.isLate) return fetched;
   throw new Problem(
     'UNAVAILABLE',
-    `${base.origin} has not answered within ${timeoutMs / 1_000} s: ${ASK_FOR_LESS}`,
+    `${base.origin} did not respond within ${timeoutMs / 1_000} s: ${ASK_FOR_LESS}`,
   );
 }
 
@@ -90,9 +90,9 @@ function hasFailed(fetched: ViewResponse): boolean {
 function replicaBody(fetched: ViewResponse, { origin }: URL, topic: string): unknown {
   if (fetched.kind === 'answered') return fetched.body;
   const causes: Readonly<Record<number, string>> = {
-    403: 'answers only programs on its machine: run this there, with 127.0.0.1 in the URL',
-    404: `knows no ${topic}: give the --health address of a control replica, or upgrade it`,
-    500: `cannot read or write the ${topic}: does etcd answer, and has it room? Try again`,
+    403: 'only accepts local requests: run this command on that machine, with 127.0.0.1 in the URL',
+    404: `does not serve ${topic}: use the --health address of a control replica, or upgrade the replica`,
+    500: `failed to read or write the ${topic}: check that etcd is available and not full, then try again`,
   };
   const cause = fetched.kind === 'rejected' ? causes[fetched.status] : undefined;
   throw new Problem('UNAVAILABLE', `${origin} ${cause ?? NO_ANSWER}`);

@@ -22,8 +22,8 @@ const MAX_BEFORE_RESERVE = 192;
  */
 export function checkRight(acts: NamespaceScope, namespace: string | undefined): void {
   if (reaches(acts, namespace)) return;
-  const where = namespace === undefined ? 'on what concerns all namespaces' : 'in this namespace';
-  throw new Problem('FORBIDDEN', `You may not act ${where}: ask somebody who may.`);
+  const where = namespace === undefined ? 'across all namespaces' : 'in this namespace';
+  throw new Problem('FORBIDDEN', `Permission denied: you may not make changes ${where}. Ask an administrator.`);
 }
 
 /**
@@ -53,12 +53,12 @@ function checkRoom(active: readonly StopAction[], stop: StopAction): void {
   if (own.length >= MAX_IN_NAMESPACE)
     throw new Problem(
       'EXHAUSTED',
-      `This namespace has ${own.length} stops: resume one, or write the stop into a policy.`,
+      `This namespace already has ${own.length} stops: resume one, or define the stop in a policy.`,
     );
   if (active.length >= MAX_BEFORE_RESERVE)
     throw new Problem(
       'EXHAUSTED',
-      'The cluster has too many stops: write the stop into a policy, or ask a cluster administrator.',
+      'The cluster has too many stops: define the stop in a policy, or ask a cluster administrator.',
     );
 }
 
@@ -73,6 +73,6 @@ export function checkProtection(stops: readonly StopAction[], action: StopAction
   if (found === undefined) return;
   throw new Problem(
     'FORBIDDEN',
-    `Only cluster-wide rights lift or change this stop of ${fromAuthor(found.by).who}: ask a cluster administrator.`,
+    `Lifting or changing this stop by ${fromAuthor(found.by).who} requires cluster-wide permissions: ask a cluster administrator.`,
   );
 }

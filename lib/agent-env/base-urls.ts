@@ -272,14 +272,14 @@ export function upstreamProblem(
   const names = providers.map((each) => each.name);
   return names.includes(url.api)
     ? undefined
-    : `the upstream ${name} has the unknown API "${url.api}": ${suggestProvider(url.api, names)}`;
+    : `unknown API "${url.api}" for upstream ${name}: ${suggestProvider(url.api, names)}`;
 }
 
 /** Suggests a replacement for a provider name that is not in `names`. */
 export function suggestProvider(written: string, names: readonly string[]): string {
   const nearest = didYouMean(written, names);
   const guess = nearest === undefined ? '' : `did you mean "${nearest}"? Otherwise `;
-  return `${guess}write openai, anthropic or another name from docs/reference/providers.md`;
+  return `${guess}use openai, anthropic or another name from docs/reference/providers.md`;
 }
 
 /**
@@ -296,5 +296,5 @@ function disguiseProblem(
   )?.name;
   return provider === undefined || providerOf(providers, name)?.name === provider
     ? undefined
-    : `the upstream ${name} is ${hostname}: name it ${provider}, so that its tokens are counted`;
+    : `upstream ${name} points to ${hostname}: name it ${provider} so that its tokens are counted`;
 }

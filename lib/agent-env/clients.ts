@@ -150,7 +150,7 @@ export const CODEX = {
   userAgent: /^codex/i,
   envFiles: ['~/.codex/.env', '$CODEX_HOME/.env'],
   key: 'openai_base_url',
-  lead: 'Codex reads its address from its own configuration: start it with -c openai_base_url=$OPENAI_BASE_URL',
+  lead: 'Codex reads its base URL from its own configuration: start it with -c openai_base_url=$OPENAI_BASE_URL',
   holdMs: LONG_HOLD_MS,
   // For `insufficient_quota`, Codex shows "Quota exceeded" and drops the error message.
   denials: { DEFERRED: USAGE_LIMIT, EXHAUSTED: USAGE_LIMIT },
@@ -165,8 +165,8 @@ export const GEMINI_CLI = {
   commands: ['gemini', '@google/gemini-cli'],
   envFiles: ['.env', '.gemini/.env', '~/.gemini/.env', '~/.env'],
   lead:
-    'Gemini CLI takes a base URL only where its settings choose an API key: ' +
-    'write {"security":{"auth":{"selectedType":"gemini-api-key"}}} into ~/.gemini/settings.json',
+    'Gemini CLI uses a base URL only if its settings select API key authentication: ' +
+    'add {"security":{"auth":{"selectedType":"gemini-api-key"}}} to ~/.gemini/settings.json',
 } as const satisfies Client;
 
 export const CLAUDE_CODE: Client = {
@@ -203,7 +203,7 @@ export const CLIENTS: readonly Client[] = [
   {
     name: 'Cline',
     commands: ['cline'],
-    lead: 'Cline reads no base URL variable: capture its calls with the mode all',
+    lead: 'Cline ignores base URL variables: use capture mode all to govern its calls',
   },
   {
     name: 'Copilot CLI',
@@ -215,7 +215,7 @@ export const CLIENTS: readonly Client[] = [
     // After a 403, the client reports an authentication failure and drops the message.
     denials: { FORBIDDEN: { status: 400 } },
     baseUrlVariables: { COPILOT_PROVIDER_BASE_URL: 'openai' },
-    lead: 'Copilot CLI reads no base URL variable of an SDK: capture its calls with the mode all',
+    lead: 'Copilot CLI ignores the base URL variables of SDKs: use capture mode all to govern its calls',
   },
   {
     name: 'Hermes Agent',
@@ -261,7 +261,7 @@ export const CLIENTS: readonly Client[] = [
   },
   {
     // LiteLLM retries only for OpenAI, where it uses the SDK. It times out after 600 s.
-    name: 'LiteLLM, and aider on it',
+    name: 'LiteLLM, and aider, which uses it',
     commands: ['aider', 'aider-chat'],
     envFiles: ['.env', '~/.env'],
     baseUrlVariables: { GEMINI_API_BASE: 'gemini' },
@@ -270,21 +270,21 @@ export const CLIENTS: readonly Client[] = [
     prefersHold: true,
   },
   {
-    name: 'SDKs of Ollama',
+    name: 'Ollama SDKs',
     commands: [],
     userAgent: /^ollama-(js|python)\//,
     holdMs: LONG_HOLD_MS,
     prefersHold: true,
   },
   {
-    name: 'SDKs of Mistral',
+    name: 'Mistral SDKs',
     commands: [],
     userAgent: /^mistral-client-/,
     holdMs: LIBRARY_HOLD_MS,
     prefersHold: true,
   },
   {
-    name: 'SDKs of OpenRouter',
+    name: 'OpenRouter SDKs',
     commands: [],
     userAgent: /^speakeasy-sdk\/.* @?openrouter/,
     // These SDKs validate errors, and drop the message if the code is not a number.
@@ -300,7 +300,7 @@ export const CLIENTS: readonly Client[] = [
     prefersHold: true,
   },
   {
-    name: 'Mastra, and other programs that call the models of the Vercel AI SDK by themselves',
+    name: 'Mastra, and other programs that call Vercel AI SDK models directly',
     commands: [],
     userAgent: /^ai-sdk-/,
     holdMs: LONG_HOLD_MS,
@@ -316,7 +316,7 @@ export const CLIENTS: readonly Client[] = [
   },
   { name: 'Vercel AI SDK', commands: [], userAgent: /^ai\//, holdMs: LIBRARY_HOLD_MS },
   {
-    name: 'OpenAI SDK for JavaScript, OpenAI Agents SDK and LangChain on it',
+    name: 'OpenAI SDK for JavaScript, and the OpenAI Agents SDK and LangChain, which use it',
     commands: [],
     userAgent: /^(OpenAI\/JS|Agents\/JavaScript|langchainjs-openai)/,
     holdMs: LIBRARY_HOLD_MS,

@@ -80,7 +80,7 @@ export class SqlThread {
     // Pass the code as a string, because a bundle file contains far more than the thread needs.
     const code = `(${serve})(${open}, ${transact})`;
     const worker = new Worker(code, { eval: true, execArgv: [], env: {}, workerData: this.#file });
-    let message = 'it is closed';
+    let message = 'the database is closed';
     worker.on('message', (result: SqlResult) => {
       this.#waiting.shift()?.(result);
       if (this.#waiting.length === 0) worker.unref();

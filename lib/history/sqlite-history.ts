@@ -135,24 +135,24 @@ async function makeFile(file: string, isNeeded: boolean): Promise<void> {
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (isNeeded && code !== 'EEXIST')
-      throw new Problem('UNAVAILABLE', `the usage history ${file} cannot be written (${code})`, error);
+      throw new Problem('UNAVAILABLE', `failed to write the usage history ${file} (${code})`, error);
   }
 }
 
 /** SQLITE_CORRUPT and SQLITE_NOTADB. */
 const DAMAGED: readonly number[] = [11, 26];
 
-const MOVE_AWAY = 'move it away, and a new one begins; budgets are kept elsewhere';
+const MOVE_AWAY = 'move the file aside to start a new history; budgets are stored separately';
 
 function toProblem(failure: SqlFailure, name: string): Problem {
   if (failure.kind === 'foreign')
-    return new Problem('INVALID', `${name} is of another program: ${MOVE_AWAY}`);
+    return new Problem('INVALID', `${name} belongs to another program: ${MOVE_AWAY}`);
   if (failure.kind === 'version')
     return new Problem(
       'INVALID',
-      `${name} has format ${failure.version}, and this flyball reads ${FORMAT.version}: upgrade it`,
+      `${name} has format ${failure.version}, but this version of flyball reads format ${FORMAT.version}: upgrade flyball`,
     );
   return DAMAGED.includes(failure.code)
-    ? new Problem('INVALID', `${name} is damaged: ${MOVE_AWAY}`)
-    : new Problem('UNAVAILABLE', `${name} cannot be used: ${failure.message}`);
+    ? new Problem('INVALID', `${name} is corrupt: ${MOVE_AWAY}`)
+    : new Problem('UNAVAILABLE', `failed to access ${name}: ${failure.message}`);
 }

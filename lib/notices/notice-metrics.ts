@@ -14,21 +14,21 @@ export const NOTICE_METRICS = {
     type: 'gauge',
     unit: '',
     labels: { policy: 'open', limit: 'open' },
-    doc: 'Used fraction of the fullest key of each enforced budget that this process keeps; at least 1 if a key is used up',
+    doc: 'Highest utilization among the keys of each enforced budget that this process owns; at least 1 if a key is exhausted',
   },
   limitUse: {
     name: 'flyball_limit_used_ratio',
     type: 'gauge',
     unit: '',
     labels: { policy: 'open', limit: 'open', mode: ['Enforce', 'Shadow'] },
-    doc: 'Used fraction of the fullest key and rate of each other limit that this process keeps: rates, concurrency, and budgets in mode Shadow',
+    doc: 'Highest utilization among the keys and rates of each other limit that this process owns: rates, concurrency limits, and budgets in Shadow mode',
   },
   notices: {
     name: 'flyball_notices_total',
     type: 'counter',
     unit: '',
     labels: { receiver: ['slack', 'alertmanager'], outcome: ['delivered', 'failed', 'dropped'] },
-    doc: 'Attempts to send notices; `dropped`: a notice was given up, because its receiver rejected it or too many were waiting',
+    doc: 'Attempts to send notices; `dropped`: the notice was discarded, because its receiver rejected it or the queue was full',
   },
 } as const satisfies MetricsTable;
 

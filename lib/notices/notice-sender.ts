@@ -131,7 +131,7 @@ export class NoticeSender {
   /** Polls the notices. Concurrent callers share one poll. Never rejects. */
   #poll(): Promise<void> {
     this.#polling ??= this.#read()
-      .catch((error: unknown) => this.#parts.log.error('notices cannot be read', { error }))
+      .catch((error: unknown) => this.#parts.log.error('failed to read notices', { error }))
       .finally(() => {
         this.#polling = undefined;
       });

@@ -7,7 +7,7 @@ import { webhookKeys } from '../runtime/webhook-keys.ts';
 
 /** Like `urls`, but allows a user and password, because the setting is secret. */
 function receivers(example: string): SettingParser<readonly URL[]> {
-  const hint = `an http or https URL such as ${example}, with USER:PASSWORD@ where it needs them; several with commas`;
+  const hint = `an http or https URL such as ${example}, with USER:PASSWORD@ if required; separate multiple URLs with commas`;
   return {
     form: 'RECEIVER,...',
     hint,
@@ -17,7 +17,7 @@ function receivers(example: string): SettingParser<readonly URL[]> {
       const value = parsed.filter((each): each is URL => /^https?:$/.test(each?.protocol ?? ''));
       return value.length === parsed.length
         ? { kind: 'valid', value }
-        : { kind: 'invalid', problem: `is no URL; write ${hint}` };
+        : { kind: 'invalid', problem: `is not a valid URL; expected ${hint}` };
     },
   };
 }
@@ -37,7 +37,7 @@ export const NOTICE_SETTINGS = {
   noticeKeys: {
     env: 'FLYBALL_NOTICE_KEYS',
     parser: secret(webhookKeys()),
-    doc: 'The keys that notices are signed with; without any they are not signed.',
+    doc: 'Keys for signing notices; without a key, notices are unsigned.',
   },
   noticeSource: {
     env: 'FLYBALL_NOTICE_SOURCE',

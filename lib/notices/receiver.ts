@@ -67,7 +67,7 @@ export class Receiver {
     metrics.notices.at({ receiver: this.#kind, outcome: isDelivered ? 'delivered' : 'failed' }).add(1);
     // Log once per outage: on a laptop the log goes to the terminal.
     if (!isDelivered && this.#pauseMs === 0)
-      log.warn('a notice was not delivered', { name: this.#kind, address: this.#url.host, status, error });
+      log.warn('failed to deliver a notice', { name: this.#kind, address: this.#url.host, status, error });
     this.#pauseMs = isDelivered ? 0 : Math.min(MAX_PAUSE_MS, 2 * this.#pauseMs || FIRST_PAUSE_MS);
     const askedMs = Math.min(MAX_RETRY_AFTER_MS, parseRetryAfterMs(retryAfter, clock.wallMs()));
     this.#readyAtMs = clock.nowMs() + Math.max(this.#pauseMs, askedMs);

@@ -60,13 +60,13 @@ export async function fetchIfDue(
     logChanges(changes, log);
   } catch (error) {
     if (!signal.aborted)
-      log.warn('new prices cannot be taken: those in use stay, and it is tried again in an hour', { error });
+      log.warn('failed to update prices: keeping the current prices and retrying in an hour', { error });
   }
 }
 
 function logChanges(changes: readonly PriceChange[], log: Log): void {
   for (const { model: name, kind, detail: value } of changes) {
-    if (kind === 'refused') log.warn('a published price is not taken', { name, value });
-    else log.info(kind === 'added' ? 'a model has got a price' : 'a price has changed', { name, value });
+    if (kind === 'refused') log.warn('rejected a published price', { name, value });
+    else log.info(kind === 'added' ? 'added a price for a model' : 'a price has changed', { name, value });
   }
 }

@@ -52,7 +52,7 @@ export function parsePriceUpdate(text: string): PriceUpdate {
   const { format, source, etag, digest, ...times } = readHead(first);
   const [taken, changed] = [String(times.taken), String(times.changed)];
   if (format !== FORMAT || digest !== digestOf([taken, changed, ...lines]))
-    throw new Problem('INVALID', 'the saved prices were cut off or changed, or are of a later version');
+    throw new Problem('INVALID', 'the saved prices are truncated, modified, or from a newer version');
   const texts = new Map(
     lines.map((line) => [line.slice(0, line.indexOf(' ')), line.slice(line.indexOf(' '))]),
   );

@@ -44,7 +44,7 @@ export async function takePrices(
   const known = current?.source === source ? current.etag : '';
   const { bytes, etag } = await read(from, known, options).catch((error: unknown) => {
     const cause = error instanceof Error ? error.message : String(error);
-    throw new Problem('UNAVAILABLE', `${source} cannot be read: ${cause}`, error);
+    throw new Problem('UNAVAILABLE', `failed to read ${source}: ${cause}`, error);
   });
   const { wallMs } = options;
   const data = current ?? BUILT_IN;
@@ -52,7 +52,7 @@ export async function takePrices(
     bytes === undefined
       ? { kind: 'revised', providers: data.ids.flatMap((id) => data.provider(id) ?? []), changes: [] }
       : await inSteps(revisePrices(data, parseJson(bytes, source), wallMs));
-  if (revision.kind === 'refused') throw new Problem('INVALID', `${source} is refused: ${revision.problem}`);
+  if (revision.kind === 'refused') throw new Problem('INVALID', `rejected the prices from ${source}: ${revision.problem}`);
   const { providers, changes } = revision;
   const isSame = current !== undefined && changes.every(({ kind }) => kind === 'refused');
   const changedMs = isSame ? Math.min(current.changedMs, wallMs) : wallMs;
@@ -63,7 +63,7 @@ function parseJson(bytes: Buffer, source: string): unknown {
   try {
     return JSON.parse(decodeText(bytes));
   } catch {
-    throw new Problem('INVALID', `${source} is refused: it is not JSON, or it was cut off`);
+    throw new Problem('INVALID', `rejected the prices from ${source}: invalid or truncated JSON`);
   }
 }
 
@@ -89,5 +89,5 @@ async function read(
     return { bytes: await collect(response, MAX_PRICE_BYTES), etag: response.headers.etag ?? '' };
   response.destroy();
   if (response.statusCode === 304 && etag !== '') return { bytes: undefined, etag };
-  throw new Error(`its status is ${response.statusCode}`);
+  throw new Error(`HTTP status ${response.statusCode}`);
 }

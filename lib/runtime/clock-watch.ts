@@ -7,7 +7,7 @@ import type { Log } from './log.ts';
 const NOTABLE_MS = 60_000;
 const POLL_MS = 1_000;
 
-const EFFECT = 'budgets keep their usage, and reset by the clock as it is now';
+const EFFECT = 'budgets keep their usage, and will reset according to the current clock';
 
 /** Logs each jump of the wall clock. Returns a function that ends the watch. */
 export function watchClock(clock: Clock, log: Pick<Log, 'info' | 'warn'>): () => void {
@@ -18,7 +18,7 @@ export function watchClock(clock: Clock, log: Pick<Log, 'info' | 'warn'>): () =>
     last = now;
     if (jumpMs < -NOTABLE_MS) log.warn(`the clock was set back: ${EFFECT}`, { durationMs: -jumpMs });
     else if (jumpMs > NOTABLE_MS)
-      log.info('the clock jumped ahead, or the machine slept', { durationMs: jumpMs });
+      log.info('the clock jumped forward, or the machine was suspended', { durationMs: jumpMs });
   }, POLL_MS).unref();
   return () => clearInterval(timer);
 }
@@ -33,5 +33,5 @@ export function warnOfLaterUse(
 ): void {
   const durationMs = saved.reduce((most, use) => Math.max(most, use.wallMs - wallMs), 0);
   if (durationMs > NOTABLE_MS)
-    log.warn(`the clock is behind the one that saved the usage: ${EFFECT}`, { durationMs });
+    log.warn(`the clock is earlier than the timestamp of the saved usage: ${EFFECT}`, { durationMs });
 }

@@ -78,7 +78,7 @@ export async function createHealthServer(options: HealthServerOptions): Promise<
       response.on('error', options.onError);
       const reply = await toReply(request, sources).catch((error: unknown): HealthResponse => {
         options.onError(error);
-        return errorResponse(500, 'this could not be read; the log says why');
+        return errorResponse(500, 'failed to read the requested data; see the log for details');
       });
       // Close the connection after a bad request, which may have left unread bytes, and during shutdown.
       if (reply.isError || !server.listening) response.setHeader('connection', 'close');
@@ -91,7 +91,7 @@ export async function createHealthServer(options: HealthServerOptions): Promise<
   const port = await listen(server, options.host, options.port).catch((error: unknown) => {
     throw new Problem(
       'UNAVAILABLE',
-      `cannot listen on ${writeHostPort(options)}: is the port taken, or the address not of this machine?`,
+      `failed to listen on ${writeHostPort(options)}: check that the port is free and that the address belongs to this machine`,
       error,
     );
   });
@@ -138,11 +138,11 @@ async function toReply(
   const [path = '', query] = (request.url ?? '').split('?', 2);
   const own = sources.private.get(path);
   if (own === undefined && !PATHS.includes(path))
-    return errorResponse(404, `nothing here; try ${PATHS.join(', ')}`);
+    return errorResponse(404, `not found; try ${PATHS.join(', ')}`);
   const { methods } = own ?? { methods: READ };
   if (!methods.includes(request.method ?? ''))
-    return { ...errorResponse(405, `only ${methods.join(' and ')}`), allow: methods.join(', ') };
-  if (hasBody(request)) return errorResponse(400, 'no body is expected here');
+    return { ...errorResponse(405, `method not allowed; use ${methods.join(' or ')}`), allow: methods.join(', ') };
+  if (hasBody(request)) return errorResponse(400, 'the request must not have a body');
   if (own !== undefined) return toPrivate(request, () => own.answer(new URLSearchParams(query)));
   if (path === '/healthz') return answer(200, TEXT, 'ok\n');
   if (path === '/metrics') return answer(200, PROMETHEUS, await scrape());
@@ -163,7 +163,7 @@ async function toPrivate(request: IncomingMessage, read: () => unknown): Promise
     : errorResponse(403, FOREIGN);
 }
 
-const FOREIGN = 'only for programs of this machine that call localhost or 127.0.0.1';
+const FOREIGN = 'only local requests to localhost or 127.0.0.1 are allowed';
 
 function answer(status: number, contentType: string, body: string): HealthResponse {
   return { status, contentType, body, isError: false };

@@ -62,7 +62,7 @@ export const PROCESS_METRICS = {
     type: 'gauge',
     unit: 'seconds',
     labels: { statistic: ['p50', 'p99', 'max'] },
-    doc: 'How late the event loop ran since the previous scrape; zeros at the first one',
+    doc: 'Event loop delay since the previous scrape; zero on the first scrape',
   },
 } as const satisfies MetricsTable;
 

@@ -41,7 +41,7 @@ export function createLifecycle(clock: Clock): Lifecycle {
       return stopped !== undefined;
     },
     onStop(name, stop, graceMs) {
-      if (stopped !== undefined) throw new Error(`${name} was started while the process stops`);
+      if (stopped !== undefined) throw new Error(`${name} was started during shutdown`);
       parts.push({ name, stop, graceMs });
     },
     stop(graceMs) {

@@ -106,7 +106,7 @@ function open(to: string | number): number {
   } catch (error) {
     throw new Problem(
       'INVALID',
-      `cannot write to ${to}: choose a file in a folder that exists and is writable`,
+      `failed to write to ${to}: choose a file in a folder that exists and is writable`,
       error,
     );
   }

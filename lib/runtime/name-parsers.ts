@@ -9,12 +9,12 @@ export const NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
 export function name(): SettingParser<string> {
   return {
     form: 'NAME',
-    hint: 'letters, digits, ".", "_" and "-", at most 63, such as code-review',
+    hint: 'up to 63 letters, digits, ".", "_" and "-", such as code-review',
     secret: false,
     parse: (text) =>
       NAME.test(text)
         ? { kind: 'valid', value: text }
-        : { kind: 'invalid', problem: 'is not a name; use letters, digits, ".", "_" and "-", at most 63' },
+        : { kind: 'invalid', problem: 'is not a valid name; use up to 63 letters, digits, ".", "_" and "-"' },
   };
 }
 
@@ -28,7 +28,7 @@ export function names(): SettingParser<readonly string[]> {
       const list = text.split(',').map((each) => each.trim());
       const wrong = list.find((each) => !NAME.test(each));
       if (wrong === undefined) return { kind: 'valid', value: list };
-      return { kind: 'invalid', problem: `holds "${wrong}"; write names of ${inner.hint}` };
+      return { kind: 'invalid', problem: `contains the invalid name "${wrong}"; use ${inner.hint}` };
     },
   };
 }
@@ -45,8 +45,8 @@ export function pairs(form: string, example: string): SettingParser<ReadonlyMap<
         const at = pair.indexOf('=');
         const key = at < 0 ? '' : pair.slice(0, at).trim();
         if (key === '')
-          return { kind: 'invalid', problem: `is not of the form ${form}; write for example ${example}` };
-        if (map.has(key)) return { kind: 'invalid', problem: `gives ${key} twice` };
+          return { kind: 'invalid', problem: `must have the form ${form}, such as ${example}` };
+        if (map.has(key)) return { kind: 'invalid', problem: `specifies ${key} twice` };
         map.set(key, pair.slice(at + 1).trim());
       }
       return { kind: 'valid', value: map };
@@ -69,9 +69,9 @@ export function upstreams(): SettingParser<ReadonlyMap<string, UpstreamUrl>> {
       for (const [key, value] of parsed.value) {
         const url = parseWithApi(value);
         if (!NAME.test(key))
-          return { kind: 'invalid', problem: `names an upstream "${key}" that is not valid in a URL path` };
+          return { kind: 'invalid', problem: `contains the upstream name "${key}", which is not valid in a URL path` };
         if (url.kind === 'invalid')
-          return { kind: 'invalid', problem: `has for ${key} an address that ${url.problem}` };
+          return { kind: 'invalid', problem: `has an address for ${key} that ${url.problem}` };
         urls.set(key, url.url);
       }
       return { kind: 'valid', value: urls };

@@ -12,7 +12,7 @@ export const NOT_UTF8 = '\uFFFD';
 
 const NAMES: Readonly<Record<string, string>> = {
   '000C': 'form feed',
-  '001A': 'end-of-file mark of DOS',
+  '001A': 'DOS end-of-file marker',
   '001B': 'escape, as in coloured output',
   '0085': 'next line',
   '00A0': 'no-break space',
@@ -29,7 +29,7 @@ const NAMES: Readonly<Record<string, string>> = {
   '2028': 'line separator',
   '2029': 'paragraph separator',
   '202A': 'left-to-right embedding',
-  '202C': 'end of a change of direction',
+  '202C': 'pop directional formatting',
   '202E': 'right-to-left override',
   '202F': 'narrow no-break space',
   '2060': 'word joiner',
@@ -83,7 +83,7 @@ function isDer(text: string): boolean {
 function describe(character: string): string {
   if (character === NOT_UTF8) return 'bytes that are not UTF-8, perhaps Windows-1252: save the file as UTF-8';
   if (character === '\0')
-    return 'zero bytes, as in a binary file or in mixed encodings: save the file as UTF-8';
+    return 'NUL bytes, which suggest a binary file or mixed encodings: save the file as UTF-8';
   const code = (character.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, '0');
   const name = NAMES[code] === undefined ? '' : ` (${NAMES[code]})`;
   const fix = /\p{Zs}/u.test(character) ? 'replace it with a plain space' : 'remove it';

@@ -6,12 +6,12 @@
  */
 export function requestProblem(rawHeaders: readonly string[]): string | undefined {
   const hosts = valuesOf('host', rawHeaders);
-  if (!isOwnHost(hosts[0])) return 'The Host header must name this machine: localhost or 127.0.0.1.';
+  if (!isOwnHost(hosts[0])) return 'The Host header must be localhost or 127.0.0.1.';
   if (!valuesOf('origin', rawHeaders).every(isOwnOrigin))
-    return 'Pages of other sites must not call: the Origin header names another host.';
+    return 'Cross-origin requests are not allowed: the Origin header names another host.';
   if (valuesOf('sec-fetch-site', rawHeaders).includes('cross-site'))
-    return 'Pages of other sites may not make calls: a browser sent this request for one.';
-  if (hosts.length > 1) return 'The Host header must be sent once.';
+    return 'Cross-site requests are not allowed: a browser sent this request from another site.';
+  if (hosts.length > 1) return 'The request must have exactly one Host header.';
   return undefined;
 }
 

@@ -62,14 +62,14 @@ function valid<T>(value: T): { readonly kind: 'valid'; readonly value: T } {
  * The upper bound defaults to a day: longer ones overflow a timer.
  */
 export function duration(minMs = 0, maxMs = DAY_MS): SettingParser<number> {
-  const hint = 'a number with its unit (ms, s, m, h), such as 250ms or 1h30m';
+  const hint = 'a number with a unit (ms, s, m, h), such as 250ms or 1h30m';
   const parse = (text: string): ParsedSetting<number> => {
-    if (!DURATION.test(text)) return invalid(`is not a duration; write ${hint}`);
+    if (!DURATION.test(text)) return invalid(`is not a valid duration; expected ${hint}`);
     let totalMs = 0;
     for (const [, amount, unit = ''] of text.matchAll(/(\d+)(ms|s|m|h)/g)) {
       totalMs += Number(amount) * (UNIT_MS[unit] ?? 0);
     }
-    if (totalMs < minMs || totalMs > maxMs) return invalid(`is outside ${minMs}ms to ${maxMs}ms`);
+    if (totalMs < minMs || totalMs > maxMs) return invalid(`must be from ${minMs}ms to ${maxMs}ms`);
     return valid(totalMs);
   };
   return { form: 'DURATION', hint, secret: false, parse };
@@ -77,12 +77,12 @@ export function duration(minMs = 0, maxMs = DAY_MS): SettingParser<number> {
 
 /** A size in bytes with a binary unit (`512B`, `64KiB`, `32MiB`). */
 export function bytes(minBytes = 0, maxBytes = 2 ** 40): SettingParser<number> {
-  const hint = 'a whole number with its unit (B, KiB, MiB, GiB), such as 32MiB';
+  const hint = 'an integer with a unit (B, KiB, MiB, GiB), such as 32MiB';
   const parse = (text: string): ParsedSetting<number> => {
     const [, amount, unit = ''] = BYTES.exec(text) ?? [];
-    if (amount === undefined) return invalid(`is not a size; write ${hint}`);
+    if (amount === undefined) return invalid(`is not a valid size; expected ${hint}`);
     const size = Number(amount) * (UNIT_BYTES[unit] ?? 0);
-    if (size < minBytes || size > maxBytes) return invalid(`is outside ${minBytes}B to ${maxBytes}B`);
+    if (size < minBytes || size > maxBytes) return invalid(`must be from ${minBytes}B to ${maxBytes}B`);
     return valid(size);
   };
   return { form: 'BYTES', hint, secret: false, parse };
@@ -90,20 +90,20 @@ export function bytes(minBytes = 0, maxBytes = 2 ** 40): SettingParser<number> {
 
 /** A whole number without a unit, for counts. */
 export function count(min: number, max: number): SettingParser<number> {
-  const hint = `a whole number from ${min} to ${max}`;
+  const hint = `an integer from ${min} to ${max}`;
   const parse = (text: string): ParsedSetting<number> => {
     const value = /^\d{1,15}$/.test(text) ? Number(text) : Number.NaN;
-    return value >= min && value <= max ? valid(value) : invalid(`is not a count; write ${hint}`);
+    return value >= min && value <= max ? valid(value) : invalid(`must be ${hint}`);
   };
   return { form: 'COUNT', hint, secret: false, parse };
 }
 
 /** A TCP port; 0 asks the system for a free one. */
 export function port(): SettingParser<number> {
-  const hint = 'a whole number from 0 to 65535';
+  const hint = 'an integer from 0 to 65535';
   const parse = (text: string): ParsedSetting<number> => {
     const value = parsePort(text);
-    return value === undefined ? invalid(`is not a port; write ${hint}`) : valid(value);
+    return value === undefined ? invalid(`is not a valid port; expected ${hint}`) : valid(value);
   };
   return { form: 'PORT', hint, secret: false, parse };
 }
@@ -114,13 +114,13 @@ export function port(): SettingParser<number> {
  * `$(POD_IP):15590` without them.
  */
 export function hostPort(): SettingParser<HostPort> {
-  const hint = 'a host and a port, such as 127.0.0.1:15580 or [::1]:15580; the host * is every address';
+  const hint = 'a host and a port, such as 127.0.0.1:15580 or [::1]:15580; the host * means all interfaces';
   const parse = (text: string): ParsedSetting<HostPort> => {
     const colon = text.lastIndexOf(':');
     const host = parseHost(text.slice(0, Math.max(colon, 0)));
     const portNumber = parsePort(text.slice(colon + 1));
     if (host === undefined || portNumber === undefined || isIPv6(text))
-      return invalid(`is not HOST:PORT; write ${hint}`);
+      return invalid(`is not a valid HOST:PORT; expected ${hint}`);
     return valid({ host, port: portNumber });
   };
   return { form: 'HOST:PORT', hint, secret: false, parse };
@@ -151,20 +151,20 @@ function parseHost(text: string): string | undefined {
 export function boolean(): SettingParser<boolean> {
   const hint = 'true or false';
   const parse = (text: string): ParsedSetting<boolean> =>
-    text === 'true' || text === 'false' ? valid(text === 'true') : invalid(`is not a boolean; write ${hint}`);
+    text === 'true' || text === 'false' ? valid(text === 'true') : invalid(`must be ${hint}`);
   return { form: 'BOOLEAN', hint, secret: false, parse };
 }
 
 /** An absolute http or https URL. A user or password is rejected: credentials belong in a `secret` setting. */
 export function url(example = 'https://api.example.com/v1'): SettingParser<URL> {
-  const hint = `an http or https URL without user and password, such as ${example}`;
+  const hint = `an http or https URL without credentials, such as ${example}`;
   const parse = (text: string): ParsedSetting<URL> => {
     const parsed = URL.parse(text);
     if (parsed === null || !['http:', 'https:'].includes(parsed.protocol)) {
-      return invalid(`is not a URL; write ${hint}`);
+      return invalid(`is not a valid URL; expected ${hint}`);
     }
     const hasCredentials = parsed.username !== '' || parsed.password !== '';
-    return hasCredentials ? invalid(`carries a user or a password; write ${hint}`) : valid(parsed);
+    return hasCredentials ? invalid(`contains a user name or password; expected ${hint}`) : valid(parsed);
   };
   return { form: 'URL', hint, secret: false, parse };
 }
@@ -181,16 +181,16 @@ export function urls(example: string): SettingParser<readonly URL[]> {
     }
     return valid(found);
   };
-  return { form: 'URL,...', hint: `${single.hint}; several with commas`, secret: false, parse };
+  return { form: 'URL,...', hint: `${single.hint}; separate multiple URLs with commas`, secret: false, parse };
 }
 
 /** One line of text: not empty, at most 4,096 characters, no control characters. */
 export function string(form = 'TEXT'): SettingParser<string> {
-  const hint = 'one line of text that is not empty';
+  const hint = 'a non-empty, single-line string';
   const parse = (text: string): ParsedSetting<string> => {
-    if (text === '') return invalid(`is empty; write ${hint}`);
+    if (text === '') return invalid(`is empty; expected ${hint}`);
     if (text.length > MAX_TEXT) return invalid(`is longer than ${MAX_TEXT} characters`);
-    return /\p{Cc}/u.test(text) ? invalid(`has control characters; write ${hint}`) : valid(text);
+    return /\p{Cc}/u.test(text) ? invalid(`contains control characters; expected ${hint}`) : valid(text);
   };
   return { form, hint, secret: false, parse };
 }
@@ -216,7 +216,7 @@ export function oneOf<const W extends string>(words: readonly W[]): SettingParse
   const hint = `one of ${words.join(', ')}`;
   const parse = (text: string): ParsedSetting<W> => {
     const word = words.find((candidate) => candidate === text);
-    return word === undefined ? invalid(`is unknown; write ${hint}`) : valid(word);
+    return word === undefined ? invalid(`must be ${hint}`) : valid(word);
   };
   return { form: words.join('|'), hint, secret: false, parse };
 }

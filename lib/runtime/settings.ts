@@ -40,7 +40,7 @@ type SettingSpeller = (form: string, text: string) => readonly string[];
 export function describeFix(parser: SettingParser<unknown>, text: string, spell?: SettingSpeller): string {
   const spellings = parser.secret ? [] : (spell?.(parser.form, text) ?? []);
   const valid = new Set(spellings.filter((each) => parser.parse(each).kind === 'valid'));
-  return valid.size === 0 ? '' : `; here write ${[...valid].join(' or ')}`;
+  return valid.size === 0 ? '' : `; try ${[...valid].join(' or ')}`;
 }
 
 /** Supplies raw values from the command line and the environment. Undefined means not set. */
@@ -89,7 +89,7 @@ export function readSettings<const Table extends SettingsTable>(
     const parsed = row.parser.parse(given.text);
     const shown = toShown(given.text, row);
     if (isFileContent(given.text, row)) {
-      problems.push(`${given.origin}: the value is the content of a file: save it in one, and give its path`);
+      problems.push(`${given.origin}: expected a path, but got the contents of a file: save them to a file and pass its path`);
     } else if (parsed.kind === 'valid') {
       values[name] = parsed.value;
       inUse.push({ name, origin: given.origin, text: shown });

@@ -6,20 +6,20 @@ type Slip = readonly [pattern: RegExp, description: string];
 
 /** Copy-and-paste artifacts that are not valid YAML or JSON. */
 const PASTED: readonly Slip[] = [
-  [/^```/m, 'a code fence of Markdown: remove the lines with ```'],
+  [/^```/m, 'a Markdown code fence: remove the lines with ```'],
   [/^[ \t]*\/[/*]/m, 'a comment that begins with a slash: remove it'],
-  [/^<{7} /m, 'a merge conflict of git: keep one side, and remove the lines with <<<, === and >>>'],
+  [/^<{7} /m, 'a git merge conflict: keep one side, and remove the lines with <<<, === and >>>'],
   [
     /^[ \t]*[–—−•]-?(?:\s|$)/m,
-    'a typographic dash or a bullet: write - before an item, and --- between resources',
+    'a typographic dash or a bullet: use - before an item, and --- between resources',
   ],
-  [/^[ \t-]*\w+：/m, 'a wide colon (U+FF1A): write a plain colon and a space'],
+  [/^[ \t-]*\w+：/m, 'a full-width colon (U+FF1A): use a plain colon and a space'],
 ];
 
 const OF_JSON: readonly Slip[] = [
   [/,\s*[}\]]/, 'a comma before a closing bracket: remove it'],
-  [/:[ \t]*-?(?:NaN|Infinity)\b/, 'NaN or Infinity: write a number'],
-  [/[“”]/, 'typographic quotes: write "'],
+  [/:[ \t]*-?(?:NaN|Infinity)\b/, 'NaN or Infinity: use a finite number'],
+  [/[“”]/, 'typographic quotes: use straight quotes (")'],
 ];
 
 /** Returns the likely line and cause of a syntax error, or undefined if no common mistake is found. */
@@ -42,5 +42,5 @@ export function jsonHint(text: string, error: unknown): string {
   const slip = findSlip(text, [...PASTED, ...OF_JSON]);
   if (slip !== undefined) return `; line ${slip.line} has ${slip.description}`;
   const line = /\(line (\d+) column \d+\)$/.exec(String(error))?.[1];
-  return line === undefined ? '' : `; the error is in line ${line}`;
+  return line === undefined ? '' : `; the error is on line ${line}`;
 }

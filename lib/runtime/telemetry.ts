@@ -150,7 +150,7 @@ function createGauge<L extends MetricLabels>(
   });
   return {
     observe(read) {
-      if (readGauge !== undefined) throw new Error(`gauge ${definition.name} has a reader already`);
+      if (readGauge !== undefined) throw new Error(`gauge ${definition.name} already has a reader`);
       readGauge = read;
     },
   };
@@ -215,7 +215,7 @@ export class SeriesTable<L extends MetricLabels, S> {
   #create(values: readonly string[], isShared: boolean): S {
     const series = this.#createSeries(isShared);
     const leaf = this.#leaf(values, true);
-    if (leaf === undefined) throw new Error('a leaf that is to be made was not made');
+    if (leaf === undefined) throw new Error('failed to create the leaf node of a metric series');
     leaf.series = series;
     const labels = Object.fromEntries(this.#names.map((name, index) => [name, values[index] ?? '']));
     this.#entries.push({ labels, series });

@@ -6,7 +6,7 @@ import type { SettingParser } from './setting-parsers.ts';
 const KEY = /^whsec_[A-Za-z0-9+/]{32,86}={0,2}$/;
 
 const HINT =
-  'whsec_ and 24 to 64 random bytes in base64, as from `openssl rand -base64 32`; several with commas';
+  'whsec_ followed by 24 to 64 random bytes in base64, as from `openssl rand -base64 32`; separate multiple keys with commas';
 
 /** Decodes the keys, or returns undefined if any of them is malformed. */
 export function parseWebhookKeys(texts: readonly string[]): Buffer[] | undefined {
@@ -21,7 +21,7 @@ export function webhookKeys(): SettingParser<readonly Buffer[]> {
     secret: true,
     parse: (text) => {
       const value = parseWebhookKeys(text.split(',').map((key) => key.trim()));
-      return value ? { kind: 'valid', value } : { kind: 'invalid', problem: `is no key; write ${HINT}` };
+      return value ? { kind: 'valid', value } : { kind: 'invalid', problem: `is not a valid signing key; expected ${HINT}` };
     },
   };
 }

@@ -14,7 +14,7 @@ const LEAST_FREE_BYTES = 65_536;
 export class FullDisk extends Problem {
   /** `what` describes the file in the error message. */
   constructor(what: string, cause: unknown) {
-    super('UNAVAILABLE', `the disk of ${what} is full; make room`, cause);
+    super('UNAVAILABLE', `failed to write ${what}: the disk is full; free up some space`, cause);
   }
 }
 

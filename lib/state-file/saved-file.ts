@@ -30,7 +30,7 @@ export class SavedFile {
       use(await readFile(this.path, 'utf8'));
     } catch (error) {
       if (!isMissing(error))
-        this.#log.warn(`kept ${this.#what} cannot be used and are ignored`, { file: this.path, error });
+        this.#log.warn(`failed to load saved ${this.#what}: ignoring them`, { file: this.path, error });
     }
   }
 
@@ -53,7 +53,7 @@ export class SavedFile {
         this.#isFailing = false;
       } catch (error) {
         if (!this.#isFailing)
-          this.#log.warn(`${this.#what} cannot be kept for the next start`, { file: this.path, error });
+          this.#log.warn(`failed to save ${this.#what} for the next start`, { file: this.path, error });
         this.#isFailing = true;
       }
     }

@@ -105,7 +105,7 @@ export function readActivity(text: string, namespace: string): AgentActivity[] {
   let left = MOST.entries + MAX_DECISIONS;
   return readJsonList('activity.agents', text, MOST).map((entry) => {
     const { data } = AGENT.safeParse(entry);
-    if (data === undefined) throw new Problem('INVALID', 'activity.agents has an entry that is no agent');
+    if (data === undefined) throw new Problem('INVALID', 'activity.agents has an invalid entry');
     const given = data.decisions.slice(0, Math.min(left, MAX_DECISIONS));
     left -= given.length;
     const decisions = given.flatMap((decision) => DECISION.safeParse(decision).data ?? []);

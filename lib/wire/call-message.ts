@@ -19,7 +19,7 @@ const MAX_RULE_ID = 1_024;
 export function readRules(field: string, ids: readonly string[]): readonly string[] {
   const rules = readList(field, ids, MAX_RULES);
   if (rules.length > 0 && rules.every((rule) => rule.length <= MAX_RULE_ID)) return rules;
-  throw new Problem('INVALID', `${field} is empty, or has ids of more than ${MAX_RULE_ID} characters`);
+  throw new Problem('INVALID', `${field} is empty, or has an id longer than ${MAX_RULE_ID} characters`);
 }
 
 /** The fields of an `Ask` that identify buckets. */

@@ -56,6 +56,6 @@ export async function readCredential(path: string | undefined): Promise<Buffer |
   try {
     return Buffer.from(await readTextFile(path));
   } catch (error) {
-    throw new Problem('INVALID', `the file ${path} cannot be read`, error);
+    throw new Problem('INVALID', `failed to read ${path}`, error);
   }
 }

@@ -60,9 +60,9 @@ function readRefusal(text: string): NonNullable<ChunkAnswer['refusal']> {
 function readChunk(chunk: (DrawRequest | DrawResponse)['chunks'][number]) {
   const name = parseBucketName(chunk.name);
   if (name === undefined || JSON.stringify(name).length > MAX_NAME)
-    throw new Problem('INVALID', 'chunks.name names no bucket, or is too long');
+    throw new Problem('INVALID', 'chunks.name is not a valid bucket name, or is too long');
   if (chunk.returned > chunk.leasedTotal)
-    throw new Problem('INVALID', 'chunks.returned is above chunks.leased_total');
+    throw new Problem('INVALID', 'chunks.returned must not exceed chunks.leased_total');
   const totals = readWholes(chunk, ['periodEndMs', 'leasedTotal', 'returned', 'most']);
   return { name, holder: readId('chunks.holder', chunk.holder), ...totals };
 }

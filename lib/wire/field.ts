@@ -13,7 +13,7 @@ import { Problem } from '../runtime/problem.ts';
 export function readWhole(field: string, value: bigint | number, least = 0): number {
   const whole = Number(value);
   if (Number.isSafeInteger(whole) && whole >= least) return whole;
-  throw new Problem('INVALID', `${field} is no whole number from ${least} to 2^53 - 1`);
+  throw new Problem('INVALID', `${field} must be an integer from ${least} to 2^53 - 1`);
 }
 
 /**
@@ -24,7 +24,7 @@ export function readWhole(field: string, value: bigint | number, least = 0): num
 export function readAmount(field: string, value: number): number {
   const amount = toAmount(value, -1);
   if (amount >= 0) return amount;
-  throw new Problem('INVALID', `${field} is negative or no number`);
+  throw new Problem('INVALID', `${field} must be a non-negative number`);
 }
 
 /**
@@ -34,7 +34,7 @@ export function readAmount(field: string, value: number): number {
  */
 export function readId(field: string, text: string): string {
   if (CLEAN_ID.test(text)) return text;
-  throw new Problem('INVALID', `${field} is empty, has control characters or more than 256`);
+  throw new Problem('INVALID', `${field} must be 1 to 256 characters long, without control characters`);
 }
 
 /**
@@ -58,8 +58,8 @@ export function readJsonList(
   most: { readonly entries: number; readonly bytes: number },
 ): readonly unknown[] {
   if (Buffer.byteLength(text) > most.bytes)
-    throw new Problem('TOO_LARGE', `${field} has more than ${most.bytes} bytes; send less in one message`);
+    throw new Problem('TOO_LARGE', `${field} exceeds ${most.bytes} bytes; send smaller messages`);
   const list = parseJsonText(text);
-  if (!Array.isArray(list)) throw new Problem('INVALID', `${field} is no list in JSON`);
+  if (!Array.isArray(list)) throw new Problem('INVALID', `${field} must be a JSON array`);
   return readList(field, list, most.entries);
 }

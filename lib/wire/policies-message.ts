@@ -44,6 +44,6 @@ export function toPoliciesMessage({ revision, documents }: PolicyRevision): Poli
  * @throws Problem (INVALID) if they do not match the digest.
  */
 export function readPolicies({ revision, digest, documents }: Policies): PolicyRevision {
-  if (digest !== digestOf(documents)) throw new Problem('INVALID', 'digest is not that of the documents');
+  if (digest !== digestOf(documents)) throw new Problem('INVALID', 'digest does not match the documents');
   return { revision: readWhole('revision', revision, 1), documents };
 }

@@ -174,7 +174,7 @@ export function checkFields(request: Uint8Array): void {
     if (fields > MAX_FIELDS || asks > REPORT_BOUNDS.asks)
       throw new Problem(
         'TOO_LARGE',
-        'report has more entries than one may have; send the rest in the next one',
+        'report has too many entries; send the rest in the next report',
       );
     if (!isInside && number === REPORT_FIELD && type === WireType.LengthDelimited)
       end = reader.uint32() + reader.pos;
@@ -191,7 +191,7 @@ const ASKS_FIELD = ShardReportSchema.field.asks.number;
  * @throws Problem (INVALID, TOO_LARGE) that names the first invalid field.
  */
 export function readReport(message: ShardReport): SidecarReport {
-  if (message.shard >= SHARDS) throw new Problem('INVALID', `shard is not below ${SHARDS}`);
+  if (message.shard >= SHARDS) throw new Problem('INVALID', `shard must be less than ${SHARDS}`);
   return {
     shard: message.shard,
     epoch: readWhole('epoch', message.epoch),
@@ -252,7 +252,7 @@ function readAsk(message: AskMessage): ReserveRequest {
  */
 function readCost({ costAt, costAmounts }: AskMessage): CallCost {
   if (costAt.length !== costAmounts.length)
-    throw new Problem('INVALID', 'asks.cost_amounts has not as many entries as asks.cost_at');
+    throw new Problem('INVALID', 'asks.cost_amounts must have the same length as asks.cost_at');
   const cost = new Array<number>(NOTHING + 1).fill(0);
   for (const [i, wireAt] of costAt.entries()) {
     const unit = wireAt % COST_BLOCK;
@@ -267,7 +267,7 @@ function readCost({ costAt, costAmounts }: AskMessage): CallCost {
 
 function readSums({ rules, sums }: AskMessage): Sums {
   if (sums.length !== rules.length)
-    throw new Problem('INVALID', 'asks.sums has not as many entries as asks.rules');
+    throw new Problem('INVALID', 'asks.sums must have the same length as asks.rules');
   return Object.fromEntries(rules.map((rule, at) => [rule, readWhole('asks.sums', sums[at] ?? 0)]));
 }
 

@@ -159,7 +159,7 @@ export function readSlotReport(message: ReportMessage): SlotReport {
   const { bucket, of, seq, acked, leasedTotal, returned, level, largest, isOver } = readShareReport(message);
   const held = leasedTotal - returned;
   if (level < 0 || level > held || held > MOST_SLOTS)
-    throw new Problem('INVALID', `slot_shares needs 0 <= level <= leased_total - returned <= ${MOST_SLOTS}`);
+    throw new Problem('INVALID', `slot_shares must satisfy 0 <= level <= leased_total - returned <= ${MOST_SLOTS}`);
   return { bucket, of, seq, acked, leasedTotal, returned, level, largest, isOver };
 }
 
@@ -251,5 +251,5 @@ export function readEqualAllowance(message: EqualPart): EqualAllowanceAnswer {
 
 function readAllowance(field: string, part: number): number {
   if (part >= 0 && part <= 1) return part;
-  throw new Problem('INVALID', `${field} is not from 0 to 1`);
+  throw new Problem('INVALID', `${field} must be from 0 to 1`);
 }

@@ -106,7 +106,7 @@ function readRow(row: unknown): HourSum {
   const sum = { ...NO_NAMES, ...NO_AMOUNTS, hourMs: whole(0, 'the hour') * HOUR_MS };
   for (const [at, name] of NAMED.entries()) {
     const text = values[1 + at];
-    if (typeof text !== 'string') throw new Problem('INVALID', `usage.sums: ${name} is no text`);
+    if (typeof text !== 'string') throw new Problem('INVALID', `usage.sums: ${name} must be a string`);
     sum[name] = toPrintable(text, MAX_ID_LENGTH) || UNKNOWN;
   }
   for (const [at, name] of COUNTED.entries()) {

@@ -38,11 +38,11 @@ async function perform(
   namespace: string,
   { question: json, claim }: ApprovalRequest,
 ): Promise<ApprovalVerdict | undefined> {
-  if (!CLAIM.test(claim)) throw new Problem('INVALID', 'claim is not 16 to 64 letters, digits and dashes');
+  if (!CLAIM.test(claim)) throw new Problem('INVALID', 'claim must be 16 to 64 letters, digits or dashes');
   if (json === '') return service.giveBack(namespace, claim).then(() => undefined);
   const question =
     Buffer.byteLength(json) > MAX_QUESTION_BYTES ? undefined : parseQuestion(parseJsonMap(json));
-  if (question === undefined) throw new Problem('INVALID', 'question is no question');
+  if (question === undefined) throw new Problem('INVALID', 'invalid approval request: question is malformed or too large');
   if (question.budget !== undefined) checkBudget(question.budget, namespace);
   return service.consult({ ...question, namespace }, claim);
 }
@@ -55,10 +55,10 @@ function checkBudget({ rule, key, unit }: AskedBudget, namespace: string): void 
   const parts = partsOfRule(rule);
   const owners = [parts.namespace, valuesOf(parts.per, key).tenant];
   if (owners.some((owner) => owner !== undefined && owner !== namespace))
-    throw new Problem('FORBIDDEN', 'the budget is that of another namespace');
+    throw new Problem('FORBIDDEN', 'the budget belongs to another namespace');
   if (parts.namespace !== namespaceOfRule(rule) || parts.unit !== unit)
     throw new Problem(
       'INVALID',
-      'question is no question: its rule is of no known kind, or has another unit',
+      'invalid approval request: unknown rule kind or mismatched unit',
     );
 }

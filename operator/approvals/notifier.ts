@@ -83,7 +83,7 @@ export class Notifier {
         .catch(() => undefined);
     else {
       this.#attempts.set(id, { nextMs: clock.nowMs() + pauseMs, pauseMs });
-      log.warn('an approval request was not delivered', { name: id, address: url.host, status, error });
+      log.warn('failed to deliver an approval request', { name: id, address: url.host, status, error });
     }
   }
 

@@ -51,7 +51,7 @@ export class ReplicaApprovals {
   constructor(parts: ApprovalParts) {
     const answered = ({ id, state, by, policy }: Approval): void => {
       const command = state === 'denied' ? 'deny' : 'approve';
-      parts.log.warn('an approval request was answered', { command, policy, name: by, value: id });
+      parts.log.warn('an approval request received a verdict', { command, policy, name: by, value: id });
     };
     this.#parts = parts;
     this.#store = new EtcdApprovalStore(parts.store);
@@ -70,7 +70,7 @@ export class ReplicaApprovals {
     const sweeper = setInterval(() => {
       store
         .sweep(clock.wallMs())
-        .catch((error) => log.debug('ended approval requests were not deleted', { error }));
+        .catch((error) => log.debug('failed to delete finished approval requests', { error }));
     }, SWEEP_MS).unref();
     lifecycle.onStop('approval sweeper', () => clearInterval(sweeper), 0);
     metrics.openApprovals.observe((set) => set({}, store.open(clock.wallMs()).length));
@@ -85,7 +85,7 @@ export class ReplicaApprovals {
     if ((file === undefined) !== (url === undefined && address === undefined))
       throw new Problem(
         'INVALID',
-        '--approval-key-file goes with --approval-url or --approval-listen: give both',
+        '--approval-key-file must be used together with --approval-url or --approval-listen',
       );
     if (file === undefined) return undefined;
     const signer = new WebhookSigner(file, clock);
@@ -98,11 +98,11 @@ export class ReplicaApprovals {
     const port = await listen(server, address.host, address.port).catch(() => {
       throw new Problem(
         'UNAVAILABLE',
-        `cannot listen on ${writeHostPort(address)}: choose another --approval-listen`,
+        `failed to listen on ${writeHostPort(address)}: choose a different --approval-listen address`,
       );
     });
-    server.on('error', (error) => log.warn('the port for signed answers failed', { error }));
-    lifecycle.onStop('answer server', () => closeServer(server, CLOSE_GRACE_MS), CLOSE_GRACE_MS);
+    server.on('error', (error) => log.warn('the server for signed verdicts failed', { error }));
+    lifecycle.onStop('verdict server', () => closeServer(server, CLOSE_GRACE_MS), CLOSE_GRACE_MS);
     return port;
   }
 }
@@ -118,8 +118,8 @@ function createAnswerServer(parts: Parts): Server {
   };
   const server = createServer(limits, async (request, response) => {
     const [status, detail] = await toReply(request, parts).catch((error: unknown): HttpReply => {
-      parts.log.warn('a signed answer to an approval request was not taken', { error });
-      return [503, 'It could not be taken: the log of the replica says why. Send it again.'];
+      parts.log.warn('failed to process a signed verdict for an approval request', { error });
+      return [503, "Failed to process the verdict: see the replica's log for details. Send it again."];
     });
     response.on('error', () => undefined);
     response.writeHead(status, { 'content-type': 'application/json', connection: 'close' });
@@ -130,16 +130,16 @@ function createAnswerServer(parts: Parts): Server {
 }
 
 async function toReply(request: IncomingMessage, { keeper, signer }: Parts): Promise<HttpReply> {
-  if (request.method !== 'POST' || request.url !== PATH) return [404, `Send answers by POST to ${PATH}.`];
+  if (request.method !== 'POST' || request.url !== PATH) return [404, `Send verdicts with POST to ${PATH}.`];
   if (!(Number(request.headers['content-length']) <= MAX_BODY_BYTES))
-    return [413, `Send at most ${MAX_BODY_BYTES} bytes, with Content-Length.`];
+    return [413, `The request must have a Content-Length of at most ${MAX_BODY_BYTES} bytes.`];
   const body = await text(request);
   if (!(await signer.verify(request.headers, body)))
-    return [401, 'webhook-signature is wrong, or webhook-timestamp is more than 5 minutes from now.'];
+    return [401, 'webhook-signature is invalid, or webhook-timestamp is more than 5 minutes from the current time.'];
   const { id, answer, by, amount } = parseJsonMap(body);
   const isAmount = amount === undefined || typeof amount === 'string';
   if (typeof id !== 'string' || (answer !== 'approve' && answer !== 'deny') || !isAmount)
-    return [400, 'Send {"id": "...", "answer": "approve" or "deny", "by": "..."}; "amount" is a string.'];
+    return [400, 'The body must be {"id": "...", "answer": "approve" or "deny", "by": "..."}; "amount" must be a string.'];
   const givenAnswer = { id, amount, isYes: answer === 'approve', by: `${toAnswerer(by)} (webhook)` };
   return describe(await keeper.answer(givenAnswer, true));
 }
@@ -147,14 +147,14 @@ async function toReply(request: IncomingMessage, { keeper, signer }: Parts): Pro
 function describe(result: AnswerOutcome): HttpReply {
   switch (result.outcome) {
     case 'done':
-      return [200, 'The answer is stored.'];
+      return [200, 'The verdict was recorded.'];
     case 'unknown':
-      return [404, 'There is no such request: it may have ended.'];
+      return [404, 'Approval request not found: it may have ended.'];
     case 'failed':
-      return [503, `The answer is stored, but ${result.problem}.`];
+      return [503, `The verdict was recorded, but ${result.problem}.`];
     case 'invalid':
       return [400, `"amount" ${result.problem}.`];
     default:
-      return [409, `The request has an answer of ${result.approval.by}, which stays.`];
+      return [409, `The request already has a verdict from ${result.approval.by}, which remains in effect.`];
   }
 }

@@ -55,7 +55,7 @@ export class WebhookSigner {
     if (keys === undefined)
       throw new Problem(
         'INVALID',
-        `--approval-key-file ${this.#file} must be readable and hold keys, one a line: whsec_ and the output of openssl rand -base64 32${oddCharacterHint(text)}`,
+        `--approval-key-file ${this.#file} must be readable and contain one key per line: whsec_ followed by the output of openssl rand -base64 32${oddCharacterHint(text)}`,
       );
     return keys;
   }

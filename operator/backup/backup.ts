@@ -56,12 +56,12 @@ export async function takeBackup(store: Pick<Store, 'read'>, takenMs: number): P
   if (readCluster(reading).holders.get('publisher')?.replica === RESTORE_HOLDER)
     throw new Problem(
       'CONFLICT',
-      'cannot save a backup, because a restore is running or was interrupted: wait for it, or run it again',
+      'cannot save a backup, because a restore is running or was interrupted: wait for the restore to finish, or rerun it',
     );
   if (!entries.some(({ key }) => key === HEAD_KEY))
     throw new Problem(
       'NOT_FOUND',
-      'this etcd has no data of Flyball, so nothing is saved: is it the right one?',
+      'no Flyball data found in this etcd, so no backup was saved: check that it is the right etcd',
     );
   return { takenMs, entries: entries.filter(({ key }) => !isTransient(key)) };
 }
@@ -85,7 +85,7 @@ export function parseBackup(text: string, name: string): Backup {
   if (format !== FORMAT || typeof taken !== 'string')
     throw new Problem(
       'INVALID',
-      `${name} is no backup of this version: give a file that \`backup save\` wrote`,
+      `${name} is not a backup that this version can read: use a file written by \`backup save\``,
     );
   const entries = lines.flatMap((line) => {
     const { key, value, modRevision } = parseJsonMap(line);
@@ -96,7 +96,7 @@ export function parseBackup(text: string, name: string): Backup {
   if (digest !== digestOf([taken, ...lines]) || entries.length < lines.length || Number.isNaN(takenMs))
     throw new Problem(
       'INVALID',
-      `${name} was cut off or changed: give another backup${oddCharacterHint(text)}`,
+      `${name} is truncated or was modified: use another backup${oddCharacterHint(text)}`,
     );
   return { takenMs, entries };
 }

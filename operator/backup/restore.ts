@@ -77,7 +77,7 @@ export async function restore(options: RestoreOptions): Promise<Restored> {
   if (from.takenMs > clock.wallMs())
     throw new Problem(
       'INVALID',
-      'the backup is from the future: check its time, and the clock of this machine',
+      "the backup's timestamp is in the future: check the timestamp and this machine's clock",
     );
   const cluster = await untilStopped(options);
   const registry = await readRegistry('entries' in from ? toReadable(from) : store);
@@ -125,7 +125,7 @@ async function untilStopped({ store, clock, patienceMs = PATIENCE_MS }: RestoreO
     if (clock.nowMs() >= endMs)
       throw new Problem(
         'CONFLICT',
-        `the control plane runs (replicas: ${size}): stop it first, as docs/kubernetes/production.md#restore-a-backup says`,
+        `the control plane is still running (replicas: ${size}): stop it first; see docs/kubernetes/production.md#restore-a-backup`,
       );
   }
 }
@@ -139,18 +139,18 @@ function toReadable({ entries }: Backup): Pick<Store, 'read'> {
 async function readRegistry(store: Pick<Store, 'read'>): Promise<RegistryReading> {
   const reading = await new RegistryReader(store).read().catch((error: unknown) => {
     if (!(error instanceof Problem && error.code === 'CONFLICT')) throw error;
-    throw new Problem('INVALID', 'the record of policies in this backup is damaged: take another one', error);
+    throw new Problem('INVALID', 'the policy registry in this backup is corrupt: use another backup', error);
   });
   if (reading === undefined)
     throw new Problem(
       'INVALID',
-      'there is no data of Flyball to go on with: restore the snapshot into etcd first',
+      'no Flyball data found in etcd: restore the snapshot into etcd first',
     );
   return reading;
 }
 
 function toPolicies({ policies: { documents } }: RegistryReading): Policy[] {
-  const message = 'the backup has a policy that this version does not know: use that of the control plane';
+  const message = 'the backup contains a policy that this version cannot parse: use the same version as the control plane';
   return parseDocuments(documents, () => new Problem('INVALID', message));
 }
 
@@ -168,7 +168,7 @@ async function takeClaims(store: Store, cluster: Reading, wallMs: number): Promi
     ],
   );
   if (written.kind === 'written') return written.revision;
-  throw new Problem('CONFLICT', 'a replica or another restore has just begun: stop it, and restore again');
+  throw new Problem('CONFLICT', 'a replica or another restore has just started: stop it, and run the restore again');
 }
 
 function toWrite(store: Store, epoch: number): Write {
@@ -176,7 +176,7 @@ function toWrite(store: Store, epoch: number): Write {
   return async (changes) => {
     const written = await store.write([fence], changes);
     if (written.kind === 'written') return written.revision;
-    throw new Problem('CONFLICT', 'another restore has begun, and this one stops');
+    throw new Problem('CONFLICT', 'restore aborted: another restore has started');
   };
 }
 

@@ -24,7 +24,7 @@ export function startBudgetWorker(options: BudgetWorkerOptions): () => void {
     try {
       for (const pending of await register.pending()) await apply(pending, options);
     } catch (error) {
-      log.debug('changes of budgets have to wait', { error });
+      log.debug('failed to apply pending budget changes', { error });
     }
   });
 }

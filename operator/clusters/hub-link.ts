@@ -31,13 +31,13 @@ const REOPEN_MS = 1_000;
 const QUIET_MS = 60_000;
 
 const REFUSALS = {
-  unknown: 'the hub has no such budget: give both the same names, unit, per, period and scope',
-  period: 'the period of a budget ends at another time at the hub: check timeZone, and both clocks',
-  overflow: 'the hub has no room for another key of a budget',
+  unknown: 'budget not found on the hub: use the same names, unit, per, period and scope on both sides',
+  period: "a budget's period ends at a different time on the hub: check timeZone and both clocks",
+  overflow: 'the hub has reached its maximum number of budget keys',
 };
 
 const NO_CONNECTION =
-  'failed to connect to the hub: check that it runs, the network and its address, and that each side trusts the CA of the other';
+  "failed to connect to the hub: check that it is running and reachable at this address, and that each side trusts the other's CA";
 
 /** A snapshot of the link. `outage` is undefined while requests succeed. */
 export type HubLinkState = { readonly url: string; readonly outage: HubOutage | undefined };
@@ -73,9 +73,9 @@ export class HubLink {
   ): Promise<HubLink | undefined> {
     if (hubUrl === undefined && hubTls === undefined) return undefined;
     if (clusters !== undefined)
-      throw new Problem('INVALID', 'a hub has no hub of its own: give either --clusters or --hub');
+      throw new Problem('INVALID', '--clusters cannot be combined with --hub: a hub cannot have a parent hub');
     if (hubUrl?.protocol !== 'https:' || hubTls === undefined)
-      throw new Problem('INVALID', 'give both --hub, as https://HOST:PORT, and --hub-tls');
+      throw new Problem('INVALID', '--hub (as https://HOST:PORT) and --hub-tls must be used together');
     const link = new HubLink(hubUrl, hubTls, log, clock);
     (await link.#connect(link.#address)).close();
     return link;
@@ -103,7 +103,7 @@ export class HubLink {
         address = response.owner;
         response = await this.#call(address, draw);
       }
-      if (response.owner !== '') throw new Problem('UNAVAILABLE', 'the shard is changing its owner');
+      if (response.owner !== '') throw new Problem('UNAVAILABLE', 'the shard is moving to another owner');
       this.#owners.set(draw.shard, address);
       const reply = readDrawReply(response);
       for (const { name, refusal } of reply.chunks)
@@ -119,7 +119,7 @@ export class HubLink {
       const cause =
         code === status.DEADLINE_EXCEEDED ? `no response within ${DEADLINE_MS / 1_000} s` : problem;
       this.#failures.failed(draw.shard, cause, this.#clock.nowMs());
-      this.#warn(isCut ? NO_CONNECTION : 'a draw from the hub failed', { address, problem }, code);
+      this.#warn(isCut ? NO_CONNECTION : 'failed to draw from the hub', { address, problem }, code);
       return undefined;
     }
   }
@@ -157,7 +157,7 @@ export class HubLink {
     const { credentials, options } = await readCertificates(
       [file('ca.crt'), file('tls.crt'), file('tls.key')],
       new URL(`https://${address}`).hostname.replace(/^\[|\]$/g, ''),
-      () => `ca.crt, tls.crt and tls.key in ${this.#folder} are no certificates and key that fit`,
+      () => `ca.crt, tls.crt and tls.key in ${this.#folder} must be valid certificates and a matching key`,
     );
     return new Client(address, credentials, { ...CHANNEL_OPTIONS, ...options });
   }

@@ -5,12 +5,12 @@ import type { SettingsOf, SettingsTable } from '../../lib/runtime/settings.ts';
 
 const NAMES: SettingParser<readonly string[]> = {
   ...string('NAME,...'),
-  hint: 'names with commas between them, such as eu,us',
+  hint: 'comma-separated names, such as eu,us',
   parse: (text) => {
     const names = text.split(',').map((name) => name.trim());
     return names.every((name) => /^\P{Cc}{1,64}$/u.test(name))
       ? { kind: 'valid', value: [...new Set(names)] }
-      : { kind: 'invalid', problem: `has a name that is empty or too long; write ${NAMES.hint}` };
+      : { kind: 'invalid', problem: `contains a name that is empty or too long; expected ${NAMES.hint}` };
   },
 };
 
@@ -19,19 +19,19 @@ export const HUB_SETTINGS = {
     flag: '--clusters',
     env: 'FLYBALL_CLUSTERS',
     parser: NAMES,
-    doc: 'Makes this control plane a hub, which serves these clusters instead of sidecars. Each name is the common name of a certificate that --tls-ca has signed. Give all replicas the same value.',
+    doc: 'Makes this control plane a hub, which serves these clusters instead of sidecars. Each name is the common name of a certificate signed by --tls-ca. Use the same value on all replicas.',
   },
   hubUrl: {
     flag: '--hub',
     env: 'FLYBALL_HUB',
     parser: url('https://hub.example.com:15590'),
-    doc: 'The hub from which budgets with scope AllClusters are drawn. Without it, they deny their calls.',
+    doc: 'The hub from which budgets with scope AllClusters are drawn. Without a hub, calls under those budgets are denied.',
   },
   hubTls: {
     flag: '--hub-tls',
     env: 'FLYBALL_HUB_TLS',
     parser: string('DIR'),
-    doc: "A directory with the hub's ca.crt, and this cluster's tls.crt and tls.key. They are read for each connection.",
+    doc: "A folder with the hub's ca.crt, and this cluster's tls.crt and tls.key. The files are reloaded for each connection.",
   },
 } as const satisfies SettingsTable;
 

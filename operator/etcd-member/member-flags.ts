@@ -21,7 +21,7 @@ export function readMemberFlags(words: readonly string[]): MemberFlags {
     words.map((word) => {
       const [, name, value = 'true'] = /^--([\w-]+)(?:=(.*))?$/.exec(word) ?? [];
       if (name === undefined)
-        throw new Problem('INVALID', `"${word}" is no flag of etcd: write --name=value`);
+        throw new Problem('INVALID', `invalid etcd flag "${word}": expected --name=value`);
       return [name, value];
     }),
   );
@@ -34,7 +34,7 @@ export function readMemberFlags(words: readonly string[]): MemberFlags {
  */
 export function flagOf(flags: MemberFlags, name: string): string {
   const value = flags.get(name);
-  if (value === undefined) throw new Problem('INVALID', `missing flag of etcd: give --${name} behind --`);
+  if (value === undefined) throw new Problem('INVALID', `missing etcd flag: pass --${name} after --`);
   return value;
 }
 

@@ -57,9 +57,9 @@ export async function prepareMember(flags: MemberFlags, log: Log): Promise<Clust
 }
 
 const NO_RESPONSE =
-  'this member of etcd has no data, and waits until the others answer: one of them may have it';
+  'this etcd member has no data: waiting for the other members to respond, because one of them may have data';
 const NO_MAJORITY =
-  'this member of etcd has no data, and waits for a majority to add it: if most volumes are lost, see docs/kubernetes/production.md#backup-and-restore';
+  'this etcd member has no data: waiting for a quorum to add it; if most volumes are lost, see docs/kubernetes/production.md#backup-and-restore';
 
 async function hasData(folder: string): Promise<boolean> {
   const names = await readdir(join(folder, 'member/wal')).catch((error: NodeJS.ErrnoException) => {
@@ -78,7 +78,7 @@ async function findCluster(peers: readonly string[], tls: PeerTls): Promise<read
   const urls = new Set(answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : [])));
   const failed = answers.find((answer) => answer.status === 'rejected');
   if (urls.size === 0 && failed !== undefined)
-    throw new Problem('UNAVAILABLE', 'a member does not answer', failed.reason);
+    throw new Problem('UNAVAILABLE', 'an etcd member is not responding', failed.reason);
   return [...urls];
 }
 
@@ -91,7 +91,7 @@ async function replace(client: EtcdClient, self: string, log: Log): Promise<void
   if (listed !== undefined)
     await client.call(TERMS, (etcd, call) => etcd.cluster.memberRemove({ ID: listed.ID }, call));
   await client.call(TERMS, (etcd, call) => etcd.cluster.memberAdd({ peerURLs: [self] }, call));
-  log.warn('this member of etcd has lost its data, and was replaced by a new one');
+  log.warn('this etcd member lost its data and was replaced by a new member');
 }
 
 async function untilDone<T>(
@@ -126,7 +126,7 @@ export async function readPeerMembers(peer: string, tls: PeerTls): Promise<reado
   // The cast is safe: node:http documents this event's argument type.
   const [response] = (await once(request, 'response')) as [IncomingMessage];
   const members = await json(response);
-  if (!Array.isArray(members)) throw new Error('the answer is no list of members');
+  if (!Array.isArray(members)) throw new Error('the response is not a member list');
   return members.flatMap((member) => [mapOf(member).clientURLs ?? []].flat().map(String));
 }
 

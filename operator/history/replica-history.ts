@@ -68,7 +68,7 @@ export class ReplicaHistory {
 
   #write(): Promise<number> {
     return this.#intake.write().catch((error: unknown) => {
-      this.#parts.log.debug('usage is not stored yet: sidecars keep it', { error });
+      this.#parts.log.debug('failed to store usage: sidecars will retain it', { error });
       return 0;
     });
   }
@@ -81,7 +81,7 @@ export class ReplicaHistory {
       await foldJournal(store, clock.wallMs());
       this.#isFailing = false;
     } catch (error) {
-      if (!this.#isFailing) log.warn('reports of usage cannot be added to the history for now', { error });
+      if (!this.#isFailing) log.warn('temporarily unable to add usage reports to the history', { error });
       this.#isFailing = true;
     }
     this.#isFolding = false;

@@ -197,7 +197,7 @@ function addTo(groups: Groups, sums: readonly HourSum[], query: HistoryQuery): v
   if (groups.size > MAX_ROWS)
     throw new Problem(
       'TOO_LARGE',
-      `the answer has more than ${MAX_ROWS} rows: group by less, or ask for less time`,
+      `the result has more than ${MAX_ROWS} rows: group by fewer fields, or use a shorter time range`,
     );
 }
 

@@ -48,7 +48,7 @@ export function governedVariables(
   const unled = isKept ? [] : describeUnled(container);
   const hosts = withoutProxy(container);
   if (hosts === undefined) {
-    const warning = `the container ${container.name} takes NO_PROXY from elsewhere: 127.0.0.1 must be in it, if there is a proxy`;
+    const warning = `the container ${container.name} gets NO_PROXY from an external source: if a proxy is used, NO_PROXY must include 127.0.0.1`;
     return { variables, warnings: [...unled, warning] };
   }
   return { variables: new Map([...variables, ...hosts]), warnings: unled };

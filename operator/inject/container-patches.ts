@@ -160,10 +160,10 @@ function describeUnnamedAws(
   const signed = providers.filter(({ isSigned }) => isSigned);
   if (podKeys.capture !== undefined || usedBy(container, signed, podKeys).length > 0) return [];
   const { name } = signed.find((provider) => isUsed(provider, namedVariables(container))) ?? {};
-  const fix = `say where they go in the annotation ${POD_KEYS.upstreams.key}: ${name}=${name}+URL`;
+  const fix = `set their destination in the annotation ${POD_KEYS.upstreams.key}: ${name}=${name}+URL`;
   return name === undefined
     ? []
-    : [`${notGoverned(container, name)} its endpoint or credentials are not certain; ${fix}`];
+    : [`${notGoverned(container, name)} its endpoint or credentials cannot be determined; ${fix}`];
 }
 
 /** Warns if a container has the API key of a catalog provider whose calls no base URL variable redirects. */

@@ -18,7 +18,7 @@ function toReference(text: string): EntryReference | undefined {
 
 /** One entry of a ConfigMap. */
 export function configMapEntry(): SettingParser<EntryReference> {
-  const hint = 'a ConfigMap of the namespace and its entry, such as company-ca or company-ca/bundle.pem';
+  const hint = "a ConfigMap in the pod's namespace and an optional key, such as company-ca or company-ca/bundle.pem";
   return {
     form: 'CONFIGMAP[/ENTRY]',
     hint,
@@ -26,7 +26,7 @@ export function configMapEntry(): SettingParser<EntryReference> {
     parse: (text) => {
       const value = toReference(text);
       return value === undefined
-        ? { kind: 'invalid', problem: `names no ConfigMap; write ${hint}` }
+        ? { kind: 'invalid', problem: `is not a valid ConfigMap reference; expected ${hint}` }
         : { kind: 'valid', value };
     },
   };
@@ -38,11 +38,11 @@ export function secretEntries(): SettingParser<ReadonlyMap<string, EntryReferenc
   const inner = pairs('PROVIDER=SECRET[/ENTRY]', example);
   const invalid = {
     kind: 'invalid',
-    problem: `must name one Secret for each provider; write for example ${example}`,
+    problem: `must name one Secret for each provider, such as ${example}`,
   } as const;
   return {
     form: inner.form,
-    hint: `a provider, a Secret of the namespace and its entry; several with commas, such as ${example}`,
+    hint: `comma-separated entries, each with a provider, a Secret in the pod's namespace and its key, such as ${example}`,
     secret: true,
     parse: (text) => {
       const parsed = inner.parse(text);

@@ -19,20 +19,20 @@ export const INJECTION_SETTINGS = {
     env: 'FLYBALL_SIDECAR_PULL_POLICY',
     parser: oneOf(['IfNotPresent', 'Always', 'Never']),
     default: 'IfNotPresent',
-    doc: 'When that image is pulled.',
+    doc: 'The pull policy of the sidecar image.',
   },
   control: {
     flag: '--sidecar-control',
     env: 'FLYBALL_SIDECAR_CONTROL',
     parser: urls('https://flyball.flyball.svc:15590'),
-    doc: 'The control plane, as injected sidecars reach it.',
+    doc: 'The URL at which injected sidecars reach the control plane.',
   },
   uid: {
     flag: '--sidecar-uid',
     env: 'FLYBALL_SIDECAR_UID',
     parser: count(1, 2 ** 31 - 1),
     default: '15580',
-    doc: 'User id of injected sidecars. No container of an agent should have it. On OpenShift the id is from the range of the namespace.',
+    doc: "User id of injected sidecars. Agent containers should not use the same id. On OpenShift, the id comes from the namespace's range.",
   },
   cpu: {
     flag: '--sidecar-cpu',
@@ -59,28 +59,28 @@ export const INJECTION_SETTINGS = {
     env: 'FLYBALL_SIDECAR_MEMORY_LIMIT',
     parser: quantity(),
     default: '512Mi',
-    doc: 'The memory limit of an injected sidecar, at which it is killed and restarted.',
+    doc: 'The memory limit of an injected sidecar. A sidecar that exceeds it is killed and restarted.',
   },
   capture: {
     flag: '--sidecar-capture',
     env: 'FLYBALL_SIDECAR_CAPTURE',
     parser: oneOf(['off', 'hooks', 'all'] as const),
     default: 'off',
-    doc: 'What is captured in pods without the annotation flyball.dev/capture: docs/guides/agents-and-providers.md#capture-in-a-pod.',
+    doc: 'The capture mode for pods without the annotation flyball.dev/capture: docs/guides/agents-and-providers.md#capture-in-a-pod.',
   },
   agentNames: {
     flag: '--sidecar-agent-names',
     env: 'FLYBALL_SIDECAR_AGENT_NAMES',
     parser: oneOf(['stable', 'per-run'] as const),
     default: 'stable',
-    doc: 'Whether all runs of a workflow, runner, sandbox or generated Job are one agent: docs/reference/pods.md#agent-names.',
+    doc: 'Whether all runs of a workflow, runner, sandbox or generated Job count as one agent: docs/reference/pods.md#agent-names.',
   },
   lateContainers: {
     flag: '--sidecar-late-containers',
     env: 'FLYBALL_SIDECAR_LATE_CONTAINERS',
     parser: oneOf(['govern', 'skip'] as const),
     default: 'govern',
-    doc: 'Whether containers that are added to a pod after its sidecar, as by the webhook of Dapr, are governed.',
+    doc: "Whether to govern containers that are added to a pod after its sidecar, for example by Dapr's webhook.",
   },
   otlpEndpoint: {
     ...OTLP_SETTINGS.otlpEndpoint,
@@ -121,10 +121,10 @@ export function toInjectionSettings(
   providers: readonly ProviderAddress[],
 ): InjectionSettings {
   const { image, control } = settings;
-  if (image === undefined) throw new Problem('INVALID', 'missing sidecar image: give --sidecar-image IMAGE');
+  if (image === undefined) throw new Problem('INVALID', 'missing sidecar image: pass --sidecar-image IMAGE');
   if (control === undefined)
-    throw new Problem('INVALID', 'missing control plane address: give --sidecar-control URL');
+    throw new Problem('INVALID', 'missing control plane address: pass --sidecar-control URL');
   if (control.some(({ protocol }) => protocol !== 'https:'))
-    throw new Problem('INVALID', '--sidecar-control: pods reach the control plane by https:// alone');
+    throw new Problem('INVALID', '--sidecar-control must be an https:// URL');
   return { ...settings, image, control, providers };
 }

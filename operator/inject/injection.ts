@@ -69,7 +69,7 @@ export function injectSidecar(pod: Pod, place: InjectionPlace, settings: Injecti
   const requested = isRequested(podKeys.values, place);
   if (requested.kind === 'invalid') return { kind: 'refused', problem: requested.problem };
   if (!requested.value)
-    return { kind: 'skipped', reason: 'no label or annotation asks for it', warnings: [] };
+    return { kind: 'skipped', reason: 'no label or annotation requests a sidecar', warnings: [] };
   return (
     completeInjection(pod, podKeys.values, settings) ??
     findObstacle(pod, place) ??
@@ -95,7 +95,7 @@ function isRequested(
     return { kind: 'valid', value: injectLabel !== 'disabled' && inject !== false };
   const label = readPodKey(POD_KEYS.injectLabel, namespaceLabels);
   if (label?.kind === 'invalid')
-    return { kind: 'invalid', problem: `the namespace ${namespace}: ${label.problem}` };
+    return { kind: 'invalid', problem: `namespace ${namespace}: ${label.problem}` };
   return { kind: 'valid', value: label?.value === 'enabled' };
 }
 
@@ -114,7 +114,7 @@ function completeInjection(
     settings.lateContainers === 'govern'
       ? patchLateContainers(pod, position, podKeys, settings.providers)
       : undefined;
-  if (late === undefined) return { kind: 'skipped', reason: 'the pod has one already', warnings: [] };
+  if (late === undefined) return { kind: 'skipped', reason: 'the pod already has a sidecar', warnings: [] };
   const ungoverned = [pod.metadata?.annotations?.[UNGOVERNED], ...late.ungoverned].filter(Boolean).join('; ');
   return {
     kind: 'injected',
@@ -134,13 +134,13 @@ function findObstacle({ metadata, spec }: Pod, { namespace }: InjectionPlace): I
     warnings,
   });
   if ([...(spec.initContainers ?? []), ...spec.containers].some(({ name }) => name === SIDECAR))
-    return { kind: 'refused', problem: `a container is called ${SIDECAR}, as the sidecar is: rename it` };
-  if (namespace === 'kube-system') return skipped('pods of kube-system are left alone');
+    return { kind: 'refused', problem: `the container name ${SIDECAR} is reserved for the sidecar: rename the container` };
+  if (namespace === 'kube-system') return skipped('pods in kube-system are never injected');
   if (metadata?.annotations?.['kubernetes.io/config.mirror'] !== undefined)
-    return skipped('a static pod is made by its node, and only shown here');
+    return skipped('this is the mirror of a static pod, which is managed by its node');
   if (spec.hostNetwork === true)
-    return skipped('with hostNetwork its ports would be those of the node; leave hostNetwork out');
-  return spec.os?.name === 'windows' ? skipped('there is none for Windows') : undefined;
+    return skipped("with hostNetwork, the sidecar would listen on the node's ports; remove hostNetwork");
+  return spec.os?.name === 'windows' ? skipped('Windows pods are not supported') : undefined;
 }
 
 /** Rejects, at admission time, upstreams that would keep the sidecar from starting. */
@@ -155,7 +155,7 @@ function findDisguise(
   if (problem === undefined) return undefined;
   const { key } = POD_KEYS.upstreams;
   const value = JSON.stringify(metadata?.annotations?.[key]);
-  return { kind: 'refused', problem: `the annotation ${key}: the value ${value} cannot be used: ${problem}` };
+  return { kind: 'refused', problem: `annotation ${key}: invalid value ${value}: ${problem}` };
 }
 
 function findUnknownProvider(
@@ -182,7 +182,7 @@ function inject(
   const { baseUrls, cpuLimit = settings.cpuLimit, upstreamCa } = podKeys.values;
   const mode = podKeys.values.capture ?? (baseUrls === 'keep' ? 'all' : settings.capture);
   if (mode === 'off' && baseUrls === 'keep') {
-    const problem = `the annotation ${POD_KEYS.baseUrls.key}: keep cannot be combined with ${POD_KEYS.capture.key}: off`;
+    const problem = `annotation ${POD_KEYS.baseUrls.key}: keep cannot be combined with ${POD_KEYS.capture.key}: off`;
     return { kind: 'refused', problem };
   }
   const capture = planCapture(mode, spec.volumes ?? [], upstreamCa !== undefined);
@@ -274,7 +274,7 @@ function patchAllContainers(
 }
 
 const SHARED_PROCESSES =
-  'containers that see the processes of the sidecar can read its token and stop it; leave shareProcessNamespace and hostPID out';
+  "containers that share the sidecar's process namespace can read its token and stop it; remove shareProcessNamespace and hostPID";
 
 /** Sets annotations of the pod. */
 function annotate({ metadata }: Pod, annotations: LabelSet): JsonPatchOperation[] {

@@ -124,7 +124,7 @@ function routeOf(key: Omit<Key, 'route'>, containers: readonly RoutedContainer[]
 function describeUnused({ provider: { name }, route }: Key): string[] {
   if (route !== undefined) return [];
   return [
-    `the key for ${name} is not used, because it is not clear where it belongs; name its base URL in flyball.dev/upstreams`,
+    `the key for ${name} is not used, because the provider's address is unknown; set its base URL in flyball.dev/upstreams`,
   ];
 }
 
@@ -164,9 +164,9 @@ function describeLeak(
     (volume) => holds(volume, key) && container.volumeMounts?.some((mount) => mount.name === volume.name),
   );
   if (mounted !== undefined)
-    return [`${keeps}, in the volume ${mounted.name}; leave the Secret ${key.secret} out of it`];
+    return [`${keeps}, in the volume ${mounted.name}; remove the Secret ${key.secret} from that volume`];
   return routes[name] === undefined && variablesOf(key, container).length > 0
-    ? [`${keeps}, because its calls there do not go through the sidecar`]
+    ? [`${keeps}, because its calls to that provider do not go through the sidecar`]
     : [];
 }
 

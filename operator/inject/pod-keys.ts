@@ -37,27 +37,27 @@ export const POD_KEYS = {
     key: `${PREFIX}inject`,
     kind: 'label',
     parser: oneOf(['enabled', 'disabled']),
-    otherwise: 'that of the namespace, else disabled',
+    otherwise: "the namespace's label, else disabled",
     doc: 'Whether a pod gets a sidecar. On a namespace it is the default for all its pods.',
   },
   inject: {
     key: `${PREFIX}inject`,
     kind: 'annotation',
     parser: boolean(),
-    otherwise: 'the label decides',
-    doc: 'The same for one pod. If label and annotation differ, the pod gets no sidecar.',
+    otherwise: 'the value of the label',
+    doc: 'Whether this pod gets a sidecar. If the label and the annotation differ, the pod gets no sidecar.',
   },
   agent: {
     key: `${PREFIX}agent`,
     kind: 'annotation',
     parser: name(),
     otherwise: 'the name of the workload',
-    doc: 'Name of the agent, for limits that are per agent.',
+    doc: 'Name of the agent, for per-agent limits.',
   },
   upstreams: {
     key: `${PREFIX}upstreams`,
     kind: 'annotation',
-    parser: { ...upstreams(), hint: 'one or more with commas, such as mail=http://mail.tools:9000' },
+    parser: { ...upstreams(), hint: 'one or more, separated by commas, such as mail=http://mail.tools:9000' },
     otherwise: 'none',
     doc: 'Tool servers, reached at $FLYBALL_URL/upstream/NAME/. The names openai, anthropic and gemini set the base URL of that provider for all containers. NAME=API+URL is a [model server](../guides/agents-and-providers.md#name-an-upstream).',
   },
@@ -65,8 +65,8 @@ export const POD_KEYS = {
     key: `${PREFIX}provider-keys`,
     kind: 'annotation',
     parser: secretEntries(),
-    otherwise: 'the agent has its keys',
-    doc: 'Keys of providers that the sidecar alone gets. The agent holds a placeholder: [provider keys](../kubernetes/security.md#provider-keys).',
+    otherwise: 'the agent keeps its own keys',
+    doc: 'Provider keys that only the sidecar receives. The agent gets a placeholder: [provider keys](../kubernetes/security.md#provider-keys).',
   },
   forwardProxy: {
     key: `${PREFIX}forward-proxy`,
@@ -79,8 +79,8 @@ export const POD_KEYS = {
     key: `${PREFIX}capture`,
     kind: 'annotation',
     parser: INJECTION_SETTINGS.capture.parser,
-    otherwise: 'that of the installation, else off',
-    doc: 'Calls that ignore the base URLs are [captured](../guides/agents-and-providers.md#capture-in-a-pod): those of Node and Python (hooks), or also those of programs that obey HTTPS_PROXY (all).',
+    otherwise: "the installation's setting, else off",
+    doc: 'Calls that ignore the base URLs are [captured](../guides/agents-and-providers.md#capture-in-a-pod): calls from Node and Python (hooks), or also calls from any program that honors HTTPS_PROXY (all).',
   },
   baseUrls: {
     key: `${PREFIX}base-urls`,
@@ -93,8 +93,8 @@ export const POD_KEYS = {
     key: `${PREFIX}upstream-ca`,
     kind: 'annotation',
     parser: configMapEntry(),
-    otherwise: 'those that containers have in volumes',
-    doc: 'More [CA certificates](../kubernetes/install.md#private-cas) to trust for upstreams, in PEM. The entry is `ca.crt` unless one is named.',
+    otherwise: 'the CAs that containers mount from volumes',
+    doc: 'Additional [CA certificates](../kubernetes/install.md#private-cas) to trust for upstreams, in PEM. The key defaults to `ca.crt`.',
   },
   decisionLog: {
     key: `${PREFIX}decision-log`,
@@ -123,15 +123,15 @@ export const POD_KEYS = {
     kind: 'annotation',
     parser: urls('http://agent.team-a:8080/hooks/tasks'),
     otherwise: 'none',
-    doc: 'The only URLs that may be notified of the end of a task. The pod then needs the Secret flyball-task-webhook, with the signing keys under `keys`.',
+    doc: 'The URLs that may be notified when a task finishes. Requires the Secret flyball-task-webhook, with the signing keys under `keys`.',
   },
   cpuLimit: {
     key: `${PREFIX}sidecar-cpu-limit`,
     kind: 'annotation',
     parser: quantity(),
     otherwise:
-      'that of the installation, else [as the pod demands](../kubernetes/install.md#cpu-and-memory-of-sidecars)',
-    doc: 'CPU that the sidecar of the pod may use.',
+      "the installation's setting, else [derived from the pod](../kubernetes/install.md#cpu-and-memory-of-sidecars)",
+    doc: "The CPU limit of the pod's sidecar.",
   },
 } as const satisfies Readonly<Record<string, PodKey>>;
 
@@ -172,13 +172,13 @@ export function readPodKey<T>(
   const parsed =
     typeof text === 'string'
       ? parser.parse(text)
-      : { kind: 'invalid' as const, problem: 'is no text; write it in quotes' };
+      : { kind: 'invalid' as const, problem: 'must be a string; put it in quotes' };
   if (parsed.kind === 'valid') return parsed;
   const shown = typeof text === 'string' ? JSON.stringify(text) : text;
   const value = parser.secret ? 'the value' : `the value ${shown}`;
   return {
     kind: 'invalid',
-    problem: `the ${kind} ${key}: ${value} ${parsed.problem}${describeFix(parser, String(text), spellSetting)}`,
+    problem: `${kind} ${key}: ${value} ${parsed.problem}${describeFix(parser, String(text), spellSetting)}`,
   };
 }
 
@@ -205,5 +205,5 @@ function unknownKey(key: string): string[] {
     known.map((each) => each.slice(PREFIX.length)),
   );
   const hint = nearest === undefined ? '' : `; did you mean ${PREFIX}${nearest}?`;
-  return [`the annotation ${key} means nothing${hint}`];
+  return [`unknown annotation ${key}${hint}`];
 }

@@ -94,7 +94,7 @@ function casOf({ name, env, volumeMounts }: Container, variables: readonly strin
 }
 
 function describeLack({ name, problem }: ContainerCas): string[] {
-  const fix = `if an upstream needs them, name a ConfigMap with them in the annotation ${POD_KEYS.upstreamCa.key}`;
+  const fix = `if an upstream needs them, put them in a ConfigMap and name it in the annotation ${POD_KEYS.upstreamCa.key}`;
   return problem === undefined
     ? []
     : [`the sidecar lacks the CA certificates of the container ${name}, because ${problem}; ${fix}`];

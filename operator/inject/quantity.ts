@@ -29,7 +29,7 @@ export const MIB = 2 ** 20;
 
 /** Parses a quantity setting. With an invalid quantity, no injected pod could be created. */
 export function quantity(): SettingParser<string> {
-  const hint = 'an amount of Kubernetes, such as 50m or 256Mi';
+  const hint = 'a Kubernetes quantity, such as 50m or 256Mi';
   return {
     form: 'QUANTITY',
     hint,
@@ -37,7 +37,7 @@ export function quantity(): SettingParser<string> {
     parse: (text) =>
       SETTING.test(text)
         ? { kind: 'valid', value: text }
-        : { kind: 'invalid', problem: `is not an amount; write ${hint}` },
+        : { kind: 'invalid', problem: `must be ${hint}` },
   };
 }
 

@@ -191,7 +191,7 @@ function noRoom(resource: ComputeResource, { amount, range, position }: RangeAmo
   return {
     kind: 'no-room',
     limitRange: name,
-    problem: `the LimitRange ${name} allows a ${each} ${writeAmount(resource, amount)} of ${resource}, which leaves too little for the sidecar`,
+    problem: `the LimitRange ${name} caps ${resource} at ${writeAmount(resource, amount)} per ${each}, which leaves too little for the sidecar`,
     fix: `kubectl patch limitrange ${name} -n ${namespace} --type json -p '${patch}'`,
   };
 }

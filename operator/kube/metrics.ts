@@ -17,28 +17,28 @@ export const OPERATOR_METRICS = {
     unit: 'seconds',
     labels: { webhook: ['/pods', '/policies', '/uninstall', '/admin'] },
     buckets: [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10],
-    doc: 'How long admission webhook requests took',
+    doc: 'Duration of admission webhook requests',
   },
   injections: {
     name: 'flyball_operator_injections_total',
     type: 'counter',
     unit: '',
     labels: { outcome: ['injected', 'skipped', 'refused'] },
-    doc: 'New pods without a sidecar that the webhook handled; `skipped`: the pod got none; `refused`: the pod was rejected',
+    doc: 'New pods without a sidecar that the webhook handled; `skipped`: no sidecar was injected; `refused`: the pod was rejected',
   },
   policies: {
     name: 'flyball_operator_policies',
     type: 'gauge',
     unit: '',
     labels: { enforced: ['True', 'False', 'Unknown'] },
-    doc: 'Policies of the cluster by their condition `Enforced`, as the API server has it; each replica reports all policies',
+    doc: 'Policies in the cluster by their `Enforced` condition, as stored in the API server; each replica reports all policies',
   },
   unreadyPolicies: {
     name: 'flyball_operator_unready_policies',
     type: 'gauge',
     unit: '',
     labels: { policy: 'open', reason: 'open' },
-    doc: '1 for each policy whose condition `Ready` is false, with its reason: it is not enforced, and not because of mode Shadow',
+    doc: '1 for each policy whose `Ready` condition is false, with its reason: the policy is not enforced, for a reason other than Shadow mode',
   },
 } as const satisfies MetricsTable;
 

@@ -35,7 +35,7 @@ export const OPERATOR_SETTINGS = {
     env: 'FLYBALL_SERVICE',
     parser: string('NAME'),
     default: 'flyball',
-    doc: 'The Service by which the API server and sidecars reach it, and the name of its webhook configuration.',
+    doc: 'The Service through which the API server and sidecars reach the operator; also the name of its webhook configuration.',
   },
   ownEtcd: {
     flag: '--own-etcd',
@@ -45,8 +45,8 @@ export const OPERATOR_SETTINGS = {
   },
   sidecarSettings: {
     env: 'FLYBALL_SIDECAR_SETTINGS',
-    parser: longText('JSON', 'an object of texts, such as {"unpricedModels": "deny"}'),
-    doc: 'Prices and user keys, which every sidecar is sent: the values below `sidecar` of the chart, as a JSON object of texts.',
+    parser: longText('JSON', 'an object with string values, such as {"unpricedModels": "deny"}'),
+    doc: "Prices and user keys to send to every sidecar: the chart's `sidecar` values, as a JSON object with string values.",
   },
   budgetShares,
   concurrencyShares,

@@ -134,7 +134,7 @@ export async function checkRights(client: Pick<ApiClient, 'send'>, installed: In
   const missing: string[] = [];
   for (const question of wanted) if (!(await isAllowed(client, question))) missing.push(describe(question));
   if (missing.length === 0) return;
-  const message = `the service account may not ${missing.join(', ')}: the roles of helm/flyball grant it`;
+  const message = `the service account may not ${missing.join(', ')}: the roles in helm/flyball grant these permissions`;
   throw new Problem('FORBIDDEN', message);
 }
 

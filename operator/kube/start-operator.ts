@@ -74,13 +74,13 @@ export async function startOperator(
   const lifecycle = createLifecycle(createClock());
   const close = async (): Promise<void> => {
     for (const { name, error } of await lifecycle.stop(WEBHOOKS_STOP_MS + LEAVE_GRACE_MS + CLOSE_GRACE_MS))
-      parts.log.error('stop failed', { name, error });
+      parts.log.error('shutdown failed', { name, error });
   };
   try {
     const client = await ApiClient.open(parts.settings);
     lifecycle.onStop('API client', () => client.close(), CLOSE_GRACE_MS);
     const onBusy = (durationMs: number): void =>
-      parts.log.warn('the API server is busy: the start waits', { durationMs });
+      parts.log.warn('the API server is busy: delaying startup', { durationMs });
     return { address: await client.patiently(() => start(parts, client, lifecycle), onBusy), close };
   } catch (error) {
     await close();
@@ -179,7 +179,7 @@ function toPage(
 function openAdminRequests(watch: ClusterWatch, foundation: Foundation): AdminRequests {
   const requests = new AdminRequests({ ...foundation, namespaces: () => [...watch.namespaceLabels.keys()] });
   // Log at debug level only: earlier charts have neither the resource nor the permission.
-  const failed = (error: unknown): void => foundation.log.debug('admin requests were not deleted', { error });
+  const failed = (error: unknown): void => foundation.log.debug('failed to delete admin requests', { error });
   const stop = repeat(ADMIN_SWEEP_MS, () => requests.sweep(), failed);
   foundation.lifecycle.onStop('admin requests', stop, 0);
   return requests;

@@ -62,7 +62,7 @@ async function perform(
     case 'recall':
       return { note: (await store.recall(readKey(operation.value))) ?? '' };
     case undefined:
-      throw new Problem('UNSUPPORTED', 'the control plane does not know this request; upgrade it');
+      throw new Problem('UNSUPPORTED', 'the control plane does not recognize this request; upgrade the control plane');
   }
 }
 
@@ -80,7 +80,7 @@ async function put(store: LateStore, namespace: string, { key, json }: LateEntry
 /** Validates a request to close a job. A sidecar may correct only the buckets that its own calls could have charged. */
 function readClosing({ key, decision, claim, corrections: texts }: CloseJob, namespace: string): Closing {
   if (!CLEAN_ID.test(claim) || isTooLarge(texts.join()))
-    throw new Problem('INVALID', 'close.claim is not an id, or close.corrections is too large');
+    throw new Problem('INVALID', 'close.claim is not a valid id, or close.corrections is too large');
   const corrections = texts.map((text) => {
     const correction = parseCorrection(parseJsonText(text));
     if (correction === undefined) throw new Problem('INVALID', 'close.corrections has an invalid entry');
@@ -92,7 +92,7 @@ function readClosing({ key, decision, claim, corrections: texts }: CloseJob, nam
 }
 
 function readKey(key: string): string {
-  if (!LATE_KEY.test(key)) throw new Problem('INVALID', 'the key is not 32 hexadecimal digits');
+  if (!LATE_KEY.test(key)) throw new Problem('INVALID', 'the key must be 32 hexadecimal digits');
   return key;
 }
 

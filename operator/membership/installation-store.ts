@@ -40,7 +40,7 @@ export const STANDALONE: InstallationIdentity = { id: 'flyball control', mayIncl
 const CHECK_MS = 2_000;
 
 const FIX =
-  'give this one its own --etcd-prefix (in the chart: etcd.prefix), or see docs/kubernetes/production.md#share-an-etcd';
+  'use a separate --etcd-prefix for this installation (in the chart: etcd.prefix), or see docs/kubernetes/production.md#share-an-etcd';
 
 /**
  * A store that only one installation can use.
@@ -65,7 +65,7 @@ export class InstallationStore implements Store {
     this.#installation = installation;
     this.#log = log;
     const check = (): void =>
-      void this.#check().catch((error: unknown) => log.debug('the owner of etcd is not known', { error }));
+      void this.#check().catch((error: unknown) => log.debug('failed to determine which installation owns etcd', { error }));
     this.#timer = setInterval(check, CHECK_MS).unref();
     check();
   }
@@ -152,7 +152,7 @@ export class InstallationStore implements Store {
 
   #refuse(owner: string): void {
     const problem = `etcd belongs to another installation (${owner}): ${FIX}`;
-    if (problem !== this.#problem) this.#log.error('this replica is refused', { problem });
+    if (problem !== this.#problem) this.#log.error('this replica may not use this etcd', { problem });
     this.#problem = problem;
   }
 }

@@ -201,7 +201,7 @@ export class Membership {
   #start(name: ReplicaClaim | 'lease' | 'member', run: () => Promise<void>): void {
     if (this.#tasks.has(name)) return;
     const task = run()
-      .catch((error: unknown) => this.#options.log.debug('a membership write to etcd failed', { error }))
+      .catch((error: unknown) => this.#options.log.debug('failed to write membership to etcd', { error }))
       .finally(() => this.#tasks.delete(name));
     this.#tasks.set(name, task);
   }
@@ -284,7 +284,7 @@ export class Membership {
   }
 
   #leaseLost(): void {
-    this.#options.log.warn('the etcd lease of this replica expired: it joins again', {
+    this.#options.log.warn("this replica's etcd lease expired: rejoining", {
       count: this.#own.size,
     });
     this.#lease = undefined;

@@ -44,7 +44,7 @@ export class ReplicaNotices {
       // Ignore an unreadable list, so that it does not appear to lift the stops.
       if (list.revision > 0) stops = list.stops;
     });
-    lifecycle.onStop('stops of notices', end, 0);
+    lifecycle.onStop('stop notices', end, 0);
     this.#sender = new NoticeSender(settings, {
       egress: egressFromEnv(process.env),
       clock,

@@ -70,7 +70,7 @@ export class StoredPrices implements PriceKeeper {
     try {
       return entry && decompressPrices(Buffer.from(entry.value, 'base64'));
     } catch (error) {
-      this.#options.log.warn('the stored prices cannot be used and are ignored', { error });
+      this.#options.log.warn('failed to load stored prices: ignoring them', { error });
       return undefined;
     }
   }

@@ -73,23 +73,23 @@ type Link = { readonly entry: AuditEntry; readonly digest: string };
 function misplaced({ revision }: AuditEntry, expected: number, links: readonly Link[]): string | undefined {
   if (revision === expected) return undefined;
   return links.some(({ entry }) => entry.revision === expected)
-    ? `entry ${expected} is not in its place: entry ${revision} is`
+    ? `entries are out of order: expected entry ${expected}, found entry ${revision}`
     : missing(expected);
 }
 
 function missing(revision: number): string {
-  return `entry ${revision} is missing, or is no entry any more`;
+  return `entry ${revision} is missing or corrupt`;
 }
 
 function unlinked({ revision, previous }: AuditEntry, before: Link | undefined): string | undefined {
   return previous === (before?.digest ?? '')
     ? undefined
-    : `entry ${revision} does not follow from entry ${before?.entry.revision ?? 0}: one of them was changed`;
+    : `entry ${revision} does not link to entry ${before?.entry.revision ?? 0}: one of them was modified`;
 }
 
 function lostDocument({ revision, changes }: AuditEntry, documents: ReadonlySet<string>): string | undefined {
   const lost = changes.find(({ to }) => to !== undefined && !documents.has(to));
-  return lost && `the text of ${lost.policy} as of entry ${revision} is missing, or was changed`;
+  return lost && `the document of ${lost.policy} at entry ${revision} is missing or was modified`;
 }
 
 function wrongHead(
@@ -97,17 +97,17 @@ function wrongHead(
   newest: Link | undefined,
   active: ReadonlyMap<string, string>,
 ): string | undefined {
-  if (head === undefined) return 'the head is missing, or is none any more: it names the newest entry';
+  if (head === undefined) return 'the head, which points to the newest entry, is missing or corrupt';
   const revision = newest?.entry.revision ?? 0;
   if (head.revision > revision) return missing(revisionAfter(newest?.entry));
   if (head.revision < revision)
-    return `the head names entry ${head.revision}, and entry ${revision} is newer`;
-  if (head.entry !== newest?.digest) return `entry ${revision} was changed: the head knows another one`;
+    return `the head points to entry ${head.revision}, but entry ${revision} is newer`;
+  if (head.entry !== newest?.digest) return `entry ${revision} was modified: its digest does not match the head`;
   const policies = Object.entries(head.policies);
   const hasSamePolicies =
     policies.length === active.size && policies.every(([policy, digest]) => active.get(policy) === digest);
   const isSame = head.lineage === newest.entry.lineage && revisionAfter(head) === revisionAfter(newest.entry);
   return hasSamePolicies && isSame
     ? undefined
-    : `the head was changed: its active policies differ from those of entry ${revision}`;
+    : `the head was modified: its active policies differ from those of entry ${revision}`;
 }

@@ -90,13 +90,13 @@ function parseJson(text: string, position: number): unknown {
   try {
     return JSON.parse(text);
   } catch (error) {
-    throw new Problem('INVALID', `document ${position + 1} is not JSON`, error);
+    throw new Problem('INVALID', `document ${position + 1} is not valid JSON`, error);
   }
 }
 
 function toInvalid(problems: readonly PolicyProblem[], position: number): Problem {
   const [{ path, message } = { path: '', message: 'is invalid' }] = problems;
-  return new Problem('INVALID', `document ${position + 1} is no valid policy: ${path} ${message}`);
+  return new Problem('INVALID', `document ${position + 1} is not a valid policy: ${path} ${message}`);
 }
 
 function idOf({ namespace, name }: Pick<Policy, 'namespace' | 'name'>): string {
@@ -108,6 +108,6 @@ function checkSize({ policy, text }: PolicyDocument): void {
   if (bytes <= MAX_DOCUMENT_BYTES) return;
   throw new Problem(
     'TOO_LARGE',
-    `${policy} has ${bytes} bytes, and a policy may have ${MAX_DOCUMENT_BYTES}: divide it into several`,
+    `${policy} is ${bytes} bytes, but the maximum is ${MAX_DOCUMENT_BYTES}: split it into several policies`,
   );
 }

@@ -47,7 +47,7 @@ export function planPublication(
   if (bytes > MAX_POLICIES_BYTES) {
     throw new Problem(
       'TOO_LARGE',
-      `${documents.length} policies have ${bytes} bytes, and sidecars take ${MAX_POLICIES_BYTES}`,
+      `${documents.length} policies total ${bytes} bytes, but sidecars accept at most ${MAX_POLICIES_BYTES}`,
     );
   }
   const changes = changesBetween(head?.policies ?? {}, documents).map((change): PolicyChange => {
@@ -66,7 +66,7 @@ export function planPublication(
   };
   const last = toNewest(entry, Object.fromEntries(documents.map(({ policy, digest }) => [policy, digest])));
   if (toWriteParts(last).length > 1) {
-    throw new Problem('TOO_LARGE', `${documents.length} policies are more than the registry takes`);
+    throw new Problem('TOO_LARGE', `${documents.length} policies exceed the capacity of the registry`);
   }
   const changed = new Set(changes.map(({ policy }) => policy));
   const puts = documents

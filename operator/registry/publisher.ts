@@ -167,7 +167,7 @@ export class Publisher {
       const documents = sortDocuments([...valid, ...this.#savedDocuments(this.#loaded.kept, valid)]);
       return { documents, digest: digestOf(documents.map(({ text }) => text)) };
     } catch (error) {
-      this.#options.log.error('the policies cannot be published', { error });
+      this.#options.log.error('failed to publish policies', { error });
       return undefined;
     }
   }
@@ -205,8 +205,8 @@ export class Publisher {
     if (differs === this.#isDifferenceLogged) return;
     this.#isDifferenceLogged = differs;
     const { log } = this.#options;
-    if (differs) log.warn('the policies of this source are not active: another replica has different ones');
-    else log.info('the policies of this source no longer differ from the active ones');
+    if (differs) log.warn("this replica's policies are not active: another replica has different policies");
+    else log.info("this replica's policies match the active policies again");
   }
 
   #plan(): SourceState {

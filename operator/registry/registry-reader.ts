@@ -60,11 +60,11 @@ export class RegistryReader {
     const known = this.#known;
     const stored = await this.#headEntry();
     if (stored === undefined) {
-      if (known !== undefined) throw doubt(`is empty, and was at revision ${known.revision}`);
+      if (known !== undefined) throw doubt(`is empty, but was at revision ${known.revision}`);
       return undefined;
     }
     const head = readHead(stored.value);
-    if (head === undefined) throw doubt('has a head that cannot be read');
+    if (head === undefined) throw doubt('has an unreadable head');
     if (known !== undefined) await this.#recognise(known, head);
     const policies = await this.#load(head);
     this.#known = head;
@@ -90,9 +90,9 @@ export class RegistryReader {
 
   /** Verifies that `head` is the known head or a later state of the same registry, and rejects otherwise. */
   async #recognise(known: RegistryHead, head: RegistryHead): Promise<void> {
-    if (head.lineage !== known.lineage) throw doubt('is another one than before');
+    if (head.lineage !== known.lineage) throw doubt('was replaced by a different registry');
     if (head.revision < known.revision) {
-      throw doubt(`went back from revision ${known.revision} to ${head.revision}`);
+      throw doubt(`was rolled back from revision ${known.revision} to ${head.revision}`);
     }
     await this.#entryOf(known);
   }
@@ -102,7 +102,7 @@ export class RegistryReader {
     const stored = await this.#get(auditKey(revision));
     const read =
       stored !== undefined && digestOf([stored.value]) === entry ? readEntry(stored.value) : undefined;
-    if (read === undefined) throw doubt(`has another audit entry ${revision} than was written, or none`);
+    if (read === undefined) throw doubt(`has a missing or modified audit entry ${revision}`);
     return read;
   }
 
@@ -126,7 +126,7 @@ export class RegistryReader {
     if (known !== undefined) return known;
     const stored = await this.#get(documentKey(policy, digest));
     if (stored === undefined || digestOf([stored.value]) !== digest) {
-      throw doubt(`has another text of ${policy} than was published, or none`);
+      throw doubt(`has a missing or modified document for ${policy}`);
     }
     return stored.value;
   }
@@ -134,6 +134,6 @@ export class RegistryReader {
 
 function doubt(what: string): Problem {
   const advice =
-    'policies stay as they were. See `flyball audit verify`; when etcd was restored or emptied on purpose, restart the control plane as docs/help/troubleshooting.md#etcd-lost-its-data says';
+    'keeping the current policies. Run `flyball audit verify`; if etcd was restored or emptied on purpose, restart the control plane as described in docs/help/troubleshooting.md#etcd-lost-its-data';
   return new Problem('CONFLICT', `the registry ${what}: ${advice}`);
 }

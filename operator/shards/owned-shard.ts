@@ -375,7 +375,7 @@ export class OwnedShard {
     return this.#store.heldShares
       .save(owner.takeHeldShares(nowMs), nowMs)
       .then((saved) => owner.heldSharesSaved(saved, clock.nowMs()))
-      .catch((error: unknown) => log.debug('the shares of sidecars were not saved', { shard, error }))
+      .catch((error: unknown) => log.debug('failed to save sidecar shares', { shard, error }))
       .finally(() => {
         this.#savingHeldShares = undefined;
         this.#flushSoon();
@@ -419,6 +419,6 @@ export class OwnedShard {
 
   #logFailure(error: unknown): void {
     const { log, shard } = this.#options;
-    log.error('the use of a shard cannot be read or saved', { shard, error });
+    log.error('failed to read or save shard usage', { shard, error });
   }
 }

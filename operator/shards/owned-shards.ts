@@ -94,7 +94,7 @@ export class OwnedShards implements LimitsSource {
     const { clusters, hubLink, log } = this.#options;
     const unserved = (clusters ?? hubLink) ? [] : this.allBudgets.filter((rule) => rule.spansClusters);
     for (const { id } of unserved)
-      log.warn('a budget with scope AllClusters denies its calls: give --hub', { limit: id });
+      log.warn('calls under a budget with scope AllClusters are denied: set --hub', { limit: id });
     for (const [shard, owned] of this.#shards) this.#applyTo(owned, shard);
   }
 

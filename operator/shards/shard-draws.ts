@@ -112,7 +112,7 @@ export class ShardDraws {
       await store.write([claim], [{ kind: 'put', key: this.#key, value: JSON.stringify({ awaited }) }]);
       this.#saved = awaited;
     } catch (error) {
-      log.debug('the awaited clusters were not saved', { shard, error });
+      log.debug('failed to save the list of clusters to wait for', { shard, error });
       await pause(RETRY_MS, undefined, { ref: false });
     }
     this.#isSaving = false;

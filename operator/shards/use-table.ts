@@ -174,6 +174,6 @@ function readRecord({ key, value }: StoreEntry): UseRecord {
   if (isRecord) return { ...data, periodEndMs, books } as UseRecord; // The cast is safe: each field was checked above.
   throw new Problem(
     'INVALID',
-    `${key} in etcd is not what flyball wrote: put it back, or delete it, and what was used is forgotten`,
+    `${key} in etcd has a value that flyball did not write: restore the value, or delete the key to discard its usage`,
   );
 }

@@ -57,7 +57,7 @@ export class WriteOffRecorder {
     const labels = { policy: policyLabel({ namespace, name: policy }), limit, unit, cause };
     metrics.writtenOff.at(labels).add(Number(toAmountOf(unit, writeOff.result.units)));
     const words = toGiveBackWords(writeOff);
-    log.warn('units of a budget are written off and count as spent', {
+    log.warn('wrote off units of a budget: they count as spent', {
       reason: cause,
       ...(sidecar !== undefined && { name: sidecar }),
       limit: name,

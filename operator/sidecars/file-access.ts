@@ -93,7 +93,7 @@ export class FileAccess implements SidecarAccess {
       if (tls !== undefined && this.#server !== undefined && 'setSecureContext' in this.#server)
         (this.#server as ReturnType<typeof createTlsServer>).setSecureContext(tls);
     } catch (error) {
-      this.#log.error('failed to reload certificates or tokens: the last good ones stay', { error });
+      this.#log.error('failed to reload certificates or tokens: keeping the last valid ones', { error });
     }
   }
 
@@ -111,15 +111,15 @@ function problemOf({
   clusters,
 }: AccessSettings): string | undefined {
   if (clusters !== undefined && tlsCa === undefined)
-    return '--clusters needs --tls-ca: a cluster is known by its certificate';
+    return '--clusters requires --tls-ca: clusters are identified by their certificates';
   if ((tlsCert === undefined) !== (tlsKey === undefined))
-    return '--tls-cert and --tls-key belong together: give both';
-  if (tlsCa !== undefined && tlsCert === undefined) return '--tls-ca needs --tls-cert and --tls-key';
+    return '--tls-cert and --tls-key must be used together';
+  if (tlsCa !== undefined && tlsCert === undefined) return '--tls-ca requires --tls-cert and --tls-key';
   if (isLoopback(listen.host)) return undefined;
   const reach = `other machines can reach ${listen.host}`;
-  if (tlsCert === undefined) return `${reach}: give --tls-cert and --tls-key, or listen on 127.0.0.1`;
+  if (tlsCert === undefined) return `${reach}: set --tls-cert and --tls-key, or listen on 127.0.0.1`;
   return tlsCa === undefined && tokenFile === undefined
-    ? `${reach}, and anybody could connect: give --tls-ca or --token-file, or listen on 127.0.0.1`
+    ? `${reach} without authentication: set --tls-ca or --token-file, or listen on 127.0.0.1`
     : undefined;
 }
 
@@ -141,7 +141,7 @@ async function read(file: string | undefined): Promise<string | undefined> {
   try {
     return await readTextFile(file);
   } catch (error) {
-    throw new Problem('INVALID', `the file ${file} cannot be read`, error);
+    throw new Problem('INVALID', `failed to read ${file}`, error);
   }
 }
 
@@ -150,7 +150,7 @@ function toTls(cert: string, key: string, ca: string | undefined): TlsOptions {
   try {
     createSecureContext(files);
   } catch (error) {
-    const message = `the files of --tls-cert, --tls-key and --tls-ca are no certificates and key that fit${oddCharacterHint(cert, '--tls-cert')}${oddCharacterHint(key, '--tls-key')}`;
+    const message = `--tls-cert, --tls-key and --tls-ca must contain valid certificates and a matching key${oddCharacterHint(cert, '--tls-cert')}${oddCharacterHint(key, '--tls-key')}`;
     throw new Problem('INVALID', message, error);
   }
   return {
@@ -169,7 +169,7 @@ function toTokens(text: string, file = ''): readonly Buffer[] {
   if (tokens.length === 0 || tokens.some((token) => token.length < MIN_TOKEN))
     throw new Problem(
       'INVALID',
-      `the file ${file} must hold tokens of at least ${MIN_TOKEN} characters, one a line${oddCharacterHint(text)}`,
+      `${file} must contain one token per line, each at least ${MIN_TOKEN} characters long${oddCharacterHint(text)}`,
     );
   return tokens.map(digestOf);
 }

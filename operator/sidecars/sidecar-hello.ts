@@ -81,13 +81,13 @@ export function checkCalls(
   if (foreign !== undefined)
     throw new Problem(
       'FORBIDDEN',
-      `a call is of ${foreign.tenant}/${foreign.pod}, and the sidecar is ${namespace}/${name}`,
+      `sidecar ${namespace}/${name} reported a call that belongs to ${foreign.tenant}/${foreign.pod}`,
     );
   const rules = [...asks.flatMap((ask) => ask.rules), ...[...held, ...equalParts].map(({ rule }) => rule)];
   const owner = rules.map(namespaceOfRule).find((each) => each !== undefined && each !== namespace);
   if (owner !== undefined)
     throw new Problem(
       'FORBIDDEN',
-      `a limit is of the namespace ${owner}, and the sidecar is ${namespace}/${name}`,
+      `sidecar ${namespace}/${name} reported a limit that belongs to namespace ${owner}`,
     );
 }

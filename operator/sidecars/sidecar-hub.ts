@@ -198,14 +198,14 @@ export class SidecarHub implements SidecarStreamListener {
   /** Ends all streams. The sidecars continue with the other replicas. */
   close(): void {
     clearTimeout(this.#ownersTimer);
-    for (const stream of this.#streams()) stream.end('the replica stops');
+    for (const stream of this.#streams()) stream.end('the replica is shutting down');
   }
 
   greeted(stream: SidecarStream, sidecar: SidecarIdentity, stops: string): void {
     const { register } = this.#options;
     const { instance } = sidecar;
     if (register.isTaken(sidecar))
-      throw new Problem('FORBIDDEN', 'hello.instance is that of a sidecar with another name');
+      throw new Problem('FORBIDDEN', 'hello.instance belongs to a sidecar with a different name');
     for (const dead of register.replacedBy(sidecar)) this.markDead(dead);
     this.#makeRoomFor(sidecar);
     const streams = this.#connected.get(instance)?.streams ?? new Set();
@@ -216,7 +216,7 @@ export class SidecarHub implements SidecarStreamListener {
       isLeaving: false,
     });
     // End the oldest streams, because an unread stream delays the policies for other sidecars.
-    for (const old of [...streams].slice(0, -MAX_STREAMS)) old.end('the sidecar has newer streams');
+    for (const old of [...streams].slice(0, -MAX_STREAMS)) old.end('superseded by newer streams from the same sidecar');
     if (register.namesakesOf(sidecar).some((other) => this.#connected.has(other)))
       this.#logNamesakes(sidecar);
     this.#reportedStops.set(stream, stops);
@@ -325,7 +325,7 @@ export class SidecarHub implements SidecarStreamListener {
       if (register.missingMs(oldest) <= REMEMBERED_MS)
         throw new Problem(
           'EXHAUSTED',
-          `${MAX_NAMESAKES} other sidecars had this name recently: give each its own`,
+          `${MAX_NAMESAKES} other sidecars used this name recently: give each sidecar a unique name`,
         );
       this.markDead(oldest);
     }
@@ -335,7 +335,7 @@ export class SidecarHub implements SidecarStreamListener {
   #logNamesakes({ namespace, name }: SidecarIdentity): void {
     const complaint = `${namespace}/${name}`;
     if (this.#isNew(complaint))
-      this.#options.log.warn('two sidecars have one name: outside Kubernetes, give each its own with --pod', {
+      this.#options.log.warn('two sidecars have the same name: outside Kubernetes, give each a unique name with --pod', {
         name: complaint,
       });
   }
@@ -418,7 +418,7 @@ export class SidecarHub implements SidecarStreamListener {
     this.#reportedStops.delete(stream);
     if (verdict.kind === 'unverified' && this.#isNew(`${name} stops`))
       this.#options.log.warn(
-        'a sidecar has stops that are not in the restored data and cannot be verified: repeat every stop that is newer than the backup',
+        'a sidecar has stops that are not in the restored data and cannot be verified: reissue every stop that is newer than the backup',
         { name },
       );
     return verdict.kind === 'recovering' ? verdict.revision : undefined;
@@ -430,6 +430,6 @@ export class SidecarHub implements SidecarStreamListener {
     const name = sidecar === undefined ? '' : `${sidecar.namespace}/${sidecar.name}`;
     if (!this.#isNew(`${name} ${problem.message}`)) return;
     const level = problem.code === 'INTERNAL' ? 'error' : 'warn';
-    log[level]('a sidecar broke the protocol: its stream was ended', { name, error: problem });
+    log[level]('a sidecar violated the protocol: closed its stream', { name, error: problem });
   }
 }

@@ -274,7 +274,7 @@ export class SidecarRegister {
       } catch (error) {
         // Do not warn about an unavailable store: the replica already logs that once.
         const isUnavailable = toProblem(error).code === 'UNAVAILABLE';
-        this.#options.log[isUnavailable ? 'debug' : 'warn']('sidecars cannot be registered', { error });
+        this.#options.log[isUnavailable ? 'debug' : 'warn']('failed to register sidecars', { error });
         for (const part of parts) this.#changed.add(part);
         await pause(RETRY_MS, undefined, { ref: false });
       }

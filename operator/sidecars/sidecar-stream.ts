@@ -119,7 +119,7 @@ export class SidecarStream implements Worker {
     this.#turns = turns;
     this.#listener = listener;
     this.#helloTimer = setTimeout(
-      () => this.#break(new Problem('INVALID', 'hello did not come')),
+      () => this.#break(new Problem('INVALID', 'timed out waiting for hello')),
       HELLO_TIMEOUT_MS,
     );
     call.on('readable', () => turns.add(this));
@@ -170,13 +170,13 @@ export class SidecarStream implements Worker {
   #take({ message }: ConnectRequest): void {
     const sidecar = this.#sidecar;
     if (sidecar === undefined) {
-      if (message.case !== 'hello') throw new Problem('INVALID', 'hello must come first');
+      if (message.case !== 'hello') throw new Problem('INVALID', 'hello must be the first message');
       this.#greet(message.value);
       return;
     }
     switch (message.case) {
       case 'hello':
-        throw new Problem('INVALID', 'hello came twice');
+        throw new Problem('INVALID', 'received a duplicate hello');
       case 'policiesApplied': {
         const { revision, problem } = message.value;
         this.#listener.applied(sidecar, readWhole('policies_applied.revision', revision), problem);
@@ -249,8 +249,8 @@ export class SidecarStream implements Worker {
   }
 
   #quarantine(sidecar: SidecarIdentity, { runaway, policy, reason }: Quarantine): void {
-    if (!RUNAWAY_ID.test(runaway)) throw new Problem('INVALID', 'quarantine.runaway is no id');
-    if (policy.length > MAX_POLICY_NAME) throw new Problem('INVALID', 'quarantine.policy is no name');
+    if (!RUNAWAY_ID.test(runaway)) throw new Problem('INVALID', 'quarantine.runaway is not a valid id');
+    if (policy.length > MAX_POLICY_NAME) throw new Problem('INVALID', 'quarantine.policy is not a valid name');
     this.#listener.quarantine(sidecar, { runaway, policy, reason });
   }
 
@@ -284,13 +284,13 @@ function checkIdentity({ namespace, name }: SidecarIdentity, verified: VerifiedI
   const who = `${verified.namespace}/${verified.name}`;
   throw new Problem(
     'FORBIDDEN',
-    `${who} says that it is ${namespace}/${name}: it may speak for itself alone`,
+    `${who} claims to be ${namespace}/${name}: a sidecar may only use its own identity`,
   );
 }
 
 function readRequest(received: Received<typeof ConnectRequestSchema>): ConnectRequest {
   if (received.bytes !== undefined) checkFields(received.bytes);
-  if (received.message === undefined) throw new Problem('INVALID', 'the message is none of the contract');
+  if (received.message === undefined) throw new Problem('INVALID', 'the message does not conform to the protocol');
   return received.message;
 }
 
@@ -310,7 +310,7 @@ function checkCertificate(
     kind === 'URI' && SPIFFE.test(text) ? text : [],
   );
   if (ids.length !== 1 && /spiffe:/i.test(names))
-    throw new Problem('FORBIDDEN', 'the certificate must have one SPIFFE ID that can be read');
+    throw new Problem('FORBIDDEN', 'the certificate must have exactly one valid SPIFFE ID');
   const [id = ''] = ids;
   const path = id.replace(SPIFFE, '');
   const isOther = [[NAMESPACE, namespace] as const, [POD, name] as const].some(
@@ -319,6 +319,6 @@ function checkCertificate(
   if (isOther)
     throw new Problem(
       'FORBIDDEN',
-      `the certificate is that of ${id}, and the sidecar says it is ${namespace}/${name}`,
+      `the certificate is for ${id}, but the sidecar claims to be ${namespace}/${name}`,
     );
 }

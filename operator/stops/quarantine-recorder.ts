@@ -40,7 +40,7 @@ export class QuarantineRecorder {
     this.#waiting += 1;
     this.#last = this.#last
       .then(() => this.#store(namespace, quarantine))
-      .catch((error) => this.#log.warn('a quarantine cannot be stored', { error }))
+      .catch((error) => this.#log.warn('failed to store a quarantine', { error }))
       .finally(() => {
         this.#waiting -= 1;
       });

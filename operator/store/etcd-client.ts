@@ -90,7 +90,7 @@ export class EtcdClient {
     if (this.#isClosed) throw new Problem('UNAVAILABLE', 'the store is closed');
     const { urls } = this.#address;
     const url = urls[this.#member % urls.length];
-    if (url === undefined) throw new Error('etcd has no address');
+    if (url === undefined) throw new Error('no etcd address is configured');
     this.#etcd ??= new EtcdConnection(url, this.#address);
     return this.#etcd;
   }
@@ -122,20 +122,20 @@ const ERRORS: readonly (readonly [words: RegExp, code: ProblemCode, message: str
   [
     /database space exceeded/,
     'EXHAUSTED',
-    'etcd is full and takes no writes: docs/help/runbook.md#when-etcd-is-full says how to make room',
+    'etcd is full and rejects writes: to free up space, see docs/help/runbook.md#when-etcd-is-full',
   ],
-  [/too large|larger than max|too many operations/, 'TOO_LARGE', 'the write is larger than etcd takes'],
-  [/requested lease not found/, 'NOT_FOUND', 'the lease is over'],
-  [/has been compacted/, 'NOT_FOUND', 'the revision is forgotten'],
+  [/too large|larger than max|too many operations/, 'TOO_LARGE', "the write exceeds etcd's request size limit"],
+  [/requested lease not found/, 'NOT_FOUND', 'the etcd lease has expired or was revoked'],
+  [/has been compacted/, 'NOT_FOUND', 'the etcd revision has been compacted'],
   [
     /authentication failed|user name is empty/,
     'UNAUTHENTICATED',
-    'etcd does not know us: check user, password and certificate',
+    'etcd authentication failed: check the user, password and certificate',
   ],
   [
     /permission denied/,
     'FORBIDDEN',
-    'etcd does not let us read or write the keys below --etcd-prefix (by default /flyball/): give the user a role that does',
+    'etcd denied access to the keys under --etcd-prefix (by default /flyball/): grant the user a role that can read and write them',
   ],
 ];
 
@@ -144,7 +144,7 @@ function toProblem(error: unknown): Problem {
   const words = error instanceof Error ? error.message : '';
   const [, code, message] = ERRORS.find(([pattern]) => pattern.test(words)) ?? [];
   return code === undefined || message === undefined
-    ? new Problem('UNAVAILABLE', `etcd does not answer: ${toPrintable(toConnectionError(words), 200)}`, error)
+    ? new Problem('UNAVAILABLE', `etcd is unavailable: ${toPrintable(toConnectionError(words), 200)}`, error)
     : new Problem(code, message, error);
 }
 

@@ -106,7 +106,7 @@ export class EtcdLease implements StoreLease {
     const answer = await new Promise<ILeaseKeepAliveResponse>((resolve, reject) => {
       stream.on('data', resolve);
       stream.on('error', reject);
-      stream.on('end', () => reject(new Error('the keepalive was not answered')));
+      stream.on('end', () => reject(new Error('no response to the lease keepalive')));
       stream.write({ ID: this.id });
       stream.end();
     });

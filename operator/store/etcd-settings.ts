@@ -12,13 +12,13 @@ function members(): SettingParser<readonly URL[]> {
   const inner = urls('http://127.0.0.1:2379');
   return {
     ...inner,
-    hint: `${inner.hint}, all of them http or all https`,
+    hint: `${inner.hint}; all must use the same scheme`,
     parse: (text) => {
       const parsed = inner.parse(text);
       const isMixed =
         parsed.kind === 'valid' && new Set(parsed.value.map(({ protocol }) => protocol)).size > 1;
       return isMixed
-        ? { kind: 'invalid', problem: 'mixes http and https; etcd has one or the other' }
+        ? { kind: 'invalid', problem: 'mixes http and https; all etcd URLs must use the same scheme' }
         : parsed;
     },
   };
@@ -38,7 +38,7 @@ const PREFIX: SettingParser<string> = {
   parse: (text) =>
     /^\/[\w.-]{1,63}\/$/.test(text)
       ? { kind: 'valid', value: text }
-      : { kind: 'invalid', problem: `is not a prefix; write ${PREFIX_HINT}` },
+      : { kind: 'invalid', problem: `is not a valid prefix; expected ${PREFIX_HINT}` },
 };
 
 /** The etcd connection settings. */
@@ -54,13 +54,13 @@ export const ETCD_SETTINGS = {
     env: 'FLYBALL_ETCD_PREFIX',
     parser: PREFIX,
     default: KEY_PREFIX,
-    doc: 'The prefix of all keys in etcd. Each installation that shares an etcd needs its own.',
+    doc: 'The prefix of all keys in etcd. Installations that share an etcd need different prefixes.',
   },
   etcdCa: {
     flag: '--etcd-ca',
     env: 'FLYBALL_ETCD_CA',
     parser: string('FILE'),
-    doc: 'CA certificates that verify etcd, in PEM; by default the public CAs. This file and the next two are read again for each connection.',
+    doc: 'CA certificates that verify etcd, in PEM; by default the public CAs. This file and the next two are reloaded for each connection.',
   },
   etcdCert: {
     flag: '--etcd-cert',
@@ -72,7 +72,7 @@ export const ETCD_SETTINGS = {
     flag: '--etcd-key',
     env: 'FLYBALL_ETCD_KEY',
     parser: string('FILE'),
-    doc: 'The key of that certificate, in PEM.',
+    doc: 'The private key of the etcd client certificate, in PEM.',
   },
   etcdUser: {
     flag: '--etcd-user',
@@ -83,7 +83,7 @@ export const ETCD_SETTINGS = {
   etcdPassword: {
     env: 'FLYBALL_ETCD_PASSWORD',
     parser: secret(string('PASSWORD')),
-    doc: 'The password of that user.',
+    doc: 'The password of the etcd user.',
   },
 } as const satisfies SettingsTable;
 
@@ -111,13 +111,13 @@ export function toEtcdAddress(settings: SettingsOf<typeof ETCD_SETTINGS>): EtcdA
 function together<A, B>(a: A | undefined, b: B | undefined, names: string): readonly [A, B] | undefined {
   if (a !== undefined && b !== undefined) return [a, b];
   if (a === undefined && b === undefined) return undefined;
-  throw new Problem('INVALID', `${names} belong together: give both`);
+  throw new Problem('INVALID', `${names} must be used together`);
 }
 
 function readPem(file: string): Buffer {
   try {
     return Buffer.from(readTextFileSync(file));
   } catch (error) {
-    throw new Problem('INVALID', `cannot read ${file}: give a PEM file that this user may read`, error);
+    throw new Problem('INVALID', `failed to read ${file}: expected a PEM file that the current user can read`, error);
   }
 }

@@ -99,7 +99,7 @@ export class SharedTasks {
     if (Math.max(task.updatedMs, task.leaseEndMs) > this.#clock.wallMs() + MAX_AHEAD_MS)
       throw new Problem(
         'INVALID',
-        'the clock of the sidecar is an hour ahead of the control plane; set both',
+        "the sidecar's clock is more than an hour ahead of the control plane's; synchronize both clocks",
       );
     const hasRoom = (): boolean => this.#hasRoom(key, task, revision === 0 ? 1 : 0, body?.length ?? 0);
     // A new task needs only one request to the store. If the store is full, read first: a retry must find its task.
@@ -109,7 +109,7 @@ export class SharedTasks {
     if (!hasRoom())
       throw new Problem(
         'EXHAUSTED',
-        'the control plane has no room for more tasks; wait until some expire, or lower resultTTL',
+        'the control plane has no capacity for more tasks; wait until some expire, or lower resultTTL',
       );
     return this.#write({ key, task, revision, bodyBytes: body?.length ?? before?.bodyBytes ?? 0 }, body);
   }

@@ -58,14 +58,14 @@ async function perform(
       return (await store.remove(readKey(key), readWhole('revision', revision, 1))) ? { revision } : {};
     }
     case undefined:
-      throw new Problem('UNSUPPORTED', 'the control plane does not know this request; upgrade it');
+      throw new Problem('UNSUPPORTED', 'the control plane does not recognize this request; upgrade the control plane');
   }
 }
 
 async function put(store: TaskStore, { json, revision, body }: PutTask): Promise<TaskReplyFields> {
   // Parse the task as it will be stored, so that sweeps can read it. Serializing can make it longer, as with 1e20.
   const task = parseTask(JSON.stringify(parseTask(json) ?? null));
-  if (task === undefined) throw new Problem('INVALID', 'put.json is no task');
+  if (task === undefined) throw new Problem('INVALID', 'put.json is not a valid task');
   const written = await store.put(
     task,
     readWhole('revision', revision),
@@ -81,11 +81,11 @@ function toReply(tasks: readonly StoredTask[]): TaskReplyFields {
 }
 
 function readKey(key: TaskKey | undefined): TaskKey {
-  if (key === undefined || !TASK_ID.test(key.id)) throw new Problem('INVALID', 'id is not that of a task');
+  if (key === undefined || !TASK_ID.test(key.id)) throw new Problem('INVALID', 'id is not a valid task id');
   return { caller: readCaller(key.caller), id: key.id };
 }
 
 function readCaller(caller: string): string {
-  if (!CALLER_ID.test(caller)) throw new Problem('INVALID', 'caller is not 32 hexadecimal digits');
+  if (!CALLER_ID.test(caller)) throw new Problem('INVALID', 'caller must be 32 hexadecimal digits');
   return caller;
 }

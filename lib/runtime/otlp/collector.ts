@@ -87,7 +87,7 @@ export class Collector {
       const isTaken = code === ExportResultCode.SUCCESS;
       if (wasTaken && !isTaken)
         this.#log.warn(
-          `the collector takes no ${signal}: check --otlp-endpoint (OTLP over HTTP) and --otlp-signals`,
+          `failed to export ${signal} to the collector: check --otlp-endpoint (OTLP over HTTP) and --otlp-signals`,
           {
             origin: this.#endpoint.origin,
             reason: causeOf(error),
@@ -124,7 +124,7 @@ function toFailure(error: Error): ExportResult {
 /** An HTTP status or the system's error code. Never the collector's message, which may quote a key. */
 function causeOf(error: (Error & { readonly code?: number | string }) | undefined): string {
   const { code = 'ABORT_ERR' } = error ?? {};
-  return code === 'ABORT_ERR' ? 'no answer in time, or one that says to try later' : String(code);
+  return code === 'ABORT_ERR' ? 'the request timed out, or the collector responded with a retryable error' : String(code);
 }
 
 /**
@@ -139,7 +139,7 @@ function readPem(signal: Signal, kind: string): Buffer | undefined {
     try {
       if (file !== undefined) return Buffer.from(readTextFileSync(file));
     } catch (error) {
-      throw new Problem('INVALID', `${variable}: the file ${file} cannot be read`, error);
+      throw new Problem('INVALID', `${variable}: failed to read ${file}`, error);
     }
   }
   return undefined;

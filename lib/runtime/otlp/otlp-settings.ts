@@ -14,7 +14,7 @@ export function ratio(): SettingParser<number> {
     parse: (text) =>
       /^(?:\d+\.?\d*|\.\d+)(?:e-\d+)?$/i.test(text) && Number(text) <= 1
         ? { kind: 'valid', value: Number(text) }
-        : { kind: 'invalid', problem: `is not a ratio; write ${hint}` },
+        : { kind: 'invalid', problem: `is not a valid ratio; expected ${hint}` },
   };
 }
 
@@ -29,12 +29,12 @@ function collectorUrl(): SettingParser<URL> {
       if (parsed.value.search !== '' || parsed.value.hash !== '')
         return {
           kind: 'invalid',
-          problem: 'has a query or a fragment; put keys into OTEL_EXPORTER_OTLP_HEADERS',
+          problem: 'must not contain a query or a fragment; set API keys in OTEL_EXPORTER_OTLP_HEADERS',
         };
       return /\/v1\/(?:traces|metrics)\/?$/.test(parsed.value.pathname)
         ? {
             kind: 'invalid',
-            problem: 'names one signal; leave out /v1/traces and /v1/metrics, which are appended',
+            problem: 'is the URL of a single signal; omit /v1/traces and /v1/metrics, which are appended automatically',
           }
         : parsed;
     },

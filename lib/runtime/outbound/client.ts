@@ -66,7 +66,7 @@ export async function sendRequest(egress: Egress, url: URL, sent: OutboundReques
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     request(url, { method, headers, agent, signal, maxHeaderSize: MAX_HEAD_BYTES }, resolve)
       .on('error', reject)
-      .on('close', () => reject(new Error('the connection ended without a response')))
+      .on('close', () => reject(new Error('the connection closed without a response')))
       .end(body);
   });
   const { location } = response.headers;
@@ -127,7 +127,7 @@ export async function collect(stream: AsyncIterable<Buffer>, maxBytes: number): 
   let length = 0;
   for await (const chunk of stream) {
     length += chunk.length;
-    if (length > maxBytes) throw new Error(`it is larger than ${maxBytes / 2 ** 20} MiB`);
+    if (length > maxBytes) throw new Error(`the response is larger than ${maxBytes / 2 ** 20} MiB`);
     chunks.push(chunk);
   }
   return Buffer.concat(chunks);

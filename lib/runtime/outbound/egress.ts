@@ -97,7 +97,7 @@ export function toProxyUrl(text: string): string {
   const url = text.includes('://') ? text.replace(/^socks5h:/i, 'socks5:') : `http://${text}`;
   // curl treats a `%` that starts no escape sequence as a literal, but undici would throw.
   if (PROXY_SCHEME.test(URL.parse(url)?.protocol ?? '')) return url.replaceAll(/%(?![\da-f]{2})/gi, '%25');
-  throw new Problem('INVALID', 'HTTPS_PROXY or HTTP_PROXY is not the URL of a proxy: write http://HOST:PORT');
+  throw new Problem('INVALID', 'invalid proxy URL in HTTPS_PROXY or HTTP_PROXY: expected http://HOST:PORT');
 }
 
 /**

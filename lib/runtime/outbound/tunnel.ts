@@ -84,7 +84,7 @@ async function askSocksProxy(socket: Socket, proxy: URL, { host, port }: HostAnd
   const address = [ADDRESS_TYPE.name, ...sized(host), port >> 8, port & 0xff];
   socket.write(Buffer.from([SOCKS_VERSION, CONNECT, 0, ...address]));
   const [, status, , type, first = 0] = await read(socket, 5);
-  if (status !== 0) throw new TunnelError(`Proxy did not connect (SOCKS status ${status})`);
+  if (status !== 0) throw new TunnelError(`Proxy failed to connect (SOCKS status ${status})`);
   // Skip the rest of the proxy's bound address, and its port.
   await read(socket, (type === ADDRESS_TYPE.name ? first : type === ADDRESS_TYPE.ipv6 ? 15 : 3) + 2);
 }

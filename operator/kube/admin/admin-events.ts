@@ -60,11 +60,11 @@ function describeStop(action: StopAction): PlacedEvent {
 }
 
 function describeApproval({ id, namespace, agent, state, by, what, budget }: Approval): PlacedEvent {
-  const wish = budget === undefined ? `a call of ${what}` : `more of ${partsOfRule(budget.rule).label}`;
-  const request = `request ${id} of agent ${agent} for ${wish}`;
+  const wish = budget === undefined ? `a call to ${what}` : `a top-up of ${partsOfRule(budget.rule).label}`;
+  const request = `request ${id} from agent ${agent} for ${wish}`;
   const placed = { namespace, type: 'Normal' } as const;
   if (state === 'open')
-    return { ...placed, reason: 'ApprovalRequested', message: `${request} waits: kubectl flyball approvals` };
+    return { ...placed, reason: 'ApprovalRequested', message: `${request} is waiting for approval: run kubectl flyball approvals` };
   return state === 'denied'
     ? { ...placed, reason: 'ApprovalDenied', message: `${by} denied ${request}` }
     : { ...placed, reason: 'ApprovalGranted', message: `${by} approved ${request}` };
@@ -77,7 +77,7 @@ function describeBudget({ action, units }: Extract<AdminEvent, { kind: 'budget' 
   const { reason, did } = {
     add: { reason: 'BudgetToppedUp', did: `added ${amount} to ${budget}` },
     reset: { reason: 'BudgetReset', did: `reset ${budget}, which added ${amount}` },
-    undo: { reason: 'BudgetTakenBack', did: `took back ${amount} from ${budget}` },
+    undo: { reason: 'BudgetTakenBack', did: `removed ${amount} from ${budget}` },
   }[action.kind];
   const message = `${action.by} ${did}${action.reason && `: ${action.reason}`}`;
   return { namespace: namespaceOfBucket(action.bucket), type: 'Normal', reason, message };

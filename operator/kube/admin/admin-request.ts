@@ -47,7 +47,7 @@ export const ADMIN_REQUEST_CRD = {
           openAPIV3Schema: {
             type: 'object',
             description:
-              'One command of kubectl flyball, and its reply. Internal; deleted after about a minute.',
+              'A kubectl flyball command and its reply. Internal; deleted after about a minute.',
             required: ['spec'],
             properties: {
               spec: {
@@ -55,13 +55,13 @@ export const ADMIN_REQUEST_CRD = {
                 required: ['path'],
                 properties: {
                   path: text('The admin route and its query.', 8_192),
-                  namespace: text('The namespace that the request is about.', 256),
+                  namespace: text('The namespace that the request applies to.', 256),
                 },
               },
               status: {
                 type: 'object',
                 properties: {
-                  reply: text('JSON, in gzip and Base64.'),
+                  reply: text('JSON, gzip-compressed and Base64-encoded.'),
                   code: text('Why the request failed.'),
                   message: text('The cause and the fix.'),
                 },

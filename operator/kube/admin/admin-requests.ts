@@ -94,7 +94,7 @@ export class AdminRequests {
       return { problem: this.#toFailure(error).message };
     } finally {
       void served
-        .catch((error: unknown) => this.#parts.log.warn('an admin request got no reply', { error }))
+        .catch((error: unknown) => this.#parts.log.warn('failed to reply to an admin request', { error }))
         .finally(() => {
           this.#open -= 1;
         });
@@ -122,8 +122,8 @@ export class AdminRequests {
   async #check({ name, user, namespace }: Claim): Promise<Viewer> {
     const { username } = user;
     if (!this.#allowance.hasRoom(username, this.#parts.clock.nowMs()))
-      throw new Problem('EXHAUSTED', 'too many admin requests were sent: try again in a minute');
-    if ((await this.#read(name)) !== undefined) throw new Problem('CONFLICT', 'this request exists already');
+      throw new Problem('EXHAUSTED', 'too many admin requests: try again in a minute');
+    if ((await this.#read(name)) !== undefined) throw new Problem('CONFLICT', 'this request already exists');
     const rights = await (namespace === undefined
       ? this.#rights.of(user, { mayAct: true })
       : this.#rights.about(user, namespace));
@@ -131,7 +131,7 @@ export class AdminRequests {
     const where = namespace === undefined ? 'any namespace' : `the namespace "${namespace}"`;
     throw new Problem(
       'FORBIDDEN',
-      `${username} may not list ratelimitpolicies in ${where}: give -n with your own, or ask for the role view or admin`,
+      `${username} may not list ratelimitpolicies in ${where}: pass -n with your own namespace, or request the view or admin role`,
     );
   }
 
@@ -178,14 +178,14 @@ function readClaim({ object, userInfo }: Review): Claim {
   const user = readClusterUser(userInfo);
   const isNamed = typeof name === 'string' && ADMIN_REQUEST_NAME.test(name) && typeof uid === 'string';
   if (!isNamed || typeof path !== 'string' || user === undefined)
-    throw new Problem('INVALID', 'this is no request of kubectl flyball: use its commands');
+    throw new Problem('INVALID', 'invalid admin request: use kubectl flyball commands to create one');
   if (JSON.stringify(object).length > REQUEST_BYTES)
-    throw new Problem('INVALID', `a request has at most ${REQUEST_BYTES} bytes`);
+    throw new Problem('INVALID', `an admin request must be at most ${REQUEST_BYTES} bytes`);
   // Reject finalizers: they would keep sweeps from deleting the object, and an uninstall from deleting its CRD.
   if (listOf(mapOf(metadata).finalizers).length > 0)
-    throw new Problem('INVALID', 'a request may have no finalizers: remove them');
+    throw new Problem('INVALID', 'an admin request may not have finalizers: remove them');
   if (isPod(user))
-    throw new Problem('FORBIDDEN', 'the token of a pod cannot send admin requests: sign in as a person');
+    throw new Problem('FORBIDDEN', 'admin requests cannot be sent with a pod token: sign in as a user');
   return { name, uid, user, path, namespace: (typeof namespace === 'string' && namespace) || undefined };
 }
 
@@ -194,9 +194,9 @@ async function carryOut(pathAndQuery: string, admin: ReplicaAdmin): Promise<Admi
   const { views, actions } = adminRoutes(admin);
   const handle = new Map(Object.entries({ ...views, ...actions })).get(path);
   if (handle === undefined)
-    throw new Problem('NOT_FOUND', 'the operator does not know this request: use the plugin of its version');
+    throw new Problem('NOT_FOUND', "the operator does not recognize this request: use the plugin version that matches the operator");
   const body = JSON.stringify(await handle(new URLSearchParams(query)));
   const reply = (await promisify(gzip)(body)).toString('base64');
   if (reply.length <= MAX_REPLY_BYTES) return { reply };
-  throw new Problem('TOO_LARGE', 'the reply is too large: give -n, group by less, or ask for less time');
+  throw new Problem('TOO_LARGE', 'the reply is too large: pass -n, group by fewer fields, or use a shorter time range');
 }

@@ -80,7 +80,7 @@ async function answer(
   const { who } = fromAuthor(result.approval.by);
   throw new Problem(
     'CONFLICT',
-    `${who} has answered first: ask them or a cluster administrator to change it`,
+    `${who} has already given a verdict: ask them or a cluster administrator to change it`,
   );
 }
 
@@ -107,13 +107,13 @@ async function findBudgets(
 async function checkId(whole: ReplicaAdmin, { id, bucket }: BudgetAction): Promise<void> {
   const used = (await whole.budgetHistory()).find(({ act }) => act.id === id);
   if (id.startsWith('approval-') || (used !== undefined && used.act.bucket.ruleId !== bucket.ruleId))
-    throw new Problem('CONFLICT', `the id "${id}" is taken: give another --id`);
+    throw new Problem('CONFLICT', `the id "${id}" is already in use: choose a different --id`);
 }
 
 function narrowQuery(query: HistoryQuery, reads: NamespaceScope): HistoryQuery {
   if (reads === 'all') return query;
   const namespace = query.where?.namespace ?? [...reads];
   if (namespace.length === 0 || !namespace.every((each) => reads.has(each)))
-    throw new Problem('FORBIDDEN', 'You may not read this namespace: choose another.');
+    throw new Problem('FORBIDDEN', 'Permission denied: you may not view this namespace. Choose another namespace.');
   return { ...query, where: { ...query.where, namespace } };
 }

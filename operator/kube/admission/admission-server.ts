@@ -131,7 +131,7 @@ export class AdmissionServer {
     const { handlers, clock, metrics } = this.#options;
     const [path = ''] = (request.url ?? '').split('?', 1);
     if (!isWebhook(path, handlers)) {
-      this.#send(response, 404, { message: 'nothing here' });
+      this.#send(response, 404, { message: 'not found' });
       return;
     }
     const startMs = clock.nowMs();
@@ -152,7 +152,7 @@ export class AdmissionServer {
       const { code, meaning, message } = toProblem(error);
       // Bad requests are logged at debug level, so that a client cannot flood the log.
       const isBadRequest = code === 'INVALID' || code === 'TOO_LARGE' || code === 'EXHAUSTED';
-      this.#options.log[isBadRequest ? 'debug' : 'warn']('an admission request was not answered', { error });
+      this.#options.log[isBadRequest ? 'debug' : 'warn']('failed to handle an admission request', { error });
       return { status: meaning.httpStatus, body: { message } };
     }
   }
@@ -176,9 +176,9 @@ function isWebhook(path: string, handlers: AdmissionServerOptions['handlers']): 
 /** Parses an AdmissionReview. Throws a Problem (INVALID) if the body is not one. */
 function readReview(body: string): Review {
   const parsed = parseJsonText(body);
-  if (parsed === undefined) throw new Problem('INVALID', 'the body is not JSON');
+  if (parsed === undefined) throw new Problem('INVALID', 'request body is not valid JSON');
   const review = mapOf(parsed);
-  if (mapOf(review.request).uid === undefined) throw new Problem('INVALID', 'that is no AdmissionReview');
+  if (mapOf(review.request).uid === undefined) throw new Problem('INVALID', 'request body is not an AdmissionReview');
   return review as Review; // The cast is safe: the API server follows the AdmissionReview schema.
 }
 
@@ -233,14 +233,14 @@ export class RequestMemory {
         chunks.push(chunk);
       }
     } catch (error) {
-      throw error instanceof Problem ? error : new Problem('INVALID', 'the body did not come whole', error);
+      throw error instanceof Problem ? error : new Problem('INVALID', 'request body was truncated', error);
     }
     return Buffer.concat(chunks).toString();
   }
 
   #take(request: Readable, bytes: number): void {
     const size = (this.#open.get(request) ?? 0) + bytes;
-    if (size > MAX_OPEN_BYTES) throw new Problem('TOO_LARGE', 'the body is too large');
+    if (size > MAX_OPEN_BYTES) throw new Problem('TOO_LARGE', 'request body is too large');
     this.#open.set(request, size);
     this.#sum += bytes;
     for (const other of this.#open.keys()) {
@@ -250,7 +250,7 @@ export class RequestMemory {
       this.#leave(other);
       other.destroy();
     }
-    if (this.#sum > MAX_OPEN_BYTES) throw new Problem('EXHAUSTED', 'too much is being answered; try again');
+    if (this.#sum > MAX_OPEN_BYTES) throw new Problem('EXHAUSTED', 'the admission server is busy; try again');
   }
 
   #leave(request: Readable): void {

@@ -51,7 +51,7 @@ export class PodAdmission {
       if (injection.kind === 'injected')
         void bundles
           .ensure(namespace, clock.nowMs())
-          .catch((error: unknown) => log.warn('sidecars find no certificates', { name: namespace, error }));
+          .catch((error: unknown) => log.warn('failed to provide the CA bundle for the sidecars in a namespace', { name: namespace, error }));
       this.#report(injection, namespace, object);
       // Count each pod once. The API server calls the webhook again if another webhook changed the pod after injection.
       if (!readAgentPod(object).isInjected) metrics.injections.at({ outcome: injection.kind }).add(1);
@@ -66,7 +66,7 @@ export class PodAdmission {
     const { events, log } = this.#options;
     const { name, generateName, ownerReferences } = mapOf(metadata);
     const problems = injection.kind === 'refused' ? [injection.problem] : injection.warnings;
-    log.debug('a pod was looked at', {
+    log.debug('reviewed a pod for injection', {
       name: `${namespace}/${name ?? generateName}`,
       status: injection.kind,
       reason: injection.kind === 'skipped' ? injection.reason : problems.join('; '),

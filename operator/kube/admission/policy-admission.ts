@@ -80,7 +80,7 @@ export class PolicyAdmission {
     const id = identify(policy);
     if (!exists(id)) return;
     const noted = deletions.note(id, by, clock.wallMs()).catch((error: unknown) => {
-      log.warn('it is not known who deleted a policy', { policy: id, error });
+      log.warn('failed to record who deleted a policy', { policy: id, error });
     });
     // Wait briefly. Otherwise the deletion could be published before its author is stored, and the audit log would lack
     // it.
@@ -108,7 +108,7 @@ function shorten(lines: readonly string[]): readonly string[] {
   });
   return end === -1
     ? printable
-    : [...printable.slice(0, end), `and ${lines.length - end} more: flyball check shows them`];
+    : [...printable.slice(0, end), `and ${lines.length - end} more: run flyball check to see them all`];
 }
 
 /** Sets the annotation to `changedBy`, overwriting any value that the user supplied. */

@@ -141,11 +141,11 @@ async function keepTrust(keeper: TrustKeeper, { log, lifecycle }: WebhookParts):
   let isFailing = false;
   const reconcile = async (): Promise<void> => {
     await keeper.reconcile();
-    if (isFailing) log.warn('certificates are renewed and distributed again');
+    if (isFailing) log.warn('certificate renewal and distribution have recovered');
     isFailing = false;
   };
   const stop = repeat(TRUST_RECONCILE_MS, reconcile, (error) => {
-    if (!isFailing) log.error('failed to renew or distribute certificates: the present ones stay', { error });
+    if (!isFailing) log.error('failed to renew or distribute certificates: keeping the current ones', { error });
     isFailing = true;
   });
   lifecycle.onStop('certificates', stop, 0);

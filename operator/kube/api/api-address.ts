@@ -13,34 +13,34 @@ export const API_SETTINGS = {
     flag: '--kubeconfig',
     env: 'KUBECONFIG',
     parser: string('FILE'),
-    doc: 'A kubeconfig, or several with colons between them, for an operator outside the cluster.',
+    doc: 'A kubeconfig file, or a colon-separated list of them, for an operator outside the cluster.',
   },
   kubeContext: {
     flag: '--kube-context',
     env: 'FLYBALL_KUBE_CONTEXT',
     parser: string('NAME'),
-    doc: 'The context of that kubeconfig; by default the one that is current at the start.',
+    doc: 'The kubeconfig context; defaults to the current context at startup.',
   },
   kubeApi: {
     flag: '--kube-api',
     env: 'FLYBALL_KUBE_API',
     parser: url('https://10.0.0.1:6443'),
     default: 'https://kubernetes.default.svc',
-    doc: 'The API server of the cluster, without a kubeconfig.',
+    doc: 'The URL of the API server, used when there is no kubeconfig.',
   },
   kubeCa: {
     flag: '--kube-ca',
     env: 'FLYBALL_KUBE_CA',
     parser: string('FILE'),
     default: `${OWN_ACCOUNT}/ca.crt`,
-    doc: 'CA certificates that verify the API server, in PEM; read again every minute.',
+    doc: 'CA certificates that verify the API server, in PEM; reloaded every minute.',
   },
   kubeToken: {
     flag: '--kube-token',
     env: 'FLYBALL_KUBE_TOKEN',
     parser: string('FILE'),
     default: `${OWN_ACCOUNT}/token`,
-    doc: 'A file with the service account token of the operator; read again every minute.',
+    doc: "A file with the operator's service account token; reloaded every minute.",
   },
 } as const satisfies SettingsTable;
 
@@ -66,9 +66,9 @@ export function toApiAddress(settings: ParsedSettings, origins: ReadonlyMap<stri
   const { kubeApi, kubeCa, kubeToken, kubeContext } = settings;
   const direct = origins.get('kubeApi') ?? origins.get('kubeCa') ?? origins.get('kubeToken');
   if (direct !== undefined && origins.get('kubeconfig') === API_SETTINGS.kubeconfig.flag)
-    throw new Problem('INVALID', `--kubeconfig and ${direct} both say how to reach the API server: give one`);
+    throw new Problem('INVALID', `--kubeconfig cannot be combined with ${direct}`);
   const kubeconfig = direct === undefined ? settings.kubeconfig : undefined;
   if (kubeContext !== undefined && kubeconfig === undefined)
-    throw new Problem('INVALID', '--kube-context needs a kubeconfig: give --kubeconfig FILE');
+    throw new Problem('INVALID', '--kube-context requires --kubeconfig FILE');
   return { kubeApi, kubeCa, kubeToken, kubeconfig, kubeContext };
 }

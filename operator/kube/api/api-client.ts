@@ -76,7 +76,7 @@ export class ApiClient {
     try {
       return JSON.parse(await body.text()) as Resource;
     } catch (error) {
-      throw new Problem('UNAVAILABLE', 'the API server sent no whole answer', error);
+      throw new Problem('UNAVAILABLE', "the API server's response was incomplete", error);
     }
   }
 
@@ -186,8 +186,8 @@ const UNTRUSTED = /^(UNABLE_TO_(VERIFY|GET_ISSUER)|(DEPTH_ZERO_)?SELF_SIGNED|CER
 function toUnreached(error: unknown): Problem {
   const { cause = error } = error as { readonly cause?: unknown }; // `fetch` wraps network errors.
   const message = UNTRUSTED.test(String((cause as { readonly code?: unknown }).code))
-    ? 'the certificate of the API server is not signed by the CA of --kube-ca or of the kubeconfig: put the new CA there'
-    : 'the API server does not answer';
+    ? "the API server's certificate is not signed by the CA in --kube-ca or the kubeconfig: update the CA there"
+    : 'the API server is not responding';
   return new Problem('UNAVAILABLE', message, cause);
 }
 
@@ -197,5 +197,5 @@ async function toProblemOf({ status, body }: ApiResponse<unknown>): Promise<Prob
     .then(JSON.parse)
     .catch(() => undefined);
   const message = typeof failure?.message === 'string' ? failure.message : `status ${status}`;
-  return new Problem(CODES[status] ?? 'UNAVAILABLE', `the API server says: ${message}`);
+  return new Problem(CODES[status] ?? 'UNAVAILABLE', `API server error: ${message}`);
 }

@@ -83,7 +83,7 @@ export class Events {
     };
     this.#client
       .send({ method: 'POST', path: `/api/v1/namespaces/${place}/events`, body })
-      .catch((error: unknown) => this.#log.debug('an event was not written', { error }));
+      .catch((error: unknown) => this.#log.debug('failed to write an event', { error }));
   }
 
   #forget(untilMs: number): void {

@@ -25,7 +25,7 @@ export type KubeContext = {
  */
 export async function readContext(address: ApiAddress): Promise<KubeContext> {
   if (address.kubeconfig !== undefined) return readKubeconfig(address.kubeconfig, address.kubeContext);
-  const fix = 'outside a cluster give --kubeconfig, or --kube-api, --kube-ca and --kube-token';
+  const fix = 'outside a cluster, pass --kubeconfig, or --kube-api, --kube-ca and --kube-token';
   const caData = Buffer.from(await read(address.kubeCa, fix)).toString('base64');
   const token = (await read(address.kubeToken, fix)).trim();
   const { origin: server, protocol } = address.kubeApi;
@@ -47,14 +47,14 @@ async function readKubeconfig(paths: string, wanted: string | undefined): Promis
   if (!context) {
     const known = files.flatMap(({ config }) => config.contexts.map((each) => each.name)).join(', ');
     const missing = name ? `context "${name}"` : 'current context';
-    throw new Problem('INVALID', `${paths} has no ${missing}: give --kube-context, one of [${known}]`);
+    throw new Problem('INVALID', `${paths} has no ${missing}: set --kube-context to one of [${known}]`);
   }
   const cluster = find((config) => config.getCluster(context.cluster));
   const home = files.find(({ config }) => config.getUser(context.user));
   const user = home?.config.getUser(context.user);
   if (!cluster || !home || !user) {
     const missing = cluster ? `user "${context.user}"` : `cluster "${context.cluster}"`;
-    throw new Problem('INVALID', `${paths} lacks the ${missing} of the context "${name}": add it`);
+    throw new Problem('INVALID', `${missing} of context "${name}" not found in ${paths}: add it`);
   }
   return { name: context.name, cluster, user: await complete(user, home) };
 }
@@ -62,7 +62,7 @@ async function readKubeconfig(paths: string, wanted: string | undefined): Promis
 type KubeconfigFile = { readonly config: KubeConfig; readonly folder: string; readonly users: unknown };
 
 async function loadFile(path: string): Promise<KubeconfigFile> {
-  const text = await read(path, 'correct --kubeconfig or KUBECONFIG');
+  const text = await read(path, 'check --kubeconfig or KUBECONFIG');
   const folder = dirname(resolve(path));
   const config = new KubeConfig();
   try {
@@ -72,7 +72,7 @@ async function loadFile(path: string): Promise<KubeconfigFile> {
   } catch (error) {
     throw new Problem(
       'INVALID',
-      `${path} is no kubeconfig: \`kubectl config view\` says why${oddCharacterHint(text)}`,
+      `${path} is not a valid kubeconfig: run \`kubectl config view\` for details${oddCharacterHint(text)}`,
       error,
     );
   }
@@ -83,7 +83,7 @@ async function complete(user: User, { folder, users }: KubeconfigFile): Promise<
   const written = listOf(users).find((each) => mapOf(each).name === user.name);
   const { tokenFile } = mapOf(mapOf(written).user);
   if (typeof tokenFile === 'string')
-    return { ...user, token: (await read(resolve(folder, tokenFile), 'correct tokenFile')).trim() };
+    return { ...user, token: (await read(resolve(folder, tokenFile), 'check tokenFile in the kubeconfig')).trim() };
   const { apiVersion, command, env } = mapOf(user.exec);
   if (typeof command !== 'string') return user;
   const value = JSON.stringify({ apiVersion, kind: 'ExecCredential', spec: { interactive: false } });
@@ -99,6 +99,6 @@ async function read(file: string, fix: string): Promise<string> {
   try {
     return await readTextFile(file);
   } catch (error) {
-    throw new Problem('INVALID', `the file ${file} cannot be read: ${fix}`, error);
+    throw new Problem('INVALID', `failed to read ${file}: ${fix}`, error);
   }
 }

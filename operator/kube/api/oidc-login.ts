@@ -57,7 +57,7 @@ export class OidcLogin {
       headers,
       body,
     });
-    if (typeof tokens.id_token !== 'string') throw new Error('the provider gave no ID token');
+    if (typeof tokens.id_token !== 'string') throw new Error('the OIDC provider returned no ID token');
     this.#idToken = tokens.id_token;
     if (typeof tokens.refresh_token === 'string') this.#refreshToken = tokens.refresh_token;
   }
@@ -68,7 +68,7 @@ async function requestJson(
   request: Omit<OutboundRequest, 'signal'>,
 ): Promise<Readonly<Record<string, unknown>>> {
   const url = new URL(address);
-  if (url.protocol !== 'https:') throw new Error('tokens are sent by https alone');
+  if (url.protocol !== 'https:') throw new Error('tokens may only be sent over https');
   const signal = AbortSignal.timeout(TIMEOUT_MS);
   const response = await sendRequest(egressFromEnv(process.env), url, { ...request, signal });
   return mapOf(JSON.parse((await collect(response, MAX_BYTES)).toString()));

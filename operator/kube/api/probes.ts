@@ -9,7 +9,7 @@ import type { ResourceWatcher } from './resource-watcher.ts';
 
 const UNKNOWN = { name: 'cluster', ok: false, detail: 'pods and policies have not been listed yet' };
 const STALE =
-  'the API server has sent nothing for minutes, so changes of pods and policies may be missing: the log says why';
+  'no updates from the API server for several minutes, so pod and policy changes may have been missed: see the log for details';
 
 /** Returns the readiness check for the API server, which passes while every watch is synced and none is stale. */
 export function checkCluster(
@@ -17,7 +17,7 @@ export function checkCluster(
 ): ReadinessCheck {
   if (!watches.every(({ isSynced }) => isSynced)) return UNKNOWN;
   const ok = !watches.some(({ isStale }) => isStale);
-  return { name: 'cluster', ok, detail: ok ? 'its pods and policies are known' : STALE };
+  return { name: 'cluster', ok, detail: ok ? 'pods and policies are synced' : STALE };
 }
 
 /**
@@ -35,8 +35,8 @@ export async function serveStartProbes(
     clock,
     readiness: () => [UNKNOWN],
     scrape: async () => '',
-    onError: (error) => log.warn('the health port failed', { error }),
+    onError: (error) => log.warn('the health server failed', { error }),
   });
-  lifecycle.onStop('probes of the start', () => server.close(0), 1_000);
+  lifecycle.onStop('startup probes', () => server.close(0), 1_000);
   return () => server.close(0);
 }

@@ -128,7 +128,7 @@ export class ResourceWatcher<Item> {
     const nowMs = performance.now();
     this.#failures = nowMs - this.#failedMs > calmMs ? 0 : this.#failures + 1;
     // One broken watch is normal, but repeated failures need a warning.
-    log[this.#failures > 0 ? 'warn' : 'debug']('a list or watch failed: resources are listed again', {
+    log[this.#failures > 0 ? 'warn' : 'debug']('failed to list or watch resources: listing them again', {
       name: path,
       error,
     });
@@ -175,7 +175,7 @@ export class ResourceWatcher<Item> {
       };
       const startMs = performance.now();
       for await (const event of client.watch(path, query, signal)) this.#take(event);
-      if (performance.now() - startMs < this.#pace.shortWatchMs) throw new Error('the watch ended at once');
+      if (performance.now() - startMs < this.#pace.shortWatchMs) throw new Error('the watch closed immediately');
     }
   }
 

@@ -104,9 +104,9 @@ export class SharedKubeConfig extends KubeConfig {
   async #logIn(): Promise<Login> {
     const { cluster, user } = await readContext(this.#address);
     if (cluster.server !== this.server)
-      throw new Problem('INVALID', 'the kubeconfig names another API server now: restart the operator');
+      throw new Problem('INVALID', 'the API server in the kubeconfig has changed: restart the operator');
     // Omit the output of the plugin or provider from the message, because it may contain a token.
-    const failed = `the login of the user "${user.name}" failed: \`kubectl version\` with the same kubeconfig says why`;
+    const failed = `failed to log in as user "${user.name}": run \`kubectl version\` with the same kubeconfig for details`;
     const login = await within(LOGIN_TIMEOUT_MS, this.#authenticate(cluster, user)).catch(
       (error: unknown) => {
         throw new Problem('UNAVAILABLE', failed, error);

@@ -48,7 +48,7 @@ export class Certificates {
 
   /** The newest certificate of this replica. */
   get own(): KeyPair {
-    if (this.#own === undefined) throw new Error('there is no certificate yet');
+    if (this.#own === undefined) throw new Error('no certificate has been issued yet');
     return this.#own;
   }
 
@@ -126,7 +126,7 @@ function readAuthorities(files: Files): readonly KeyPair[] {
 /** The newest CA that has reached every client, or the oldest if none has yet. */
 function signerOf(authorities: readonly KeyPair[], wallMs: number): KeyPair {
   const signer = authorities.findLast((pair) => termOf(pair).madeMs + SPREAD_MS < wallMs) ?? authorities[0];
-  if (signer === undefined) throw new Error('there is no authority');
+  if (signer === undefined) throw new Error('CA certificate not found');
   return signer;
 }
 

@@ -24,7 +24,7 @@ export class EtcdCertificates {
   /** The operator's client certificate for etcd, and the CA. */
   get files(): TlsFiles {
     if (this.#own === undefined || this.#authority === undefined)
-      throw new Error('there are no certificates yet');
+      throw new Error('no etcd certificates have been issued yet');
     const { cert, key } = this.#own;
     return { ca: Buffer.from(this.#authority.cert), own: { cert: Buffer.from(cert), key: Buffer.from(key) } };
   }
@@ -46,7 +46,7 @@ export class EtcdCertificates {
       return this.#revise(files, wallMs);
     });
     const authority = readPair(kept, 'ca');
-    if (authority === undefined) throw new Error('what was just written is no key pair');
+    if (authority === undefined) throw new Error('the newly written certificate and key are not a valid key pair');
     if (this.#own === undefined || isDue(this.#own, wallMs) || !isSigned(this.#own, authority))
       this.#own = await issue(authority, { names: ['flyball-operator'], lastsMs: LASTS_MS }, wallMs);
     this.#authority = authority;

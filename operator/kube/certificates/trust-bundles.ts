@@ -89,7 +89,7 @@ export class TrustBundles {
     });
     const { uid } = mapOf(written.metadata);
     if ((this.#uids.get(namespace) ?? uid) !== uid)
-      log.warn('a CA bundle was deleted, and was made again', { name: namespace });
+      log.warn('recreated a deleted CA bundle', { name: namespace });
     if (this.#uids.size >= MAX_REMEMBERED) this.#uids.clear();
     this.#uids.set(namespace, uid);
     return written;

@@ -28,7 +28,7 @@ export type TrustKeeperOptions = {
   renewed(): void;
 };
 
-const RESTORED = 'a Secret was deleted or damaged, and was made again with the same CA';
+const RESTORED = 'recreated a deleted or corrupt Secret with the same CA';
 
 /** A caBundle from another writer is corrected at most this often, so that two writers cannot loop. */
 const CORRECT_MS = 60_000;
@@ -106,7 +106,7 @@ export class TrustKeeper {
     });
     if (!isRecent) this.#corrected = now;
     if (this.#hasWebhooks && !hasWebhooks)
-      log.error('no new pod gets a sidecar: there is no webhook configuration', { name: settings.service });
+      log.error('webhook configuration not found: new pods will not get a sidecar', { name: settings.service });
     this.#hasWebhooks = hasWebhooks;
   }
 }

@@ -89,7 +89,7 @@ export class ClusterAccess implements PageAccess {
     if (token === '')
       throw new Problem(
         'UNAUTHENTICATED',
-        'Sign in with a token of the cluster, or open a link: kubectl flyball page prints one.',
+        'Sign in with a Kubernetes token, or open a link from kubectl flyball page.',
       );
     if (token.startsWith(PASS_PREFIX)) return this.#parts.passes.open(token);
     return { kind: 'token', token, untilMs: this.#parts.clock.wallMs() + SIGN_IN_MS };
@@ -102,8 +102,8 @@ export class ClusterAccess implements PageAccess {
     if (reads === 'all' || reads.size > 0) return { name, reads, acts };
     const detail =
       pass.kind === 'link'
-        ? `${user.username}, who made this link, may no longer see its namespaces. Ask for a new link.`
-        : `${name} may not list ratelimitpolicies in any namespace. Ask for the role view in yours.`;
+        ? `${user.username}, who created this link, no longer has access to its namespaces. Ask for a new link.`
+        : `${name} may not list ratelimitpolicies in any namespace. Request the view role in your namespace.`;
     throw new Problem('FORBIDDEN', detail);
   }
 
@@ -123,7 +123,7 @@ export class ClusterAccess implements PageAccess {
     const nowMs = this.#parts.clock.nowMs();
     if (status === 503 && nowMs >= this.#warnedMs + WARN_EVERY_MS) {
       this.#warnedMs = nowMs;
-      this.#parts.log.warn('sign-in to the page is unavailable', { error });
+      this.#parts.log.warn('sign-in to the web UI is unavailable', { error });
     }
     return { status, detail: message };
   }

@@ -59,7 +59,7 @@ function linkRoutes(parts: LinkParts): PrivateRoutes {
       [LINKS_PATH]: (query) => makeLink(query.get('request') ?? '', parts).catch(toDenied),
       [REVOKE_PATH]: async (query) => {
         await parts.passes.revokeAll();
-        parts.log.info('all links and sign-ins of the page were revoked', { name: query.get('by') ?? '' });
+        parts.log.info('revoked all web UI links and sign-ins', { name: query.get('by') ?? '' });
         return {};
       },
     },
@@ -78,19 +78,19 @@ async function makeLink(request: string, parts: LinkParts): Promise<Link> {
   demand(reads, 'list', pass);
   if (scope.mayAct) demand(acts, 'update', pass);
   const unknown = scope.namespaces?.find((each) => !parts.namespaces().includes(each));
-  if (unknown !== undefined) throw new Problem('NOT_FOUND', `there is no namespace "${unknown}"`);
+  if (unknown !== undefined) throw new Problem('NOT_FOUND', `namespace "${unknown}" not found`);
   const token = await parts.passes.seal(pass);
   const value = JSON.stringify({ until: new Date(untilMs), ...scope });
-  parts.log.info('a link to the page was made', { name, value });
+  parts.log.info('created a web UI link', { name, value });
   return { kind: 'made', token, name, untilMs, url: parts.url?.href ?? null };
 }
 
 function toPass(request: string, wallMs: number): LinkPass {
   const { namespaces, mayAct, lastsMs, holder, ...rest } = parseJsonMap(request);
   const maker = readClusterUser(rest.maker);
-  if (maker === undefined) throw new Problem('INVALID', 'the request does not say who makes the link');
+  if (maker === undefined) throw new Problem('INVALID', 'the request does not identify the creator of the link');
   if (typeof lastsMs !== 'number' || lastsMs <= 0 || lastsMs > MAX_LINK_MS)
-    throw new Problem('INVALID', 'a link lasts 7 days at most');
+    throw new Problem('INVALID', 'a link may be valid for at most 7 days');
   const who = typeof holder === 'string' ? toPrintable(holder, MAX_HOLDER_LENGTH) : '';
   const link = `link ${randomBytes(3).toString('hex')} of ${maker.username}`;
   const scope = {
@@ -117,6 +117,6 @@ function demand(reach: NamespaceScope, verb: string, { maker, scope }: LinkPass)
   const where = lacking === undefined ? 'any namespace' : `the namespace "${lacking}"`;
   throw new Problem(
     'FORBIDDEN',
-    `${maker.username} may not ${verb} ratelimitpolicies in ${where}, and a link has no more rights than its maker`,
+    `${maker.username} may not ${verb} ratelimitpolicies in ${where}, and a link cannot grant more permissions than its creator has`,
   );
 }

@@ -11,13 +11,13 @@ export const CLUSTER_PAGE_SETTINGS = {
     env: 'FLYBALL_PAGE_LISTEN',
     parser: hostPort(),
     default: `*:${PAGE_PORT}`,
-    doc: 'Where to serve the page, to people who sign in.',
+    doc: 'Where to serve the web UI, which requires sign-in.',
   },
   pageUrl: {
     flag: '--page-url',
     env: 'FLYBALL_PAGE_URL',
     parser: url('https://flyball.example.com'),
-    doc: 'Where people reach the page: links begin with it.',
+    doc: 'The external URL of the web UI, used as the base of links.',
   },
 } as const satisfies SettingsTable;
 

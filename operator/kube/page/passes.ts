@@ -60,7 +60,7 @@ export class Passes {
   async seal(pass: Pass): Promise<string> {
     // Bypass the cache: another replica may have just changed the salt.
     const key = (await this.#readKeys()).at(-1);
-    if (key === undefined) throw new Error('there is no secret');
+    if (key === undefined) throw new Error('no encryption key is available');
     const nonce = randomBytes(NONCE_BYTES);
     const cipher = createCipheriv(CIPHER, key, nonce);
     const body = [cipher.update(deflateRawSync(JSON.stringify(pass))), cipher.final()];
@@ -105,7 +105,7 @@ export class Passes {
 function fail(error: unknown): never {
   throw new Problem(
     'UNAVAILABLE',
-    'Revoked links cannot be checked, because etcd does not answer. Try again.',
+    'Failed to check for revoked links, because etcd is unavailable. Try again.',
     error,
   );
 }

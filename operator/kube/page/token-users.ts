@@ -47,7 +47,7 @@ export class TokenUsers {
     if (user !== undefined) return user;
     throw new Problem(
       'UNAUTHENTICATED',
-      'The cluster does not take this token for that of a person: it is wrong, has expired, or belongs to a pod. Sign in with a new one.',
+      'The cluster did not accept this as a user token: it is invalid, has expired, or belongs to a pod. Sign in with a new token.',
     );
   }
 
@@ -60,7 +60,7 @@ export class TokenUsers {
     const nowMs = this.#clock.nowMs();
     const paidMs = Math.max(this.#paidMs, nowMs) + priceMs;
     if (priceMs > 0 && paidMs > nowMs + MAX_MISSES * MISS_EVERY_MS)
-      throw new Problem('EXHAUSTED', 'Too many wrong tokens were sent. Try again soon, or open a link.');
+      throw new Problem('EXHAUSTED', 'Too many sign-in attempts with invalid tokens. Try again soon, or open a link.');
     this.#paidMs = paidMs;
     return this.#review(token).then((user) => {
       this.#good.delete(digest);
@@ -80,7 +80,7 @@ export class TokenUsers {
         body: { apiVersion: 'authentication.k8s.io/v1', kind: 'TokenReview', spec: { token } },
       })
       .catch((error: unknown) => {
-        throw new Problem('UNAVAILABLE', 'The API server does not say whose token it is. Try again.', error);
+        throw new Problem('UNAVAILABLE', 'Failed to verify the token with the API server. Try again.', error);
       });
     const { authenticated, user } = mapOf(status);
     const found = authenticated === true ? readClusterUser(user) : undefined;

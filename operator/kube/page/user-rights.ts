@@ -106,7 +106,7 @@ export class UserRights {
       );
     if (names.length <= MAX_REVIEWS) return keepAllowed(names, may);
     if (this.#searches >= MAX_SEARCHES)
-      throw new Problem('EXHAUSTED', 'The rights of many people are being looked up. Try again soon.');
+      throw new Problem('EXHAUSTED', 'Too many permission checks are in progress. Try again soon.');
     this.#searches += 1;
     const found = await keepAllowed(names, may).finally(() => {
       this.#searches -= 1;
@@ -138,8 +138,8 @@ export class UserRights {
   }
 }
 
-const OLD_CHART = 'The operator may not create subjectaccessreviews: upgrade the chart, which grants it.';
-const UNAVAILABLE = 'The API server does not say what you may see. Try again.';
+const OLD_CHART = 'The operator may not create subjectaccessreviews: upgrade the chart to grant this permission.';
+const UNAVAILABLE = 'Failed to check your permissions with the API server. Try again.';
 
 type May = (namespace: string) => Promise<boolean>;
 

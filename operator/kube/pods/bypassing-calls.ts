@@ -28,9 +28,9 @@ export function toBypassVerdict<Pod extends { readonly past?: Sighting | undefin
   const first = passing[0]?.past;
   if (first === undefined) return undefined;
   const message = [
-    `${passing.length} of ${pods.length} pods call past their sidecar, and no limit counts that: ${namesOf(passing)}`,
-    `Seen: ${first.upstream} at ${first.address}`,
-    'Let the agent take its base URL from the environment, or give its pods the annotation flyball.dev/capture: hooks for Node and Python, all for other programs (docs/kubernetes/security.md#fix-a-bypass)',
+    `${passing.length} of ${pods.length} pods make calls that bypass their sidecar and count against no limit: ${namesOf(passing)}`,
+    `Detected: ${first.upstream} at ${first.address}`,
+    'Configure the agent to read its base URL from the environment, or annotate its pods with flyball.dev/capture: hooks for Node and Python, all for other programs (docs/kubernetes/security.md#fix-a-bypass)',
     `This clears ${PAST_MEMORY_MS / 60_000} minutes after the last such connection`,
   ].join('. ');
   return { status: 'False', reason: 'CallsPastSidecar', message };

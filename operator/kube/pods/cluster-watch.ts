@@ -15,7 +15,7 @@ import { ResourceWatcher } from '../api/resource-watcher.ts';
 import { type AgentPod, readAgentPod } from './agent-pod.ts';
 
 const UNREAD =
-  'a pod got its sidecar without the labels of its namespace, which the API server did not send in time: the sidecar gets them once it is connected';
+  'injected a sidecar without its namespace labels, because the API server did not send them in time: the sidecar will receive them when it connects';
 
 /** A cache of the cluster's pods and namespaces. It starts watching when constructed, and stops on `close`. */
 export class ClusterWatch implements LabelSource {

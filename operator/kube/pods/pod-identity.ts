@@ -37,13 +37,13 @@ export class PodIdentities {
    * @throws Problem (UNAUTHENTICATED) for an invalid token, or the API server's error.
    */
   async of(token: string, nowMs: number): Promise<VerifiedIdentity> {
-    if (token === '') throw new Problem('UNAUTHENTICATED', 'there is no token');
+    if (token === '') throw new Problem('UNAUTHENTICATED', 'the token is missing');
     return this.#answers.get(hash('sha256', token), nowMs, () => this.#inTurn(() => this.#review(token)));
   }
 
   async #inTurn<Result>(task: () => Promise<Result>): Promise<Result> {
     if (this.#waiting.length >= MAX_WAITING)
-      throw new Problem('EXHAUSTED', 'too many identities are being proven; try again');
+      throw new Problem('EXHAUSTED', 'too many identity checks are in progress; try again');
     if (this.#reviews >= MAX_REVIEWS) await new Promise<void>((resolve) => this.#waiting.push(resolve));
     else this.#reviews += 1;
     try {
@@ -68,7 +68,7 @@ export class PodIdentities {
     const { authenticated, user, audiences } = mapOf(review.status);
     const isOurs = authenticated === true && listOf(audiences).includes(TOKEN_AUDIENCE);
     const pod = isOurs ? toPod(mapOf(user)) : undefined;
-    if (pod === undefined) throw new Problem('UNAUTHENTICATED', 'the token is not that of a running pod');
+    if (pod === undefined) throw new Problem('UNAUTHENTICATED', 'the token does not belong to a running pod');
     return pod;
   }
 }

@@ -38,6 +38,6 @@ export function toHubVerdict(
   return {
     status: 'False',
     reason: 'HubUnreachable',
-    message: `failed to draw from the hub ${hub.url}: ${problem}. Calls under budgets with scope AllClusters are denied once this cluster has spent its chunk`,
+    message: `failed to draw from the hub ${hub.url}: ${problem}. Calls under budgets with scope AllClusters are denied once this cluster has spent the amount that it has leased`,
   };
 }

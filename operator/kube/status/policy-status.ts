@@ -135,7 +135,7 @@ function toAccepted({ parsed }: PolicyResource): Verdict {
   return {
     status: 'False',
     reason: isExpression ? 'InvalidExpression' : 'InvalidSpec',
-    message: `${parsed.problems.map(describeProblem).join('; ')}. What was active before stays so`,
+    message: `${parsed.problems.map(describeProblem).join('; ')}. Any previously active version remains active`,
   };
 }
 
@@ -149,8 +149,8 @@ function toWarning({ names, expired }: FoundWarnings): Verdict | undefined {
 function toPublished({ parsed }: PolicyResource, revision: number | undefined): Verdict {
   if (revision !== undefined) return { status: 'True', reason: 'Published', message: `revision ${revision}` };
   return parsed.kind === 'valid'
-    ? { status: 'False', reason: 'Pending', message: 'the control plane has not published it yet' }
-    : { status: 'False', reason: 'NotAccepted', message: 'it is not valid' };
+    ? { status: 'False', reason: 'Pending', message: 'the control plane has not published the policy yet' }
+    : { status: 'False', reason: 'NotAccepted', message: 'the policy is invalid' };
 }
 
 type Selected = PodSelection<RunningPod> & { readonly late: readonly RunningPod[] };
@@ -164,13 +164,13 @@ function toEnforced(
   const { parsed } = resource;
   if (parsed.kind === 'invalid') return { ...toAccepted(resource), reason: 'NotAccepted' };
   if (revision === undefined)
-    return { status: 'Unknown', reason: 'NotPublished', message: 'it is not published yet' };
+    return { status: 'Unknown', reason: 'NotPublished', message: 'the policy has not been published yet' };
   const outdated = toOutdatedVerdict(parsed.policy, late, view);
   if (outdated !== undefined) return outdated;
   const withoutSidecar = toSidecarVerdict({ pods, ...rest }, view);
   if (withoutSidecar !== undefined) return withoutSidecar;
   if (pods.length === 0)
-    return { status: 'Unknown', reason: 'NoPods', message: `it selects no running pod${toRemarks(rest)}` };
+    return { status: 'Unknown', reason: 'NoPods', message: `the policy selects no running pods${toRemarks(rest)}` };
   const leaking = pods.filter(({ ungoverned }) => ungoverned !== undefined);
   if (leaking[0]?.ungoverned !== undefined) {
     const message = `${leaking.length} of ${pods.length} pods: ${namesOf(leaking)}: ${leaking[0].ungoverned}`;
@@ -192,7 +192,7 @@ function toEnforced(
     ? {
         status: 'False',
         reason: 'Shadow',
-        message: `${enforcing}; mode Shadow only records, and denies nothing`,
+        message: `${enforcing}; Shadow mode records denials but does not enforce them`,
       }
     : { status: 'True', reason: 'Enforced', message: `${enforcing}${toRemarks(rest)}` };
 }
@@ -207,7 +207,7 @@ function toOutdatedVerdict(
   const cause = [
     {
       pods: findMisselected(policy, view),
-      what: 'labels have changed, and these sidecars are too old to follow',
+      what: 'labels have changed, and these sidecars are too old to apply label updates',
     },
     {
       pods: late.filter(({ isOutdated }) => isNew && isOutdated),
@@ -232,7 +232,7 @@ function toSidecarVerdict(selection: PodSelection<AgentPod>, view: ClusterView):
     role === 'opted-in' || view.namespaceLabels.get(namespace)?.[POD_KEYS.injectLabel.key] === 'enabled';
   const causes = [
     { pods: bare, what: 'have no sidecar', fix: bare.every(isRequested) ? RESTART : INJECT },
-    { pods: agents, what: "opted out and have a provider's variable", fix: OPT_IN },
+    { pods: agents, what: 'opted out but set a provider environment variable', fix: OPT_IN },
   ].filter(({ pods }) => pods.length > 0);
   if (causes.length === 0) return undefined;
   const total = countPods(selection);
@@ -245,13 +245,13 @@ function toSidecarVerdict(selection: PodSelection<AgentPod>, view: ClusterView):
 }
 
 const INJECT =
-  'Label the namespace flyball.dev/inject=enabled and restart these pods. Label those that are no agents flyball.dev/inject=disabled instead';
+  'Label the namespace flyball.dev/inject=enabled and restart these pods. Label pods that are not agents flyball.dev/inject=disabled instead';
 
 const RESTART =
-  'Restart the pods that ask for a sidecar: they may have started before their label, or while no operator ran. If they still get none, kubectl flyball doctor says why';
+  'Restart the pods that request a sidecar: they may have started before the label was set, or while no operator was running. If they still get no sidecar, run kubectl flyball doctor';
 
 const OPT_IN =
-  'Label the agents that opted out flyball.dev/inject=enabled, remove that annotation if they have it, and restart them. To exempt them, exclude them in the selector of this policy';
+  "Label the agents that opted out flyball.dev/inject=enabled, remove the annotation of the same name if present, and restart them. To exempt them, exclude them in this policy's selector";
 
 /**
  * Describes the pods that the policy matches but that need not obey it; '' for none. Only those that opted out are
@@ -268,17 +268,17 @@ function toRemarks({ leftOut, optedOut, bareNamespaces }: Omit<PodSelection<Agen
   const where = bareNamespaces.length === 1 ? 'the namespace' : 'the namespaces';
   return [
     bareNamespaces.length === 0 ? '' : `; no pod has a sidecar in ${where} ${someOf(bareNamespaces)}`,
-    all.length === 0 ? '' : `; left out: ${all.join(', ')}`,
+    all.length === 0 ? '' : `; excluded: ${all.join(', ')}`,
   ].join('');
 }
 
-const LEFT_OUT = { database: 'databases', unknown: 'pods that ask for no sidecar' } as const;
+const LEFT_OUT = { database: 'databases', unknown: 'pods that do not request a sidecar' } as const;
 
 const OWNER_MISSING: Verdict = {
   status: 'False',
   reason: 'OwnerMissing',
   message:
-    'no replica serves its shared limits: sidecars use their fallback allowances of rates and budgets, and failureMode decides about other calls. kubectl flyball doctor says why',
+    "no replica owns this policy's shared limits: sidecars use their fallback allowances for rates and budgets, and failureMode applies to other calls. Run kubectl flyball doctor for details",
 };
 
 function lacksOwner({ namespace, name, limits }: Policy, { ownerless }: ClusterView): boolean {

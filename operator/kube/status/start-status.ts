@@ -50,10 +50,10 @@ export function startStatus({ replica, ...options }: StatusParts, lifecycle: Lif
     own: () => toFullestLimits(replica.ownedLimits),
     members: () => [...(replica.state.cluster?.members.keys() ?? [])],
   });
-  lifecycle.onStop('exchange of the fullest limits', fullest.begin(), 0);
+  lifecycle.onStop('limit usage exchange', fullest.begin(), 0);
   const confirmer = new StatusConfirmer({ ...options, fullest, view: () => viewer.currentView });
   const onError = (error: unknown): void =>
-    options.log.warn('failed to confirm the status of policies: kubectl flyball doctor may say why', {
+    options.log.warn('failed to confirm the status of policies: run kubectl flyball doctor to diagnose', {
       error,
     });
   lifecycle.onStop(
@@ -68,10 +68,10 @@ function watchHub({ store, replica, log }: StatusParts, lifecycle: Lifecycle): C
   const url = replica.state.hub?.url;
   if (url === undefined) return undefined;
   const exchange = new OutageExchange(store, () => replica.state);
-  lifecycle.onStop('watch of hub outages', exchange.close, 0);
+  lifecycle.onStop('hub outage watch', exchange.close, 0);
   const onError = (error: unknown): void => log.debug('failed to share a hub outage', { error });
   const stop = repeat(OUTAGE_SHARE_MS, () => exchange.publish(), onError);
-  lifecycle.onStop('exchange of hub outages', stop, 0);
+  lifecycle.onStop('hub outage exchange', stop, 0);
   return () => ({ url, problems: exchange.problems });
 }
 

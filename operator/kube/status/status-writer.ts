@@ -69,7 +69,7 @@ export class StatusWriter {
       try {
         await this.#reconcile();
       } catch (error) {
-        this.#options.log.warn('the status of policies cannot be written now', { error });
+        this.#options.log.warn('temporarily unable to write policy status', { error });
         pauseMs = RETRY_MS;
       }
       await pause(pauseMs, undefined, { signal }).catch(() => undefined);
