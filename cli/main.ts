@@ -9,8 +9,7 @@ import { createProcessTerminal } from './terminal/process-terminal.ts';
 const FLYBALL: Omit<Program, 'commands'> = {
   name: 'flyball',
   purpose:
-    'It runs beside an agent and allows, holds or denies every model and tool call, by policies that you write.\n' +
-    '`kubectl flyball` is for people who operate it in a cluster.',
+    'Flyball runs beside an agent and allows, holds or denies every model and tool call, according to your policies.\n' + 'To operate it in a cluster, use `kubectl flyball`.',
   start: 'flyball run --budget 2 -- python agent.py',
 };
 

@@ -10,7 +10,7 @@ import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 const MAX_LINE = 1_200;
 
 const CANNOT_ANSWER =
-  'nobody can answer here: start flyball run or serve on a terminal, or with a code of your own (docs/guides/stops-and-runaways.md#the-confirmation-code)';
+  'requests cannot be approved in this process: start flyball run or serve in a terminal, or with your own confirmation code (docs/guides/stops-and-runaways.md#the-confirmation-code)';
 
 /**
  * Describes a pending request and how to approve or deny it. Tool arguments are omitted, because this text may be
@@ -21,40 +21,40 @@ export function describeWaiting(
   { control, podState }: Pick<SidecarSettings, 'control' | 'podState'>,
   confirmation: Confirmation | undefined,
 ): string {
-  const waits = toLine(`${describeAsker(asked)} waits for approval of ${describeWhat(asked)}`);
+  const waits = toLine(`${describeAsker(asked)} is waiting for approval of ${describeWhat(asked)}`);
   if (control === undefined && (confirmation?.kind ?? 'unseen') === 'unseen')
     return `${waits}\n  ${CANNOT_ANSWER}`;
   const program = podState === undefined ? 'flyball' : 'kubectl flyball';
   const flags = control !== undefined && podState === undefined ? ' --control URL' : '';
   const { id, budget } = asked;
   const see = budget === undefined ? `to see the call: ${program} approvals${flags}; ` : '';
-  return `${waits}\n  ${see}to answer: ${program} approve ${id}${budget ? ' [--amount N]' : ''}${flags}, or ${program} deny ${id}${flags}`;
+  return `${waits}\n  ${see}to decide: ${program} approve ${id}${budget ? ' [--amount N]' : ''}${flags}, or ${program} deny ${id}${flags}`;
 }
 
 /** Describes who approved or denied the request. */
 export function describeAnswer(approval: Approval): string {
   const { id, by, state } = approval;
   return toLine(
-    `${by} has ${state === 'denied' ? 'denied' : 'approved'} ${id} of ${describeAsker(approval)}: ${describeWhat(approval)}`,
+    `${by} ${state === 'denied' ? 'denied' : 'approved'} request ${id} from ${describeAsker(approval)}: ${describeWhat(approval)}`,
   );
 }
 
 /** Formats all details of a request as multi-line text. */
 export function describeApproval(approval: Approval): string {
   const { id, state, namespace, agent, user, shown, by, askedMs, answeredMs, untilMs } = approval;
-  const answer = state === 'open' ? '' : `, answered ${toTimestamp(answeredMs)} by ${by}`;
+  const answer = state === 'open' ? '' : `, decided ${toTimestamp(answeredMs)} by ${by}`;
   return [
     `${id}  ${state === 'used' ? 'approved' : state}  ${describeWhat(approval)}`,
     `  for agent ${agent} in ${namespace}, user ${user}`,
     ...(shown === '' ? [] : [`  ${shown}`]),
-    `  asked ${toTimestamp(askedMs)}${answer}, ends ${toTimestamp(untilMs)}`,
+    `  requested ${toTimestamp(askedMs)}${answer}, expires ${toTimestamp(untilMs)}`,
   ]
     .map(toLine)
     .join('\n');
 }
 
 function describeAsker({ agent, user, isOfMember }: Question): string {
-  return isOfMember ? `${agent} of ${user}` : agent;
+  return isOfMember ? `${agent} (user ${user})` : agent;
 }
 
 function describeWhat({ what, policy, budget }: Question): string {

@@ -10,7 +10,7 @@ import { describeAnswer, describeApproval } from './approval-lines.ts';
 import { machineApprovals } from './machine-approvals.ts';
 
 const CONTROL = controlFlag(
-  'The health address of any control replica: for its sidecars, instead of this machine.',
+  "The health address of any control replica. Uses that control plane instead of this machine.",
 );
 
 const LIST_FLAGS = {
@@ -18,50 +18,47 @@ const LIST_FLAGS = {
     flag: '--history',
     parser: boolean(),
     default: 'false',
-    doc: 'Every answer so far, without arguments.',
+    doc: 'List all past verdicts, without tool arguments.',
   },
-  json: { flag: '--json', parser: boolean(), default: 'false', doc: 'A line of JSON for each.' },
+  json: { flag: '--json', parser: boolean(), default: 'false', doc: 'Print one line of JSON per request.' },
 } as const;
 
 const AMOUNT_FLAG = {
   amount: {
     flag: '--amount',
     parser: string('N'),
-    doc: 'What a budget gets, in its unit: 5.00, 200k. By default the amount that the request names.',
+    doc: "The amount to add, in the budget's unit, such as 5.00 or 200k. Defaults to the requested amount.",
   },
 } as const;
 
 const LISTS =
-  'Lists the approval requests that can be answered: open ones with the arguments of their calls, and those whose answer can\n' +
-  'still be changed. More: docs/guides/tools-and-approvals.md#require-approval.';
+  'Lists pending approval requests with their tool arguments, and decided requests whose verdict can\n' + 'still be changed. See docs/guides/tools-and-approvals.md#require-approval.';
 
 const APPROVES =
-  'A tool call passes once, with the arguments that were shown. A budget gets an extra amount for its current period. It also\n' +
-  'replaces a denial. The exit code is 1 if the request has ended or is used.';
+  'Allows a tool call once, with the arguments that were shown, or tops up a budget for its current period.\n' + 'Overrides an earlier denial. Exits with 1 if the request has expired or its approval was already used.';
 
 const DENIES =
-  'The call and its repeats are denied until the request ends. It also replaces an approval that no call has used.\n' +
-  'The exit code is 1 if the request has ended or is used.';
+  'Denies the call and any retries until the request expires. Overrides an earlier unused approval.\n' + 'Exits with 1 if the request has expired or its approval was already used.';
 
-const CODE = '\nA flyball run or serve needs its confirmation code. It is read from standard input.';
+const CODE = '\nflyball run and serve require their confirmation code, which is read from standard input.';
 
 export const approvals = adminCommand({
   name: 'approvals',
-  summary: 'the calls and budgets that wait for a person',
+  summary: 'list tool calls and budget requests awaiting approval',
   group: 'intervene',
   flyball: {
     usage: ['approvals [--history] [--json] [--control URL]'],
     description: LISTS,
-    examples: [['flyball approvals', 'of every flyball run and serve of this user']],
+    examples: [['flyball approvals', "from all of this user's run and serve processes"]],
     table: { ...LIST_FLAGS, ...CONTROL },
   },
   kubectl: {
     usage: ['approvals [-n NAMESPACE | -A] [--history] [--json]'],
     description: LISTS,
-    examples: [['kubectl flyball approvals', 'of all namespaces that you may see']],
+    examples: [['kubectl flyball approvals', 'in all namespaces that you can access']],
     table: { ...NARROWING_FLAGS, ...LIST_FLAGS },
   },
-  positionals: { max: 0, hint: () => 'To answer a request: approve ID, or deny ID' },
+  positionals: { max: 0, hint: () => 'To decide a request, use approve ID or deny ID' },
   run: async ({ settings, terminal }, at) => {
     const { history, json } = settings;
     return at.withAdmin(
@@ -69,7 +66,7 @@ export const approvals = adminCommand({
       async (admin) => {
         const all = history ? await admin.approvalHistory() : await admin.approvals();
         if (all.length === 0)
-          terminal.err(`there is no ${history ? 'answer' : 'approval request'} ${placeOf(at)}\n`);
+          terminal.err(`no ${history ? 'verdicts' : 'approval requests'} found ${placeOf(at)}\n`);
         for (const each of all) terminal.out(`${json ? JSON.stringify(each) : describeApproval(each)}\n`);
         return EXIT.ok;
       },
@@ -82,25 +79,25 @@ const ONE_ID = {
   required: 'ID',
   max: 1,
   includesRest: true,
-  hint: () => 'Give one ID: the command approvals lists them',
+  hint: () => 'Specify one ID; the approvals command lists them',
 };
 
 export const approve = adminCommand({
   name: 'approve',
-  summary: 'allow a tool call, or more of a budget',
+  summary: 'approve a tool call or a budget request',
   group: 'intervene',
-  exitCodes: { 1: 'the request has ended, or its approval was used' },
+  exitCodes: { 1: 'the request has expired, or its approval was already used' },
   flyball: {
     usage: ['approve ID [--amount N] [--control URL]'],
     description: APPROVES + CODE,
-    examples: [['flyball approve 3f9a1c2e07 --amount 10.00', 'ten dollars more for a budget in USD']],
+    examples: [['flyball approve 3f9a1c2e07 --amount 10.00', 'add $10 to a USD budget']],
     table: { ...AMOUNT_FLAG, ...CONTROL },
   },
   kubectl: {
     usage: ['approve ID [-n NAMESPACE | -A] [--amount N]'],
     description: APPROVES,
     examples: [
-      ['kubectl flyball approve 3f9a1c2e07', 'it needs the role admin in the namespace of the request'],
+      ['kubectl flyball approve 3f9a1c2e07', "requires the admin role in the request's namespace"],
     ],
     table: { ...NARROWING_FLAGS, ...AMOUNT_FLAG },
   },
@@ -110,9 +107,9 @@ export const approve = adminCommand({
 
 export const deny = adminCommand({
   name: 'deny',
-  summary: 'deny a tool call, or more of a budget',
+  summary: 'deny a tool call or a budget request',
   group: 'intervene',
-  exitCodes: { 1: 'the request has ended, or its approval was used' },
+  exitCodes: { 1: 'the request has expired, or its approval was already used' },
   flyball: {
     usage: ['deny ID [--control URL]'],
     description: DENIES + CODE,
@@ -146,7 +143,7 @@ async function answer(
         return EXIT.ok;
       }
       terminal.err(
-        `no request ${id} can be answered ${placeOf(at)}: it has ended, or its approval was used\n`,
+        `request ${id} not found ${placeOf(at)}: it has expired, or its approval was already used\n`,
       );
       return EXIT.problems;
     },
@@ -156,6 +153,6 @@ async function answer(
 
 function placeOf({ kind }: Target): string {
   return kind === 'machine'
-    ? 'at a flyball run or serve on this machine (for a control plane give --control URL)'
-    : 'at the control plane';
+    ? 'in any flyball run or serve on this machine (for a control plane, use --control URL)'
+    : 'in the control plane';
 }

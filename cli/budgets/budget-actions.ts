@@ -35,7 +35,7 @@ import type { BudgetAdmin } from './machine-budgets.ts';
 const keyFlag = (part: string) => ({
   flag: `--${part}`,
   parser: string('NAME'),
-  doc: `The ${part}, where the budget is per ${part}.`,
+  doc: `The ${part}, for a per-${part} budget.`,
 });
 
 /** Values are not split on commas, because they may contain any printable character. */
@@ -46,7 +46,7 @@ const CUSTOM_VALUES: SettingParser<readonly (readonly string[])[]> = {
     const value = text.split('\n').map((pair) => pair.split(/=(.*)/s, 2));
     return value.every(([part = '', given]) => isCustomPart(part) && given)
       ? { kind: 'valid', value }
-      : { kind: 'invalid', problem: 'names no custom part: write for example label:team=research' };
+      : { kind: 'invalid', problem: 'must be a label, claim or tag with a value, such as label:team=research' };
   },
 };
 
@@ -67,14 +67,14 @@ export const BUDGET_FLAGS = {
   id: {
     flag: '--id',
     parser: string('ID'),
-    doc: 'A repeat with the same id changes nothing; by default a new one.',
+    doc: 'Idempotency key: repeating it changes nothing. Defaults to a new id.',
   },
   reason: {
     flag: '--reason',
     parser: string('TEXT'),
-    doc: `Kept in the history; at most ${MAX_REASON_LENGTH} characters.`,
+    doc: `Recorded in the history; at most ${MAX_REASON_LENGTH} characters.`,
   },
-  json: { flag: '--json', parser: boolean(), default: 'false', doc: 'A line of JSON for each act.' },
+  json: { flag: '--json', parser: boolean(), default: 'false', doc: 'Print one line of JSON per change.' },
 } as const;
 
 type Flags = SettingsOf<typeof BUDGET_FLAGS>;
@@ -87,9 +87,7 @@ export function toUsage(place: string): string[] {
 }
 
 export const BUDGET_DESCRIPTION =
-  'Changes one key of one budget until its period ends, without editing the policy. add gives AMOUNT more, in the unit of the limit;\n' +
-  'reset makes the whole limit available again; undo takes back the unspent part of an add or a reset. LIMIT is the name of a limit,\n' +
-  'POLICY/LIMIT or NAMESPACE/POLICY/LIMIT. KEY is --agent, --user, --session, --key and so on, as many as are needed to name one key. More: docs/guides/limits-and-budgets.md#one-time-top-up.';
+  'Changes a budget for one key until the period ends, without editing the policy. add adds AMOUNT, in the unit of the limit;\n' + 'reset restores the full limit; undo reverts the unspent part of an add or a reset. LIMIT is a limit name,\n' + 'POLICY/LIMIT or NAMESPACE/POLICY/LIMIT. KEY is as many of --agent, --user, --session, --key and so on as identify one key. See docs/guides/limits-and-budgets.md#one-time-top-up.';
 
 /** The parsed arguments. `value` is the amount for `add`, and the id for `undo`. */
 export type BudgetArguments = {
@@ -115,17 +113,17 @@ export type BudgetActor = {
 export function readBudgetArguments(words: readonly string[], { id, reason = '' }: Flags): BudgetArguments {
   const [word, limit = '', value = ''] = words;
   const verb = (Object.keys(FORMS) as BudgetArguments['verb'][]).find((known) => known === word);
-  if (verb === undefined) throw new Problem('INVALID', `write one of: ${Object.values(FORMS).join(', ')}`);
+  if (verb === undefined) throw new Problem('INVALID', `expected one of: ${Object.values(FORMS).join(', ')}`);
   if (words.length !== FORMS[verb].split(' ').length)
-    throw new Problem('INVALID', `write: budget ${FORMS[verb]}`);
+    throw new Problem('INVALID', `usage: budget ${FORMS[verb]}`);
   if (
     [id, verb === 'undo' ? value : undefined].some((given) => given !== undefined && !ACTION_ID.test(given))
   )
-    throw new Problem('INVALID', 'an id has 1 to 64 letters, digits, and any of _ . : -');
+    throw new Problem('INVALID', 'invalid id: must consist of 1 to 64 letters, digits or any of _ . : -');
   if (reason.length > MAX_REASON_LENGTH)
     throw new Problem(
       'INVALID',
-      `--reason has ${reason.length} characters: shorten it to ${MAX_REASON_LENGTH}`,
+      `--reason must be at most ${MAX_REASON_LENGTH} characters, got ${reason.length}`,
     );
   return { verb, limit, value };
 }
@@ -161,7 +159,7 @@ export async function runBudgetCommand(
   const undo =
     action.kind === 'undo'
       ? ''
-      : `To take back what is unspent: ${toCommand(`undo ${describeBucket(bucket)} ${id}`)}\n`;
+      : `To revert the unspent amount: ${toCommand(`undo ${describeBucket(bucket)} ${id}`)}\n`;
   if (!flags.json) terminal.out(`${describeDone(action, result)}\n${undo}`);
   return EXIT.ok;
 }
@@ -178,9 +176,9 @@ async function listHistory({ admin, terminal, toCommand }: BudgetActor, { json }
     : [
         ...tableLines(shape, records.map(toHistoryRow), outStyle(terminal)),
         // Print the commands below the table, so that they are not wrapped.
-        ...Array.from(commands, ([id, command]) => `To give back ${id}, if no call has spent it: ${command}`),
+        ...Array.from(commands, ([id, command]) => `To refund ${id}, if no call actually spent it: ${command}`),
       ];
-  if (records.length === 0) terminal.err('no budget has been changed\n');
+  if (records.length === 0) terminal.err('no budget changes found\n');
   else terminal.out(`${lines.join('\n')}\n`);
   return EXIT.ok;
 }
@@ -190,7 +188,7 @@ async function listHistory({ admin, terminal, toCommand }: BudgetActor, { json }
  * verified one is preferred.
  */
 function chooseBucket(
-  { rules, buckets, place = 'at the control plane' }: FoundBudgets & { readonly place?: string },
+  { rules, buckets, place = 'in the control plane' }: FoundBudgets & { readonly place?: string },
   { limit }: BudgetSearch,
 ): BucketName {
   const ambiguity = describeAmbiguity(rules, limit);
@@ -205,16 +203,16 @@ function chooseBucket(
   if (first !== undefined)
     throw new Problem(
       'INVALID',
-      `name one key, such as:\n  ${[first, ...others].map((bucket) => describeBucket(bucket, form)).join('\n  ')}`,
+      `multiple keys match; specify one, such as:\n  ${[first, ...others].map((bucket) => describeBucket(bucket, form)).join('\n  ')}`,
     );
   const rule = rules.find((id) => isNamed(id, limit));
   const names = [...new Set(rules.map((id) => partsOfRule(id).label))].slice(0, 20).join(', ') || 'none';
   const [, namespace, bare] = /^([^/]+)\/\/(.+)$/.exec(limit) ?? [];
-  const named = bare === undefined ? `"${limit}"` : `"${bare}" of the namespace ${namespace}`;
+  const named = bare === undefined ? `"${limit}"` : `"${bare}" in namespace ${namespace}`;
   const message =
     rule === undefined
-      ? `no budget ${named} is known ${place}; known are: ${names}`
-      : `no call has used such a key of ${bare ?? limit} ${place}; it is per [${partsOfRule(rule).per.join(', ')}]`;
+      ? `budget ${named} not found ${place}; available budgets: ${names}`
+      : `no usage found for this key of ${bare ?? limit} ${place}; the budget is per [${partsOfRule(rule).per.join(', ')}]`;
   throw new Problem('INVALID', toPrintable(message, 2_048));
 }
 
@@ -223,7 +221,7 @@ export function describeAmbiguity(rules: readonly string[], limit: string): stri
   const names = ambiguousNames(rules, limit).slice(0, 20).join(', ');
   return names === ''
     ? undefined
-    : toPrintable(`several policies have such a limit; name one: ${names}`, 2_048);
+    : toPrintable(`multiple policies have a limit with this name; specify one of: ${names}`, 2_048);
 }
 
 function valuesText({ ruleId, key }: BucketName): string {
@@ -234,6 +232,6 @@ function toChange({ verb, value }: BudgetArguments, { ruleId }: BucketName): Bud
   if (verb !== 'add') return verb === 'undo' ? { kind: 'undo', of: value } : { kind: 'reset' };
   const amount = parseAmount(partsOfRule(ruleId).unit ?? 'Requests', value);
   if (amount.kind === 'invalid') throw new Problem('INVALID', `the amount ${amount.message}`);
-  if (amount.steps === 0) throw new Problem('INVALID', 'the amount must be more than 0');
+  if (amount.steps === 0) throw new Problem('INVALID', 'the amount must be greater than 0');
   return { kind: 'add', units: amount.steps };
 }

@@ -17,16 +17,16 @@ import { toPrintable } from '../../lib/runtime/printable.ts';
 const MAX_LINE = 2_048;
 
 const FAILURES: Readonly<Record<BudgetFailure, string>> = {
-  unknown: 'this budget is not active any more',
-  forbidden: 'its limit is 0, which forbids every call: edit the policy',
+  unknown: 'this budget is no longer active',
+  forbidden: 'the limit is 0, which denies all calls: edit the policy',
   overflow:
-    'there are more keys than are counted apart, and this one shares its bucket with others: edit the policy',
-  'too-large': 'the amount is too large to count exactly: give a smaller one',
-  expired: 'its period has ended meanwhile',
-  'at-hub': 'this budget is over all clusters: give the command to the hub',
-  'no-such-act': 'nothing with this id is known of this key in its period: see the command budget history',
-  spent: 'all of it is spent, held by open calls, or taken back already',
-  pending: 'it is not saved yet, and may still happen',
+    'the maximum number of keys is exceeded, so this key shares an overflow bucket with others: edit the policy',
+  'too-large': 'the amount is too large to represent exactly: specify a smaller amount',
+  expired: 'the budget period has already ended',
+  'at-hub': 'this budget spans all clusters: run the command against the hub',
+  'no-such-act': 'no change with this id found for this key in the current period: see the budget history command',
+  spent: 'the entire amount is already spent, reserved by open calls, or reverted',
+  pending: 'the change is not saved yet, but may still be applied',
 };
 
 /** Explains why a change failed and how to fix it. */
@@ -40,10 +40,10 @@ export function describeDone({ bucket, kind, id }: BudgetAction, done: BudgetDon
   const [units, spent, limit, extra, left] = [done.units, done.spent, done.limit, done.extra, done.left].map(
     (steps) => amountOf(bucket, steps),
   );
-  const what = { add: `has ${units} more`, reset: 'is reset', undo: `has ${units} less` }[kind];
+  const what = { add: `was increased by ${units}`, reset: 'was reset', undo: `was reduced by ${units}` }[kind];
   const first =
     done.outcome === 'repeated'
-      ? `${id} was done before, and nothing has changed`
+      ? `${id} was already applied; nothing was changed`
       : `${describeBucket(bucket)} ${what}`;
   return `${first}\n${partsOfRule(bucket.ruleId).unit}: limit ${limit}, extra ${extra}, spent ${spent}, left ${left}`;
 }

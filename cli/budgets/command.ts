@@ -17,13 +17,13 @@ import { machineBudgets } from './machine-budgets.ts';
 
 const PLACE = {
   ...controlFlag(
-    'The health address of any control replica: for its budgets, instead of those of this machine.',
+    'The health address of any control replica. Uses that control plane instead of this machine.',
   ),
-  state: { flag: '--state', parser: string('DIR'), doc: 'The directory that run or serve was given.' },
+  state: { flag: '--state', parser: string('DIR'), doc: 'The state folder that was passed to run or serve.' },
   pid: {
     flag: '--pid',
     parser: string('PID'),
-    doc: 'The run or serve, where several have a budget of this name.',
+    doc: 'The run or serve process, if several have a budget with this name.',
   },
 } as const;
 
@@ -39,29 +39,29 @@ export const budget = adminCommand({
   exitCodes: { 1: 'the change was rejected' },
   flyball: {
     usage: toUsage('[--control URL]'),
-    description: `${BUDGET_DESCRIPTION}\nA flyball run or serve that has the budget needs its confirmation code. It is read from standard input.`,
+    description: `${BUDGET_DESCRIPTION}\nIf a flyball run or serve uses the budget, its confirmation code is read from standard input.`,
     examples: [
       ['flyball budget add daily-budget 2.50 --agent coder', '$2.50 more for coder today'],
-      ['flyball budget reset daily-budget --agent coder', 'its whole limit is left again'],
-      ['flyball budget history', 'who gave what, newest last'],
+      ['flyball budget reset daily-budget --agent coder', 'restore the full limit'],
+      ['flyball budget history', 'list changes, newest last'],
     ],
     table: { ...BUDGET_FLAGS, ...PLACE },
   },
   kubectl: {
     usage: toUsage('[-n NAMESPACE | -A]'),
-    description: `${BUDGET_DESCRIPTION}\nOf a ClusterRateLimitPolicy LIMIT is /POLICY/LIMIT. That needs cluster-wide rights, and any other the role admin.`,
+    description: `${BUDGET_DESCRIPTION}\nFor a ClusterRateLimitPolicy, LIMIT is /POLICY/LIMIT and cluster-wide permissions are required. Other policies require the admin role.`,
     examples: [
       [
         'kubectl flyball budget add team/day 50 --agent researcher -n team-a',
         '$50 more for researcher today',
       ],
-      ['kubectl flyball budget history', 'who gave what in any namespace, newest last'],
+      ['kubectl flyball budget history', 'list changes in all namespaces, newest last'],
     ],
     table: {
       ...BUDGET_FLAGS,
       ...namespaceFlags(
-        'The namespace of LIMIT; by default that of the context. For history: only this one.',
-        'Look for LIMIT in all namespaces that you may see. For history it is the default.',
+        "The namespace of LIMIT; defaults to the current context's. With history, list only this namespace.",
+        'Look for LIMIT in all namespaces that you can access. This is the default for history.',
       ),
     },
   },
@@ -71,8 +71,8 @@ export const budget = adminCommand({
     const places = Object.entries({ control: at.control?.origin, state, pid }).flatMap(([flag, value]) =>
       value === undefined ? [] : [` --${flag} ${quoted(value)}`],
     );
-    if (places.length > 1) throw new Problem('INVALID', 'give only one of --control, --state and --pid');
-    checkHasState(state, 'leave it out, or choose the running process with --pid PID');
+    if (places.length > 1) throw new Problem('INVALID', '--control, --state and --pid are mutually exclusive');
+    checkHasState(state, 'omit that setting, or select the running process with --pid PID');
     const [namespace, by] = await Promise.all([
       allNamespaces ? undefined : (given ?? at.namespace()),
       at.user(),

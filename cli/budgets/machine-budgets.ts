@@ -62,7 +62,7 @@ export function machineBudgets(terminal: Terminal, { state, pid }: MachineFilter
     if (pid !== undefined)
       throw new Problem(
         'INVALID',
-        `no flyball run or serve with pid ${pid} has this budget: leave out --pid`,
+        `no flyball run or serve with pid ${pid} has this budget: omit --pid`,
       );
     const found = inFolder(state ?? home, search, terminal);
     return { ...found, rules: [...found.rules, ...running.flatMap(({ rules }) => rules)] };
@@ -132,7 +132,7 @@ function atProcesses(named: readonly RunningBudgets[], terminal: Terminal): Budg
   const [first = named[0] as RunningBudgets] = having; // `named` is not empty.
   if (having.some((other) => other !== first && (other.folder === '' || other.folder !== first.folder))) {
     const names = having.map(({ sidecar }) => sidecar.name).join(' and ');
-    throw new Problem('INVALID', `${names} each have such a budget: choose one with --pid`);
+    throw new Problem('INVALID', `${names} each have a matching budget: select one with --pid`);
   }
   const { folder, sidecar } = first;
   const rules = named.flatMap((each) => each.rules);
@@ -166,7 +166,7 @@ async function actAt(
     const { toPath, parseBody } = ROUTES.changeBudget;
     const { answers, problems } = await postConfirmed(sidecars, toPath(action), { ...terminal, readLine }, 1);
     if (answers.length === 0)
-      throw new Problem('UNAVAILABLE', `it was not confirmed: ${problems.join('; ')}`);
+      throw new Problem('UNAVAILABLE', `failed to confirm the change: ${problems.join('; ')}`);
     records.push({ act: action, result: parseBody(answers[0], action) });
   }
   return records;
@@ -174,7 +174,7 @@ async function actAt(
 
 function inFolder(folder: string | undefined, search: BudgetSearch, terminal: Terminal): BudgetMatches {
   if (folder === undefined)
-    throw new Problem('INVALID', 'there is no state folder: set HOME or XDG_STATE_HOME, or give --state DIR');
+    throw new Problem('INVALID', 'failed to locate the state folder: set HOME or XDG_STATE_HOME, or pass --state DIR');
   const saved = listUse(folder).filter((record) => isRunning(record, Date.now()));
   // Editing a limit's unit or period leaves records behind under its old id.
   const ids = saved.toSorted((a, b) => a.wallMs - b.wallMs).map(({ ruleId }) => ruleId);
@@ -191,7 +191,7 @@ function actInFile(folder: string, actions: readonly BudgetAction[], { env }: Te
   const done = records.filter(({ result }) => result.outcome === 'done');
   const home = userStateFolder(env);
   if (home !== undefined && done.length > 0)
-    orProblem(home, () => appendBudgetHistory(home, done), 'it is done, but ');
+    orProblem(home, () => appendBudgetHistory(home, done), 'applied the change, but ');
   return records;
 }
 
@@ -199,7 +199,7 @@ function orProblem<T>(home: string, step: () => T, before = ''): T {
   try {
     return step();
   } catch (error) {
-    const message = `${before}the history in ${home} cannot be used: check its rights and the disk`;
+    const message = `${before}failed to access the budget history in ${home}: check its permissions and the disk`;
     throw new Problem('UNAVAILABLE', message, error);
   }
 }

@@ -43,13 +43,13 @@ export type CommandCapture = {
 
 const NOTES = {
   hooks:
-    'calls of Node and Python to model hosts and named upstreams are captured (disable with --capture off)',
-  all: 'calls to model hosts and named upstreams are captured, and other HTTPS is tunnelled',
+    'Node and Python calls to model hosts and named upstreams are captured (disable with --capture off)',
+  all: 'calls to model hosts and named upstreams are captured; other HTTPS traffic is tunneled',
 } as const;
 
 const WHY_UNHOOKED: Partial<Record<Runtime, string>> = {
-  'unhooked-python': 'Python is started with -E or -I, as pipx does, or with another PYTHONPATH',
-  'unhooked-node': 'Node is started with --permission, or with other NODE_OPTIONS',
+  'unhooked-python': 'Python is started with -E or -I (as pipx does) or with a different PYTHONPATH',
+  'unhooked-node': 'Node is started with --permission or with different NODE_OPTIONS',
 };
 
 /** This folder is on PYTHONPATH, so its name must not collide with a package name. */
@@ -112,15 +112,15 @@ function describePlan(
   const cause = mode === 'all' ? WHY_UNHOOKED[runtime] : undefined;
   return [
     ...(agent && keepsBaseUrls
-      ? [`${agent.commands[0]} is a known agent, and keeps its base URLs (disable with --base-urls override)`]
+      ? [`${agent.commands[0]} is a known agent, so its base URLs are left unchanged (disable with --base-urls override)`]
       : []),
-    ...(cause === undefined ? [] : [`${cause}, so the hooks may not load, and only its HTTPS is captured`]),
+    ...(cause === undefined ? [] : [`${cause}, so the hooks may not load, and only its HTTPS traffic is captured`]),
   ];
 }
 
 function describeUnwritable(error: unknown): string {
   const { message, code = message } = error as NodeJS.ErrnoException; // Errors of node:fs carry a code.
-  return `calls that ignore the base URLs are not governed, because no temporary folder can be written (${code}): set TMPDIR`;
+  return `calls that ignore the base URLs are not governed: failed to write to a temporary folder (${code}); set TMPDIR`;
 }
 
 /**
@@ -152,7 +152,7 @@ function findHookGaps({ runtime, proxyProblem }: CommandPlan, env: NodeJS.Proces
   const cause = WHY_UNHOOKED[runtime];
   return cause === undefined
     ? []
-    : [`${cause}, so calls that ignore the base URLs are not captured: give --capture all`];
+    : [`${cause}, so calls that ignore the base URLs are not captured: use --capture all`];
 }
 
 function findProxyGaps(
@@ -164,11 +164,11 @@ function findProxyGaps(
   return [
     ...(exempt
       ? [
-          `NO_PROXY covers ${exempt}, so native programs that ignore the base URLs bypass Flyball there: remove that entry`,
+          `NO_PROXY includes ${exempt}, so native programs that ignore the base URLs bypass Flyball for that host: remove the entry`,
         ]
       : []),
     ...(runtime === 'java' && java?.kind === 'none'
-      ? [`calls of Java are not captured, because ${java.problem}`]
+      ? [`calls from Java are not captured, because ${java.problem}`]
       : []),
   ];
 }

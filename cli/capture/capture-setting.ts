@@ -11,14 +11,14 @@ export const CAPTURE = {
   flag: '--capture',
   env: 'FLYBALL_CAPTURE',
   parser: oneOf(['off', 'hooks', 'all'] as const),
-  doc: 'Govern the calls to model hosts and named upstreams that ignore the base URLs: those of Node and Python (hooks), also those of programs that obey HTTPS_PROXY (all), or none (off). By default all if a base URL is kept or the command cannot load the hooks, and otherwise hooks. See docs/guides/agents-and-providers.md#capture.',
+  doc: 'Govern calls to model hosts and named upstreams that ignore the base URLs: from Node and Python (hooks), also from programs that honor HTTPS_PROXY (all), or none (off). Defaults to all if a base URL is left unchanged or the command cannot load the hooks, otherwise to hooks. See docs/guides/agents-and-providers.md#capture.',
 } as const;
 
 export const BASE_URLS = {
   flag: '--base-urls',
   env: 'FLYBALL_BASE_URLS',
   parser: oneOf(BASE_URL_MODES),
-  doc: "Point the base URL variables of COMMAND at the sidecar (override), or leave them unchanged and capture its calls at the providers' real addresses (keep, which needs capture). By default keep for a known agent, unless --capture is hooks or off, and otherwise override. See docs/guides/agents-and-providers.md#base-urls.",
+  doc: "Point the base URL variables of COMMAND at the sidecar (override), or leave them unchanged and capture its calls at the providers' real addresses (keep, which requires capture). Defaults to keep for a known agent unless --capture is hooks or off, otherwise to override. See docs/guides/agents-and-providers.md#base-urls.",
 } as const;
 
 export type CaptureMode = 'off' | CaptureWish['mode'];

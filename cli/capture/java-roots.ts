@@ -26,7 +26,7 @@ export function findJavaRoots(words: readonly string[], env: NodeJS.ProcessEnv):
     !options.includes(HOOK_FOLDER_PREFIX) &&
     !(env.HTTPS_PROXY || env.https_proxy)
   )
-    return none('it has a proxy of its own: set that in HTTPS_PROXY too');
+    return none('it has its own proxy configured: also set that proxy in HTTPS_PROXY');
   const [, quoted, plain = quoted] =
     [...options.matchAll(/-Djavax\.net\.ssl\.trustStore=(?:"([^"]*)"|(\S+))/g)].at(-1) ?? [];
   const file = plain ?? findCacerts(words, env);

@@ -78,14 +78,14 @@ function readFlag(table: SettingsTable, argument: string, next: string | undefin
   const name = row?.flag ?? typed;
   if (row === undefined) {
     const names = rows.map(({ flag }) => flag ?? '');
-    const hint = names.length === 0 ? ': this command has none' : suggestion(name, names);
+    const hint = names.length === 0 ? ': this command accepts no flags' : suggestion(name, names);
     return { kind: 'invalid', problem: `unknown flag ${name}${hint}`, tookNext: false };
   }
   if (inline !== undefined) return { kind: 'read', name, value: inline, tookNext: false };
   if (row.parser.form === BOOLEAN_FORM) return { kind: 'read', name, value: 'true', tookNext: false };
   // Do not treat a PEM block as a flag: the unknown-flag error would print it.
   if (next === undefined || /^--(?!---BEGIN )/.test(next))
-    return { kind: 'invalid', problem: `${name} needs a value: ${row.parser.hint}`, tookNext: false };
+    return { kind: 'invalid', problem: `${name} requires a value: ${row.parser.hint}`, tookNext: false };
   return { kind: 'read', name, value: next, tookNext: true };
 }
 

@@ -70,7 +70,7 @@ export type Positionals<Table extends SettingsTable = Record<never, never>> = {
 export const GROUPS = {
   govern: 'Govern agents',
   policies: 'Write policies',
-  observe: 'See what happens',
+  observe: 'Monitor and inspect',
   intervene: 'Stop and approve',
   operate: 'Operate a cluster',
   shell: 'Set up your shell',

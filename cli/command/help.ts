@@ -15,8 +15,8 @@ const SHORT_FLAGS = 6;
 
 const USUAL_EXIT_CODES = {
   [EXIT.ok]: 'success',
-  [EXIT.usage]: 'the command line is wrong',
-  [EXIT.failed]: 'Flyball failed, or could not reach or read what it needs',
+  [EXIT.usage]: 'invalid command line',
+  [EXIT.failed]: 'Flyball failed, or could not reach or read a required resource',
 };
 
 type Paint = OutputStyle['paint'];
@@ -33,16 +33,16 @@ export function renderOverview(
     const lines = members.flatMap((command) => termLines(command.name, command.summary, width, paint));
     return section(title, lines, paint);
   });
-  const exitCodes = { [EXIT.problems]: 'the command found a problem, or not what was asked for' };
+  const exitCodes = { [EXIT.problems]: 'the command found a problem, or the requested item was not found' };
   return [
     `${name} ${version}: the governor for AI agents`,
     '',
     ...proseLines(purpose),
     ...groups,
     ...section('Exit codes', exitCodeLines(exitCodes, paint), paint),
-    ...section('Start with', [INDENT + start], paint),
+    ...section('Get started', [INDENT + start], paint),
     '',
-    `\`${name} COMMAND --help\` shows a command with examples.`,
+    `Run \`${name} COMMAND --help\` for details and examples.`,
     '',
   ].join('\n');
 }
@@ -68,7 +68,7 @@ export function renderHelp(program: Pick<Program, 'name'>, command: Command, pai
     ...section('Common settings', flags, paint),
     '',
     ...proseLines(
-      `\`${program.name} ${name} --help-all\` shows the details, and all ${all.length} settings.`,
+      `Run \`${program.name} ${name} --help-all\` for details and all ${all.length} settings.`,
     ),
     '',
   ].join('\n');

@@ -13,7 +13,7 @@ export function namespaceFlags(one: string, all: string) {
 /** Namespace flags for commands that cover all namespaces unless one is given. */
 export const NARROWING_FLAGS = namespaceFlags(
   'Only this namespace.',
-  'All namespaces that you may see; the default.',
+  'All namespaces that you can access (the default).',
 );
 
 /** The value of -n. Only the commands of `kubectl flyball` have the flag. */

@@ -27,7 +27,7 @@ export async function runProgram(program: Program, args: readonly string[], host
       name,
       program.commands.map((candidate) => candidate.name),
     );
-    terminal.err(`${program.name}: there is no command ${name}${hint}; see ${program.name} --help\n`);
+    terminal.err(`${program.name}: unknown command ${name}${hint}; see ${program.name} --help\n`);
     return EXIT.usage;
   }
   const called = `${program.name} ${name}`;

@@ -13,7 +13,7 @@ export const SAVED_STATE = {
   flag: '--state',
   env: 'FLYBALL_STATE',
   parser: string('DIR'),
-  doc: 'The state directory that run or serve was given. By default the state directory of this user.',
+  doc: "The state folder that was passed to run or serve. Defaults to the current user's state folder.",
 } as const;
 
 /**
@@ -24,7 +24,7 @@ export const SAVED_STATE = {
  */
 export function checkSavedFolder(folder: string, given: string | undefined, fix: string): void {
   checkHasState(given, fix);
-  if (folder === '') throw new Problem('INVALID', 'neither HOME nor XDG_STATE_HOME is set: give --state DIR');
+  if (folder === '') throw new Problem('INVALID', 'neither HOME nor XDG_STATE_HOME is set: pass --state DIR');
   try {
     // Without this check, an inaccessible folder would look empty and usage would be reported as zero.
     accessSync(`${folder}/.`, constants.X_OK);
@@ -33,7 +33,7 @@ export function checkSavedFolder(folder: string, given: string | undefined, fix:
     if (code !== 'ENOENT' && code !== 'ENOTDIR')
       throw new Problem('INVALID', `failed to read ${folder} (${code}): check its permissions`, error);
     if (given !== undefined)
-      throw new Problem('INVALID', `${given} ${code === 'ENOENT' ? 'does not exist' : 'is not a directory'}`);
+      throw new Problem('INVALID', `${given} ${code === 'ENOENT' ? 'does not exist' : 'is not a folder'}`);
   }
 }
 
@@ -44,8 +44,8 @@ export function checkSavedFolder(folder: string, given: string | undefined, fix:
  */
 export function checkHasState(state: string | undefined, fix: string): void {
   if (state !== NO_STATE) return;
-  const cause = 'with --state none or FLYBALL_STATE=none nothing is saved';
-  throw new Problem('INVALID', `${cause}: ${fix}. For a directory of that name, write --state ./none`);
+  const cause = 'nothing is saved with --state none or FLYBALL_STATE=none';
+  throw new Problem('INVALID', `${cause}: ${fix}. For a folder named none, use --state ./none`);
 }
 
 /**

@@ -31,7 +31,7 @@ const BOOLEAN_FORM = boolean().form;
 
 const HELP_FLAGS: readonly FlagWords[] = [
   { names: ['--help'], summary: 'Show the help', value: 'none', choices: [] },
-  { names: ['--help-all'], summary: 'Show the help with every setting', value: 'none', choices: [] },
+  { names: ['--help-all'], summary: 'Show the help with all settings', value: 'none', choices: [] },
 ];
 
 /** Returns completion data for the commands and for the built-in `help`. */
@@ -46,7 +46,7 @@ export function toCommandWords(commands: readonly Command[]): CommandWords[] {
   const verbs = commands.map(({ name }) => name);
   return [
     ...own,
-    { name: 'help', summary: 'show the help of a command', verbs, takesFiles: false, flags: [] },
+    { name: 'help', summary: 'show help for a command', verbs, takesFiles: false, flags: [] },
   ];
 }
 

@@ -17,12 +17,11 @@ const SCRIPTS: ReadonlyMap<string, (commands: readonly CommandWords[]) => string
 export function createCompletion(loadCommands: () => Promise<readonly Command[]>): Command {
   return {
     name: 'completion',
-    summary: 'complete commands and flags with the Tab key',
+    summary: 'print a shell completion script',
     group: 'shell',
     usage: [...SCRIPTS.keys()].map((shell) => `completion ${shell}`),
     description:
-      'Prints a script that completes the commands of flyball, their flags, and the values of flags. Load it when the\n' +
-      'shell starts, so that it fits the installed version.',
+      'Prints a script that completes flyball commands, flags and flag values. Load it when the\n' + 'shell starts, so that it matches the installed version.',
     examples: [
       ['eval "$(flyball completion bash)"', 'in ~/.bashrc'],
       ['eval "$(flyball completion zsh)"', 'in ~/.zshrc, after compinit'],
@@ -31,7 +30,7 @@ export function createCompletion(loadCommands: () => Promise<readonly Command[]>
     table: {},
     run: async ({ words, terminal, fail }) => {
       const script = words.length === 1 ? SCRIPTS.get(words[0] ?? '') : undefined;
-      if (script === undefined) return fail('give one shell: bash, zsh or fish', EXIT.usage);
+      if (script === undefined) return fail('specify one shell: bash, zsh or fish', EXIT.usage);
       terminal.out(script(toCommandWords(await loadCommands())));
       return EXIT.ok;
     },

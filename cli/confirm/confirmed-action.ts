@@ -13,7 +13,7 @@ import type { LocalSidecar } from './local-sidecars.ts';
 export type ConfirmedResults = { readonly answers: readonly unknown[]; readonly problems: readonly string[] };
 
 const NO_TERMINAL =
-  'had no terminal to show a code on. End it first; with --confirmation sha256:HASH or --confirmation none it needs no terminal: docs/guides/stops-and-runaways.md#the-confirmation-code';
+  'has no confirmation code, because it was started without a terminal. Shut it down first. To run it without a terminal, use --confirmation sha256:HASH or --confirmation none: see docs/guides/stops-and-runaways.md#the-confirmation-code';
 
 /** A placeholder that is never a valid code. Only processes that require no code accept it. */
 const NO_CODE = '-';
@@ -38,9 +38,9 @@ export async function postConfirmed(
     open = open.filter((sidecar) => statusOf(results.get(sidecar)) === 401);
     const done = [...results.values()].filter(({ kind }) => kind === 'answered');
     if (open.length === 0 || done.length >= needed) break;
-    if (code !== NO_CODE && open.length === before) terminal.err('that is not the code\n');
+    if (code !== NO_CODE && open.length === before) terminal.err('incorrect confirmation code\n');
     const line = await terminal.readLine(
-      `Enter the confirmation code of ${open.map(({ name }) => name).join(' or ')} (if an agent hides it: Ctrl-Z there, then fg): `,
+      `Enter the confirmation code for ${open.map(({ name }) => name).join(' or ')} (if the agent's screen hides it, press Ctrl-Z in that terminal, then run fg): `,
     );
     // The code is sent in an HTTP header, which must be a byte string without control characters.
     code = Buffer.from(line.replaceAll(/\p{Cc}/gu, '').trim()).toString('latin1', 0, MAX_CODE_BYTES);
@@ -59,6 +59,6 @@ function statusOf(fetched: ViewResponse | undefined): number | undefined {
 
 function causeOf(fetched: ViewResponse): string {
   const status = statusOf(fetched);
-  if (status === 401) return 'needs its confirmation code. Only a person can do this';
-  return status === 403 ? NO_TERMINAL : 'did not do it: see its terminal, and try again';
+  if (status === 401) return 'requires its confirmation code for this action';
+  return status === 403 ? NO_TERMINAL : 'failed to perform the action: see its terminal output for the cause, and try again';
 }

@@ -95,7 +95,7 @@ export function checkAnswered({ name }: LocalSidecar, fetched: ViewResponse): vo
   if (fetched.kind === 'unavailable' && fetched.isLate)
     throw new Problem(
       'UNAVAILABLE',
-      `${name} does not answer: if it is suspended, continue it with fg, and try again`,
+      `${name} is not responding: if it is suspended, resume it with fg and try again`,
     );
 }
 

@@ -8,7 +8,7 @@ import type { Terminal } from '../command/command.ts';
 export type ConfirmationSetting = 'code' | 'none' | `sha256:${string}`;
 
 const HASH_PREFIX = 'sha256:';
-const HINT = 'code, none, or sha256: followed by the 64 hexadecimal digits of the hash of your own code';
+const HINT = 'code, none, or sha256: followed by the hash of your own code (64 hexadecimal digits)';
 
 /** The strings that a shell ends up hashing if the variable containing the code is unset. */
 const EMPTY_CODES = ['', '\n'];
@@ -16,7 +16,7 @@ const EMPTY_CODES = ['', '\n'];
 const parse: SettingParser<ConfirmationSetting>['parse'] = (text) => {
   if (text === 'code' || text === 'none') return { kind: 'valid', value: text };
   const sha256 = /^sha256:([\da-f]{64})$/i.exec(text)?.[1]?.toLowerCase();
-  if (sha256 === undefined) return { kind: 'invalid', problem: `is unknown; write ${HINT}` };
+  if (sha256 === undefined) return { kind: 'invalid', problem: `is invalid; must be ${HINT}` };
   return EMPTY_CODES.some((code) => hash('sha256', code) === sha256)
     ? { kind: 'invalid', problem: 'is the hash of an empty code; hash a long random code' }
     : { kind: 'valid', value: `${HASH_PREFIX}${sha256}` };
@@ -27,7 +27,7 @@ export const CONFIRMATION = {
   env: 'FLYBALL_CONFIRMATION',
   parser: { form: 'code|none|sha256:HASH', hint: HINT, secret: false, parse },
   default: 'code',
-  doc: 'Who may lift a stop or allow more: a person who types the code that the terminal shows at the start (code), a person who types the code that has this SHA-256 hash (sha256:HASH, for a service), or any program on this machine (none).',
+  doc: 'How to confirm lifting a stop or allowing more usage: with the code printed to the terminal at startup (code), with the code that has this SHA-256 hash (sha256:HASH, for a service), or not at all, so that any program on this machine can do it (none).',
 } as const;
 
 /** The confirmation that this process will require. A code is created only if a terminal can show it. */
@@ -51,6 +51,6 @@ export function canConfirm(
 /** The line that shows the code; '' if there is no code. */
 export function describeCode(confirmation: Confirmation): string {
   return confirmation.kind === 'code'
-    ? `flyball: to resume or allow more you will need the code ${confirmation.code}\n`
+    ? `flyball: to resume agents or allow more usage, you will need the code ${confirmation.code}\n`
     : '';
 }

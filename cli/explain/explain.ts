@@ -37,21 +37,21 @@ export const EXPLAIN_JSON = {
   flag: '--json',
   parser: boolean(),
   default: 'false',
-  doc: 'Print JSON: a decision has the fields of the decision log.',
+  doc: 'Print JSON, with the same fields as the decision log.',
 } as const;
 
 const TABLE = {
   from: {
     flag: '--from',
     parser: { ...paths(), form: 'FILE' },
-    doc: 'A decision log, written by --decision-log. More may follow: its rotated parts, compressed or not.',
+    doc: 'A decision log written by --decision-log. May be followed by its rotated files, compressed or not.',
   },
   url: {
     flag: '--url',
     env: 'FLYBALL_URL',
     parser: url(DEFAULT_ORIGIN),
     default: DEFAULT_ORIGIN,
-    doc: 'The running sidecar to ask; it remembers its last 10,000 decisions.',
+    doc: 'The running sidecar to query. It retains its last 10,000 decisions.',
   },
   json: EXPLAIN_JSON,
 } as const;
@@ -59,18 +59,16 @@ const TABLE = {
 /** Looks up a decision by id and prints its policy, limit, revision, key and amounts. */
 export const explain: Command<typeof TABLE> = reportingProblems({
   name: 'explain',
-  summary: 'why a call was allowed, held or denied',
+  summary: 'show why a call was allowed, held or denied',
   group: 'observe',
-  exitCodes: { 1: 'there is no such decision, or no denial' },
+  exitCodes: { 1: 'no matching decision or denial was found' },
   usage: ['explain [ID] [--from FILE... | --url URL] [--json]'],
   description:
-    'Every response has the header flyball-decision with the id of its decision. This command shows which policy,\n' +
-    'limit and revision decided it, for which key, with which numbers, and what the call used in the end.\n' +
-    'Without ID it explains the last denial.',
+    'Every response has a flyball-decision header with a decision id. This command shows the policy,\n' + 'limit, revision, key and amounts behind that decision, and the final usage of the call.\n' + 'Without ID, it explains the most recent denial.',
   examples: [
-    ['flyball explain', 'why was the last call denied'],
-    ['flyball explain 01JD8ZK3Q6V7N2M5R8T0W4X1Y3', 'ask the sidecar that is running now'],
-    ['flyball explain 01JD8ZK3Q6V7N2M5R8T0W4X1Y3 --from decisions.jsonl', 'look in a decision log'],
+    ['flyball explain', 'explain the most recent denial'],
+    ['flyball explain 01JD8ZK3Q6V7N2M5R8T0W4X1Y3', 'query the running sidecar'],
+    ['flyball explain 01JD8ZK3Q6V7N2M5R8T0W4X1Y3 --from decisions.jsonl', 'search a decision log'],
   ],
   table: TABLE,
   problemExitCode: EXIT.failed,
@@ -80,7 +78,7 @@ export const explain: Command<typeof TABLE> = reportingProblems({
     const parts = words.filter((word) => word !== id);
     const from = settings.from?.concat(parts);
     if (from === undefined && parts.length > 0)
-      return fail('give one ID: the value of the header flyball-decision', EXIT.usage);
+      return fail('specify one ID: the value of the flyball-decision header', EXIT.usage);
     const base = given.has('url') ? settings.url : undefined;
     if (id === undefined) {
       const last = await findLastDenial(from, base, terminal.env);
@@ -99,9 +97,9 @@ export const explain: Command<typeof TABLE> = reportingProblems({
     }
     const where =
       from === undefined
-        ? 'is remembered; older ones are in the decision log (--from FILE)'
+        ? 'among recent decisions; older decisions are in the decision log (--from FILE)'
         : `in ${from.join(', ')}`;
-    return fail(`no decision ${id} ${where}`, EXIT.problems);
+    return fail(`decision ${id} not found ${where}`, EXIT.problems);
   },
 });
 
@@ -119,9 +117,9 @@ function findLastDenial(
 }
 
 function describeNoDenial(from: readonly string[] | undefined, base: URL | undefined): string {
-  if (from !== undefined) return `no call was denied in ${from.join(', ')}`;
+  if (from !== undefined) return `no denied calls found in ${from.join(', ')}`;
   const where = base === undefined ? 'on this machine' : `at ${base.origin}`;
-  return `no denial is remembered ${where}; older ones are in the decision log (--from FILE)`;
+  return `no recent denial found ${where}; older denials are in the decision log (--from FILE)`;
 }
 
 /**
@@ -139,7 +137,7 @@ async function findAnywhere(base: URL, id: string, env: NodeJS.ProcessEnv): Prom
     const { code, message } = toProblem(error);
     throw new Problem(
       code,
-      `${message}; after a run has ended, only its held and denied calls are kept, and none with --state none; run --decision-log FILE keeps all`,
+      `${message}. After a run ends, only its held and denied calls are saved (none with --state none); to record all calls, use flyball run --decision-log FILE`,
     );
   }
 }
@@ -152,18 +150,18 @@ async function findAnywhere(base: URL, id: string, env: NodeJS.ProcessEnv): Prom
 export async function fetchDecision(base: URL, id: string): Promise<LogEntry | undefined> {
   const fetched = await getView(base, `/v1/decisions/${encodeURIComponent(id)}`);
   if (fetched.kind === 'unavailable') {
-    throw new Problem('UNAVAILABLE', `no sidecar answers at ${base.origin}; give --url or --from`);
+    throw new Problem('UNAVAILABLE', `failed to reach a sidecar at ${base.origin}: pass --url or --from`);
   }
   // The cast is safe: a sidecar of the same version wrote the entry.
   return fetched.kind === 'answered' ? (fetched.body as LogEntry) : undefined;
 }
 
 const VERBS = {
-  allow: 'allowed at once',
+  allow: 'allowed immediately',
   hold: 'held, then allowed',
   deny: 'denied',
   shadow: 'allowed, but a Shadow policy would have denied it',
-  aborted: 'held until its caller left',
+  aborted: 'held until the caller disconnected',
 } as const;
 
 const VERB_COLORS = {
@@ -194,22 +192,22 @@ export function describeDecision(entry: LogEntry, { paint } = PLAIN): string {
   if (decision.heldMs > 0) lines.push(`held for ${decision.heldMs} ms`);
   lines.push(...describePriorities(decision));
   if (decision.askedMs > 0)
-    lines.push(`waited ${decision.askedMs} ms for the control plane to answer about shared limits`);
+    lines.push(`waited ${decision.askedMs} ms for the control plane to decide on shared limits`);
   if (decision.outputCap > 0)
     lines.push(
-      `at most ${decision.outputCap} output tokens were left under a limit with reserve: Strict; that was sent as the output cap`,
+      `output was capped at ${decision.outputCap} tokens, the amount remaining under a limit with reserve: Strict`,
     );
   if (decision.waitMs > 0) lines.push(`retry after ${toDuration(decision.waitMs)}`);
   if (decision.reason === 'STOPPED')
     lines.push(
       decision.policy === ''
-        ? 'stopped by a command or a quarantine: flyball stops --history says by whom and why'
-        : `stopped by policy ${decision.policy}, in its field stops`,
+        ? 'stopped by a command or a quarantine: run flyball stops --history to see who stopped it and why'
+        : `stopped by the stops field of policy ${decision.policy}`,
     );
   else if (decision.policy !== '')
     lines.push(
       decision.detail ??
-        `policy ${decision.policy} does not allow this call: it restricts the tool, or some calls of it`,
+        `policy ${decision.policy} does not allow this call: it restricts the tool, or certain calls to it`,
     );
   for (const limit of decision.limits)
     lines.push(describeLimit(limit, decision), ...describeCauses(limit, decision));
@@ -223,7 +221,7 @@ function describeKeys({ keys }: DecisionLine): string[] {
 }
 
 function describeLasting({ modelChange, budgetNote, reason }: DecisionLine): string[] {
-  const pace = 'the budget is not used up: "left" is what its pace allowed at that time';
+  const pace = 'the budget is not exhausted: "left" is the amount that its pacing allowed at that time';
   return [
     ...(modelChange === undefined ? [] : [`the call ${describeModelChange(modelChange)}`]),
     ...(budgetNote === undefined ? [] : [`the model ${describeBudgetNote(budgetNote)}`]),
@@ -235,38 +233,38 @@ function describePriorities({ priorities }: DecisionLine): string[] {
   if (priorities === undefined) return [];
   const { namespace, cluster } = priorities;
   const inCluster =
-    cluster === namespace ? '' : `; under limits of the cluster ${cluster}, weight ${WEIGHTS[cluster]}`;
+    cluster === namespace ? '' : `; under cluster limits, priority ${cluster} with weight ${WEIGHTS[cluster]}`;
   return [
-    `priority ${namespace}: weight ${WEIGHTS[namespace]} when a shared limit is full, against ${WEIGHTS.Normal} of Normal${inCluster}`,
+    `priority ${namespace}: weight ${WEIGHTS[namespace]} when a shared limit is full, compared with ${WEIGHTS.Normal} for Normal${inCluster}`,
   ];
 }
 
 function describeCall({ kind, upstream, model, tool, fromModel }: DecisionLine): string {
-  if (fromModel) return `call of the tool ${tool}, asked for by ${upstream} ${model}`;
+  if (fromModel) return `call to tool ${tool}, requested by ${upstream} ${model}`;
   const target = [upstream, model, tool].filter((part) => part !== '' && part !== UNKNOWN);
   return `${kind} call to ${target.join(' ')}`;
 }
 
 function describeTrouble({ limits, upstream }: DecisionLine): string[] {
-  const line = `${upstream} was unhealthy, so adaptive had lowered or paused a limit: the log of the sidecar says why`;
+  const line = `${upstream} was unhealthy, so an adaptive limit was reduced or paused: see the sidecar log for the cause`;
   return limits.some(({ limit }) => isAdded(limit)) ? [line] : [];
 }
 
 function describeGuess({ decision, settle }: LogEntry): string[] {
   if (settle?.priceGuessed) return [`~ the price of this call is a guess: ${GUESS_FIX}`];
-  return decision.priceGuessed ? [`~ its cost was estimated at a guessed price: ${GUESS_FIX}`] : [];
+  return decision.priceGuessed ? [`~ the cost was estimated using a guessed price: ${GUESS_FIX}`] : [];
 }
 
 function describeEnd({ decision, settle }: LogEntry): string {
   if (settle === undefined) return notSettled(decision.outcome);
-  return decision.fromModel ? 'left to the agent or the provider to run' : describeSettle(settle);
+  return decision.fromModel ? 'passed to the agent or the provider for execution' : describeSettle(settle);
 }
 
 function describeLimit(limit: LimitLine, { priceGuessed }: DecisionLine): string {
   const unit = UNITS.find((known) => known === limit.unit);
   const amount = (steps: number): string =>
     `${unit === undefined ? steps : toAmountOf(unit, steps)} ${limit.unit}`;
-  const key = limit.per === '' ? 'one bucket for all' : `per ${limit.per}`;
+  const key = limit.per === '' ? 'one bucket for all calls' : `per ${limit.per}`;
   const name = limitLabel(policyLabel({ namespace: limit.namespace, name: limit.policy }), limit.limit);
   if (limit.limit.endsWith(PAUSED)) return `limit ${name}: calls to the upstream are paused`;
   const bound = `limit ${name}: ${amount(limit.quota)} ${windowWords(limit)} (${key})`;
@@ -288,23 +286,23 @@ function describeCauses(limit: LimitLine, decision: DecisionLine): string[] {
 function windowWords({ windowSeconds, period }: LimitLine): string {
   const known = PERIODS.find((name) => name === period);
   if (known !== undefined) return periodWords(known);
-  return windowSeconds === 0 ? 'at once' : `per ${windowSeconds} s`;
+  return windowSeconds === 0 ? 'concurrently' : `per ${windowSeconds} s`;
 }
 
 function describeSettle(settle: SettleLine): string {
   const tokens = `${wholeInputTokens(settle)} input and ${settle.outputTokens} output tokens`;
   const cause =
     settle.outcome === 'ok'
-      ? 'the answer reported no usage'
+      ? 'the response reported no usage'
       : 'the call ended early, and the provider may bill more than it sent';
   const source = settle.estimated ? ` (estimated: ${cause})` : '';
   const reason = settle.reason === '' ? '' : ` (${settle.reason})`;
-  const cut = settle.cut ? '; the answer was cut at that cap' : '';
+  const cut = settle.cut ? '; the response was truncated at that cap' : '';
   return `ended ${settle.outcome} with status ${settle.status}${reason} after ${settle.durationMs} ms: ${tokens}, ${settle.priceGuessed ? '~' : ''}${toUsd(settle.costMicros)} USD${source}${cut}`;
 }
 
 function notSettled(outcome: keyof typeof VERBS): string {
   return outcome === 'deny' || outcome === 'aborted'
     ? 'not executed, and not charged to any limit'
-    : 'not ended yet';
+    : 'not finished yet';
 }

@@ -14,7 +14,7 @@ const GROUPS: readonly ReportGroup[] = [...NAME_COLUMNS, ...TIME_STEPS];
 const GROUP_WORDS = [...NAME_COLUMNS, 'label:NAME', 'claim:NAME', 'tag:NAME', ...TIME_STEPS].join(', ');
 
 function groupList(): SettingParser<readonly ReportGroup[]> {
-  const hint = `some of ${GROUP_WORDS}, with commas`;
+  const hint = `a comma-separated list of ${GROUP_WORDS}`;
   return {
     form: 'NAME,...',
     hint,
@@ -26,7 +26,7 @@ function groupList(): SettingParser<readonly ReportGroup[]> {
       );
       return value.length === named.length
         ? { kind: 'valid', value }
-        : { kind: 'invalid', problem: `is unknown; write ${hint}` };
+        : { kind: 'invalid', problem: `is invalid; must be ${hint}` };
     },
   };
 }
@@ -42,16 +42,16 @@ export const HISTORY_FLAGS = {
   since: {
     flag: '--since',
     parser: string('TIME'),
-    doc: `Who spent what from the start of this time until now: ${SPAN_HINT}. By default 7d.`,
+    doc: `Report usage from this time until now: ${SPAN_HINT}. Defaults to 7d.`,
   },
-  period: { flag: '--period', parser: string('TIME'), doc: 'Or only within this period.' },
-  by: { flag: '--by', parser: groupList(), doc: `One row for each: ${GROUP_WORDS}. By default agent.` },
-  json: { flag: '--json', ...FLAG, doc: 'Print it as JSON.' },
-  csv: { flag: '--csv', ...FLAG, doc: 'Print it as CSV.' },
+  period: { flag: '--period', parser: string('TIME'), doc: 'Report usage within this period only.' },
+  by: { flag: '--by', parser: groupList(), doc: `Group rows by: ${GROUP_WORDS}. Defaults to agent.` },
+  json: { flag: '--json', ...FLAG, doc: 'Print JSON.' },
+  csv: { flag: '--csv', ...FLAG, doc: 'Print CSV.' },
   focus: {
     flag: '--focus',
     ...FLAG,
-    doc: 'Print it as CSV with the columns of FOCUS, for tools that read cloud bills.',
+    doc: 'Print CSV with FOCUS columns, for cloud cost management tools.',
   },
 } as const;
 
@@ -86,11 +86,11 @@ export function readHistoryFlags(flags: HistoryFlags, now: Now): UsageRequest {
 function readSpan(flag: string, text: string, now: Now): Span {
   const span = parseSpan(text, now);
   if (span === undefined)
-    throw new Problem('INVALID', `${flag} ${JSON.stringify(text)} is not a time: write ${SPAN_HINT}`);
-  if (span.fromMs > now.wallMs) throw new Problem('INVALID', `${flag} ${text} has not begun yet`);
+    throw new Problem('INVALID', `invalid ${flag} ${JSON.stringify(text)}: must be a time such as ${SPAN_HINT}`);
+  if (span.fromMs > now.wallMs) throw new Problem('INVALID', `${flag} ${text} is in the future`);
   return { fromMs: span.fromMs, toMs: span.toMs };
 }
 
 function conflict(one: string, other: string): Problem {
-  return new Problem('INVALID', `${one} does not go with ${other}: give one of them`);
+  return new Problem('INVALID', `${one} cannot be combined with ${other}`);
 }

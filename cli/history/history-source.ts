@@ -34,7 +34,7 @@ export function folderHistory(folder: string): HistorySource {
   const file = join(folder, HISTORY_FILE);
   return {
     name: `in ${folder}`,
-    elsewhere: 'For flyball serve give its --state DIR or --url URL, for a control plane --control URL.',
+    elsewhere: 'For flyball serve, pass its --state DIR or --url URL. For a control plane, pass --control URL.',
     query: async (query) => {
       if (!existsSync(file)) return [];
       const history = openHistory(file);
@@ -46,9 +46,9 @@ export function folderHistory(folder: string): HistorySource {
 
 /** The history of a control plane, at the health address of a replica. */
 export function controlHistory(control: URL, timeoutMs?: number): HistorySource {
-  const elsewhere = 'A hub records no calls: flyball top with the same --control shows its spend by cluster.';
+  const elsewhere = 'A hub does not record calls: run flyball top with the same --control to see spend by cluster.';
   const { usage, openJobs } = adminClient(control, timeoutMs);
-  return { name: 'at the control plane', elsewhere, query: usage, openJobs };
+  return { name: 'in the control plane', elsewhere, query: usage, openJobs };
 }
 
 /** The history of a running `flyball serve` or `flyball run`. */
@@ -61,8 +61,8 @@ export function sidecarHistory(sidecar: URL, timeoutMs?: number): HistorySource 
       if (fetched.kind === 'answered') return ROUTES.usage.parseBody(fetched.body, query, sidecar);
       const cause =
         fetched.kind === 'unavailable'
-          ? 'gives no answer: does flyball serve run there?'
-          : 'has no usage history to show: see its terminal, and for a sidecar of a control plane give --control URL';
+          ? 'is not responding: check that flyball serve is running at that address'
+          : 'returned no usage history: see its terminal output, or use --control URL if it is connected to a control plane';
       throw new Problem('UNAVAILABLE', `${sidecar.origin} ${cause}`);
     },
   };

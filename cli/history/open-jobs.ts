@@ -33,7 +33,7 @@ export function describeOpenJobs(jobs: readonly OpenJob[], style: OutputStyle): 
     rows,
     style,
   );
-  const more = jobs.length > MAX_ROWS ? [`There are ${jobs.length - MAX_ROWS} more: --json lists all.`] : [];
+  const more = jobs.length > MAX_ROWS ? [`${jobs.length - MAX_ROWS} more not shown: use --json to list all.`] : [];
   return ['', ...wrapLine(intro, style.columns), '', ...table, ...more, ''].join('\n');
 }
 
@@ -49,7 +49,7 @@ export function describeCorrections(corrections: readonly Correction[]): string 
   const lines = [...Map.groupBy(corrections, ({ bucket }) => bucket.ruleId)].map(([ruleId, own]) => {
     const { label, unit = 'USD' } = partsOfRule(ruleId);
     const units = own.reduce((sum, each) => sum + each.units, 0);
-    const change = `${units < 0 ? 'a refund' : 'a further charge'} of ${toAmountOf(unit, Math.abs(units))} ${unit}`;
+    const change = `${units < 0 ? 'a refund' : 'an additional charge'} of ${toAmountOf(unit, Math.abs(units))} ${unit}`;
     return `${toPrintable(label, MAX_NAME)}: ${change} for finished jobs is pending. The next run with this policy applies it.\n`;
   });
   return lines.join('');

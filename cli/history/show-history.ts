@@ -98,7 +98,7 @@ function findOpenJobs(
   return source.openJobs().then(
     (jobs) => jobs.filter(isAsked),
     (error: unknown) => {
-      terminal.err(`flyball: warning: cannot list open jobs: ${toProblem(error).message}\n`);
+      terminal.err(`flyball: warning: failed to list open jobs: ${toProblem(error).message}\n`);
       return [];
     },
   );
@@ -176,13 +176,13 @@ function describeSpan({ span }: UsageRequest, now: Now): string {
 }
 
 function toNothing({ name, elsewhere }: HistorySource, time: string): string {
-  return `No call is recorded ${name} ${time}.\n${elsewhere === undefined ? '' : `${elsewhere}\n`}`;
+  return `No calls recorded ${name} ${time}.\n${elsewhere === undefined ? '' : `${elsewhere}\n`}`;
 }
 
 /** Lists the models with a guessed price, if the rows are grouped by model. */
 function modelsOf(rows: readonly ReportRow[], groups: UsageRequest['groups']): string {
   const at = groups.indexOf('model');
-  if (at < 0) return 'the models that --by model marks';
+  if (at < 0) return 'the models marked in the --by model output';
   return nameModels(
     rows.filter(({ amounts }) => amounts.guessedMicros > 0).map(({ values }) => values[at] ?? ''),
   );
@@ -206,7 +206,7 @@ function toTable(
     style,
   );
   const more = rows.length - MAX_TABLE_ROWS;
-  const note = more > 0 ? [`The total has ${more} more rows: --csv prints all.`] : [];
+  const note = more > 0 ? [`The total includes ${more} more rows: use --csv to print all.`] : [];
   const { guessedMicros } = total.amounts;
   const guess =
     guessedMicros > 0

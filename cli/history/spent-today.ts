@@ -50,7 +50,7 @@ export function withSpentToday(lines: readonly string[], today: SpentToday | und
   return lines.toSpliced(
     lines.indexOf(''),
     0,
-    `Spent today: ${toDollars(today)}; most by ${most.join(', ')}`,
+    `Spent today: ${toDollars(today)}; top spenders: ${most.join(', ')}`,
     ...(today.guessedMicros > 0 ? [toGuessNote(`$${toUsd(today.guessedMicros)}`)] : []),
   );
 }

@@ -39,7 +39,7 @@ const TABLE = {
   control: {
     flag: '--control',
     parser: url('http://127.0.0.1:15592'),
-    doc: 'Or ask a control plane, at the health address of a replica.',
+    doc: "Or query a control plane, at any replica's health address.",
   },
   reset: {
     flag: '--reset',
@@ -53,26 +53,23 @@ type Settings = SettingsOf<typeof TABLE>;
 /** Shows the usage history. Without a history flag, it lists or resets the budgets of one state folder. */
 export const usage: Command<typeof TABLE> = {
   name: 'usage',
-  summary: 'who spent what, and how much of each budget is used',
+  summary: 'show spending and budget usage',
   group: 'observe',
-  exitCodes: { 1: '--reset found no such budget' },
+  exitCodes: { 1: '--reset found no matching budget' },
   usage: [
     'usage --since TIME [--by NAME,...] [--json | --csv | --focus] [--state DIR | --url URL | --control URL]',
     'usage [--state DIR] [--reset LIMIT|all]',
   ],
   description:
-    'With --since, --period, --by, --json or --csv it shows who spent what, by the days of this machine (TZ).\nWithout them it lists budgets, and what each agent spent lately.\n' +
-    'The budget usage of flyball run is kept in $XDG_STATE_HOME/flyball, or ~/.local/state/flyball, and counts for every\n' +
-    'later run of this user; flyball serve keeps it with --shared-state or --state DIR. A reset applies at once, also to running processes:\n' +
-    'they need the code that their terminal showed. For one key, or an extra amount, see flyball budget.',
+    "With --since, --period, --by, --json or --csv, reports spending by day in this machine's time zone (TZ).\nWithout them, lists budgets and each agent's recent spending.\n" + 'flyball run saves budget usage in $XDG_STATE_HOME/flyball or ~/.local/state/flyball, and it carries over to all of this\n' + "user's later runs; flyball serve saves it with --shared-state or --state DIR. A reset applies immediately, including to running processes,\n" + 'which require their confirmation code. To reset one key or top up a budget, see flyball budget.',
   examples: [
-    ['flyball usage --since 7d --by agent,model,user', 'who spent what, today and in the six days before'],
+    ['flyball usage --since 7d --by agent,model,user', 'spending today and in the previous six days'],
     ['flyball usage --period last-quarter --focus', 'cost data for a FinOps tool'],
-    ['flyball usage', 'how much is used of each budget, and recent spending'],
+    ['flyball usage', 'budget usage and recent spending'],
     ['flyball usage --reset default/budget/day', 'reset this budget'],
   ],
   table: TABLE,
-  positionals: { max: 0, hint: () => 'This command takes only flags; see flyball usage --help' },
+  positionals: { max: 0, hint: () => 'This command accepts only flags; see flyball usage --help' },
   run: async ({ settings, terminal, fail }) => {
     const folder = settings.state ?? userStateFolder(terminal.env) ?? '';
     let request: UsageRequest | undefined;
@@ -92,7 +89,7 @@ export const usage: Command<typeof TABLE> = {
       return await showHistory(sourceOf(settings, folder), request, terminal);
     } catch (error) {
       if (!(error instanceof Problem)) throw error;
-      const inUse = `a running flyball has locked ${folder}: flyball top shows its budgets, and flyball budget changes them`;
+      const inUse = `${folder} is locked by a running flyball process: use flyball top to view its budgets, or flyball budget to change them`;
       return fail(error.code === 'CONFLICT' ? inUse : error.message, EXIT.failed);
     }
   },
@@ -104,8 +101,8 @@ function describeLeftOut(env: NodeJS.ProcessEnv): string {
     .filter(({ books }) => books !== 'shared')
     .map(({ name, origin, books }) =>
       books === 'own'
-        ? `flyball usage: ${name} keeps its own usage, which is not included here: see flyball usage --url ${origin.origin}\n`
-        : `flyball usage: ${name} reports to a control plane, which is not included here: see flyball usage --control URL\n`,
+        ? `flyball usage: ${name} tracks its usage separately, so it is not included here: see flyball usage --url ${origin.origin}\n`
+        : `flyball usage: ${name} reports its usage to a control plane, so it is not included here: see flyball usage --control URL\n`,
     )
     .join('');
 }
@@ -124,11 +121,11 @@ function readArguments(settings: Settings, folder: string): UsageRequest | undef
   const { reset, url, control, state } = settings;
   const isHistory = asksHistory(settings);
   if (isHistory && reset !== undefined)
-    throw new Problem('INVALID', '--reset is for budgets, and goes with --state alone');
-  if (url && control) throw new Problem('INVALID', '--url does not go with --control: give one of them');
+    throw new Problem('INVALID', '--reset applies to budgets, and can be combined only with --state');
+  if (url && control) throw new Problem('INVALID', '--url cannot be combined with --control');
   const request = isHistory ? readHistoryFlags(settings, readNow()) : undefined;
   if ((url ?? control) === undefined)
-    checkSavedFolder(folder, state, 'ask the running process with --url URL, or give --state DIR');
+    checkSavedFolder(folder, state, 'query the running process with --url URL, or pass --state DIR');
   return request;
 }
 
@@ -137,7 +134,7 @@ async function showBudgets(folder: string, settings: Settings, terminal: Termina
   const budgets = budgetsIn(folder).filter((record) => !isOfEndedRun(record));
   terminal.out(
     budgets.length === 0
-      ? `No saved budget has any usage in ${folder}.\n`
+      ? `No saved budget usage found in ${folder}.\n`
       : render(budgets, outStyle(terminal)),
   );
   const late =
@@ -147,7 +144,7 @@ async function showBudgets(folder: string, settings: Settings, terminal: Termina
   await describeRecentSpending(folderHistory(folder), readNow(), outStyle(terminal)).then(
     (table) => terminal.out(table, 'prose'),
     (error: unknown) =>
-      terminal.err(`flyball: warning: cannot show recent spending: ${toProblem(error).message}\n`),
+      terminal.err(`flyball: warning: failed to read recent spending: ${toProblem(error).message}\n`),
   );
   if (terminal.isErrOnScreen()) terminal.err('More detail: flyball usage --since 7d --by day,model\n');
   return EXIT.ok;
@@ -167,7 +164,7 @@ function budgetsIn(folder: string): UseRecord[] {
 async function reset(folder: string, limit: string, terminal: Terminal): Promise<boolean> {
   const chosen = budgetsIn(folder).filter(({ ruleId }) => limit === 'all' || isNamed(ruleId, limit));
   const ids = limit === 'all' ? [] : listUse(folder).map(({ ruleId }) => ruleId);
-  const unused = `nothing is used of ${JSON.stringify(limit)} in ${folder}`;
+  const unused = `no usage found for ${JSON.stringify(limit)} in ${folder}`;
   const problem = chosen.length === 0 ? unused : describeAmbiguity(ids, limit);
   if (problem !== undefined) {
     terminal.err(`flyball usage: ${problem}\n`);

@@ -35,7 +35,7 @@ const TABLE = {
   writePrices: {
     flag: '--write-prices',
     parser: string('FILE'),
-    doc: "Write LiteLLM's own prices to this new file, for --prices of run and serve.",
+    doc: "Write LiteLLM's custom prices to this new file, for use with --prices in run and serve.",
   },
 } as const;
 
@@ -47,11 +47,8 @@ export const importLimits: Command<typeof TABLE> = {
   exitCodes: { 1: 'FILE cannot be read or has nothing to import, or the prices cannot be written' },
   usage: ['import FILE [--write-prices FILE]'],
   description:
-    "Prints policies with the limits of FILE: OpenClaw's denied tools and concurrency,\n" +
-    "or LiteLLM's budgets, rpm and tpm. Rates become hard caps. Each setting that is\n" +
-    'left out is named. Credentials are never printed. The FILE - is standard input.\n' +
-    'docs/reference/files.md#what-import-maps lists what becomes of each setting.',
-  examples: [['flyball import config.yaml > policies/imported.yaml', 'then read its comments']],
+    "Prints policies with the limits from FILE: OpenClaw's denied tools and concurrency,\n" + "or LiteLLM's budgets, rpm and tpm. Rates become hard caps. Skipped settings are\n" + 'listed. Credentials are never printed. Use - to read standard input.\n' + 'See docs/reference/files.md#what-import-maps for how each setting is mapped.',
+  examples: [['flyball import config.yaml > policies/imported.yaml', 'then review its comments']],
   table: TABLE,
   positionals: { required: 'FILE', max: 1, hint: () => 'For example: flyball import config.yaml' },
   run: async ({ words: [path = ''], settings, terminal }) => {
@@ -78,7 +75,7 @@ async function read(path: string): Promise<PolicyFile> {
   const { files, problems } = await (path === '-' ? readStandardInput() : readFiles([path]));
   const file = files.find(({ name }) => name === path || name === STANDARD_INPUT);
   if (file !== undefined) return file;
-  throw new Problem('INVALID', problems[0]?.message ?? 'is a directory: give one file');
+  throw new Problem('INVALID', problems[0]?.message ?? 'is a folder: specify a single file');
 }
 
 function translate({ name, text }: PolicyFile, pricesPath: string | undefined, terminal: Terminal): void {
@@ -93,15 +90,15 @@ function translate({ name, text }: PolicyFile, pricesPath: string | undefined, t
     for (const root of documents.filter(format.isIn)) format.translate(root, translation);
   const { rules, prices, leftOut } = translation;
   const say = (line: string): void => terminal.err(`${toPrintable(line, MAX_LINE)}\n`);
-  const reasons = leftOut.map(({ line, path, reason }) => `${line}: ${path} is not imported: ${reason}`);
+  const reasons = leftOut.map(({ line, path, reason }) => `${line}: ${path} was not imported: ${reason}`);
   const unread = describeUnread(documents.flatMap((root) => translation.unreadIn(root)));
   for (const reason of reasons) say(`${name}:${reason}`);
   for (const line of unread) say(`${name}: ${line}`);
   if (rules.length + prices.size === 0)
-    throw new Problem('INVALID', 'has no limit that can be imported; flyball init writes a first policy');
+    throw new Problem('INVALID', 'has no limits that can be imported; run flyball init to create a starter policy');
   if (pricesPath !== undefined) say(`flyball import: ${writePrices(pricesPath, translation)}`);
   const comments = [
-    `Imported from ${basename(name)}, a configuration of ${formats.map((format) => format.name).join(' and ')}.`,
+    `Imported from ${basename(name)} (${formats.map((format) => format.name).join(' and ')} configuration).`,
     ...translation.notes,
     ...reasons.map((reason) => `line ${reason}`),
     ...unread,
@@ -124,27 +121,27 @@ function describeUnread(values: readonly SourceValue[]): string[] {
   return Array.from(
     { length: Math.ceil(names.length / NAMES_PER_LINE) },
     (_, at) =>
-      `other settings that are not read: ${names.slice(at * NAMES_PER_LINE, (at + 1) * NAMES_PER_LINE).join(', ')}`,
+      `other ignored settings: ${names.slice(at * NAMES_PER_LINE, (at + 1) * NAMES_PER_LINE).join(', ')}`,
   );
 }
 
 /** Writes the price table and returns a message for the user. Never overwrites a file. */
 function writePrices(path: string, translation: Translation): string {
   const { prices } = translation;
-  if (prices.size === 0) return `no price to import, so ${path} is not written`;
+  if (prices.size === 0) return `no prices to import, so ${path} was not written`;
   try {
     writeFileSync(path, renderPrices(prices), { flag: 'wx' });
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    const cause = code === 'EEXIST' ? 'it exists: remove it, or' : `${code}:`;
+    const cause = code === 'EEXIST' ? 'file already exists; remove it, or' : `${code}:`;
     throw new Problem(
       'UNAVAILABLE',
-      `cannot write ${path}: ${cause} give --write-prices another FILE`,
+      `failed to write ${path}: ${cause} pass a different FILE to --write-prices`,
       error,
     );
   }
   const use = `run with --prices ${toShellWord(path)}`;
-  translation.note(`Limits in dollars count the imported prices only if you ${use}`);
+  translation.note(`Dollar limits use the imported prices only if you ${use}`);
   return `prices written: ${prices.size}; ${use}`;
 }
 
@@ -165,7 +162,7 @@ function readJson5(text: string): ValueNode | undefined {
   } catch (error) {
     if (!COMMENTED_OBJECT.test(text)) return undefined;
     const { line = 1 } = mapOf(error);
-    const hint = oddCharacterHint(text) || ': look for a missing comma, quote or bracket there or above';
+    const hint = oddCharacterHint(text) || ': check for a missing comma, quote or bracket on or before that line';
     throw new Problem('INVALID', `line ${line} is not valid JSON5${hint}`);
   }
 }
@@ -178,7 +175,7 @@ function json5Data(node: ValueNode, text: string, depth: number): unknown {
   const fields = new Map<string, unknown>();
   for (const member of node.members) {
     if (fields.has(keyOf(member)))
-      throw new Problem('INVALID', `line ${member.loc.start.line} repeats a key: keep one of the two`);
+      throw new Problem('INVALID', `line ${member.loc.start.line} has a duplicate key: remove one of the two`);
     fields.set(keyOf(member), json5Data(member.value, text, depth + 1));
   }
   return Object.fromEntries(fields);
@@ -216,7 +213,7 @@ function yamlData({ parsed }: YamlDocument): unknown {
   } catch {
     throw new Problem(
       'INVALID',
-      'an alias (*NAME) has no anchor above it, cannot be merged, or is used too often',
+      'an alias (*NAME) has no preceding anchor, cannot be merged, or is used too often',
     );
   }
 }

@@ -73,13 +73,13 @@ export function addBudget(
   } else if (seconds > 0 && seconds <= LONGEST_WINDOW_SECONDS) {
     const rates = [{ limit: amount, window: toDurationText(seconds * 1_000) }];
     const comments = [
-      'This duration is no period of the calendar, so the amount refills and does not reset. Keep it across runs with --state DIR.',
+      'This duration is not a calendar period, so the amount refills instead of resetting. Use --state DIR to persist it across runs.',
     ];
     translation.add({ list: 'limits', entry: { ...limit, unit: 'USD', rates }, comments }, from);
   } else {
     translation.leaveOut(
       from,
-      'a budget needs a duration of up to 31d, or of 3mo or 12mo, such as 1d or 30d',
+      'a budget duration must be 3mo, 12mo, or at most 31d, such as 1d or 30d',
     );
   }
 }

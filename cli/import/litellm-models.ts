@@ -175,7 +175,7 @@ function sumOf(
   if (amounts.length === values.length) return amounts.reduce((sum, amount) => sum + amount, 0);
   translation.leaveOut(
     values,
-    `another deployment of ${name} has no such limit, so calls to that name have none`,
+    `another deployment of ${name} does not set this limit, so calls to that model name are not limited by it`,
   );
   return undefined;
 }
@@ -193,7 +193,7 @@ function addModelBudget({ name, match, deployments }: DeploymentGroup, translati
   else if (new Set(durations.map(secondsOf)).size > 1)
     translation.leaveOut(
       from,
-      `the deployments of ${name} have budgets of different durations, which have no sum`,
+      `the deployments of ${name} have budgets with different durations, which cannot be summed`,
     );
   else {
     const limit = { name: `${name}-budget`, match };

@@ -27,10 +27,10 @@ export function translatePrices(config: SourceValue, translation: Translation): 
     const from = prices.flatMap((each) => each.from);
     const price = prices[0]?.price;
     if (prices.some((each) => !isDeepStrictEqual(each.price, price))) {
-      const fix = 'write the one that you mean in a price table (docs/reference/files.md#price-table)';
+      const fix = 'set the intended price in a price table (docs/reference/files.md#price-table)';
       translation.leaveOut(
         from,
-        `the deployments of ${group.name} differ in price, and a name has one here: ${fix}`,
+        `the deployments of ${group.name} have different prices, but Flyball supports one price per model name: ${fix}`,
       );
     } else if (price !== undefined) addPrice(group, { price, from }, translation);
   }
@@ -62,7 +62,7 @@ function priceOf(deployment: SourceValue, translation: Translation): OwnPrice {
     return { price, from };
   translation.leaveOut(
     from,
-    `a price needs numbers for ${FIELDS.inputPerMTok}, ${FIELDS.outputPerMTok} and each other field that it has`,
+    `${FIELDS.inputPerMTok} and ${FIELDS.outputPerMTok} are required, and all price fields must be numbers`,
   );
   return { price: undefined, from };
 }
@@ -77,13 +77,13 @@ function addPrice(
   translation: Translation,
 ): void {
   if (match.when !== undefined || match.upstreams !== undefined) {
-    translation.leaveOut(from, 'its wildcard would set the price of other models too: name each model');
+    translation.leaveOut(from, 'the wildcard would also set the price of other models: list each model by name');
     return;
   }
   const problems = models.flatMap((model) => {
     const problem = findPriceProblem(model, price);
     if (problem === undefined) translation.addPrice(model, price, from);
-    return problem === undefined ? [] : `for calls that name "${model}", ${problem}`;
+    return problem === undefined ? [] : `for model "${model}", ${problem}`;
   });
   if (problems.length > 0) translation.leaveOut(from, problems.join('; '));
 }
@@ -94,8 +94,8 @@ function findPriceProblem(model: string, price: DraftPrice): string | undefined 
     return undefined;
   } catch (error) {
     if (!(error instanceof Problem)) throw error;
-    if (/\s/.test(model)) return 'a price table has no names with a space';
+    if (/\s/.test(model)) return 'names in a price table must not contain spaces';
     if (typeof price === 'string') return `Flyball has no price for ${price}`;
-    return `it would not be valid: ${error.message.split('\n').at(-1)}`;
+    return `the price would be invalid: ${error.message.split('\n').at(-1)}`;
   }
 }

@@ -18,20 +18,20 @@ const LIMITING =
 const REASONS: readonly (readonly [RegExp, string])[] = [
   [
     /cost_(?:discount|margin)/,
-    'Flyball has no discounts or margins: write the prices that result in a price table (docs/reference/files.md#price-table)',
+    'Flyball does not support discounts or margins: set the resulting prices in a price table (docs/reference/files.md#price-table)',
   ],
   [
     /cost|pricing/,
-    'write this price in a price table, if that has a field for it (docs/reference/files.md#price-table)',
+    'set this price in a price table, if the format has a field for it (docs/reference/files.md#price-table)',
   ],
-  [/base_model/, 'the deployment has prices of its own, or no name'],
-  [/team/, 'Flyball has no teams: write a limit with match.agents for the agents of each team'],
-  [/tag_budget/, 'Flyball does not read the tags of a call: write a budget with match.agents or per: [user]'],
-  [/soft_budget|alert/, 'Flyball warns at percentages of a limit: write warnAt'],
-  [/budget_id/, "it names a budget in LiteLLM's database: write a budget with per: [user]"],
-  [/reset_time/, 'budgets reset at midnight here, in their timeZone'],
-  [/priority/, 'Flyball reserves no part of a limit: give each policy a priority'],
-  [/budget_duration/, 'its budget is not set or not imported'],
+  [/base_model/, 'the deployment sets its own prices, or has no name'],
+  [/team/, "Flyball does not support teams: add a limit with match.agents for each team's agents"],
+  [/tag_budget/, 'Flyball does not read LiteLLM request tags: add a budget with match.agents or per: [user]'],
+  [/soft_budget|alert/, 'Flyball warns at percentages of a limit: use warnAt'],
+  [/budget_id/, "the value refers to a budget in LiteLLM's database: add a budget with per: [user]"],
+  [/reset_time/, 'Flyball budgets reset at midnight in their timeZone'],
+  [/priority/, 'Flyball does not reserve part of a limit: set a priority on each policy'],
+  [/budget_duration/, 'the corresponding budget is not set or was not imported'],
 ];
 
 const TOKEN_UNITS: ReadonlyMap<string | undefined, Unit> = new Map([
@@ -45,9 +45,9 @@ type Scope = Pick<DraftLimit, 'name' | 'match' | 'per'>;
 type ScopeSettings = Partial<Record<'budget' | 'duration' | 'rpm' | 'tpm' | 'atOnce', SourceValue>>;
 
 const NOTES = [
-  "The limits of single keys, users and teams are in LiteLLM's database, and so is what was spent. Neither is imported.",
-  'What LiteLLM gives to each key, each agent has here. Routing, credentials and other settings stay in LiteLLM.',
-  "A model's rpm and tpm are enforced here, also where LiteLLM only routes by them.",
+  "Limits for individual keys, users and teams, and past spend, are stored in LiteLLM's database and are not imported.",
+  'Per-key limits in LiteLLM become per-agent limits in Flyball. Routing, credentials and other settings stay in LiteLLM.',
+  "Flyball enforces a model's rpm and tpm, even where LiteLLM uses them only for routing.",
 ];
 
 /** Whether the document is a LiteLLM configuration or a values file for LiteLLM's Helm chart. */
@@ -65,7 +65,7 @@ export function translateLiteLlm(root: SourceValue, translation: Translation): v
   }
   translateModels(config, translation);
   translatePrices(config, translation);
-  translation.leaveOut([config.field('include')], 'other files are not read: import each of them too');
+  translation.leaveOut([config.field('include')], 'included files are not read: import each one separately');
   // Other top-level keys only define YAML anchors, whose values are handled where they are referenced.
   for (const name of [...SECTIONS, 'agents', 'agent_list', 'mcp_servers'])
     translation.leaveOutRest(config.field(name), reasonOf);
@@ -82,7 +82,7 @@ function reasonOf({ keys, text }: SourceValue): string | undefined {
   if (!names.some((name) => LIMITING.test(name)) || /thinking|budget_tokens/i.test(names.join()))
     return undefined;
   return (
-    REASONS.find(([pattern]) => pattern.test(names.join()))?.[1] ?? 'it has no counterpart in this place'
+    REASONS.find(([pattern]) => pattern.test(names.join()))?.[1] ?? 'Flyball has no equivalent for this setting in this section'
   );
 }
 
@@ -123,13 +123,13 @@ function scopesOf(config: SourceValue, translation: Translation): (readonly [Sco
 function generalBudget(own: SourceValue, general: SourceValue, translation: Translation): ScopeSettings {
   const [first, second] = own.field('max_budget').isSet ? [own, general] : [general, own];
   const budget = first.field('max_budget');
-  translation.leaveOut([second.field('max_budget')], 'LiteLLM uses litellm_settings.max_budget');
+  translation.leaveOut([second.field('max_budget')], 'LiteLLM uses litellm_settings.max_budget instead');
   if (translation.amountOf(budget, 'USD') === 0) {
-    translation.leaveOut([budget], 'for LiteLLM, 0 means that there is no budget');
+    translation.leaveOut([budget], 'LiteLLM treats 0 as no budget');
     return {};
   }
   if (first === general && budget.isSet)
-    translation.note('LiteLLM ignores max_budget in general_settings. Here it is enforced.');
+    translation.note('LiteLLM ignores max_budget in general_settings, but Flyball enforces it.');
   return {
     budget,
     duration: (first.field('budget_duration').isSet ? first : second).field('budget_duration'),
@@ -157,8 +157,8 @@ function providerScopes(budgets: SourceValue, translation: Translation): (readon
           { budget, duration },
         ],
       ];
-    const fix = 'name it with --upstream NAME=openai+URL, and write a budget with match.upstreams';
-    translation.leaveOut([provider], `Flyball has no such provider: ${fix}`);
+    const fix = 'configure it with --upstream NAME=openai+URL, and add a budget with match.upstreams';
+    translation.leaveOut([provider], `Flyball does not recognize this provider: ${fix}`);
     return [];
   });
 }

@@ -22,8 +22,8 @@ const BOUNDS: Readonly<Record<string, (limit: number) => Pick<DraftLimit, 'rates
 };
 
 const SESSION_NOTES = [
-  'A named session is an agent here: start it with flyball run --agent NAME.',
-  'The session default is for each agent that has no entry. A named session inherits nothing from it.',
+  'Each named session becomes a Flyball agent: start it with flyball run --agent NAME.',
+  'The default session applies to each agent that has no entry. Named sessions do not inherit from it.',
 ];
 
 const UNITS: ReadonlyMap<string, Unit> = new Map([
@@ -58,8 +58,8 @@ export function translateRateLimits(block: SourceValue, translation: Translation
 function reasonOf({ key, text }: SourceValue): string | undefined {
   if (text === undefined) return undefined;
   return RATE.test(key)
-    ? 'Flyball does not know which calls these are: for tools, write a limit with unit ToolCalls and match.tools'
-    : 'Flyball has no such setting';
+    ? 'Flyball cannot identify these calls: for tools, add a limit with unit ToolCalls and match.tools'
+    : 'Flyball has no equivalent setting';
 }
 
 /**
@@ -76,10 +76,10 @@ function readSessions(
     const agent = toAgentName(name);
     if (name !== '' && (nameByAgent.get(agent) ?? name) === name) {
       nameByAgent.set(agent, name);
-      if (agent !== name) translation.note(`The session in line ${session.line} is the agent ${agent} here.`);
+      if (agent !== name) translation.note(`The session on line ${session.line} becomes the agent ${agent}.`);
       return [{ session, agent }];
     }
-    const taken = `another session is the agent "${agent}" too: name them with a-z, digits and dashes`;
+    const taken = `another session also maps to the agent "${agent}": use only a-z, digits and dashes in session names`;
     translation.leaveOut([session], name === '' ? 'the session has no name' : taken);
     return [];
   });

@@ -48,22 +48,22 @@ const TOOLS: ReadonlyMap<string, readonly string[]> = new Map([
 
 /** Reasons for skipping a setting that limits model or tool calls. The first pattern that matches its keys applies. */
 const REASONS: readonly (readonly [RegExp, string])[] = [
-  [/\$include$/, 'other files are not read: import each of them too, with the sections around it'],
+  [/\$include$/, 'included files are not read: import each one separately, wrapped in its parent sections'],
   [
     /(?:^|\.)tools\.(?:allow|alsoAllow|profile)$/,
-    'Flyball does not know all tools of OpenClaw: list them in allowedTools',
+    "Flyball does not have a complete list of OpenClaw's tools: list them in allowedTools",
   ],
-  [/^tools\.codeMode$/, 'in code mode Flyball sees only the tools exec and wait, and not what they call'],
+  [/^tools\.codeMode$/, 'in code mode, Flyball sees only the exec and wait tools, not the tools that they call'],
   [
     /(?:^|\.)(?:toolsBySender|tools\.(?:deny|byProvider|sandbox|subagents))$/,
-    'it is for some callers only, which Flyball cannot tell apart',
+    'the setting applies only to certain callers, which Flyball cannot distinguish',
   ],
-  [/(?:^|\.)tools\.(?:exec|elevated|fs)$/, 'write restrictedActions, restrictedCalls or requireApproval'],
-  [/\.loopDetection$/, 'Flyball detects loops in its own way: write anomaly'],
-  [/\.max(?:SpawnDepth|Children\w+|TotalPerGroup)$/, "Flyball cannot tell OpenClaw's subagents apart"],
-  [/\.(?:maxConcurrent\w*|concurrency)$/, 'Flyball cannot tell these calls from the others'],
-  [/^models\..*\.cost$/, 'write prices in a table of your own (docs/reference/files.md#price-table)'],
-  [/(?:budget|rate_?limits?|per_?(?:minute|hour|day))$/i, 'it has no counterpart in this place'],
+  [/(?:^|\.)tools\.(?:exec|elevated|fs)$/, 'use restrictedActions, restrictedCalls or requireApproval'],
+  [/\.loopDetection$/, 'Flyball has its own loop detection: use anomaly'],
+  [/\.max(?:SpawnDepth|Children\w+|TotalPerGroup)$/, "Flyball cannot distinguish OpenClaw's subagents"],
+  [/\.(?:maxConcurrent\w*|concurrency)$/, 'Flyball cannot distinguish these calls from other calls'],
+  [/^models\..*\.cost$/, 'set prices in a custom price table (docs/reference/files.md#price-table)'],
+  [/(?:budget|rate_?limits?|per_?(?:minute|hour|day))$/i, 'Flyball has no equivalent for this setting in this section'],
 ];
 
 /** Whether the document is an OpenClaw configuration. Some section names overlap with LiteLLM's. */
@@ -107,14 +107,14 @@ function limitRuns(root: SourceValue, translation: Translation): void {
   if (!main.isSet || slots.length < lanes.length) {
     translation.leaveOut(
       lanes,
-      'Flyball limits all runs together, which needs a number for agents.defaults.maxConcurrent and for each other kind',
+      'Flyball applies one limit to all runs, so agents.defaults.maxConcurrent and the limit for each other kind of run must be numbers',
     );
     return;
   }
   const all = subagents.isSet ? slots : [...slots, DEFAULT_SUBAGENTS];
   const max = all.reduce((sum, each) => sum + each);
   const comments = [
-    `Flyball cannot tell the calls of agents and subagents apart, so they share ${all.join(' + ')} slots.`,
+    `Flyball cannot distinguish agent calls from subagent calls, so they share ${all.join(' + ')} slots.`,
     ...(subagents.isSet ? [] : [`${DEFAULT_SUBAGENTS} is OpenClaw's default for subagents.`]),
   ];
   translation.add(
@@ -131,13 +131,13 @@ function denyToolsOf(agent: SourceValue, translation: Translation): void {
   const id = (agent.field('id').text ?? agent.key).trim();
   const denied = agent.field('tools').field('deny');
   if (toAgentName(id) !== id) {
-    translation.leaveOut([denied], 'its agent needs an id of letters, digits and dashes');
+    translation.leaveOut([denied], 'the agent id must consist of letters, digits and dashes');
     return;
   }
   for (const item of denied.items) {
     translation.use(agent.field('id'));
     translation.note(
-      "A gateway is one agent here. The rules for one of its agents apply only if that agent's base URL has /@ID: see --agents of flyball run.",
+      "Flyball treats a gateway as one agent. Rules for one of the gateway's agents apply only if that agent's base URL contains /@ID: see flyball run --agents.",
     );
     translation.restrict(toolsOf(item, translation), `call.agent == "${id}"`, item);
   }
@@ -148,11 +148,11 @@ function toolsOf(item: SourceValue, translation: Translation): readonly string[]
   const name = item.text?.trim().toLowerCase() ?? '';
   const tools = TOOLS.get(name);
   if (tools !== undefined) return tools;
-  if (name === '') translation.leaveOut([item], 'it is not the name of a tool');
+  if (name === '') translation.leaveOut([item], 'the value is not a tool name');
   else if (ENVIRONMENT.test(name))
-    translation.leaveOut([item], 'it comes from the environment: write the name in its place');
+    translation.leaveOut([item], 'the value comes from an environment variable: replace it with the tool name');
   else if (name.startsWith('group:') || name === 'bundle-mcp')
-    translation.leaveOut([item], 'Flyball does not know the tools of this group: list them by name');
+    translation.leaveOut([item], 'Flyball does not recognize this tool group: list its tools by name');
   else return [toGlob(name)];
   return [];
 }

@@ -17,7 +17,7 @@ export type DraftPrice = string | Readonly<Record<string, number | string>>;
 export const ENVIRONMENT = /^os\.environ\/|\$\{?[A-Za-z_]/;
 
 const STRICT_COST_NOTE =
-  'A strict rate of tokens or dollars also denies calls with tools of the provider, such as web search. If it denies too much, remove its burst and strict. It then allows up to twice its limit in one window.';
+  'A strict token or dollar rate also denies calls that use provider-side tools, such as web search. If it denies too many calls, remove burst and strict. The rate then allows up to twice its limit in one window.';
 
 const MICROS_PER_USD = 1_000_000;
 
@@ -54,7 +54,7 @@ export class Translation {
     const sources = [...new Set(from)].filter(({ isSet }) => isSet);
     const problem = findRuleProblem(rule);
     if (problem !== undefined) {
-      this.leaveOut(sources, `the rule would not be valid: ${problem}`);
+      this.leaveOut(sources, `the rule would be invalid: ${problem}`);
       return;
     }
     this.use(...sources);
@@ -83,7 +83,7 @@ export class Translation {
     } else
       this.leaveOut(
         from,
-        'a policy has no prices, and budgets count list prices: add --write-prices prices.json',
+        'policies cannot contain prices, and budgets use list prices: add --write-prices prices.json',
       );
   }
 
@@ -153,10 +153,10 @@ export function toGlob(name: string): string {
 }
 
 function describeNoAmount(text: string, unit: Unit): string {
-  if (ENVIRONMENT.test(text)) return 'it comes from the environment: write the number in its place';
+  if (ENVIRONMENT.test(text)) return 'the value comes from an environment variable: replace it with a number';
   const meant = readNumbers(text).filter((number) => unit === 'USD' || Number.isSafeInteger(number));
   const fix = toFix(meant.map(String));
   return unit === 'USD'
-    ? `it is no amount: write dollars such as 25 or 0.5${fix}`
-    : `it is no whole number: write digits only, such as 10000${fix}`;
+    ? `the value must be a dollar amount, such as 25 or 0.5${fix}`
+    : `the value must be an integer with digits only, such as 10000${fix}`;
 }

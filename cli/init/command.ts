@@ -21,13 +21,13 @@ const TABLE = {
     flag: '--daily-usd',
     parser: string('DOLLARS'),
     default: '5',
-    doc: 'What all agents together may spend in a day.',
+    doc: 'Daily budget in dollars, shared by all agents.',
   },
   callsPerMinute: {
     flag: '--calls-per-minute',
     parser: string('COUNT'),
     default: '60',
-    doc: 'The most model calls that each agent may make in any minute.',
+    doc: 'Maximum number of model calls per agent in any minute.',
   },
   denyTools: {
     flag: '--deny-tools',
@@ -44,43 +44,41 @@ type Question = {
 };
 
 const QUESTIONS: readonly Question[] = [
-  { setting: 'dailyUsd', text: 'Dollars a day, for all agents together', rulesOf: budgetRules },
-  { setting: 'callsPerMinute', text: 'Model calls a minute, for each agent', rulesOf: rateRules },
+  { setting: 'dailyUsd', text: 'Dollars per day, shared by all agents', rulesOf: budgetRules },
+  { setting: 'callsPerMinute', text: 'Model calls per minute, for each agent', rulesOf: rateRules },
   { setting: 'denyTools', text: 'Tools to deny, such as send_email, delete_*', rulesOf: toolRules },
 ];
 
-const HEAD = ['Edit this file at any time: a running flyball reads it again. flyball check finds mistakes.'];
+const HEAD = ['Edit this file at any time: a running flyball reloads it. Run flyball check to validate it.'];
 
 /** Creates a policy file. Never modifies an existing file. */
 export const init: Command<typeof TABLE> = reportingProblems({
   name: 'init',
-  summary: 'write a first policy',
+  summary: 'create a starter policy',
   group: 'policies',
-  exitCodes: { 1: 'the file exists' },
+  exitCodes: { 1: 'the file already exists' },
   usage: ['init [PATH] [settings]'],
   description:
-    'Writes a policy with a daily budget and a limit on calls. PATH is a file, or a\n' +
-    'directory for limits.yaml; by default policies/. On a terminal it asks for what\n' +
-    'no flag gives. Elsewhere it takes the defaults. It never overwrites a file.',
+    'Writes a policy with a daily budget and a call rate limit. PATH is a file, or a\n' + 'folder for limits.yaml (default: policies/). In a terminal, prompts for values\n' + 'not set by flags; otherwise uses the defaults. Never overwrites a file.',
   examples: [
-    ['flyball init', 'three questions'],
-    ['flyball init --daily-usd 20 < /dev/null', 'no questions'],
+    ['flyball init', 'prompt for three values'],
+    ['flyball init --daily-usd 20 < /dev/null', 'no prompts'],
   ],
   table: TABLE,
-  positionals: { max: 1, hint: () => 'Give one PATH' },
+  positionals: { max: 1, hint: () => 'Specify one PATH' },
   run: async (invocation) => {
     const { terminal, words, fail } = invocation;
     const [path = 'policies/'] = words;
     if (/\.(?:json|ya?ml)$/i.test(path) && !/\.ya?ml$/.test(path))
-      throw new Problem('INVALID', `${path}: init writes YAML: end the name in .yaml, in small letters`);
+      throw new Problem('INVALID', `${path}: init writes YAML, so the file name must end in .yaml (lowercase)`);
     const file = /\.ya?ml$/.test(path) ? path : join(path, 'limits.yaml');
     if (isTaken(file))
-      return fail(`${file} exists, and is left as it is: edit it, or give another PATH`, EXIT.problems);
+      return fail(`${file} already exists and was not changed: edit it, or specify a different PATH`, EXIT.problems);
     const rules: DraftRule[] = [];
     for (const question of QUESTIONS) rules.push(...(await ask(question, invocation)));
     write(file, renderComments(HEAD) + renderPolicies(basename(file, extname(file)), rules));
     const next = `flyball run --policies ${toShellWord(path)} -- python agent.py`;
-    terminal.out(`Wrote ${file}. Start your agent under it:\n  ${next}\n`);
+    terminal.out(`Wrote ${file}. To run your agent with this policy:\n  ${next}\n`);
     return EXIT.ok;
   },
 });
@@ -134,6 +132,6 @@ function write(file: string, text: string): void {
     writeFileSync(file, text, { flag: 'wx' });
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    throw new Problem('UNAVAILABLE', `cannot write ${file} (${code}): give another PATH`, error);
+    throw new Problem('UNAVAILABLE', `failed to write ${file} (${code}): specify a different PATH`, error);
   }
 }

@@ -15,7 +15,7 @@ export const WRAPPER = { start: '(function (exports, require, module, __filename
  */
 export const COMPILED_FOLDER = `compiled-${process.version}-${process.platform}-${process.arch}`;
 
-const OTHER_BUILD = "Flyball's own files have changed since this process started: restart it";
+const OTHER_BUILD = "Flyball's installed files have changed since this process started: restart the process";
 
 type Module = { exports: unknown };
 
@@ -82,7 +82,7 @@ function withBytesOf<T>(file: string, use: (bytes: Buffer) => T): T {
   const memory = new ArrayBuffer(size, { maxByteLength: size });
   try {
     const bytes = Buffer.from(memory, 0, size);
-    if (readSync(descriptor, bytes) !== size) throw new Error(`${file} has changed while it was read`);
+    if (readSync(descriptor, bytes) !== size) throw new Error(`${file} changed while it was being read`);
     return use(bytes);
   } finally {
     closeSync(descriptor);

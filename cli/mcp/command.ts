@@ -25,10 +25,10 @@ type FoundSidecars =
 
 export const mcp: Command<typeof MCP_SETTINGS> = {
   name: 'mcp',
-  summary: 'govern the tools of MCP servers that speak over stdio',
+  summary: 'govern the tools of stdio MCP servers',
   group: 'govern',
   exitCodes: {
-    0: 'success. The other exit codes of COMMAND pass through too',
+    0: 'success. Other exit codes of COMMAND are passed through',
     1: 'wrap, unwrap: a file was not changed because of a problem',
     126: 'COMMAND is not executable',
     127: 'COMMAND was not found',
@@ -39,15 +39,11 @@ export const mcp: Command<typeof MCP_SETTINGS> = {
     'mcp unwrap FILE...',
   ],
   description:
-    'Runs the MCP server COMMAND and has each tool call decided before the server gets it. Restricted tools are not listed.\n' +
-    'The sidecar of --join decides, or one of its own with --policies; under flyball run that one must allow the call too.\n' +
-    'Otherwise it uses the sidecar at the usual port, as in a pod. If none answers, the server is not started.\n' +
-    'wrap puts this command before every stdio server in the configuration of a client (Claude Code, Claude Desktop, Cursor,\n' +
-    'VS Code, gemini-cli, Codex), and unwrap takes it out. Servers over HTTP need only --upstream: docs/guides/tools-and-approvals.md#mcp-over-http.',
+    'Runs the MCP server COMMAND and checks each tool call before forwarding it to the server. Restricted tools are not listed.\n' + "Uses the sidecar at --join, or starts its own with --policies; under flyball run, the run's sidecar must also allow the call.\n" + 'Otherwise uses the sidecar on the default port, as in a pod. If no sidecar responds, the server is not started.\n' + "wrap prepends this command to every stdio server in a client's configuration (Claude Code, Claude Desktop, Cursor,\n" + 'VS Code, gemini-cli, Codex), and unwrap removes it. HTTP servers need only --upstream: docs/guides/tools-and-approvals.md#mcp-over-http.',
   examples: [
-    ['flyball mcp --name files --policies p.yaml -- ./server', 'one server with limits of its own'],
-    ['flyball mcp wrap --policies policies/ .mcp.json', 'all servers of a project'],
-    ['flyball mcp unwrap .mcp.json', 'the file as it was'],
+    ['flyball mcp --name files --policies p.yaml -- ./server', 'one server with its own limits'],
+    ['flyball mcp wrap --policies policies/ .mcp.json', 'all servers in a project'],
+    ['flyball mcp unwrap .mcp.json', 'restore the original file'],
   ],
   table: MCP_SETTINGS,
   run: async (given) => {
@@ -78,8 +74,8 @@ function wordsProblem({ words: [action, ...files], rest }: McpInvocation): strin
       ? undefined
       : 'missing argument COMMAND, for example: flyball mcp --policies p.yaml -- ./server';
   if (action !== 'wrap' && action !== 'unwrap')
-    return `"${action}" is neither wrap nor unwrap; put the command of a server after --`;
-  if (rest.length > 0) return `${action} takes files and no command; remove --`;
+    return `unknown subcommand "${action}": expected wrap or unwrap, or a server command after --`;
+  if (rest.length > 0) return `${action} accepts files, not a command: remove --`;
   return files.length > 0 ? undefined : `missing argument FILE, for example: flyball mcp ${action} .mcp.json`;
 }
 
@@ -87,20 +83,20 @@ function wordsProblem({ words: [action, ...files], rest }: McpInvocation): strin
 function flagsProblem({ words: [action], given }: McpInvocation): string | undefined {
   const flags = new Map([...given].filter(([, origin]) => origin.startsWith('--')));
   if (flags.has('join') && flags.has('policies'))
-    return 'with --join the policies are those of that sidecar; give --join or --policies';
+    return "--join cannot be combined with --policies: the joined sidecar's policies apply";
   if (action !== undefined) {
     const unused = [...flags.values()].find((flag) => action === 'unwrap' || !OF_WRAP.has(flag));
     const hint = action === 'wrap' && unused === '--state' ? `: ${OWN_STATE}` : '';
-    return unused && `${action} does not take ${unused}${hint}`;
+    return unused && `${action} does not accept ${unused}${hint}`;
   }
   const unused = given.has('policies') ? undefined : WITH_POLICIES.find((name) => flags.has(name));
-  return unused && `${flags.get(unused)} needs --policies; or give it to the sidecar that decides`;
+  return unused && `${flags.get(unused)} requires --policies; otherwise, set it on the sidecar that governs this server`;
 }
 
 /** Rejects a team server address, because a server wrapped with it could never start. */
 function teamProblem({ words: [action], settings: { join } }: McpInvocation): string | undefined {
   return action === 'wrap' && join?.protocol === 'https:'
-    ? `wrap without --join and FLYBALL_JOIN, and start the client under flyball run --join ${join.origin}`
+    ? `wrap does not support team servers: omit --join and FLYBALL_JOIN, and start the client under flyball run --join ${join.origin}`
     : undefined;
 }
 
@@ -141,7 +137,7 @@ async function findSidecars(invocation: McpInvocation): Promise<FoundSidecars> {
   if (!isFlag('policies') && (!isFlag('join') || settings.join?.port === base.port)) {
     const unused = [...given].flatMap(([name, origin]) => (name === 'name' ? [] : [origin]));
     if (unused.length > 0)
-      terminal.err(`flyball mcp: the sidecar of the agent decides; not used: ${unused.join(', ')}\n`);
+      terminal.err(`flyball mcp: using the agent's sidecar; ignoring ${unused.join(', ')}\n`);
     return ofAgent;
   }
   const state = isFlag('state') || settings.state === NO_STATE ? settings.state : undefined;
@@ -160,7 +156,7 @@ async function findOfServer(invocation: McpInvocation, ofAgent: URL | undefined)
   }
   if (join?.protocol === 'https:')
     return none(
-      `a team server is reached through a relay: start the client under flyball run --join ${join.origin}`,
+      `connecting to a team server requires a relay: start the client under flyball run --join ${join.origin}`,
     );
   const origin = join?.origin ?? DEFAULT_ORIGIN;
   return connect(agent === undefined ? origin : `${origin}/@${agent}`);
@@ -174,9 +170,9 @@ async function connect(address: string): Promise<FoundSidecars> {
   if (fetched.kind === 'answered' && isMap(fetched.body) && 'flyball' in fetched.body)
     return { kind: 'found', bases: [base], leave: () => Promise.resolve() };
   return fetched.kind === 'rejected' && fetched.status === 401
-    ? none(`the sidecar at ${base.origin} does not serve this agent: add it to its --agents`)
+    ? none(`the sidecar at ${base.origin} does not serve this agent: add the agent to the sidecar's --agents`)
     : none(
-        `no flyball answers at ${base.origin}; start the client under flyball run, start flyball serve, or give --policies PATH`,
+        `failed to reach a sidecar at ${base.origin}: start the client under flyball run, start flyball serve, or pass --policies PATH`,
       );
 }
 

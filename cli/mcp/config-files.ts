@@ -36,7 +36,7 @@ export async function editConfigFiles({
   const policies = wrapper && settings.policies;
   const load = policies === undefined ? undefined : await createPolicyDirectory(policies).load();
   if (load?.kind === 'broken') {
-    terminal.err(`flyball mcp: no file was changed: the policies are not valid:\n${describeProblems(load)}`);
+    terminal.err(`flyball mcp: no files were changed, because the policies are invalid:\n${describeProblems(load)}`);
     return EXIT.problems;
   }
   const isEdited = files.map((file) => {
@@ -59,8 +59,8 @@ function describeSidecar({ policies, join }: McpInvocation['settings']): string 
   if (join !== undefined)
     return `These servers start only while flyball serve at ${join.origin} is running.\n`;
   return policies === undefined
-    ? 'Without --policies these servers start only under flyball run or beside flyball serve.\n'
-    : `Rates start again with each start of a server. To keep them, ${OWN_STATE}.\n`;
+    ? 'Without --policies, these servers start only under flyball run or while flyball serve is running.\n'
+    : `Rate limits reset each time a server starts. To persist them, ${OWN_STATE}.\n`;
 }
 
 function toWrapper({ policies = [], join, agent }: McpInvocation['settings']): Wrapper {
@@ -78,12 +78,12 @@ function editFile(file: string, wrapper: Wrapper | undefined): EditedConfig['ser
   const encoding = encodingOf(bytes);
   const before = decodeText(bytes);
   if (!encodeText(before, encoding).equals(bytes))
-    throw new Problem('INVALID', `it is not UTF-8${oddCharacterHint(before)}`);
+    throw new Problem('INVALID', `the file is not valid UTF-8${oddCharacterHint(before)}`);
   const format = file.toLowerCase().endsWith('.toml') ? 'toml' : 'json';
   const { text, servers } =
     wrapper === undefined ? unwrapConfig(before, format) : wrapConfig(before, format, wrapper);
   if (servers.length === 0)
-    throw new Problem('INVALID', 'it has no servers under mcpServers, servers or mcp_servers');
+    throw new Problem('INVALID', 'no servers found under mcpServers, servers or mcp_servers');
   if (text !== before) replaceBytes(realpathSync(file), encodeText(text, encoding));
   return servers;
 }

@@ -146,7 +146,7 @@ class ValueReader {
     const line = this.#text.slice(0, this.#at).split(/\r\n?|\n/).length;
     throw new Problem(
       'INVALID',
-      `line ${line} is not ${this.#format.toUpperCase()}: expected ${expected}${oddCharacterHint(toPlainLines(this.#text))}`,
+      `line ${line} is not valid ${this.#format.toUpperCase()}: expected ${expected}${oddCharacterHint(toPlainLines(this.#text))}`,
     );
   }
 }

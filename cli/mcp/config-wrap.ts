@@ -97,7 +97,7 @@ function editServers(text: string, format: ConfigFormat, edit: (server: Server) 
       command === undefined
         ? {
             outcome:
-              'skipped: no stdio server; govern it with --upstream (docs/guides/tools-and-approvals.md#mcp-over-http)',
+              'skipped: not a stdio server; govern it with --upstream (docs/guides/tools-and-approvals.md#mcp-over-http)',
           }
         : edit({ name, command, ...rest });
     return { name, ...change };
@@ -130,7 +130,7 @@ function obstacleOf(text: string, server: Server): string | undefined {
   if (command.text === undefined) return 'skipped: command must be a string';
   if (originalOf(server) !== undefined) return 'already wrapped; unwrap it first to change its settings';
   if (WRAPPER_IN_LINE.test([command, ...words].map((word) => word.text).join(' ')))
-    return 'already wrapped, by hand';
+    return 'already wrapped manually';
   if (args !== undefined && text[args.start] !== '[') return 'skipped: args must be a list';
   // Some clients accept a full command line in `command` and split it themselves.
   const isLine = (words.length === 0 ? /^[^/\s]*\s|\s[-/]/ : /^[^/\s]*\s/).test(command.text);

@@ -19,10 +19,10 @@ export const MCP_SETTINGS = {
     env: 'FLYBALL_JOIN',
     // Also accept a team server URL, because the variable may be inherited from a run that joined one.
     parser: { ...joinUrl(), hint: loopbackUrl().hint },
-    doc: 'Use the sidecar of this flyball serve.',
+    doc: 'Use the flyball serve sidecar at this URL.',
   },
   policies,
-  agent: { ...agent, doc: 'Name of the agent. Default: that of the sidecar, or mcp with --policies.' },
+  agent: { ...agent, doc: "Name of the agent. Defaults to the sidecar's agent name, or to mcp with --policies." },
   user,
   labels,
   namespace,
@@ -31,6 +31,6 @@ export const MCP_SETTINGS = {
 
 /** The hint on how to make the rate limits of wrapped servers persist across restarts of the client. */
 export const OWN_STATE =
-  'add "--state", "DIR" to the args of each wrapped server, before "--" and with a directory of its own; or wrap with --join URL';
+  'add "--state", "DIR" before "--" in the args of each wrapped server, with a separate folder for each; or wrap with --join URL';
 
 export type McpInvocation = Invocation<typeof MCP_SETTINGS>;

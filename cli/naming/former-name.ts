@@ -94,20 +94,20 @@ function describeSaved(
   holder: NameHolder,
   { join, state }: NamingSettings,
 ): string {
-  const start = `flyball: this agent stays "${from}", because`;
-  const goal = `To call it "${to}" without losing what was spent,`;
+  const start = `flyball: this agent is still named "${from}", because`;
+  const goal = `To rename it to "${to}" without losing its usage,`;
   if (holder.kind === 'unknown')
-    return `${start} policies or budgets that cannot be looked at may have that name. ${goal} add --agent ${to} when its budgets begin a new period\n`;
+    return `${start} policies or budgets that cannot be inspected may refer to that name. ${goal} add --agent ${to} when its budgets begin a new period\n`;
   const command = `flyball rename ${from} ${to}`;
   const own = state === undefined ? command : `${command} --state ${toShellWord(state)}`;
   const rename = join === undefined ? own : `${command} --state DIR while flyball serve is stopped`;
   const steps = [
     ...(holder.kind === 'rule' ? [`add "${to}" there`] : []),
-    ...(holder.kind === 'rule' || join !== undefined ? [`give --agent ${to}`] : []),
+    ...(holder.kind === 'rule' || join !== undefined ? [`pass --agent ${to}`] : []),
     ...(state === NO_STATE ? [] : [`run: ${rename}`]),
   ];
-  const cause = holder.kind === 'rule' ? holder.what : 'its saved use';
-  return `${start} ${cause} has that name. ${goal} ${steps.join(', ')}\n`;
+  const cause = holder.kind === 'rule' ? holder.what : 'its saved usage';
+  return `${start} ${cause} refers to that name. ${goal} ${steps.join(', ')}\n`;
 }
 
 /** Looks for local references to the old name. Rejects if a location cannot be read. */
@@ -139,7 +139,7 @@ async function findJoinedHolder(base: URL, { from, to }: NameChange): Promise<Na
     getView(base, '/v1/stops'),
   ]);
   if (old.kind === 'rejected' && old.status === 401) return undefined;
-  if (wanted.kind === 'rejected') return { kind: 'rule', what: '--agents of flyball serve' };
+  if (wanted.kind === 'rejected') return { kind: 'rule', what: 'the --agents flag of flyball serve' };
   const isNamed = old.kind === 'answered' ? mapOf(old.body).isNamedByPolicy : undefined;
   if (isNamed === undefined || stops.kind !== 'answered') return { kind: 'unknown' };
   const { sidecarHistory } = await loadHistory();

@@ -14,21 +14,18 @@ const TABLE = {
     flag: '--state',
     env: 'FLYBALL_STATE',
     parser: string('DIR'),
-    doc: 'The --state of a flyball run or serve, which must have ended; by default the folder of all runs.',
+    doc: 'The --state folder of a flyball run or serve that has exited. Defaults to the folder shared by all runs.',
   },
 } as const;
 
 /** Copies the saved usage of one agent to another name. */
 export const rename: Command<typeof TABLE> = reportingProblems({
   name: 'rename',
-  summary: 'give an agent another name, with what it has spent',
+  summary: 'rename an agent and carry over its usage',
   group: 'govern',
   usage: ['rename OLD NEW [--state DIR]'],
   description:
-    'Charges the agent NEW with what OLD has used of its budgets and slow limits. If\n' +
-    'OLD is an interpreter and NEW its script, flyball run then uses NEW. End the\n' +
-    'agent first: what it spends later under OLD is not copied. Policies, stops and\n' +
-    'the past rows of flyball usage keep the name OLD.',
+    'Copies the usage of budgets and slow-refilling limits from agent OLD to NEW. If\n' + 'OLD is an interpreter and NEW its script, flyball run then uses NEW. Shut down\n' + 'the agent first: later usage under OLD is not copied. Policies, stops and\n' + 'past rows in flyball usage keep the name OLD.',
   examples: [['flyball rename python review', 'for python review.py']],
   table: TABLE,
   run: async ({ settings, words, terminal }) => {
@@ -36,17 +33,17 @@ export const rename: Command<typeof TABLE> = reportingProblems({
     if (words.length !== 2 || from === to || !words.every((word) => NAME.test(word)))
       throw new Problem(
         'INVALID',
-        'give two different names of agents. For example: flyball rename python review',
+        'specify two different agent names. For example: flyball rename python review',
       );
-    checkHasState(settings.state, 'just give the agent its new name with --agent');
+    checkHasState(settings.state, 'set the new agent name with --agent instead');
     const folder = settings.state ?? userStateFolder(terminal.env);
     if (folder === undefined)
       throw new Problem(
         'INVALID',
-        'there is no state folder: set HOME or XDG_STATE_HOME, or give --state DIR',
+        'failed to locate the state folder: set HOME or XDG_STATE_HOME, or pass --state DIR',
       );
     const count = copy(folder, { from, to });
-    terminal.out(`${to} continues where ${from} is; saved counts copied in ${folder}: ${count}\n`);
+    terminal.out(`copied the usage of ${from} to ${to}; counters copied in ${folder}: ${count}\n`);
     return EXIT.ok;
   },
 });
@@ -61,8 +58,8 @@ function copy(folder: string, change: NameChange): number {
     return count;
   } catch (error) {
     if (!(error instanceof Problem))
-      throw new Problem('UNAVAILABLE', `cannot write to ${folder}: check its rights and the disk`, error);
+      throw new Problem('UNAVAILABLE', `failed to write to ${folder}: check its permissions and the disk`, error);
     if (error.code !== 'CONFLICT') throw error;
-    throw new Problem('CONFLICT', `a running flyball uses ${folder}: end it first`, error);
+    throw new Problem('CONFLICT', `${folder} is in use by a running flyball process: shut it down first`, error);
   }
 }

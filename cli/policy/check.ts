@@ -17,13 +17,13 @@ const TABLE = {
   policies: {
     flag: '--policies',
     parser: paths(),
-    doc: 'Check this path together with those of the other --policies, as run reads them. Each PATH is checked alone.',
+    doc: 'Check this path together with all other --policies paths, as run loads them. Each positional PATH is checked separately.',
   },
   json: { flag: '--json', parser: boolean(), default: 'false', doc: 'Print JSON.' },
 } as const;
 
 const HARD_CAP =
-  'For a hard cap, add strict: true to a rate, or write a budget (docs/start/concepts.md#hard-caps).\n';
+  'For a hard cap, add strict: true to a rate, or use a budget (docs/start/concepts.md#hard-caps).\n';
 
 /** Prints every problem of every file. The exit code is 1 if there is any. */
 export const check: Command<typeof TABLE> = {
@@ -33,15 +33,11 @@ export const check: Command<typeof TABLE> = {
   exitCodes: { 1: 'a file has a problem, or cannot be read' },
   usage: ['check PATH... [--json]', 'check --policies PATH --policies PATH... [--json]'],
   description:
-    'Reads policy files, or directories of them, as `run` does, and says everything that is wrong with them:\n' +
-    'file and line, path, value, and what to write instead. A valid field that this version does not enforce is rejected too,\n' +
-    'because a limit that is accepted and ignored is worse than none. For each valid rate it says the most\n' +
-    'that it allows in one window. It warns about expired overrides, and about models, agents and labels that seem\n' +
-    'misspelled. The PATH - is standard input.',
+    'Loads policy files or folders as `run` does, and reports every problem with its\n' + 'file, line, path, value and suggested fix. Valid fields that this version does not enforce are also rejected,\n' + 'so that no limit is silently ignored. For each valid rate, prints the maximum\n' + 'that it allows in one window. Warns about expired overrides, and about models, agents and labels that seem\n' + 'misspelled. Use - to read standard input.',
   examples: [
-    ['flyball check policies/', 'all files of a directory'],
+    ['flyball check policies/', 'all files in a folder'],
     ['flyball check policy.yaml && git push', 'exit code 1 when there is a problem'],
-    ['cat policy.yaml | flyball check - --json', 'from standard input, for a program'],
+    ['cat policy.yaml | flyball check - --json', 'read standard input, print JSON'],
   ],
   table: TABLE,
   run: async ({ settings, words, terminal, fail }) => {

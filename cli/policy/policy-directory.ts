@@ -113,7 +113,7 @@ async function toLoad(
 ): Promise<PolicyLoad> {
   if (files.length === 0) return { kind: 'broken', problems, warnings: leftOut };
   const load = await parse(files).catch((error: unknown): PolicyLoad => {
-    const message = `cannot be parsed: ${error instanceof Error ? error.message : 'unknown error'}`;
+    const message = `could not be parsed: ${error instanceof Error ? error.message : 'unknown error'}`;
     return { kind: 'broken', problems: [fileProblem(paths.join(', '), message)] };
   });
   const warnings = [...leftOut, ...(load.warnings ?? [])];

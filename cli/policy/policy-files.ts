@@ -50,7 +50,7 @@ export async function readFiles(paths: readonly string[], texts = new FileTexts(
     const fail = (error: unknown): undefined => void problems.push(toProblem(path, error));
     const listing = await list(path).catch(fail);
     leftOut.push(...(listing?.leftOut ?? []));
-    if (listing?.names.length === 0) problems.push(fileProblem(path, 'holds no .yaml, .yml or .json file'));
+    if (listing?.names.length === 0) problems.push(fileProblem(path, 'contains no .yaml, .yml or .json files'));
     for (const read of await texts.readAll(listing?.names ?? [])) {
       if (read.status === 'fulfilled') files.set(resolve(read.value.name), read.value);
       else fail(read.reason);
@@ -95,12 +95,12 @@ async function list(path: string): Promise<Listing> {
     else if (await isFolder(path, entry)) folders.push(`${name}/`);
     else if (NEAR_EXTENSION.test(name)) misnamed.push(name);
   }
-  if (names.length > MAX_FILES) throw new RangeError(`holds more than ${MAX_FILES} policy files`);
+  if (names.length > MAX_FILES) throw new RangeError(`contains more than ${MAX_FILES} policy files`);
   return {
     names: names.sort().map((name) => join(path, name)),
     leftOut: [
-      ...describeLeftOut(path, misnamed, 'a name must end in .yaml, .yml or .json, in small letters'),
-      ...describeLeftOut(path, folders, 'subfolders are not read; give each as a path of its own'),
+      ...describeLeftOut(path, misnamed, 'file names must end in .yaml, .yml or .json (lowercase)'),
+      ...describeLeftOut(path, folders, 'subfolders are not read; pass each one as a separate path'),
     ],
   };
 }
@@ -114,5 +114,5 @@ function describeLeftOut(directory: string, names: readonly string[], reason: st
   if (names.length === 0) return [];
   const printable = names.toSorted().map((name) => toPrintable(name, MAX_NAME_LENGTH));
   const list = abbreviateList(printable, MAX_NAMES_SHOWN);
-  return [`${directory}: ${list} ${names.length === 1 ? 'is' : 'are'} left out: ${reason}`];
+  return [`${directory}: ${list} ${names.length === 1 ? 'was' : 'were'} skipped: ${reason}`];
 }

@@ -28,8 +28,8 @@ const OF_POLICY = /flyball|rate.?limit/i;
 /** A file with more errors than this and no policy is assumed not to be YAML, for example a README or a template. */
 const MAX_ERRORS = 10;
 
-const MOVE = 'move it away from the policies';
-const BINARY: YamlFinding = { kind: 'error', line: 1, message: `is no policy: it is not text; ${MOVE}` };
+const MOVE = 'move it out of the policies path';
+const BINARY: YamlFinding = { kind: 'error', line: 1, message: `is not a policy: it is not a text file; ${MOVE}` };
 
 /**
  * Matches syntax that can change the parsed structure: a bare CR line ending, an embedded byte order mark, or a
@@ -86,12 +86,12 @@ function isLikePolicy(data: unknown): boolean {
 
 function noPolicy({ line, data }: Other, count: number): YamlFinding {
   const more = count > 1 ? ` (the first of ${count} in this file)` : '';
-  return { kind: 'error', line, message: `is no policy${more}: ${describe(data)}` };
+  return { kind: 'error', line, message: `is not a policy${more}: ${describe(data)}` };
 }
 
 function describe(data: unknown): string {
   const head = 'begin it with apiVersion: flyball.dev/v1alpha1 and kind: RateLimitPolicy';
-  if (Array.isArray(data)) return `it is a list; ${MOVE}, or put a line --- between policies`;
+  if (Array.isArray(data)) return `it is a list; ${MOVE}, or separate policies with a --- line`;
   if (!isMap(data)) return `it is plain text; ${MOVE}`;
   if (typeof data.kind !== 'string') return `it has no kind; ${MOVE}, or ${head}`;
   return `its kind is ${shortJson(data.kind)}, not RateLimitPolicy or ClusterRateLimitPolicy; ${MOVE}`;
@@ -144,7 +144,7 @@ function octalFindings({ document, scalars }: ExaminedDocument): YamlFinding[] {
   return scalars.flatMap((scalar): YamlFinding[] => {
     const { source = '', value } = scalar;
     if (typeof value !== 'number' || !/^0\d{1,20}$/.test(source) || value === Number(source)) return [];
-    const message = `${source} is octal, as for kubectl, and counts as ${value}: write ${value} or ${Number(source)}`;
+    const message = `${source} is parsed as octal, as in kubectl, and equals ${value}: write ${value} or ${Number(source)}`;
     return [{ kind: 'warning', line: lineOf(document, scalar), message }];
   });
 }
@@ -165,12 +165,12 @@ function differences(earlier: ExaminedDocument, now: ExaminedDocument | undefine
     if (typeof other.value === 'symbol' && typeof scalar.value === 'symbol') return [];
     const [was, is] = [shortJson(scalar.value), shortJson(other.value)];
     const fix = typeof scalar.value === typeof other.value ? `${was} or ${is}` : was;
-    const message = `kubectl reads ${scalar.source} as ${is}, but earlier versions of Flyball read ${was}: write ${fix}`;
-    return [outdated(lineOf(document, scalar), message, `until then it counts as ${was}`)];
+    const message = `kubectl parses ${scalar.source} as ${is}, but earlier versions of Flyball parsed it as ${was}: write ${fix}`;
+    return [outdated(lineOf(document, scalar), message, `until this is fixed, it is treated as ${was}`)];
   });
   if (found.length > 0) return found;
   const at = Math.max(0, document.text.search(OTHER_STRUCTURE));
   const message =
-    'kubectl reads the file otherwise than earlier versions of Flyball: end all lines alike, and remove %YAML and byte order marks';
-  return [outdated(document.positionAt(at).line, message, 'until then it means what it meant')];
+    'kubectl parses this file differently from earlier versions of Flyball: use consistent line endings, and remove %YAML and byte order marks';
+  return [outdated(document.positionAt(at).line, message, 'until this is fixed, the file is parsed as in earlier versions')];
 }

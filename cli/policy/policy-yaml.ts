@@ -60,7 +60,7 @@ function toLoad(read: readonly ReadFile[], age: PolicyAge): PolicyLoad {
   const problems = [
     ...read.flatMap(({ name, documents, errors }) =>
       documents.length + errors.length === 0
-        ? [fileProblem(name, 'holds no policy: write one, or remove the file')]
+        ? [fileProblem(name, 'contains no policies: add one, or remove the file')]
         : toProblems(name, errors),
     ),
     ...reports.flatMap((report) => report.problems),
@@ -159,7 +159,7 @@ function locate(problem: PolicyProblem, source: Source, sources: readonly Source
 function quoteHint(node: Node | null): string {
   if (!isScalar(node) || typeof node.value !== 'boolean' || /^(?:true|false)$/i.test(node.source ?? ''))
     return '';
-  return `; as for kubectl, ${node.source} is ${node.value}: for the text write "${node.source}"`;
+  return `; as in kubectl, ${node.source} is parsed as ${node.value}: for a string, write "${node.source}"`;
 }
 
 /** Replaces "document N of this set" in a message with the file and line of that document. */

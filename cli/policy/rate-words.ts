@@ -16,9 +16,9 @@ export function describeRate(unit: Unit, { limit, burst, windowMs, strict }: Rat
   const amount = (steps: number): string => describeAmount(unit, steps);
   const window = toDurationText(windowMs);
   const parts = (refilled: number): string =>
-    `${amount(burst)} at once, and ${amount(refilled)} as it refills`;
+    `a burst of ${amount(burst)}, plus ${amount(refilled)} as it refills`;
   const debt = METERED_UNITS.has(unit)
-    ? '; calls that cost more than they reserve go beyond that, as debt'
+    ? '; calls that cost more than they reserve can exceed this, and the excess becomes debt'
     : '';
   if (!strict) return `allows up to ${amount(burst + limit)} within ${window}: ${parts(limit)}${debt}`;
   const cap = `allows at most ${amount(limit)} in any ${window}`;

@@ -15,7 +15,7 @@ export function callRateRule(count: string): DraftRule {
   return toHardCap({
     list: 'limits',
     entry: { name: 'calls', match: { kinds: ['LLM'] }, per: ['agent'], unit: 'Requests', rates },
-    comments: ['Slows down an agent that loops. A call that does not fit is held for a moment, or denied.'],
+    comments: ['Slows down a looping agent. A call that exceeds the limit is held briefly or denied.'],
   });
 }
 

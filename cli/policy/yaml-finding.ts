@@ -107,12 +107,12 @@ function toData(nodes: Nodes): { readonly data: unknown } | { readonly errors: r
     return { data: document.parsed.toJS({ maxAliasCount: MAX_EXPANSION }) };
   } catch (error) {
     if (error instanceof MergeError) return { errors: [notYaml(lineOf(document, error.key), error.message)] };
-    const message = `its aliases stand for more than ${MAX_EXPANSION} values: write them out`;
+    const message = `its aliases expand to more than ${MAX_EXPANSION} values: inline them`;
     return { errors: [notYaml(lineOf(document, document.parsed.contents), message)] };
   }
 }
 
-const QUOTE_HINT = 'a text that begins with "*" must be quoted:';
+const QUOTE_HINT = 'a string that begins with "*" must be quoted:';
 
 function syntaxErrors({ document }: Nodes): Located[] {
   const cause = findCause(document);
@@ -128,7 +128,7 @@ function keyErrors({ document, all }: Nodes): Located[] {
   const repeated = all.filter((node) => isMap(node)).flatMap(repeatedKeys);
   const next = repeated.find(({ value }) => value === 'apiVersion');
   if (next !== undefined)
-    return [notYaml(lineOf(document, next), 'a second resource begins here: put a line --- before it')];
+    return [notYaml(lineOf(document, next), 'a second resource begins here: add a --- line before it')];
   return repeated.map((key) => notYaml(lineOf(document, key), 'Map keys must be unique'));
 }
 
@@ -141,17 +141,17 @@ function aliasErrors({ document, all }: Nodes): Located[] {
     if (!isAlias(node)) anchors.add(node.anchor);
     else if (!anchors.has(node.source)) {
       const name = node.source.slice(0, MAX_NAME);
-      errors.push(notYaml(lineOf(document, node), `*${name} names nothing; ${QUOTE_HINT} "*${name}"`));
+      errors.push(notYaml(lineOf(document, node), `*${name} refers to an undefined anchor; ${QUOTE_HINT} "*${name}"`));
     }
   }
   if (errors.length > 0 || all.filter(isAlias).length <= MAX_ALIASES) return errors;
-  const message = `it has more than ${MAX_ALIASES} aliases: write them out`;
+  const message = `it has more than ${MAX_ALIASES} aliases: inline them`;
   return [notYaml(lineOf(document, document.parsed.contents), message)];
 }
 
-const TAG_HINT = `a text that begins with "!" must be quoted, as in '!has(call.args.to)'`;
+const TAG_HINT = `a string that begins with "!" must be quoted, as in '!has(call.args.to)'`;
 const TAG_MEANWHILE =
-  'until then it is read without the "!" and what is joined to it, so a condition may mean its opposite';
+  'until this is fixed, the "!" and the characters attached to it are ignored, which may invert a condition';
 
 /** Matches the standard YAML type tags, such as `!!str`. */
 const TYPE_TAG = /^tag:yaml\.org,2002:(?:str|int|float|bool|null|map|seq)$/;
@@ -188,9 +188,9 @@ function commaFindings({ document, all }: Nodes): YamlFinding[] {
     const fix = Number.isInteger(number)
       ? `${number}${unit}`
       : `"${written.replace(',', '.').replace('$', '')}"`;
-    const message = `the comma of ${written} ends the value inside {...}: write ${fix}`;
+    const message = `the comma in ${written} ends the value inside {...}: write ${fix}`;
     const line = lineOf(document, value);
-    return [{ kind: 'outdated', line, message, meanwhile: 'until then it is two fields', misleads: true }];
+    return [{ kind: 'outdated', line, message, meanwhile: 'until this is fixed, it is parsed as two fields', misleads: true }];
   });
 }
 
@@ -204,7 +204,7 @@ function dotFindings({ document, scalars }: Nodes): YamlFinding[] {
     const [thousands, decimal] =
       typeof value === 'number' && source?.includes('.') ? readNumbers(source) : [];
     if (decimal === undefined) return [];
-    const message = `${source} counts as ${decimal}, because the dot begins decimals: for thousands write ${thousands}`;
+    const message = `${source} is parsed as ${decimal}, because the dot is a decimal point: if you meant thousands, write ${thousands}`;
     return [{ kind: 'warning', line: lineOf(document, scalar), message }];
   });
 }
@@ -216,7 +216,7 @@ function dotFindings({ document, scalars }: Nodes): YamlFinding[] {
 function mergeFindings({ document, scalars }: Nodes): YamlFinding[] {
   return scalars.flatMap((key): YamlFinding[] => {
     if (!(key instanceof MergeKey) || key.replaced.length === 0) return [];
-    const message = `as for kubectl, << replaces the fields ${shortJson(key.replaced)} above it: to keep them, write << first`;
+    const message = `as in kubectl, << overrides the preceding fields ${shortJson(key.replaced)}: to keep them, put << first`;
     return [{ kind: 'warning', line: lineOf(document, key), message }];
   });
 }
@@ -239,9 +239,9 @@ function characterFindings(nodes: Nodes): YamlFinding[] {
   }
   return [...found.values()].map(({ at, count, place, description }) => {
     const { line } = positionAt(at);
-    const message = `has ${description}${count > 1 ? ` (and ${count - 1} more from here on)` : ''}`;
+    const message = `has ${description}${count > 1 ? ` (and ${count - 1} more after it)` : ''}`;
     if (place === 'prose') return { kind: 'warning', line, message };
-    const meanwhile = 'until then it is part of the text, which may never match';
+    const meanwhile = 'until this is fixed, the character is part of the string, which may never match';
     return { kind: 'outdated', line, message, meanwhile, misleads: place === 'bare' };
   });
 }

@@ -25,17 +25,17 @@ const ADD_PRICE = 'add it with --prices (docs/reference/files.md#price-table)';
 const TABLE = {
   prices: SIDECAR_SETTINGS.prices,
   unpricedModels: SIDECAR_SETTINGS.unpricedModels,
-  pricesUrl: { ...SIDECAR_SETTINGS.pricesUrl, doc: 'Where update fetches if it is given no FILE or URL.' },
+  pricesUrl: { ...SIDECAR_SETTINGS.pricesUrl, doc: 'The source that update fetches from if no FILE or URL is specified.' },
   upstreamCa: { ...SIDECAR_SETTINGS.upstreamCa, doc: 'PEM certificates that update trusts.' },
   state: {
     ...SIDECAR_SETTINGS.state,
-    doc: "The --state of a sidecar that runs as another user. By default new prices are saved in this user's state folder, for all its sidecars.",
+    doc: "The --state folder of a sidecar that runs as another user. By default, new prices are saved in the current user's state folder and apply to all of that user's sidecars.",
   },
   json: {
     flag: '--json',
     parser: boolean(),
     default: 'false',
-    doc: 'Print JSON, with the fields of a price file; with update, every change.',
+    doc: 'Print JSON in the price file format. With update, print every change.',
   },
 } as const;
 
@@ -44,29 +44,26 @@ type Printing = Pick<Invocation<typeof TABLE>, 'settings' | 'terminal'> & { read
 /** Prints the prices that a sidecar with the same settings uses; exit code 1 for a model without a price. */
 export const prices: Command<typeof TABLE> = reportingProblems({
   name: 'prices',
-  summary: 'what models cost; update takes new prices',
+  summary: 'show or update model prices',
   group: 'policies',
-  exitCodes: { 1: 'MODEL has no price, FILE is not valid, or new prices cannot be taken' },
+  exitCodes: { 1: 'MODEL has no price, FILE is invalid, or the update failed' },
   usage: ['prices [MODEL] [--prices FILE] [--json]', 'prices update [FILE|URL] [--json]'],
   description:
-    'Prints the prices by which run and serve count dollars today: the price list with its date, or what FILE makes of it.\n' +
-    'With MODEL or PROVIDER/MODEL it prints all prices of that model, and their next change. If it has none, it names the model whose prices are used.\n' +
-    'update takes the prices that genai-prices has published, checks them, and saves them for all sidecars of this user.\n' +
-    'To return to the built-in prices, delete the file that it names.',
+    'Prints the prices that run and serve currently use to calculate costs: the dated price list, with FILE applied if specified.\n' + 'With MODEL or PROVIDER/MODEL, prints all prices for that model and their next change. If it has no price, shows which model is used instead.\n' + 'update downloads the prices published by genai-prices, validates them, and saves them for all sidecars of this user.\n' + 'To revert to the built-in prices, delete the file whose path update prints.',
   examples: [
     ['flyball prices gpt-5-mini', 'one model'],
-    ['flyball prices update', 'take the newest prices, also for running sidecars'],
-    ['flyball prices --prices prices.json', 'is this file valid, and what does it say'],
+    ['flyball prices update', 'fetch the latest prices, also for running sidecars'],
+    ['flyball prices --prices prices.json', 'validate a price file and show its prices'],
   ],
   table: TABLE,
   problemExitCode: EXIT.problems,
   run: async ({ settings, words, terminal, fail }) => {
     const isUpdate = words[0] === 'update';
     const [word, ...others] = isUpdate ? words.slice(1) : words;
-    if (others.length > 0) return fail(`one ${isUpdate ? 'FILE or URL' : 'MODEL'} at a time`, EXIT.usage);
+    if (others.length > 0) return fail(`specify at most one ${isUpdate ? 'FILE or URL' : 'MODEL'}`, EXIT.usage);
     if (isUpdate) return (await import('./update.ts')).updatePrices(word, settings, terminal);
     const book = await readPriceBook(settings, terminal.env, (file) =>
-      terminal.err(`flyball prices: ${file} cannot be used and is ignored: run flyball prices update\n`),
+      terminal.err(`flyball prices: failed to load ${file}, ignoring it: run flyball prices update\n`),
     );
     const printing = { settings, terminal, wallMs: Date.now() };
     return word === undefined ? printAll(book, printing) : printModel(word, book, printing);
@@ -87,7 +84,7 @@ function printAll(book: PriceBook, { settings, terminal, wallMs }: Printing): nu
     terminal.out(toJsonText({ date, models }));
   } else
     terminal.out(
-      `USD per million tokens today, by the prices of ${date}\n\n${listOf(sorted, outStyle(terminal))}`,
+      `Current prices in USD per million tokens, from the price list of ${date}\n\n${listOf(sorted, outStyle(terminal))}`,
     );
   return EXIT.ok;
 }
@@ -111,7 +108,7 @@ function printModel(model: string, book: PriceBook, { settings, terminal, wallMs
   const style = outStyle(terminal);
   if (price.guessedFrom !== undefined)
     terminal.out(
-      `not in the table: counts as ${price.guessedFrom}, the ${settings.unpricedModels === 'newest' ? 'newest' : 'most expensive'} model of its family. This is a guess.\n\n`,
+      `not in the price table: priced as ${price.guessedFrom}, the ${settings.unpricedModels === 'newest' ? 'newest' : 'most expensive'} model in its family. This is a guess.\n\n`,
     );
   terminal.out(lines([model, 'USD'], detailRows(price), style));
   if (next !== undefined)
@@ -217,7 +214,7 @@ function detailRows(price: Price): string[][] {
   if (price.webSearchMicros > 0) rows.push(['a web search', toUsd(price.webSearchMicros)]);
   if (price.fileSearchMicros > 0) rows.push(['a file search', toUsd(price.fileSearchMicros)]);
   if (maxInputTokens !== undefined) rows.push(['longest prompt, in tokens', String(maxInputTokens)]);
-  if (maxOutputTokens !== undefined) rows.push(['longest answer, in tokens', String(maxOutputTokens)]);
+  if (maxOutputTokens !== undefined) rows.push(['longest response, in tokens', String(maxOutputTokens)]);
   return rows;
 }
 
@@ -295,15 +292,15 @@ function explainMissingPrice(
   const quoted = JSON.stringify(word);
   const seller = sellerIn(word);
   if (unpriced !== 'deny' && seller !== undefined && reportsCost(seller))
-    return `no price is known for ${quoted}, but ${seller.name} reports the cost of each call: limits in dollars reserve an estimate, then charge that cost. For a better estimate, ${ADD_PRICE}`;
+    return `no price is known for ${quoted}, but ${seller.name} reports the cost of each call: dollar limits reserve an estimate, then charge the reported cost. For a better estimate, ${ADD_PRICE}`;
   const names = seller
     ? []
     : SELLERS.map(({ name }) => name).filter((name) => book.find(word, name)?.at(wallMs) !== undefined);
   if (names.length === 0)
-    return `no price is known for ${quoted}, and limits in dollars deny it: run flyball prices update, or ${ADD_PRICE}`;
+    return `no price is known for ${quoted}, so dollar limits deny calls to it: run flyball prices update, or ${ADD_PRICE}`;
   // List the shortest names first, to keep the line short.
   const named = names.toSorted((a, b) => a.length - b.length);
-  return `the price of ${quoted} depends on its provider: write PROVIDER/MODEL, such as ${JSON.stringify(`${named[0]}/${word}`)}. It has a price at ${abbreviateList(named, MAX_NAMED)}`;
+  return `the price of ${quoted} depends on the provider: specify PROVIDER/MODEL, such as ${JSON.stringify(`${named[0]}/${word}`)}. Prices are available for ${abbreviateList(named, MAX_NAMED)}`;
 }
 
 function reportsCost({ catalog, url, sellerAt }: SellingProvider): boolean {

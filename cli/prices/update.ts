@@ -21,9 +21,9 @@ type UpdateSettings = {
 };
 
 const HEADINGS: Readonly<Record<PriceChange['kind'], string>> = {
-  changed: 'Changed, in USD for a million tokens of input / output',
+  changed: 'Changed, in USD per million input / output tokens',
   added: 'New',
-  refused: 'Not taken, so these keep the price that they had',
+  refused: 'Rejected, so these models keep their current prices',
 };
 
 /** Maximum lines per heading. `--json` prints everything. */
@@ -39,12 +39,12 @@ export async function updatePrices(
   settings: UpdateSettings,
   terminal: Terminal,
 ): Promise<number> {
-  checkHasState(settings.state, 'leave it out');
+  checkHasState(settings.state, 'omit that setting');
   const { env } = terminal;
   const folders = priceFolders(settings.state, env);
   const [folder] = folders;
   if (folder === undefined)
-    throw new Problem('INVALID', 'there is no state folder: set HOME, or give --state DIR');
+    throw new Problem('INVALID', 'failed to locate the state folder: set HOME, or pass --state DIR');
   const from = word === undefined ? (settings.pricesUrl ?? new URL(PUBLISHED_PRICES_URL)) : toSource(word);
   const saved = await readSavedPrices(folders, () => undefined);
   const egress = { ...egressFromEnv(env), cas: readUpstreamCas(settings) };
@@ -55,8 +55,8 @@ export async function updatePrices(
     const { code, message } = toProblem(error);
     const fix =
       code === 'INVALID'
-        ? 'give a current data.json of genai-prices; prices of your own go into --prices FILE'
-        : 'check the name, or download the file elsewhere and give it as FILE';
+        ? 'use a current data.json from genai-prices; for custom prices, use --prices FILE'
+        : 'check the name, or download the file elsewhere and pass it as FILE';
     terminal.err(`flyball prices: ${message}. Nothing was changed: ${fix}\n`);
     return EXIT.problems;
   }
@@ -66,14 +66,14 @@ export async function updatePrices(
     if (isOutOfSpace(error)) throw new FullDisk(file, error);
     throw new Problem(
       'UNAVAILABLE',
-      `${file} cannot be written, so nothing was changed: give another --state DIR`,
+      `failed to write ${file}, so nothing was changed: pass a different --state DIR`,
       error,
     );
   });
   if (settings.json) terminal.out(toJsonText({ date: update.date, file, changes }));
   else
     terminal.out(
-      `${describeChanges(changes)}Saved in ${file}. Running sidecars use these prices within seconds. Delete it for the built-in prices.\n`,
+      `${describeChanges(changes)}Saved to ${file}. Running sidecars use these prices within seconds. Delete the file to revert to the built-in prices.\n`,
     );
   return EXIT.ok;
 }
@@ -81,12 +81,12 @@ export async function updatePrices(
 function toSource(word: string): URL | string {
   if (!/^https?:\/\//i.test(word)) return word;
   const parsed = PRICE_SETTINGS.pricesUrl.parser.parse(word);
-  if (parsed.kind === 'invalid') throw new Problem('INVALID', `the source of the prices ${parsed.problem}`);
+  if (parsed.kind === 'invalid') throw new Problem('INVALID', `the price source ${parsed.problem}`);
   return parsed.value;
 }
 
 function describeChanges(changes: readonly PriceChange[]): string {
-  if (changes.length === 0) return 'No price has changed.\n';
+  if (changes.length === 0) return 'No prices changed.\n';
   const sections = Object.entries(HEADINGS).map(([kind, heading]) => {
     const lines = changes
       .filter((change) => change.kind === kind)

@@ -92,6 +92,6 @@ function notStarted(file: string, error: NodeJS.ErrnoException): ChildEnd {
   return {
     kind: 'not-started',
     code: EXIT.notExecutable,
-    problem: `${file}: cannot be started (${code}): ${cause}`,
+    problem: `failed to start ${file} (${code}): ${cause}`,
   };
 }

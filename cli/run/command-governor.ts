@@ -83,7 +83,7 @@ async function startOwn(wish: GovernorOptions, agent: string): Promise<CommandGo
     proxy: settings.forwardProxy ? origin : undefined,
     providers: overriddenProviders(terminal.env, settings.upstreams),
     warnings: '',
-    heading: 'who spent what',
+    heading: 'usage summary',
     sidecar: own,
     captured: own.captured,
     policies: started.policies,
@@ -113,11 +113,11 @@ function startNotes({ settings, flagPolicy }: GovernorOptions, actualPort: numbe
   const isMoved = port !== 0 && port !== actualPort;
   return [
     ...(isUnlimited
-      ? ['no policy, so calls are only measured; --budget DOLLARS or --policies PATH sets limits']
+      ? ['no policies, so calls are only measured; set limits with --budget DOLLARS or --policies PATH']
       : []),
     ...(isMoved
       ? [
-          `the usual ports are taken, so this run has port ${actualPort}: flyball top --url http://127.0.0.1:${actualPort}`,
+          `the default ports are in use, so this run uses port ${actualPort}: flyball top --url http://127.0.0.1:${actualPort}`,
         ]
       : []),
   ];

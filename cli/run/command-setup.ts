@@ -170,11 +170,11 @@ function describeAddresses(
 ): Remarks {
   const isCaptured = ({ url }: OwnAddress): boolean => url !== undefined && mode === 'all' && reaches(url);
   const unreached = isJoined
-    ? 'which the joined sidecar may lack'
-    : 'which capture does not reach for every program';
+    ? 'for which the joined sidecar may have no upstream'
+    : 'which is not captured for every program';
   const cause =
-    mode === 'all' ? unreached : 'and only --capture all reaches every program without that variable';
-  const ofPipe = `${pipe} is a named pipe, so a base URL in it is neither seen nor captured: export that variable`;
+    mode === 'all' ? unreached : 'and only --capture all captures every program regardless of that variable';
+  const ofPipe = `${pipe} is a named pipe, so base URLs in it cannot be detected or captured: export those variables instead`;
   return {
     notes: addresses
       .filter(isCaptured)

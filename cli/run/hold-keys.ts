@@ -55,7 +55,7 @@ export function holdKeys(
     .filter(({ key }) => isSecret(key));
   const invalid = found.find(({ key }) => !isKey(key));
   if (invalid !== undefined) {
-    const problem = `${invalid.variable} must contain only the API key, as one word of ASCII, or be unset`;
+    const problem = `${invalid.variable} must be unset or contain only the API key, in ASCII without spaces`;
     return { kind: 'invalid', problem: problem + oddCharacterHint(invalid.key) };
   }
   const placeholders = new Map(found.map(({ key }) => [key, createPlaceholder()]));
@@ -67,7 +67,7 @@ export function holdKeys(
   if (url !== undefined)
     return {
       kind: 'invalid',
-      problem: `${url} contains an API key, which cannot be held there: remove it from the URL`,
+      problem: `${url} contains an API key, which --hold-keys cannot protect: remove it from the URL`,
     };
   const hidden = {
     ...withPlaceholders,
@@ -78,7 +78,7 @@ export function holdKeys(
     keys: held,
     env: hidden,
     describe: (capture) => ({
-      notes: held.length === 0 ? [] : [`the sidecar holds ${listOf(held)}; the command gets placeholders`],
+      notes: held.length === 0 ? [] : [`the sidecar stores ${listOf(held)}; the command receives only placeholders`],
       warnings: [
         ...(held.length === 0 ? ['--hold-keys found no provider API key in the environment'] : []),
         ...held.flatMap((each) => warnIfUnusable(each, { env, named, capture })),
@@ -155,7 +155,7 @@ function warnIfUnusable(
   const name = (captured ?? providers[0])?.name;
   const cause =
     captured === undefined
-      ? `, because its address is unknown: give --upstream ${name}=${name}+URL`
+      ? `, because the provider's address is unknown: pass --upstream ${name}=${name}+URL`
       : ` unless they go to $FLYBALL_URL/${name}: use that base URL, or remove --capture off`;
   return [`calls with ${variable} will be rejected${cause}`];
 }
@@ -178,7 +178,7 @@ function warnAboutOtherCredentials(env: NodeJS.ProcessEnv): string[] {
     .map(([variable]) => ({ variable }));
   return others.length === 0
     ? []
-    : [`--hold-keys does not cover ${listOf(others)}: unset what the command does not need`];
+    : [`--hold-keys does not cover ${listOf(others)}: unset any variables that the command does not need`];
 }
 
 function warnAboutFiles(

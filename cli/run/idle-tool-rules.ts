@@ -74,7 +74,7 @@ function warnAboutUntimedModels(
     const namesProvider = upstreams?.some((each) => providerOf(PROVIDERS, each) !== undefined);
     if (!(namesProvider ?? (models !== undefined || !hasToolServers))) return [];
     const more = upstreams?.includes(name) === false ? `, and add ${name} to match.upstreams` : '';
-    return `spec.limits[${at}] counts the time of model calls only at a named model server: use ${flag}${more}; see ${OWN_MACHINES_PAGE}`;
+    return `spec.limits[${at}] counts the duration of model calls only for a named model server: use ${flag}${more}; see ${OWN_MACHINES_PAGE}`;
   });
 }
 
@@ -85,7 +85,7 @@ function warnAboutOtherNames({ limits }: Policy, named: SidecarSettings['upstrea
       .filter(([name, { api }]) => api !== undefined && upstreams.includes(api) && !upstreams.includes(name))
       .map(
         ([name, { api }]) =>
-          `spec.limits[${at}] counts no calls at the upstream ${name}, which has the API of ${api}: add ${name} to match.upstreams; see ${OWN_MACHINES_PAGE}`,
+          `spec.limits[${at}] does not count calls to the upstream ${name}, which uses the ${api} API: add ${name} to match.upstreams; see ${OWN_MACHINES_PAGE}`,
       ),
   );
 }
@@ -106,10 +106,10 @@ function warnAboutRun(policy: Policy, { upstreams, grpcPort, grpcSocket }: Sidec
   const idle = findIdleFields(
     policy,
     toolServersOf(upstreams),
-    hasGrpc ? undefined : 'the agent calls limited() or starts servers by flyball mcp',
+    hasGrpc ? undefined : 'the agent calls limited() or starts servers with flyball mcp',
   );
   return [
-    ...idle.map((sentence) => `${sentence}: no --upstream names a tool server`),
+    ...idle.map((sentence) => `${sentence}: no tool server is configured with --upstream`),
     ...findUnknownUpstreams(policy, given),
   ];
 }
@@ -131,8 +131,8 @@ export function findIdleFields(
   if (given.some((name) => providerOf(standardProviders(PROVIDERS), name) === undefined)) return [];
   const fields = unless === undefined ? [] : fieldsForToolServers(policy);
   return [
-    ...fields.map((field) => `${field} applies to nothing here, unless ${unless}`),
-    ...(policy.longRunning.length > 0 ? ['spec.longRunning applies to nothing here'] : []),
+    ...fields.map((field) => `${field} has no effect unless ${unless}`),
+    ...(policy.longRunning.length > 0 ? ['spec.longRunning has no effect'] : []),
   ];
 }
 

@@ -16,7 +16,7 @@ export function loopbackUrl(): SettingParser<URL> {
     if (parsed.kind === 'invalid') return parsed;
     const { protocol, hostname, pathname, search, hash } = parsed.value;
     if (protocol !== 'http:' || ![LOOPBACK, 'localhost'].includes(hostname)) {
-      const problem = `is not on this machine; prompts and keys must stay on it: write ${hint}`;
+      const problem = `is not a local address, and prompts and keys must stay on this machine: use ${hint}`;
       return { kind: 'invalid', problem };
     }
     // Accept a FLYBALL_URL from which the agent was removed: it still has the run id.
@@ -27,7 +27,7 @@ export function loopbackUrl(): SettingParser<URL> {
     parsed.value.hostname = LOOPBACK;
     return isBare
       ? parsed
-      : { kind: 'invalid', problem: `has a path; write ${hint}, and the name as --agent` };
+      : { kind: 'invalid', problem: `must not have a path; use ${hint}, and pass the agent name with --agent` };
   };
   return { ...inner, hint, parse };
 }
@@ -41,12 +41,12 @@ export function joinUrl(): SettingParser<URL> {
     const { protocol, hostname, href, origin } = parsed.value;
     if (protocol === 'http:' && [LOOPBACK, 'localhost'].includes(hostname)) return local.parse(text);
     if (protocol === 'http:') {
-      const problem = `is not on this machine; prompts and keys leave it only over TLS: write https://HOST:PORT, or ${local.hint}`;
+      const problem = `is not a local address, and prompts and keys may leave this machine only over TLS: use https://HOST:PORT, or ${local.hint}`;
       return { kind: 'invalid', problem };
     }
     return href === `${origin}/`
       ? parsed
-      : { kind: 'invalid', problem: `has a path; write ${origin}, and the name as --agent` };
+      : { kind: 'invalid', problem: `must not have a path; use ${origin}, and pass the agent name with --agent` };
   };
-  return { ...local, hint: `${local.hint}, or https://HOST:PORT of a team server`, parse };
+  return { ...local, hint: `${local.hint}, or https://HOST:PORT for a team server`, parse };
 }

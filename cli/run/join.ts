@@ -62,28 +62,28 @@ export async function join(
   const fetched = await getView(asAgent, '/v1/about');
   if (fetched.kind === 'rejected' && fetched.status === 401) {
     return rejected(
-      `the sidecar at ${server.origin} does not serve the agent ${agent}: add it to its --agents`,
+      `the sidecar at ${server.origin} does not serve the agent ${agent}: add the agent to the sidecar's --agents`,
     );
   }
   const about = fetched.kind === 'answered' ? toAbout(fetched.body) : undefined;
   if (about === undefined) {
     const fix =
-      'start one with flyball serve --policies PATH or as a service, or write https:// for a team server';
-    return rejected(`no flyball answers at ${server.origin}; ${fix}`);
+      'start one with flyball serve --policies PATH or as a service, or use https:// for a team server';
+    return rejected(`failed to reach a sidecar at ${server.origin}: ${fix}`);
   }
   if (about.flyball !== version) {
     const fix = server === base ? 'restart it with this version' : 'install that version';
     return rejected(
-      `the sidecar at ${server.origin} is flyball ${about.flyball}, this is ${version}: ${fix}`,
+      `the sidecar at ${server.origin} runs flyball ${about.flyball}, but this is version ${version}: ${fix}`,
     );
   }
   // All builds between two releases have the same version, so also check that run ids are understood.
   if ((await getView(new URL(agentUrl(base.origin, agent, 'any')), '/v1/about')).kind === 'rejected')
     return rejected(
-      `the sidecar at ${server.origin} is an earlier build of flyball: restart it with this one`,
+      `the sidecar at ${server.origin} runs an older build of flyball: restart it with this build`,
     );
   if (needsProxy && !about.forwardProxy)
-    return rejected(`the sidecar at ${base.origin} is no forward proxy: restart it with --forward-proxy`);
+    return rejected(`the sidecar at ${base.origin} is not a forward proxy: restart it with --forward-proxy`);
   const diverted = (provider: ProviderAddress): string[] =>
     provider.baseUrlVariables.some(isJoined) && !provider.baseUrlVariables.some((variable) => env[variable])
       ? []
@@ -108,7 +108,7 @@ export async function join(
 
 function describeUnserved(name: string, url: URL | undefined): string {
   const fix = `start flyball serve with --upstream ${name}=${name}+${url?.href.replace(/\/+$/, '')}`;
-  return `flyball: warning: calls to ${name} are not governed, because the sidecar has another address: ${fix}\n`;
+  return `flyball: warning: calls to ${name} are not governed, because the sidecar uses a different address for this provider: ${fix}\n`;
 }
 
 function rejected(...problems: readonly string[]): JoinResult {
@@ -131,12 +131,11 @@ function divertedTo(
   const here = url?.href.replace(/\/+$/, '');
   if (there === here && url !== undefined && isHere(url) && !isHere(server))
     return [
-      `calls to ${name} went to ${here} on this machine and would go to ${server.host}: set ${variable} to an address that is the same for both`,
+      `calls to ${name} are configured for ${here} on this machine, but would be sent to ${server.host}: set ${variable} to an address that refers to the same server from both machines`,
     ];
   if (there === here) return [];
   return [
-    `calls to ${name} went to ${here} and would go to ${there}: set ${variable}=${there} to agree, ` +
-      `or start flyball serve with --upstream ${name}=${here}`,
+    `calls to ${name} are configured for ${here}, but the sidecar would forward them to ${there}: set ${variable}=${there} to accept this, ` + `or start flyball serve with --upstream ${name}=${here}`,
   ];
 }
 

@@ -24,7 +24,7 @@ async function joinSidecar(
   if (result.kind === 'rejected') return { kind: 'none', problems: result.problems };
   const { usage, providers, warnings, upstreams, catalog } = result.joined;
   const hosts = new Set(providers.map(({ name }) => URL.parse(upstreams[name] ?? '')?.host));
-  const route = `flyball: prompts, answers and API keys pass through ${server?.origin}, and go on to ${[...hosts].join(', ')}\n`;
+  const route = `flyball: prompts, responses and API keys pass through ${server?.origin}, which forwards calls to ${[...hosts].join(', ')}\n`;
   const run = `run-${randomBytes(8).toString('hex')}`;
   const url = agentUrl(base.origin, agent, run);
   const joined = { url: new URL(url), upstreams, catalog, isLocal: server === undefined };
@@ -48,7 +48,7 @@ async function joinSidecar(
     grpcTarget: undefined,
     providers,
     warnings: server === undefined ? warnings : route + warnings,
-    heading: `what ${agent} spent`,
+    heading: `usage summary for ${agent}`,
     policies: [],
     leave: async () => {
       await captured?.close();

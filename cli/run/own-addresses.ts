@@ -92,7 +92,7 @@ export function describeUncaptured({ provider, variable, file, url }: OwnAddress
   const isOfSdk = PROVIDERS.some(({ baseUrlVariables }) => baseUrlVariables.includes(variable));
   const fix = isOfSdk
     ? `export ${variable} with the address that the command should use`
-    : `give --upstream NAME=${provider}+URL, and set ${variable} to $FLYBALL_URL/upstream/NAME inside the run`;
+    : `pass --upstream NAME=${provider}+URL, and set ${variable} to $FLYBALL_URL/upstream/NAME inside the run`;
   const value =
     url === undefined ? 'something other than a plain http:// or https:// URL' : `${url.host}, ${cause}`;
   return `calls to ${provider} may not be governed: ${file ?? 'the environment'} sets ${variable} to ${value}; ${fix}`;

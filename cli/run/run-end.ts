@@ -40,7 +40,7 @@ type EndedRun = Pick<Coverage, 'unmatchedPolicies'> & {
 };
 
 const SIDECAR_GONE =
-  'flyball run: the sidecar does not answer any more; its own summary says who spent what\n';
+  "flyball run: the sidecar is no longer responding; see the sidecar's own summary for usage\n";
 
 /** Prints the summary, and returns the exit code. A failure of the command takes precedence over `--require-governed`. */
 export async function reportEnd(request: RunRequest, run: EndedRun): Promise<number> {

@@ -55,6 +55,6 @@ function describeSeparateServes(env: NodeJS.ProcessEnv): string[] {
     .filter(({ name, books }) => books === 'own' && name.startsWith(SERVE_NAME))
     .map(
       ({ name, origin }) =>
-        `${name} does not share its budgets with this run; start it with --shared-state, or give this run --join ${origin.origin}`,
+        `${name} does not share its budgets with this run; start it with --shared-state, or pass --join ${origin.origin} to this run`,
     );
 }

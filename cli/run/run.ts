@@ -43,7 +43,7 @@ const TABLE = {
     flag: '--join',
     env: 'FLYBALL_JOIN',
     parser: joinUrl(),
-    doc: 'Use the sidecar of this flyball serve, with its policies and settings, instead of one of its own. With https:// it is a team server: prompts and keys then pass through that machine.',
+    doc: 'Use the flyball serve sidecar at this URL, with its policies and settings, instead of starting one. An https:// URL is a team server: prompts and keys then pass through that machine.',
   },
   ...MEMBER_SETTINGS,
   capture: CAPTURE,
@@ -53,7 +53,7 @@ const TABLE = {
     env: 'FLYBALL_CLIENT_LIMITS',
     parser: boolean(),
     default: 'false',
-    doc: 'Let Claude Code show the usage of limits. It then behaves as it does behind a gateway: docs/guides/agents-and-providers.md#claude-code.',
+    doc: 'Let Claude Code display limit usage. It then behaves as it does behind a gateway: docs/guides/agents-and-providers.md#claude-code.',
   },
   holdKeys: {
     flag: '--hold-keys',
@@ -95,10 +95,10 @@ const JOIN_SETTINGS: ReadonlySet<keyof SettingsOf<typeof TABLE>> = new Set([
 /** Governs one command. */
 export const run: Command<typeof TABLE> = {
   name: 'run',
-  summary: 'govern a command: limits for its model and tool calls',
+  summary: 'run a command with limits on its model and tool calls',
   group: 'govern',
   exitCodes: {
-    0: 'COMMAND succeeded. Its other exit codes pass through too; 128+N means signal N',
+    0: 'COMMAND succeeded. Its other exit codes are passed through; 128+N means signal N',
     1: 'with --require-governed: no call was governed, or one bypassed the sidecar',
     125: 'Flyball failed, and COMMAND was not started',
     126: 'COMMAND is not executable',
@@ -111,31 +111,19 @@ export const run: Command<typeof TABLE> = {
     'run --join https://HOST --token FILE -- COMMAND [ARGUMENT...]',
   ],
   description:
-    'Starts a sidecar on this machine, points the SDKs of COMMAND at it (OPENAI_BASE_URL, ANTHROPIC_BASE_URL,\n' +
-    'GOOGLE_GEMINI_BASE_URL), runs COMMAND, says which limit holds or denies a call, and prints at the end who spent what.\n' +
-    'Calls that go to a model host by another address are captured: docs/guides/agents-and-providers.md#capture. A known\n' +
-    'agent, such as claude or codex, gets no base URL: its model calls are captured at their real addresses.\n' +
-    `These providers are governed too if the environment has their variables (docs/guides/agents-and-providers.md#providers):\n${OPTIONAL_NAMES}.\n` +
-    'COMMAND needs no change; its exit code and its signals pass through. A base URL that is already set stays the\n' +
-    'upstream. Tools that are called over HTTP are reached at $FLYBALL_URL/upstream/NAME/... once --upstream NAME=URL is\n' +
-    'given; programs that do not use HTTP call the gRPC API at $FLYBALL_GRPC once --grpc-port or --grpc-socket is given, or\n' +
-    'wrap their functions in limited(): docs/guides/your-own-code.md#limit-a-function. Policies are read again when their files change.\n' +
-    'The limits of flags and of policy files apply together. Without either it only measures.\n' +
-    'With --join no sidecar is started: the one of a flyball serve is used, so that several commands share\n' +
-    'its limits. It must forward to where the calls of COMMAND went before.\n' +
-    'The usage of daily and other shared budgets carries over to later runs: see flyball usage.',
+    "Starts a sidecar on this machine, points COMMAND's SDKs at it (OPENAI_BASE_URL, ANTHROPIC_BASE_URL,\n" + 'GOOGLE_GEMINI_BASE_URL), runs COMMAND, reports which limit holds or denies a call, and prints a usage summary on exit.\n' + 'Calls to a model host that ignore the base URLs are captured: docs/guides/agents-and-providers.md#capture. For a known\n' + 'agent, such as claude or codex, no base URL is set: its model calls are captured at their real addresses.\n' + `These providers are also governed if their environment variables are set (docs/guides/agents-and-providers.md#providers):\n${OPTIONAL_NAMES}.\n` + 'COMMAND needs no changes; its exit code and signals are passed through. A base URL that is already set is used as the\n' + 'upstream. With --upstream NAME=URL, HTTP tools are available at $FLYBALL_URL/upstream/NAME/... Programs that do not\n' + 'use HTTP can call the gRPC API at $FLYBALL_GRPC (requires --grpc-port or --grpc-socket), or\n' + 'wrap their functions in limited(): docs/guides/your-own-code.md#limit-a-function. Policies are reloaded when their files change.\n' + 'Limits from flags and from policy files both apply. Without either, calls are only measured.\n' + 'With --join, an existing flyball serve is used instead of a new sidecar, so that several commands share\n' + 'its limits. It must forward to the same upstreams that COMMAND would otherwise call.\n' + 'The usage of daily and other shared budgets carries over to later runs: see flyball usage.',
   examples: [
     ['flyball run --budget 2 -- claude', 'at most about $2 for this run'],
     [
       "flyball run --budget 5/day --deny-tools 'delete_*' -- python agent.py",
-      '$5 a day, and no tool that deletes',
+      '$5 a day, and deny delete tools',
     ],
-    ['flyball run -- python agent.py', 'what does this agent spend'],
+    ['flyball run -- python agent.py', 'measure what this agent spends'],
     [
       'flyball run --policies policies/ -- python agent.py',
-      'an agent on the SDK of OpenAI, Anthropic or Google',
+      'an agent that uses the OpenAI, Anthropic or Google SDK',
     ],
-    ['flyball run --policies p.yaml --label app=review -- npm start', 'labels choose the policies'],
+    ['flyball run --policies p.yaml --label app=review -- npm start', 'labels select the policies'],
     [
       'flyball run --policies p.yaml --upstream mail=http://127.0.0.1:9000 -- ./agent',
       'a tool server with limits',
@@ -148,7 +136,7 @@ export const run: Command<typeof TABLE> = {
       'flyball run --policies p.yaml --capture all --hold-keys --require-governed --summary github -- ./ci.sh',
       'in CI: fail if a call is not governed',
     ],
-    ['flyball run --join http://127.0.0.1:15580 -- python agent.py', 'the limits of a flyball serve'],
+    ['flyball run --join http://127.0.0.1:15580 -- python agent.py', 'share the limits of a flyball serve'],
   ],
   table: TABLE,
   commonFlags: [
@@ -172,7 +160,7 @@ export const run: Command<typeof TABLE> = {
     const pod = settings.pod ?? flags?.pod;
     if (!settings.printPolicy) return start({ ...invocation, settings: { ...settings, pod } }, flags?.file);
     if (flags === undefined)
-      return fail('--print-policy needs --budget, --calls-per-minute or --deny-tools', EXIT.usage);
+      return fail('--print-policy requires --budget, --calls-per-minute or --deny-tools', EXIT.usage);
     terminal.out(flags.file.text);
     return EXIT.ok;
   },
@@ -272,9 +260,9 @@ function usageProblem({ settings, given, rest, terminal }: RunInvocation): strin
   const problem = memberProblem(given, isTeam);
   if (problem !== undefined) return problem;
   if (isTeam && settings.forwardProxy)
-    return '--forward-proxy: a team server is no proxy for other machines; leave it out';
+    return '--forward-proxy cannot be used with a team server, which does not act as a proxy for other machines';
   if (settings.join !== undefined && settings.forwardProxy && settings.capture === 'all')
-    return `${given.get('capture')}: with --join, all cannot be combined with --forward-proxy; leave one of them out`;
+    return `${given.get('capture')}: all cannot be combined with --forward-proxy when --join is set`;
   // An empty variable is more likely a mistake in a script than a request to run without limits.
   const needsPolicies = terminal.env[TABLE.policies.env] === '';
   if (settings.join === undefined)
@@ -282,7 +270,7 @@ function usageProblem({ settings, given, rest, terminal }: RunInvocation): strin
   const foreign = [...given].filter(([name]) => !(JOIN_SETTINGS as ReadonlySet<string>).has(name));
   if (foreign.length === 0) return undefined;
   const names = foreign.map(([, origin]) => origin).join(', ');
-  return `${names}: with --join this is a setting of the joined sidecar; give it to flyball serve, and unset it here`;
+  return `${names}: cannot be combined with --join; configure this on the joined flyball serve instead`;
 }
 
 function describeStart(

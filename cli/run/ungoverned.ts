@@ -15,14 +15,14 @@ const VARIABLES = standardProviders(PROVIDERS).flatMap(({ baseUrlVariables }) =>
 );
 
 const OLLAMA_HINTS = {
-  off: 'flyball: if it calls Ollama, set OLLAMA_HOST=127.0.0.1:11434 (for LiteLLM, OLLAMA_API_BASE=http://127.0.0.1:11434)\n',
+  off: 'flyball: if the command calls Ollama, set OLLAMA_HOST=127.0.0.1:11434 (for LiteLLM, OLLAMA_API_BASE=http://127.0.0.1:11434)\n',
   on: 'flyball: if a native program calls Ollama, set OLLAMA_HOST=127.0.0.1:11434\n',
 } as const;
 
 const CAPTURE_LEADS = {
   hooks:
-    'a native program needs --capture all, and a host that is not in docs/guides/agents-and-providers.md#captured-hosts-and-certificates needs --upstream NAME=API+URL',
-  all: 'if it calls a host that is not in docs/guides/agents-and-providers.md#captured-hosts-and-certificates, name that with --upstream NAME=API+URL',
+    'native programs require --capture all, and hosts not listed in docs/guides/agents-and-providers.md#captured-hosts-and-certificates require --upstream NAME=API+URL',
+  all: 'if the command calls a host not listed in docs/guides/agents-and-providers.md#captured-hosts-and-certificates, add that host with --upstream NAME=API+URL',
 } as const;
 
 /** Variables that give an AWS SDK a region or credentials. */
@@ -43,12 +43,12 @@ export function describeUngoverned(command: EndedCommand, usage: readonly UsageR
   if (countGovernedCalls(usage) > 0) return '';
   const { words, env, upstreams, isJoined, capture } = command;
   const fix = mayCallAws(env) ? findBedrockFix(env, upstreams, isJoined) : undefined;
-  const ofBedrock = fix === undefined ? '' : `flyball: if it makes calls to Amazon Bedrock, ${fix}\n`;
+  const ofBedrock = fix === undefined ? '' : `flyball: if the command calls Amazon Bedrock, ${fix}\n`;
   // With `--capture all`, agents do not need a base URL.
   const lead = capture === 'all' ? undefined : setupHintOf(words);
   const ofOllama =
     lead === undefined && isOllamaLeftOut(command) ? OLLAMA_HINTS[capture === 'off' ? 'off' : 'on'] : '';
-  return `flyball: nothing was governed: ${lead ?? (capture === 'off' ? usualLead() : CAPTURE_LEADS[capture])}\n${ofOllama}${ofBedrock}`;
+  return `flyball: no calls were governed: ${lead ?? (capture === 'off' ? usualLead() : CAPTURE_LEADS[capture])}\n${ofOllama}${ofBedrock}`;
 }
 
 /**
@@ -69,5 +69,5 @@ function mayCallAws(env: NodeJS.ProcessEnv): boolean {
 /** Builds the default hint lazily, because loading the locale data takes 50 ms and some memory. */
 function usualLead(): string {
   const names = new Intl.ListFormat('en-GB', { type: 'disjunction' }).format(VARIABLES);
-  return `an agent must read its address from ${names}`;
+  return `the agent must read its base URL from ${names}`;
 }

@@ -99,7 +99,7 @@ export function describePlainUpstreams(named: NamedUpstreams | undefined): strin
   });
   const hints = plain.map(
     ({ name }) =>
-      `flyball: warning: the upstream ${name} is a tool server: to count its tokens, write ${name}=${name}+URL\n`,
+      `flyball: warning: the upstream ${name} is configured as a tool server: to count its tokens, use ${name}=${name}+URL\n`,
   );
   return hints.join('');
 }
@@ -112,7 +112,7 @@ function withoutAwsKeys(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
 const AWS_FIXES: Readonly<Record<AwsDoubt, string>> = {
   endpoint: '',
   credentials: '; with a role or SSO, add --aws-signing any',
-  certificates: ', and give the file in AWS_CA_BUNDLE to --upstream-ca',
+  certificates: ', and pass the AWS_CA_BUNDLE file to --upstream-ca',
 };
 
 function findProblem(provider: ProviderAddress, env: NodeJS.ProcessEnv, reach: Reach): string | undefined {
@@ -126,7 +126,7 @@ function findProblem(provider: ProviderAddress, env: NodeJS.ProcessEnv, reach: R
   const isClaudeLeft = name === 'bedrock' && env.CLAUDE_CODE_USE_BEDROCK && !env.ANTHROPIC_BEDROCK_BASE_URL;
   if (doubt === undefined)
     return isClaudeLeft
-      ? `calls of Claude Code to ${name} are not governed: set ANTHROPIC_BEDROCK_BASE_URL too`
+      ? `calls from Claude Code to ${name} are not governed: also set ANTHROPIC_BEDROCK_BASE_URL`
       : undefined;
   return `${ungoverned}: ${reach === 'joined' ? joinedFix(provider, url) : flagFix(name, url) + AWS_FIXES[doubt]}`;
 }
@@ -136,11 +136,11 @@ function isCaptured(reach: Reach): boolean {
 }
 
 function flagFix(name: string, url: string): string {
-  return `say where they go with --upstream ${name}=${name}+${url}`;
+  return `specify the endpoint with --upstream ${name}=${name}+${url}`;
 }
 
 function joinedFix({ name, baseUrlVariables }: ProviderAddress, url: string): string {
-  return `give flyball serve --upstream ${name}=${name}+${url}, and set ${baseUrlVariables.join(' or ')} in the command: see docs/guides/agents-and-providers.md#amazon-bedrock`;
+  return `start flyball serve with --upstream ${name}=${name}+${url}, and set ${baseUrlVariables.join(' or ')} in the command: see docs/guides/agents-and-providers.md#amazon-bedrock`;
 }
 
 /**
@@ -207,10 +207,10 @@ function baseUrlOf(provider: ProviderAddress, env: NodeJS.ProcessEnv): BaseUrl {
   if (listening !== undefined)
     return {
       kind: 'invalid',
-      problem: `${listening} is where a server listens; set it to the URL of that server`,
+      problem: `${listening} is a listen address; set it to the server's URL`,
     };
   if (new Set(set.map((each) => rootOf(provider, env[each] ?? ''))).size > 1) {
-    return { kind: 'invalid', problem: `${set.join(' and ')} name different addresses; unset one of them` };
+    return { kind: 'invalid', problem: `${set.join(' and ')} specify different addresses; unset one of them` };
   }
   const parsed = parseUpstreamUrl(complete(env[name] ?? '') ?? '');
   return parsed.kind === 'valid' ? parsed : { kind: 'invalid', problem: `${name} ${parsed.problem}` };

@@ -233,7 +233,7 @@ function report(
       return;
     case 'stop-changed': {
       const { stop, isLifted } = event;
-      say(isLifted ? `the stop of ${describeTarget(stop.target)} is lifted` : describeStop(stop), 'warn');
+      say(isLifted ? `lifted the stop on ${describeTarget(stop.target)}` : describeStop(stop), 'warn');
       return;
     }
     case 'approval-asked':
@@ -285,11 +285,11 @@ function takenPortOf(error: unknown): number | undefined {
 function startProblem(error: unknown, { podState, grpcPort }: SidecarSettings): string {
   const port = takenPortOf(error);
   if (port !== undefined && podState !== undefined)
-    return `port ${port} is taken by another container of the pod; give that one another port`;
+    return `port ${port} is in use by another container in the pod; change that container's port`;
   if (port !== undefined && port === grpcPort)
-    return `port ${port} is taken; choose another with --grpc-port (0 = any)`;
+    return `port ${port} is already in use; choose another with --grpc-port (0 = any)`;
   if (port !== undefined)
-    return `port ${port} is taken; choose others with --port and --health-port (0 = any)`;
+    return `port ${port} is already in use; choose other ports with --port and --health-port (0 = any)`;
   if (error instanceof Problem) return error.message;
-  return error instanceof Error ? error.message : 'could not start';
+  return error instanceof Error ? error.message : 'failed to start';
 }

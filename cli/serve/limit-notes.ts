@@ -70,7 +70,7 @@ export class LimitNotes {
     const endsWithRun = 'pod' in call.budgetKey;
     if (endsWithRun && !this.#topUps.canConfirm) return;
     const command = `flyball budget add ${causeOf(call)} AMOUNT${toKeyFlags(call.budgetKey)}${this.#topUps.flags}`;
-    const when = endsWithRun ? ' while this run lasts' : '';
+    const when = endsWithRun ? ' during this run' : '';
     this.#say(`flyball: to allow more${when}: ${toPrintable(command, MAX_COMMAND)}\n`);
   }
 
@@ -118,7 +118,7 @@ function describe({ outcome, waitMs, heldMs, reason }: LimitedCall, cause: strin
   if (outcome === 'deny') {
     if (waitMs === 0) return `was denied by ${cause} (${reason})`;
     return waitMs < MAX_RETRY_WAIT_MS
-      ? `waits ${toDuration(waitMs)} for ${cause}`
+      ? `must wait ${toDuration(waitMs)} for ${cause}`
       : `was denied by ${cause} for ${toDuration(waitMs)}`;
   }
   return outcome === 'hold' && heldMs >= MIN_HOLD_MS

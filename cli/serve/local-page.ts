@@ -13,7 +13,7 @@ function portOrOff(): SettingParser<number | 'off'> {
   const hint = `${port().hint}, or off`;
   const parse = (text: string) => {
     const parsed = text === 'off' ? ({ kind: 'valid', value: 'off' } as const) : port().parse(text);
-    return parsed.kind === 'valid' ? parsed : { ...parsed, problem: `is not a port; write ${hint}` };
+    return parsed.kind === 'valid' ? parsed : { ...parsed, problem: `is not a valid port; must be ${hint}` };
   };
   return { form: 'PORT|off', hint, secret: false, parse };
 }
@@ -22,14 +22,14 @@ export const PAGE_PORT = {
   flag: '--page-port',
   env: 'FLYBALL_PAGE_PORT',
   parser: portOrOff(),
-  doc: `Port of the page, on 127.0.0.1; 0 = any, off = no page. By default ${USUAL_PORT}, or any if that is taken. Not with --control.`,
+  doc: `Port of the web UI, on 127.0.0.1; 0 = any, off = disabled. Defaults to ${USUAL_PORT}, or any free port if that is in use. Cannot be combined with --control.`,
 } as const;
 
 export const OPEN = {
   flag: '--open',
   parser: boolean(),
   default: 'false',
-  doc: 'Serve the page while COMMAND runs, and open it with the program in BROWSER, or else with that of the system.',
+  doc: 'Serve the web UI while COMMAND runs, and open it with the program in BROWSER or the default browser.',
 } as const;
 
 /**
@@ -41,7 +41,7 @@ export function pageProblem(
   given: ReadonlyMap<string, string>,
 ): string | undefined {
   return origin !== undefined && given.has('control')
-    ? `${origin}: with --control the page is that of the control plane; give one of the two`
+    ? `${origin}: cannot be combined with --control, because the control plane serves the web UI`
     : undefined;
 }
 
@@ -61,7 +61,7 @@ export function servePage(
 export async function openPage(sidecar: Sidecar, terminal: Terminal): Promise<void> {
   const url = await servePage(sidecar);
   if (url instanceof Problem) return terminal.err(`flyball: ${url.message}\n`);
-  terminal.err(`flyball: the page is at ${url}\n`);
+  terminal.err(`flyball: the web UI is at ${url}\n`);
   openBrowser(url, terminal);
 }
 
@@ -73,7 +73,7 @@ export function openBrowser(url: string, { env, err }: Terminal): void {
   const args = words.includes('%s') ? words.map((word) => (word === '%s' ? url : word)) : [...words, url];
   spawn(program, args, { env, stdio: 'ignore', detached: true })
     .once('error', () =>
-      err(`flyball: ${program} cannot be started: open the page yourself, or set BROWSER\n`),
+      err(`flyball: failed to start ${program}: open the web UI manually, or set BROWSER\n`),
     )
     .unref();
 }

@@ -31,7 +31,7 @@ export function findOuterSidecars(
 export function describeOuter({ name, origin }: OuterSidecar, hasPolicyFiles: boolean): string {
   const twice =
     hasPolicyFiles || !name.startsWith(SERVE_NAME)
-      ? `. A budget that both have is charged twice: to use only its limits, run with --join ${origin.origin}`
+      ? `. A budget defined in both is charged twice: to use only that sidecar's limits, run with --join ${origin.origin}`
       : '';
   return `flyball: calls also pass through ${name}, so its limits apply too${twice}\n`;
 }

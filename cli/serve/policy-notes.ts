@@ -60,8 +60,8 @@ export function announcePolicies({
 function describeBroken(load: Extract<PolicyLoad, { kind: 'broken' }>, revision: number): string {
   const what =
     revision === 0
-      ? 'the policies are not valid'
-      : `the changed policies are not valid; revision ${revision} stays active`;
+      ? 'the policies are invalid'
+      : `the changed policies are invalid; revision ${revision} remains active`;
   return `flyball: ${what}:\n${describeProblems(load)}`;
 }
 
@@ -71,7 +71,7 @@ const MAX_LINES_AGAIN = 100;
 const MAX_WARNING = 1_024;
 
 const UNSAVED_BUDGETS =
-  'flyball: warning: budgets are reset at each start: give --state DIR or --shared-state to keep them across restarts\n';
+  'flyball: warning: budgets are reset at each start: use --state DIR or --shared-state to persist them across restarts\n';
 
 /** Whether any limit of the policy is a budget. */
 export function hasBudget({ limits }: Policy): boolean {
@@ -79,7 +79,7 @@ export function hasBudget({ limits }: Policy): boolean {
 }
 
 function describeUnread(problems: readonly SourceProblem[]): string {
-  const what = 'some policies cannot be read; their last good versions stay active, if there are any';
+  const what = 'failed to parse some policies; their last valid versions, if any, remain active';
   return `flyball: ${what}:\n${describeProblems({ kind: 'broken', problems })}`;
 }
 
@@ -96,7 +96,7 @@ function describeReceived(
   const lines = warnings
     .filter((warning) => own.has(warning.slice(0, warning.indexOf(': '))) && !said.has(warning))
     .map((warning) => `flyball: warning: ${toPrintable(warning, MAX_WARNING)}\n`);
-  return `${lines.join('')}flyball: revision ${revision} is active: ${own.size} of ${policies.length} policies are for this sidecar\n`;
+  return `${lines.join('')}flyball: revision ${revision} is active: ${own.size} of ${policies.length} policies apply to this sidecar\n`;
 }
 
 function describeLoaded(
@@ -111,16 +111,16 @@ function describeLoaded(
   return [
     ...warnings.slice(0, most).map((warning) => `flyball: warning: ${warning}\n`),
     warnings.length > most
-      ? `flyball: ${warnings.length - most} more warnings: flyball check lists all\n`
+      ? `flyball: ${warnings.length - most} more warnings: run flyball check to list all\n`
       : '',
     ...(isUnsaved && policies.some(hasBudget) ? [UNSAVED_BUDGETS] : []),
     ...idle
       .slice(0, most)
       .map(
         (policy) =>
-          `flyball: the policy ${policyLabel(policy)} selects nothing here: ${missing(policy, agent).join('; ')}\n`,
+          `flyball: the policy ${policyLabel(policy)} does not apply to this sidecar: ${missing(policy, agent).join('; ')}\n`,
       ),
-    idle.length > most ? `flyball: ${idle.length - most} more policies select nothing here\n` : '',
+    idle.length > most ? `flyball: ${idle.length - most} more policies do not apply to this sidecar\n` : '',
   ].join('');
 }
 
@@ -131,7 +131,7 @@ function missing(policy: Policy, { labels, namespaceLabels }: Selectable): strin
   const agent = wanted(policy.selector, labels);
   const namespace = wanted(policy.namespaceSelector, namespaceLabels);
   return [
-    ...(agent === '' ? [] : [`it is for agents with ${agent} (--label)`]),
-    ...(namespace === '' ? [] : [`it is for namespaces with ${namespace} (--namespace, --namespace-label)`]),
+    ...(agent === '' ? [] : [`it selects agents with ${agent} (--label)`]),
+    ...(namespace === '' ? [] : [`it selects namespaces with ${namespace} (--namespace, --namespace-label)`]),
   ];
 }

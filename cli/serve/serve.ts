@@ -31,18 +31,11 @@ const TABLE = {
 /** Runs a standalone sidecar that governs every agent that calls it. */
 export const serve: Command<typeof TABLE> = {
   name: 'serve',
-  summary: 'a standalone sidecar: one set of limits for many agents',
+  summary: 'run a standalone sidecar shared by many agents',
   group: 'govern',
   usage: ['serve --policies PATH [settings]', 'serve --control URL[,URL] [settings]'],
   description:
-    'Starts a sidecar on this machine, in the foreground, for every agent that calls it: each has its name in the path of\n' +
-    'its base URL, /@NAME/openai/v1, and limits that are not per agent are shared by all. `flyball run --join URL` points a\n' +
-    'command at it. SIGTERM and SIGINT end it: open calls may finish, and who spent what is printed.\n' +
-    'Labels and the namespace are those of the whole process. Without --agents, up to 256 agent names\n' +
-    'are served. Calls without a name in their path belong to the agent of --agent.\n' +
-    'With --control the policies are those of a control plane (flyball control), and so are the limits: every sidecar that\n' +
-    'connects to it shares them.\n' +
-    'With --listen it also serves other machines, over TLS and to known users alone: docs/guides/team-server.md#set-up-the-server.',
+    'Starts a sidecar in the foreground for any number of agents on this machine. Each agent puts its name in the path of\n' + 'its base URL, /@NAME/openai/v1, and limits that are not per agent are shared by all. `flyball run --join URL` points a\n' + 'command at it. SIGTERM or SIGINT shuts it down gracefully: open calls may finish, and a usage summary is printed.\n' + 'Labels and the namespace apply to the entire process. Without --agents, up to 256 agent names\n' + 'are served. Calls without a name in their path are attributed to --agent.\n' + 'With --control, policies come from a control plane (flyball control), and limits are shared by all sidecars that\n' + 'connect to it.\n' + 'With --listen, it also serves other machines over TLS, for authenticated users only: docs/guides/team-server.md#set-up-the-server.',
   examples: [
     [
       'flyball serve --policies policies/ --shared-state',
@@ -159,7 +152,7 @@ async function serveUntilStopped(
   );
   await stopped;
   await sidecar.close();
-  const ending = { heading: 'who spent what', exitCode: EXIT.ok };
+  const ending = { heading: 'usage summary', exitCode: EXIT.ok };
   terminal.err(isInPod ? 'stopped' : renderSummary(summary, sidecar.usage(), ending, errStyle(terminal)));
   return EXIT.ok;
 }
@@ -171,7 +164,7 @@ async function serveUntilStopped(
 function describeState({ sharedState, control, listen }: SettingsOf<typeof TABLE>): string {
   return sharedState || control !== undefined || listen !== undefined
     ? ''
-    : 'Its budgets and history are separate from those of flyball run and flyball usage; --shared-state shares them.\n';
+    : "This sidecar's budgets and history are separate from those of flyball run and flyball usage; use --shared-state to share them.\n";
 }
 
 function describeServing(
@@ -183,8 +176,8 @@ function describeServing(
   const urls = baseUrls(PROVIDERS, agentUrl(origin, 'NAME'));
   return [
     `flyball serve: listening on ${origin}, metrics on http://127.0.0.1:${healthPort}/metrics`,
-    ...(page === undefined ? [] : [`The page is at ${page}`]),
-    'Point an agent at it, NAME being its own:',
+    ...(page === undefined ? [] : [`The web UI is at ${page}`]),
+    "To connect an agent, replace NAME with the agent's name:",
     `  flyball run --join ${origin} --agent NAME ${isProxy ? '--forward-proxy ' : ''}-- COMMAND`,
     ...standardProviders(PROVIDERS).map(({ baseUrlVariables: [name = ''] }) => `  ${name}=${urls[name]}`),
     `  other providers: ${origin}/@NAME/PROVIDER (docs/guides/agents-and-providers.md#providers)`,

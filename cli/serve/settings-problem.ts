@@ -26,19 +26,19 @@ export function settingsProblem(
 function sourceProblem(given: ReadonlyMap<string, string>, needsPolicies: boolean): string | undefined {
   if (given.has('control')) return controlProblem(given);
   const ineffective = originsOf(given, FOR_CONTROL);
-  if (ineffective !== '') return `${ineffective}: this has no effect without --control URL; give it too`;
+  if (ineffective !== '') return `${ineffective}: requires --control URL`;
   return given.has('policies') || !needsPolicies
     ? undefined
-    : 'missing policies: give --policies PATH, a file or a directory, or --control URL';
+    : 'missing policies: pass --policies PATH (a file or a folder) or --control URL';
 }
 
 function controlProblem(given: ReadonlyMap<string, string>): string | undefined {
   const policies = given.get('policies');
   if (policies !== undefined)
-    return `${policies}: with --control the policies are those of the control plane; give one of the two`;
+    return `${policies}: cannot be combined with --control, because the control plane provides the policies`;
   return given.has('controlCert') === given.has('controlKey')
     ? undefined
-    : '--control-cert and --control-key belong together: give both';
+    : '--control-cert and --control-key must be specified together';
 }
 
 /**
@@ -49,7 +49,7 @@ function tokenProblem(given: ReadonlyMap<string, string>): string | undefined {
   const ineffective = originsOf(given, FOR_TOKENS);
   return given.has('userKeys') || ineffective === ''
     ? undefined
-    : `${ineffective}: users are verified only with --user-keys FILE; give it too`;
+    : `${ineffective}: requires --user-keys FILE, without which users are not verified`;
 }
 
 function originsOf(given: ReadonlyMap<string, string>, names: ReadonlySet<string>): string {

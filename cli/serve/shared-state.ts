@@ -31,9 +31,9 @@ export function sharedBudgetFolder(terminal: Terminal, occasion: 'run' | 'start'
 /** Why --shared-state conflicts with the other `given` settings; undefined if it does not. */
 export function sharedStateProblem(given: ReadonlyMap<string, string>): string | undefined {
   if (given.has('listen'))
-    return `${SHARED_STATE.flag} cannot be combined with ${given.get('listen')}: give a team server --state DIR`;
+    return `${SHARED_STATE.flag} cannot be combined with ${given.get('listen')}: use --state DIR for a team server`;
   const other = given.get('state') ?? given.get('control');
   return other === undefined
     ? undefined
-    : `${SHARED_STATE.flag} cannot be combined with ${other}, which also decides where budgets are saved: give one of them`;
+    : `${SHARED_STATE.flag} cannot be combined with ${other}, which also determines where budgets are saved`;
 }

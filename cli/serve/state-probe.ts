@@ -9,7 +9,7 @@ import { EXIT } from '../command/command.ts';
 /** The probe timeout, which is long enough for a network folder to be mounted on first use. */
 const ANSWER_MS = 10_000;
 
-const FIX = 'give another folder as --state DIR, or --state none';
+const FIX = 'pass a different --state DIR or --state none';
 
 /**
  * Resolves to an error message if using the folder would hang. A missing or unreadable folder is not an error here. If
@@ -21,7 +21,7 @@ export async function probeStateFolder(folder: string | undefined): Promise<stri
   const entries = await within(ANSWER_MS, reading);
   if (entries === undefined) {
     setImmediate(exitPastBlockedThread);
-    return `the state folder ${folder} has not answered for ${ANSWER_MS / 1_000} s; mend its mount, or ${FIX}`;
+    return `the state folder ${folder} did not respond within ${ANSWER_MS / 1_000} s; fix its mount, or ${FIX}`;
   }
   const pipe = entries.find((entry) => entry.isFIFO() && /\.(?:db|jsonl?)$/.test(entry.name));
   return pipe && `${join(folder, pipe.name)} is a pipe, not a file; remove it, or ${FIX}`;

@@ -10,14 +10,14 @@ export const SUMMARY = {
   flag: '--summary',
   parser: oneOf(['text', 'json', 'none']),
   default: 'text',
-  doc: 'What to print to standard error at the end: a table, one line of JSON, or nothing. With json, the log is JSON too.',
+  doc: 'What to print to standard error on exit: a table, one line of JSON, or nothing. With json, the log is JSON too.',
 } as const;
 
 /** `run` also supports the `github` format. */
 export const RUN_SUMMARY = {
   ...SUMMARY,
   parser: oneOf(['text', 'json', 'none', 'github']),
-  doc: `${SUMMARY.doc} With github, the table is also appended as Markdown to the file that GITHUB_STEP_SUMMARY names.`,
+  doc: `${SUMMARY.doc} With github, the table is also appended as Markdown to the file in GITHUB_STEP_SUMMARY.`,
 } as const;
 
 /** The format of the summary on standard error. */

@@ -21,45 +21,45 @@ const TABLE = {
   from: {
     flag: '--from',
     parser: string('LOG'),
-    doc: 'A file that --decision-log of run or serve wrote. More may follow: rotated parts, or one for each sidecar.',
+    doc: 'A decision log written by run or serve with --decision-log. May be followed by rotated files, or one file per sidecar.',
   },
   runaway: {
     flag: '--runaway',
     parser: boolean(),
     default: 'false',
-    doc: 'Invent an agent that loops for 30 days, instead of reading a log.',
+    doc: 'Simulate an agent that loops for 30 days, instead of reading a log.',
   },
   json: { flag: '--json', parser: boolean(), default: 'false', doc: 'Print JSON, with all rows.' },
   markdown: {
     flag: '--markdown',
     parser: boolean(),
     default: 'false',
-    doc: 'Print Markdown for a comment on a pull request.',
+    doc: 'Print Markdown for a pull request comment.',
   },
   clientTimeoutMs: {
     flag: '--client-timeout',
     parser: duration(),
     default: `${SDK_TIMEOUT_MS / 60_000}m`,
-    doc: 'The timeout that clients of models announce. A call is held for a quarter of it, at most 60 s. 0s: they announce none, and are held for 2 s.',
+    doc: 'The timeout that model clients declare. A call is held for a quarter of it, at most 60 s. 0s means no declared timeout: calls are held for 2 s.',
   },
   prices: SIDECAR_SETTINGS.prices,
   model: {
     flag: '--model',
     parser: string('MODEL'),
     default: 'claude-sonnet-4-5',
-    doc: 'With --runaway: the model that it calls.',
+    doc: 'With --runaway: the model to call.',
   },
   inputTokens: {
     flag: '--input-tokens',
     parser: count(1, 10_000_000),
     default: '50000',
-    doc: 'With --runaway: the input of each call, none of it cached.',
+    doc: 'With --runaway: uncached input tokens per call.',
   },
   outputTokens: {
     flag: '--output-tokens',
     parser: count(1, 1_000_000),
     default: '1000',
-    doc: 'With --runaway: the output of each call.',
+    doc: 'With --runaway: output tokens per call.',
   },
   callMs: {
     flag: '--call-time',
@@ -80,22 +80,19 @@ type Result = { readonly report: PrintedReport; readonly json: object } | { read
  */
 export const simulate: Command<typeof TABLE> = {
   name: 'simulate',
-  summary: 'what a policy would have held or denied, and what a runaway would cost',
+  summary: 'test a policy against a decision log or a runaway agent',
   group: 'policies',
-  exitCodes: { 1: 'a policy is not valid, or there is nothing to simulate' },
+  exitCodes: { 1: 'a policy is invalid, or there is nothing to simulate' },
   usage: [
     'simulate POLICY --from LOG... [--json | --markdown]',
     'simulate POLICY --runaway [--model MODEL] [--json | --markdown]',
   ],
   description:
-    'POLICY is a file or a directory of policies; those in mode Shadow count as enforced. Nothing is sent, and no budget is spent.\n' +
-    '--from decides the calls of decision logs again, at their own times: who would have been held or denied, and by which\n' +
-    'limit. A log has no prompts and no tool arguments; the rules that need them are listed as not judged.\n' +
-    '--runaway invents an agent that calls a model without end: when it is held, denied and stopped, and what it has cost.',
+    'POLICY is a policy file or folder; Shadow policies are treated as enforced. No calls are sent, and no budget is spent.\n' + '--from replays the calls in decision logs at their original times, and reports who would have been held or denied, and by which\n' + 'limit. Logs contain no prompts or tool arguments; rules that need them are listed as not evaluated.\n' + '--runaway simulates an agent that calls a model endlessly, and reports when it is held, denied and stopped, and what it costs.',
   examples: [
-    ['flyball simulate policies/ --from decisions.jsonl*', 'a log with its rotated parts'],
+    ['flyball simulate policies/ --from decisions.jsonl*', 'a log and its rotated files'],
     ['flyball simulate policy.yaml --runaway', 'what one looping agent costs'],
-    ['flyball simulate policies/ --from week.jsonl --markdown | gh pr comment -F -', 'on a pull request'],
+    ['flyball simulate policies/ --from week.jsonl --markdown | gh pr comment -F -', 'comment on a pull request'],
   ],
   table: TABLE,
   positionals: { required: 'POLICY', hint: () => 'For example: flyball simulate policy.yaml --runaway' },
@@ -135,11 +132,11 @@ export const simulate: Command<typeof TABLE> = {
 
 function usageProblem({ settings, words, given }: Invocation<typeof TABLE>): string | undefined {
   const { from, runaway, json, markdown } = settings;
-  if (runaway === (from !== undefined)) return 'give either --from LOG or --runaway';
-  if (json && markdown) return 'give either --json or --markdown';
-  if (runaway) return words.length > 1 ? 'give one POLICY: a file, or a directory of several' : undefined;
+  if (runaway === (from !== undefined)) return 'specify either --from LOG or --runaway';
+  if (json && markdown) return '--json cannot be combined with --markdown';
+  if (runaway) return words.length > 1 ? 'specify one POLICY: a file or a folder' : undefined;
   const misplaced = OF_RUNAWAY.find((name) => given.has(name));
-  return misplaced && `${TABLE[misplaced].flag} describes the agent of --runaway; a log has its own calls`;
+  return misplaced && `${TABLE[misplaced].flag} requires --runaway, and cannot be combined with --from`;
 }
 
 async function ofLogs(paths: readonly string[], options: Parameters<typeof replayLogs>[1]): Promise<Result> {
@@ -147,7 +144,7 @@ async function ofLogs(paths: readonly string[], options: Parameters<typeof repla
   if (replay !== undefined)
     return { report: toReplayReport(replay, options), json: toReplayJson(replay, options) };
   return {
-    problem: `there is no allowed call in ${paths.join(', ')}; give a file that --decision-log wrote while an agent worked`,
+    problem: `no allowed calls found in ${paths.join(', ')}; specify a file written by --decision-log while an agent was running`,
   };
 }
 
@@ -156,7 +153,7 @@ function ofRunaway(policies: readonly Policy[], settings: Settings, prices: Pric
   const price = prices.of(model);
   if (price === undefined)
     return {
-      problem: `the model ${quoted(model)} has no price; choose one of flyball prices, or give its own with --prices`,
+      problem: `the model ${quoted(model)} has no price; choose a model listed by flyball prices, or set its price with --prices`,
     };
   const runaway = { model, inputTokens, outputTokens, callMs, clientTimeoutMs };
   const callMicros = toRunawayCall(runaway, prices).use.costMicros;

@@ -9,14 +9,14 @@ import { quoted, type ReportBlock } from '../terminal/report.ts';
 /** The list of rules that could not be simulated; empty if there are none. */
 export function unjudgedBlocks(rules: readonly UnjudgedRule[]): ReportBlock[] {
   const items = rules.map(({ policy, rule, why }) => `${quoted(rule)} of ${quoted(policy)}. ${why}`);
-  return items.length === 0 ? [] : [{ kind: 'list', title: 'Not judged', items }];
+  return items.length === 0 ? [] : [{ kind: 'list', title: 'Not evaluated', items }];
 }
 
 export function shadowNotes(policies: readonly Policy[]): string[] {
   const hasShadow = policies.some((policy) =>
     [policy, ...policy.limits].some(({ mode }) => mode === 'Shadow'),
   );
-  return hasShadow ? ['What is in mode Shadow was simulated as if it were enforced.'] : [];
+  return hasShadow ? ['Policies and limits in Shadow mode were simulated as if they were enforced.'] : [];
 }
 
 /** The names of the limits of these policies that are not in `used`. */

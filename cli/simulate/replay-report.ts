@@ -22,8 +22,8 @@ export function toReplayReport(replay: Replay, options: ReplayOptions): PrintedR
   const unjudged = unjudgedRules(options.policies, 'logged');
   const leftOut = counts.neverSent + counts.outOfOrder;
   const caveats = [
-    ...(leftOut === 0 ? [] : [`${counted(leftOut, 'more call')} left out`]),
-    ...(unjudged.length === 0 ? [] : [`${counted(unjudged.length, 'rule')} not judged`]),
+    ...(leftOut === 0 ? [] : [`${counted(leftOut, 'more call')} skipped`]),
+    ...(unjudged.length === 0 ? [] : [`${counted(unjudged.length, 'rule')} not evaluated`]),
   ];
   return {
     headline: [toVerdict(total), ...caveats].join('; '),
@@ -122,14 +122,14 @@ function tablesOf({ sums: { agents, total } }: Replay): ReportBlock[] {
 /** The assumptions behind the figures. */
 function notesOf(replay: Replay, { policies, clientTimeoutMs }: ReplayOptions): string[] {
   const clients =
-    clientTimeoutMs === 0 ? 'announce no timeout' : `announce a timeout of ${toDuration(clientTimeoutMs)}`;
+    clientTimeoutMs === 0 ? 'declare no timeout' : `declare a timeout of ${toDuration(clientTimeoutMs)}`;
   return [
     ...logNotes(replay),
     ...reachNotes(replay, policies),
     ...shadowNotes(policies),
     ...ruleNotes(replay, policies.map(toJudged)),
-    `Clients of models were taken to ${clients}, which bounds how long they are held (--client-timeout).`,
-    'Calls came at their logged times. A real agent that is held or denied calls later, retries or gives up.',
+    `Model clients were assumed to ${clients}, which limits how long calls are held (--client-timeout).`,
+    'Calls were replayed at their logged times. A real agent that is held or denied would call later, retry or give up.',
   ];
 }
 
@@ -138,15 +138,15 @@ function logNotes({ counts }: Replay): string[] {
     [
       counts.neverSent,
       'call',
-      'left out: denied or given up when the log was written, so their cost is not known.',
+      'skipped: denied or abandoned in the original run, so the cost is unknown.',
     ],
     [
       counts.outOfOrder,
       'call',
-      'left out: not in the order of time. Give the log of each sidecar as a file of its own.',
+      "skipped: not in chronological order. Pass each sidecar's log as a separate file.",
     ],
-    [counts.brokenLines, 'line', 'left out: cut off or damaged.'],
-    [counts.withoutEnd, 'call', 'without an end in the log: counted as requests, without tokens or dollars.'],
+    [counts.brokenLines, 'line', 'skipped: truncated or corrupt.'],
+    [counts.withoutEnd, 'call', 'without a settlement in the log: counted as requests, without tokens or dollars.'],
     [counts.priceGuessed, 'call', `logged at a guessed price (~). For later calls, ${GUESS_FIX}.`],
   ];
   return notes.filter(([count]) => count > 0).map(([count, noun, fate]) => `${counted(count, noun)} ${fate}`);
@@ -164,16 +164,16 @@ function reachNotes({ sums: { agents }, reach }: Replay, policies: readonly Poli
   return [
     ...(reach === 'process'
       ? [
-          `No policy is of the log's namespace ${some}. They were applied to it as \`flyball run\` does; a cluster would not.`,
+          `No policy is in the log's namespace ${some}. The policies were applied anyway, as \`flyball run\` does; a cluster would not apply them.`,
         ]
       : []),
     ...judged
       .filter((policy) => !applied.includes(policy))
       .map(
         (policy) =>
-          `The policy ${quoted(policyLabel(policy))} was applied to no call: the log has only the namespaces ${some}.`,
+          `The policy ${quoted(policyLabel(policy))} did not apply to any call: the log contains only the namespaces ${some}.`,
       ),
-    ...unusedLimits(applied, used).map((name) => `The limit ${name} matches no call of the log.`),
+    ...unusedLimits(applied, used).map((name) => `The limit ${name} matches no call in the log.`),
   ];
 }
 
@@ -189,23 +189,23 @@ function ruleNotes({ counts, sums }: Replay, policies: readonly Policy[]): strin
   const notes: readonly (readonly [applies: boolean, note: string])[] = [
     [
       limits.some(({ bound }) => bound.kind === 'budget'),
-      'Budgets began unspent at the first call: what was spent before the log is not known.',
+      'Budgets were assumed to be unspent at the first call, because spending before the log is unknown.',
     ],
     [
       limits.some(({ unit, reserve }) => reserve === 'Strict' && METERED_UNITS.has(unit)),
-      'A log has no `max_tokens`: under `Strict` each call set aside the most that its model writes, so calls that overlap wait more than with a cap.',
+      "Logs do not record `max_tokens`: under `Strict`, each call reserved its model's maximum output, so overlapping calls wait longer than they would with a cap.",
     ],
     [
       seesAnswers,
-      `Tools that run inside an agent are in a log only if a policy named tools when it was written. This log has ${counted(counts.fromModels, 'such call')}.`,
+      `Tools that run inside an agent are logged only if an active policy referred to tools at the time. This log has ${counted(counts.fromModels, 'such call')}.`,
     ],
     [
       policies.some(({ customParts = [] }) => customParts.some((part) => part.startsWith('claim:'))),
-      'A claim that is a list was replayed as one value, such as `team-a,team-b`, and not for each member: a sidecar may deny more.',
+      'A list-valued claim was replayed as one value, such as `team-a,team-b`, not once per element: a sidecar may deny more calls.',
     ],
     [
       sums.total.changed > 0,
-      'Changed calls got a cheaper model, taken to use the same tokens, or an answer that a strict limit cut.',
+      'Changed calls were switched to a cheaper model (assumed to use the same number of tokens), or had their response truncated by a strict limit.',
     ],
   ];
   return notes.filter(([applies]) => applies).map(([, note]) => note);

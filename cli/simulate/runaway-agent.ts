@@ -92,7 +92,7 @@ export function toRunawayCall(
   prices: Prices,
 ): SimulatedCall {
   const price = prices.of(model);
-  if (price === undefined) throw new Error('a runaway without a price');
+  if (price === undefined) throw new Error('cannot simulate a runaway agent whose model has no price');
   const usage = { inputTokens, outputTokens, cacheReadTokens: 0, cacheWriteTokens: 0 };
   const upstream = model.startsWith('claude')
     ? 'anthropic'

@@ -33,8 +33,8 @@ const DAY_MS = 86_400_000;
 const HORIZONS = ['after an hour', 'after a day', 'after 30 days'];
 
 const LOOPS: Readonly<Record<Loop, string>> = {
-  repeats: 'If it gets the same tool result again and again, which `anomaly` sees',
-  varies: 'If each of its calls brings something new, which `anomaly` does not see',
+  repeats: 'If it receives the same tool result repeatedly, which `anomaly` detects',
+  varies: 'If each of its calls is different, which `anomaly` does not detect',
 };
 
 export function toRunawayReport(played: PlayedRunaway): PrintedReport {
@@ -43,8 +43,7 @@ export function toRunawayReport(played: PlayedRunaway): PrintedReport {
   const worst = courses.reduce((a, b) => (costOf(b) > costOf(a) ? b : a));
   const tokens = `${toCount(inputTokens)} input and ${toCount(outputTokens)} output tokens`;
   const text =
-    `The agent calls ${quoted(model)} without end, one call at a time: ${tokens}, ${toDuration(callMs)} and ${toCost(callMicros, played)} each.\n` +
-    'When it is denied, it waits for the announced time and retries.';
+    `The agent calls ${quoted(model)} endlessly, one call at a time: ${tokens}, ${toDuration(callMs)} and ${toCost(callMicros, played)} each.\n` + 'When it is denied, it waits for the indicated retry delay and retries.';
   return {
     headline: `A runaway agent ${toVerdict(worst, played)}`,
     blocks: [
@@ -87,8 +86,8 @@ function toVerdict(course: RunawayCourse, played: PlayedRunaway): string {
     const { afterMs, resumesAfterMs } = stopped;
     const when = afterMs === 0 ? 'at its first call' : `after ${toSpan(afterMs)}`;
     return resumesAfterMs === undefined
-      ? `is stopped for good ${when}, and has cost ${cost}`
-      : `is stopped ${when}, has cost ${cost}, and can go on after ${toSpan(resumesAfterMs)}`;
+      ? `is stopped permanently ${when}, having spent ${cost}`
+      : `is stopped ${when}, having spent ${cost}, and can continue after ${toSpan(resumesAfterMs)}`;
   }
   if (outlook !== undefined)
     return `costs ${cost} in 30 days, and at that rate is stopped after about ${toSpan(outlook.afterMs)} by ${toName(outlook)}`;
@@ -96,9 +95,9 @@ function toVerdict(course: RunawayCourse, played: PlayedRunaway): string {
 }
 
 function toFate({ denied, held, changed }: RunawayCourse): string {
-  if (denied !== undefined) return 'is denied at times but never stopped for good';
+  if (denied !== undefined) return 'is sometimes denied but never stopped permanently';
   if (held !== undefined) return 'is slowed but never stopped';
-  return changed === undefined ? 'is never slowed or stopped' : 'has calls made cheaper but is never stopped';
+  return changed === undefined ? 'is never slowed or stopped' : 'has the cost of its calls reduced but is never stopped';
 }
 
 function tableOf(course: RunawayCourse, played: PlayedRunaway): ReportBlock {
@@ -124,7 +123,7 @@ function tableOf(course: RunawayCourse, played: PlayedRunaway): ReportBlock {
     rows: [
       ...(course.noticed ? [row('alert is sent', course.noticed)] : []),
       row('first held', course.held),
-      ...(course.changed ? [row('cheaper model or cut answer', course.changed)] : []),
+      ...(course.changed ? [row('cheaper model or truncated', course.changed)] : []),
       row('first denied', course.denied),
       row('stopped', course.stopped),
       ...course.spent.map(({ afterMs, calls, costMicros }, at) => [
@@ -149,28 +148,28 @@ function notesOf({ policies, runaway, guessedFrom, courses }: PlayedRunaway): st
     ...(guessedFrom === undefined
       ? []
       : [
-          `The price of ${quoted(runaway.model)} is a guess (~), that of ${quoted(guessedFrom)}: ${GUESS_FIX}.`,
+          `The price of ${quoted(runaway.model)} is a guess (~), based on ${quoted(guessedFrom)}: ${GUESS_FIX}.`,
         ]),
     ...(unused.length === 0
       ? []
       : [
-          `Not counted by ${unused.slice(0, 3).join(', ')}${unused.length > 3 ? ` and ${counted(unused.length - 3, 'more limit')}` : ''}. It calls one model (--model) and no tools.`,
+          `Not counted by ${unused.slice(0, 3).join(', ')}${unused.length > 3 ? ` and ${counted(unused.length - 3, 'more limit')}` : ''}. The agent calls one model (--model) and no tools.`,
         ]),
     ...(courses[0]?.stopped?.calls === 0
       ? [
-          'Not one of its calls is allowed. A smaller call or another model may be: try --input-tokens or --model.',
+          "None of the agent's calls are allowed. A smaller call or another model might be: try --input-tokens or --model.",
         ]
       : []),
     ...(policies.some(({ customParts }) => customParts)
-      ? ['It has no labels, claims or tags: for limits and overrides, each is `unknown`.']
+      ? ['The agent has no labels, claims or tags: limits and overrides treat each as `unknown`.']
       : []),
     ...shadowNotes(policies),
     ...(isStrict
-      ? ['It sets no `max_tokens`: under `Strict` each call sets aside the most that its model writes.']
+      ? ["The agent does not set `max_tokens`: under `Strict`, each call reserves its model's maximum output."]
       : []),
-    `It begins on a Monday, 1 January, at midnight in ${quoted(timeZoneOf(policies))}, with all limits unspent. No other agent spends them.`,
-    'It keeps one session and one user. An agent that begins new ones, or pauses for a `resetAfterIdle`, gets those limits again.',
-    'Change it with --model, --input-tokens, --output-tokens and --call-time.',
+    `The simulation starts on Monday, 1 January, at midnight in ${quoted(timeZoneOf(policies))}, with all limits unspent and no other agents.`,
+    'The agent uses one session and one user. An agent that starts new ones, or pauses for `resetAfterIdle`, gets a fresh allowance under those limits.',
+    'Configure the agent with --model, --input-tokens, --output-tokens and --call-time.',
   ];
 }
 

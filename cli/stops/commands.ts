@@ -25,14 +25,14 @@ import {
 import { describeStop, describeTarget, toTargetFlags } from './stop-words.ts';
 
 const CONTROL = controlFlag(
-  'The health address of any control replica: for all of its sidecars, instead of this machine.',
+  'The health address of any control replica. Uses that control plane instead of this machine.',
 );
 
 const CLUSTER_TARGET_FLAGS = {
   ...TARGET_FLAGS,
   namespace: {
     ...TARGET_FLAGS.namespace,
-    doc: 'The namespace; by default that of the context. Alone: all of its agents.',
+    doc: "The namespace; defaults to the current context's. Used alone, targets all of its agents.",
   },
   allNamespaces: { ...NARROWING_FLAGS.allNamespaces, doc: 'In every namespace.' },
 } as const;
@@ -42,9 +42,9 @@ const LIST_FLAGS = {
     flag: '--history',
     parser: boolean(),
     default: 'false',
-    doc: 'Every stop and resume so far, instead of the active stops.',
+    doc: 'List all past stops and resumes, instead of the active stops.',
   },
-  json: { flag: '--json', parser: boolean(), default: 'false', doc: 'A line of JSON for each.' },
+  json: { flag: '--json', parser: boolean(), default: 'false', doc: 'Print one line of JSON per entry.' },
 } as const;
 
 export const stop = adminCommand({
@@ -54,28 +54,23 @@ export const stop = adminCommand({
   flyball: {
     usage: ['stop TARGET [--for DURATION | --until TIME] [--reason TEXT] [--control URL]'],
     description:
-      'Within a second open responses end, and held and new calls are denied with the reason. The stop persists across restarts until\n' +
-      'its end, or until flyball resume. TARGET is --everything, or one or more of --agent, --user, --session, --tool, --key and\n' +
-      '--namespace, which must all match. Without --control it holds for every flyball run, serve and mcp of this user on this machine.\n' +
-      'More: docs/guides/stops-and-runaways.md.',
+      'Within a second, open responses are aborted, and held and new calls are denied with the reason. The stop persists across restarts until\n' + 'it expires, or until flyball resume. TARGET is --everything, or one or more of --agent, --user, --session, --tool, --key and\n' + '--namespace, which must all match. Without --control, it applies to every flyball run, serve and mcp of this user on this machine.\n' + 'See docs/guides/stops-and-runaways.md.',
     examples: [
       ['flyball stop --agent claude --reason "it loops"', 'until it is resumed'],
-      ['flyball stop --tool send_email --for 30m', 'agents go on without this tool'],
-      ['flyball stop --everything --control http://127.0.0.1:15592', 'at every sidecar of a control plane'],
+      ['flyball stop --tool send_email --for 30m', 'agents continue without this tool'],
+      ['flyball stop --everything --control http://127.0.0.1:15592', 'on all sidecars of a control plane'],
     ],
     table: { ...TARGET_FLAGS, ...END_FLAGS, ...CONTROL },
   },
   kubectl: {
     usage: ['stop TARGET [-n NAMESPACE | -A] [--for DURATION | --until TIME] [--reason TEXT]'],
     description:
-      'Within a second after the operator receives the stop, open responses end, and held and new calls are denied with the reason.\n' +
-      'TARGET is --everything, or one or more of --agent, --user, --session, --tool, --key and -n. It needs the role admin in the\n' +
-      'namespace; -A and --everything need cluster-wide rights. More: docs/guides/stops-and-runaways.md.',
+      'Within a second after the operator receives the stop, open responses are aborted, and held and new calls are denied with the reason.\n' + 'TARGET is --everything, or one or more of --agent, --user, --session, --tool, --key and -n. Requires the admin role in the\n' + 'namespace; -A and --everything require cluster-wide permissions. See docs/guides/stops-and-runaways.md.',
     examples: [
       ['kubectl flyball stop --agent researcher -n team-a --reason "it loops"', 'until it is resumed'],
       [
         'kubectl flyball stop --tool send_email -A --for 30m',
-        'agents of every namespace go on without this tool',
+        'agents in all namespaces continue without this tool',
       ],
     ],
     table: { ...CLUSTER_TARGET_FLAGS, ...END_FLAGS },
@@ -98,7 +93,7 @@ export const stop = adminCommand({
             ? 'flyball run, serve and mcp of this user on this machine'
             : 'sidecar of the control plane';
         terminal.out(
-          `${describeStop(action)}\nThis holds for every ${reach}. To undo it: ${toResume(target, program, at)}\n`,
+          `${describeStop(action)}\nThis applies to every ${reach}. To undo it: ${toResume(target, program, at)}\n`,
         );
         return EXIT.ok;
       },
@@ -111,22 +106,19 @@ export const resume = adminCommand({
   name: 'resume',
   summary: 'lift a stop',
   group: 'intervene',
-  exitCodes: { 1: 'there is no such stop' },
+  exitCodes: { 1: 'no matching stop was found' },
   flyball: {
     usage: ['resume TARGET [--control URL]'],
     description:
-      'Lifts the stop that was made with the same TARGET, and no other: after resume --everything an agent that was stopped by its\n' +
-      'name stays stopped. The exit code is 1 if there is no such stop. A stop in a policy is lifted by editing the policy.\n' +
-      'A flyball run or serve that has the stop needs its confirmation code. It is read from standard input.',
-    examples: [['flyball resume --agent claude', 'its next call passes']],
+      'Lifts only the stop that was created with the same TARGET: after resume --everything, an agent that was stopped by\n' + 'name remains stopped. Exits with 1 if no stop matches. To lift a stop defined in a policy, edit the policy.\n' + 'If a flyball run or serve enforces the stop, its confirmation code is read from standard input.',
+    examples: [['flyball resume --agent claude', 'allow its calls again']],
     table: { ...TARGET_FLAGS, ...CONTROL },
   },
   kubectl: {
     usage: ['resume TARGET [-n NAMESPACE | -A]'],
     description:
-      'Lifts the stop that was made with the same TARGET, and no other. The exit code is 1 if there is no such stop. A stop in a\n' +
-      'policy is lifted by editing the policy. Only cluster-wide rights lift a stop that was made with them.',
-    examples: [['kubectl flyball resume --agent researcher -n team-a', 'its next call passes']],
+      'Lifts only the stop that was created with the same TARGET. Exits with 1 if no stop matches. To lift a stop defined in a\n' + 'policy, edit the policy. A stop created with cluster-wide permissions can be lifted only with cluster-wide permissions.',
+    examples: [['kubectl flyball resume --agent researcher -n team-a', 'allow its calls again']],
     table: CLUSTER_TARGET_FLAGS,
   },
   positionals: NO_TARGET_ARGUMENT,
@@ -145,13 +137,13 @@ export const resume = adminCommand({
           reason: '',
         };
         const isLifted = await applyStop(admin, action, terminal);
-        if (isLifted) terminal.out(`the stop of ${describeTarget(target)} is lifted\n`);
+        if (isLifted) terminal.out(`lifted the stop on ${describeTarget(target)}\n`);
         else
           terminal.err(
-            `there is no stop of ${describeTarget(target)} ${placeOf(at)}; one in a policy is lifted by editing the policy\n`,
+            `no stop on ${describeTarget(target)} found ${placeOf(at)}; to lift a stop defined in a policy, edit the policy\n`,
           );
         for (const other of activeAt(await admin.stops(), atMs))
-          terminal.err(`${describeStop(other)}; to lift that: ${toResume(other.target, program, at)}\n`);
+          terminal.err(`${describeStop(other)}; to lift that stop: ${toResume(other.target, program, at)}\n`);
         return isLifted ? EXIT.ok : EXIT.problems;
       },
       namespaceOfStop({ target, by }),
@@ -161,18 +153,18 @@ export const resume = adminCommand({
 
 export const stops = adminCommand({
   name: 'stops',
-  summary: 'what is stopped, and who stopped or resumed what',
+  summary: 'list active stops, or the history of stops and resumes',
   group: 'intervene',
   flyball: {
     usage: ['stops [--history] [--json] [--control URL]'],
-    description: 'Lists the stops that flyball stop has made. Stops of a policy are in its field `stops`.',
+    description: 'Lists the stops created by flyball stop. Stops defined by a policy are in its `stops` field.',
     examples: [['flyball stops --history', 'every stop and resume, newest last']],
     table: { ...LIST_FLAGS, ...CONTROL },
   },
   kubectl: {
     usage: ['stops [-n NAMESPACE | -A] [--history] [--json]'],
     description:
-      'Lists the stops that commands have made, in all namespaces that you may see. Stops of a policy are in its field `stops`.',
+      'Lists the stops created by commands, in all namespaces that you can access. Stops defined by a policy are in its `stops` field.',
     examples: [['kubectl flyball stops --history', 'every stop and resume, newest last']],
     table: { ...NARROWING_FLAGS, ...LIST_FLAGS },
   },
@@ -188,7 +180,7 @@ export const stops = adminCommand({
           ? actions.map((action) => JSON.stringify(toActionData(action)))
           : tableLines({ head, words: head.length }, actions.map(toRow), outStyle(terminal));
         if (actions.length > 0) terminal.out(`${lines.join('\n')}\n`);
-        else terminal.err(`no command has ${history ? 'made a' : 'left an active'} stop ${placeOf(at)}\n`);
+        else terminal.err(`no ${history ? 'stops' : 'active stops'} created by commands found ${placeOf(at)}\n`);
         return EXIT.ok;
       },
       namespaceOf(settings),
@@ -208,10 +200,10 @@ export async function applyStop(
 ): Promise<boolean> {
   const { outcome, unsaved } = await admin.stop(action);
   if (outcome === 'full')
-    throw new Problem('EXHAUSTED', `${MAX_STOPS} stops are active: resume some, or name many by a glob`);
+    throw new Problem('EXHAUSTED', `the maximum of ${MAX_STOPS} active stops has been reached: lift some, or use a glob to cover several targets`);
   if (unsaved)
     err(
-      'warning: etcd is full, so only this replica has the stop, and sends it to all sidecars. Until there is room, keep it running and make further stops there\n',
+      'warning: etcd is full, so the stop exists only on this replica, which sends it to all sidecars. Until etcd has free space, keep this replica running and send further stops to it\n',
     );
   return outcome === 'done';
 }
@@ -239,8 +231,8 @@ function toResume(target: StopTarget, program: string, { kind, control }: Target
 
 function placeOf({ kind }: Target): string {
   return kind === 'machine'
-    ? 'on this machine (for a control plane give --control URL)'
-    : 'at the control plane';
+    ? 'on this machine (for a control plane, use --control URL)'
+    : 'in the control plane';
 }
 
 function toRow({ atMs, by, kind, target, untilMs, reason, recoveredAtMs }: StopAction): string[] {

@@ -24,14 +24,14 @@ export function machineStops(terminal: Terminal): StopAdmin {
   if (folder === undefined)
     throw new Problem(
       'INVALID',
-      'there is no state folder: set HOME or XDG_STATE_HOME, or give --control URL',
+      'failed to locate the state folder: set HOME or XDG_STATE_HOME, or pass --control URL',
     );
   const file = new StopFile(folder);
   const fail = (error: NodeJS.ErrnoException): never => {
     if (isOutOfSpace(error)) throw new FullDisk(file.path, error);
     throw new Problem(
       'UNAVAILABLE',
-      `cannot use ${file.path} (${error.code}): check its rights and the disk`,
+      `failed to access ${file.path} (${error.code}): check its permissions and the disk`,
       error,
     );
   };
@@ -39,7 +39,7 @@ export function machineStops(terminal: Terminal): StopAdmin {
   const append = async (action: StopAction): Promise<void> => {
     if ((await file.append(action).catch(fail)) === 'disk') return;
     terminal.err(
-      `warning: the disk of ${file.path} is full, so this ${action.kind} is only in memory, and ends with the machine's next start. Make room: the next stop or resume then saves it\n`,
+      `warning: the disk that contains ${file.path} is full, so this ${action.kind} is stored only in memory and will be lost on reboot. Free some disk space; the next stop or resume will then save it\n`,
     );
   };
   const stops = async (): Promise<StopAction[]> => replay(await history());
@@ -49,7 +49,7 @@ export function machineStops(terminal: Terminal): StopAdmin {
     const isLifted = holders.length > 0 ? answers.length > 0 : hasEffect(await stops(), action);
     if (isLifted) await append(action);
     if (problems.length > 0)
-      throw new Problem('UNAVAILABLE', `the stop stays where it was not confirmed: ${problems.join('; ')}`);
+      throw new Problem('UNAVAILABLE', `the stop remains active in processes where the resume was not confirmed: ${problems.join('; ')}`);
     return isLifted;
   };
   return {
@@ -59,7 +59,7 @@ export function machineStops(terminal: Terminal): StopAdmin {
       if (action.kind === 'resume') return { outcome: (await resume(action)) ? 'done' : 'unchanged' };
       await append(action);
       for (const { name } of await findHolders(action, terminal))
-        terminal.err(`${name} keeps the later end that it has, until flyball resume\n`);
+        terminal.err(`${name} already has this stop with a later expiry, which still applies unless you run flyball resume\n`);
       return { outcome: 'done' };
     },
   };

@@ -18,11 +18,11 @@ export const TARGET_FLAGS = {
   agent: {
     flag: '--agent',
     parser: string('GLOB'),
-    doc: 'The agent, by its name: that of `flyball run -- ./coder.py` is coder.',
+    doc: 'The agent name. For `flyball run -- ./coder.py`, the name is coder.',
   },
   user: { flag: '--user', parser: string('GLOB'), doc: 'The user, verified or client-supplied.' },
   session: { flag: '--session', parser: string('GLOB'), doc: 'The session, as `flyball explain` shows it.' },
-  tool: { flag: '--tool', parser: string('GLOB'), doc: 'Only calls of this tool, wherever it runs.' },
+  tool: { flag: '--tool', parser: string('GLOB'), doc: 'Only calls to this tool, wherever it runs.' },
   key: {
     flag: '--key',
     parser: pairs('PART=GLOB', 'label:team=research'),
@@ -31,7 +31,7 @@ export const TARGET_FLAGS = {
   runaway: {
     flag: '--runaway',
     parser: string('ID'),
-    doc: 'A conversation or the subagents that ran away, by the id that Flyball has named.',
+    doc: 'A runaway conversation or group of subagents, by the id that Flyball reported.',
   },
   namespace: { flag: '--namespace', short: '-n', parser: string('GLOB'), doc: 'The namespace.' },
   everything: {
@@ -46,13 +46,13 @@ export const END_FLAGS = {
   for: {
     flag: '--for',
     parser: duration(1_000, YEAR_MS),
-    doc: 'The stop ends by itself after this time, such as 30m.',
+    doc: 'Lift the stop automatically after this duration, such as 30m.',
   },
-  until: { flag: '--until', parser: string('TIME'), doc: 'Or at this time, such as 2027-01-31T18:00:00Z.' },
+  until: { flag: '--until', parser: string('TIME'), doc: 'Lift the stop at this time, such as 2027-01-31T18:00:00Z.' },
   reason: {
     flag: '--reason',
     parser: string('TEXT'),
-    doc: `Sent to the agent, and kept in the history; at most ${MAX_REASON_LENGTH} characters.`,
+    doc: `Sent to the agent and recorded in the history; at most ${MAX_REASON_LENGTH} characters.`,
   },
 } as const;
 
@@ -62,8 +62,8 @@ export const NO_TARGET_ARGUMENT: Positionals<typeof TARGET_FLAGS> = {
   includesRest: true,
   hint: (word, { settings }) =>
     settings.agent === undefined && !settings.everything
-      ? `For an agent write --agent ${word}`
-      : 'Put a value with spaces or * in quotes',
+      ? `To target an agent, use --agent ${word}`
+      : 'Quote values that contain spaces or *',
 };
 
 /**
@@ -74,11 +74,11 @@ export const NO_TARGET_ARGUMENT: Positionals<typeof TARGET_FLAGS> = {
 export function readTarget(flags: SettingsOf<typeof TARGET_FLAGS>): StopTarget {
   const named = TARGET_PARTS.filter((part) => flags[part] !== undefined);
   if (flags.everything && named.length > 0)
-    throw new Problem('INVALID', `--everything does not go with --${named[0]}: give one of them`);
+    throw new Problem('INVALID', `--everything cannot be combined with --${named[0]}`);
   if (!flags.everything && named.length === 0)
     throw new Problem(
       'INVALID',
-      'missing target: give --agent, --user, --session, --tool, --key or --namespace, or --everything',
+      'missing target: specify --agent, --user, --session, --tool, --key, --namespace or --everything',
     );
   const texts = named.map((part) => [
     part,
@@ -94,7 +94,7 @@ function readKey(globs: Iterable<readonly [string, string]> = []): string {
   if (parseKeyGlobs(key) === undefined || key.length > MAX_ID_LENGTH)
     throw new Problem(
       'INVALID',
-      `--key "${given}" is not valid: write label:NAME=GLOB, claim:NAME=GLOB or, in lower case, tag:NAME=GLOB, with ? for a comma in GLOB and at most ${MAX_ID_LENGTH} characters in all`,
+      `invalid --key "${given}": must be label:NAME=GLOB, claim:NAME=GLOB or tag:NAME=GLOB (lowercase for tags), and at most ${MAX_ID_LENGTH} characters; use ? to match a comma in GLOB`,
     );
   return key;
 }
@@ -110,28 +110,28 @@ export function checkTyping(flags: SettingsOf<typeof TARGET_FLAGS>): void {
     const glob = flags[part] ?? '';
     const oddity = findOddity(glob);
     if (oddity !== undefined)
-      throw new Problem('INVALID', `--${part} has ${oddity.what}: write "${toBareText(glob)}"`);
+      throw new Problem('INVALID', `--${part} contains ${oddity.what}: use "${toBareText(glob)}"`);
   }
 }
 
 /** Rejects a glob that cannot match what the user meant. A repeated flag arrives joined with a comma. */
 function readGlob(part: string, glob = ''): string {
   if (glob.length > MAX_ID_LENGTH)
-    throw new Problem('INVALID', `--${part} has more than ${MAX_ID_LENGTH} characters`);
+    throw new Problem('INVALID', `--${part} must be at most ${MAX_ID_LENGTH} characters`);
   if (glob.includes(','))
     throw new Problem(
       'INVALID',
-      `--${part} "${glob}" is a list: give one name or glob at a time, and ? for a comma in a name`,
+      `invalid --${part} "${glob}": must be a single name or glob, not a list; use ? to match a comma in a name`,
     );
   if (part === 'runaway' && !RUNAWAY_ID.test(glob))
     throw new Problem(
       'INVALID',
-      `--runaway "${glob}" is not an id: give the 8 characters that flyball stops shows`,
+      `invalid --runaway "${glob}": must be the 8-character id that flyball stops shows`,
     );
   if (part === 'agent' && !NAME.test(glob.replaceAll(/[*?]/g, 'a')))
     throw new Problem(
       'INVALID',
-      `--agent "${glob}" can match no agent: names have ${name().hint}. flyball top shows them`,
+      `--agent "${glob}" cannot match any agent: names consist of ${name().hint}. Run flyball top to list agents`,
     );
   return glob;
 }
@@ -149,17 +149,17 @@ export function readEnd(
   if (reason.length > MAX_REASON_LENGTH)
     throw new Problem(
       'INVALID',
-      `--reason has ${reason.length} characters: shorten it to ${MAX_REASON_LENGTH}`,
+      `--reason must be at most ${MAX_REASON_LENGTH} characters, got ${reason.length}`,
     );
   if (until === undefined) return { untilMs: wallMs + (flags.for ?? Number.POSITIVE_INFINITY), reason };
   if (flags.for !== undefined)
-    throw new Problem('INVALID', '--for does not go with --until: give one of them');
+    throw new Problem('INVALID', '--for cannot be combined with --until');
   const untilMs = parseTimestamp(until);
   if (untilMs === undefined)
     throw new Problem(
       'INVALID',
-      `--until "${until}" is not a time with a time zone: write 2027-01-31T18:00:00Z, or use --for`,
+      `invalid --until "${until}": must be a time with a time zone, such as 2027-01-31T18:00:00Z; or use --for`,
     );
-  if (untilMs <= wallMs) throw new Problem('INVALID', `--until "${until}" is in the past: give a later time`);
+  if (untilMs <= wallMs) throw new Problem('INVALID', `invalid --until "${until}": must be in the future`);
   return { untilMs, reason };
 }

@@ -52,7 +52,7 @@ export const SUGGEST_SETTINGS = {
     flag: '--markdown',
     parser: boolean(),
     default: 'false',
-    doc: 'Print the policy and its predicted denials as Markdown, for a comment on a pull request.',
+    doc: 'Print the policy and its predicted denials as Markdown, for a pull request comment.',
   },
   json: {
     flag: '--json',
@@ -65,28 +65,24 @@ export const SUGGEST_SETTINGS = {
 /** Prints one policy for each namespace of the log. */
 export const suggest: Command<typeof SUGGEST_SETTINGS> = reportingProblems({
   name: 'suggest',
-  summary: 'limits to start with, from a decision log',
+  summary: 'suggest initial limits from a decision log',
   group: 'policies',
-  exitCodes: { 1: 'the logs have no allowed call' },
+  exitCodes: { 1: 'the logs contain no allowed calls' },
   usage: ['suggest FILE... [--headroom FACTOR] [--units UNIT,...] [--json | --markdown]'],
   description:
-    'Reads decision logs (--decision-log of run and serve; parts of one log, or several, in any order) and prints a\n' +
-    'policy that would have denied about one window in a hundred: for each agent, and each user, tool and model of an agent\n' +
-    'where there are several, the 99th percentile of what was used in a minute, an hour and a day, times --headroom. Begin\n' +
-    'with a policy of mode Shadow, which denies nothing; a log of enforced limits shows no more than they let through.\n' +
-    'Comments at the end say what the policy would have held and denied of the log, as flyball simulate finds it.',
+    'Reads decision logs (--decision-log of run and serve; rotated files or several logs, in any order) and prints a\n' + 'policy that would have denied calls in about 1 % of windows. For each agent, and for each of its users, tools and models\n' + 'if there are several, the limit is the 99th percentile of usage per minute, hour and day, times --headroom. Record the log\n' + 'under a Shadow policy, which denies nothing; with enforced limits, a log shows only the usage that they allowed.\n' + 'Comments at the end show which logged calls the policy would have held and denied, according to flyball simulate.',
   examples: [
     [
       'flyball suggest decisions.jsonl > policies/suggested.yaml',
-      'then read it, and flyball check policies/',
+      'then review it, and run flyball check policies/',
     ],
-    ['flyball suggest decisions.jsonl* --headroom 2', 'rotated parts, more room'],
+    ['flyball suggest decisions.jsonl* --headroom 2', 'rotated files, more headroom'],
   ],
   table: SUGGEST_SETTINGS,
-  positionals: { required: 'FILE', hint: () => 'Give a file that run or serve wrote with --decision-log' },
+  positionals: { required: 'FILE', hint: () => 'Specify a file that run or serve wrote with --decision-log' },
   problemExitCode: EXIT.failed,
   run: async ({ settings, words, terminal }) => {
-    const empty = `there is no allowed call in ${words.join(', ')}; give a file that --decision-log wrote while an agent worked`;
+    const empty = `no allowed calls found in ${words.join(', ')}; specify a file written by --decision-log while an agent was running`;
     return suggestFrom({ paths: words, command: 'flyball suggest', empty }, settings, terminal);
   },
 });
@@ -107,8 +103,8 @@ const MAX_YAML = 30_000;
  */
 type Prediction = { readonly report: PrintedReport; readonly json: object | null };
 
-const READ_ONCE = unpredicted('The log could not be read a second time. Give it as a file, not as a pipe.');
-const NOT_VALID = unpredicted('The log has amounts that no policy can have. `flyball check` names them.');
+const READ_ONCE = unpredicted('Failed to read the log a second time. Pass it as a file, not as a pipe.');
+const NOT_VALID = unpredicted('The log contains amounts that are not valid in a policy. Run `flyball check` to list them.');
 
 /**
  * Prints the suggestion, and resolves to the exit code.
@@ -121,7 +117,7 @@ export async function suggestFrom(
   terminal: Terminal,
 ): Promise<number> {
   if (settings.json && settings.markdown) {
-    terminal.err(`${command}: give either --json or --markdown\n`);
+    terminal.err(`${command}: --json cannot be combined with --markdown\n`);
     return EXIT.usage;
   }
   let damaged = 0;
@@ -172,7 +168,7 @@ function thinWarnings(seen: readonly UseDistribution[]): string[] {
   if (thin.length === 0) return [];
   const least = Math.min(...thin.map(({ windows }) => windows));
   return [
-    `${thin.length} of ${seen.length} numbers rest on fewer than 100 windows, one on ${least}: they are the largest use seen; log for longer`,
+    `${thin.length} of ${seen.length} values are based on fewer than 100 windows (as few as ${least}), so they reflect the highest observed usage; record a longer log`,
   ];
 }
 
@@ -180,20 +176,20 @@ function meterWarnings(
   { unreadable, unpriced, guessed }: ProfileCounts,
   leftOut: ReadonlySet<Unit>,
 ): string[] {
-  const fate = (unit: Unit): string => (leftOut.has(unit) ? 'left out' : 'suggested all the same');
+  const fate = (unit: Unit): string => (leftOut.has(unit) ? 'omitted' : 'suggested anyway');
   const warnings: string[] = [];
   if (unreadable > 0) {
     warnings.push(
-      `limits in tokens and dollars are ${fate('TotalTokens')}: they deny calls to paid routes that cannot be read, of which there were ${unreadable}`,
+      `token and dollar limits are ${fate('TotalTokens')}: they deny calls to paid routes that Flyball cannot parse, and the log has ${unreadable} such calls`,
     );
   }
   if (unpriced > 0) {
     warnings.push(
-      `limits in dollars are ${fate('USD')}: they deny models without a price, to which there were ${unpriced} calls; give prices with --prices`,
+      `dollar limits are ${fate('USD')}: they deny calls to models without a price, and the log has ${unpriced} such calls; set prices with --prices`,
     );
   }
   if (guessed > 0)
-    warnings.push(`the dollars of ${guessed} calls rest on a guessed price; for later calls, ${GUESS_FIX}`);
+    warnings.push(`the cost of ${guessed} calls is based on a guessed price; for later calls, ${GUESS_FIX}`);
   return warnings;
 }
 
@@ -201,10 +197,10 @@ function lossWarnings({ unsettled, keysLeftOut }: ProfileCounts): string[] {
   return [
     ...(unsettled === 0
       ? []
-      : [`the log does not record what ${unsettled} calls used; they count as requests only`]),
+      : [`the log does not record the usage of ${unsettled} calls; they count as requests only`]),
     ...(keysLeftOut === 0
       ? []
-      : [`windows had more than 10000 keys; ${keysLeftOut} times a call was left out of one`]),
+      : [`some windows had more than 10000 keys; calls were omitted from a window ${keysLeftOut} times`]),
   ];
 }
 
@@ -216,13 +212,13 @@ const LEAST_SECONDS = 1e9;
 
 function timeWarnings({ firstMs, lastMs }: ObservedLog): string[] {
   const isInSeconds = firstMs >= LEAST_SECONDS && lastMs < 10 * LEAST_SECONDS;
-  return isInSeconds ? ['the times of the log are in 1970: ts must be in milliseconds, not in seconds'] : [];
+  return isInSeconds ? ['the timestamps in the log are in 1970: ts must be in milliseconds, not seconds'] : [];
 }
 
 function damageWarnings(lines: number): string[] {
   return lines === 0
     ? []
-    : [`${lines} lines are left out: they are cut off, or a field is missing or has another type`];
+    : [`skipped ${lines} lines that are truncated, or have a missing field or a field of the wrong type`];
 }
 
 /** Warnings about the log as a whole. */
@@ -232,10 +228,10 @@ function logWarnings({ denied, profiles, tenantsLeftOut }: ObservedLog): string[
   return [
     ...(denied === 0
       ? []
-      : [`${denied} calls (${share} %) were denied; the numbers are no larger than what was let through`]),
+      : [`${denied} calls (${share} %) were denied; the suggested limits reflect only the calls that were allowed`]),
     ...(tenantsLeftOut === 0
       ? []
-      : [`there are more than 16 namespaces; ${tenantsLeftOut} calls were left out`]),
+      : [`the log has more than 16 namespaces; ${tenantsLeftOut} calls were skipped`]),
   ];
 }
 
@@ -250,7 +246,7 @@ function factor(): SettingParser<number> {
       const value = /^\d{1,2}(?:\.\d{1,3})?$/.test(text) ? Number(text) : 0;
       return value >= 1 && value <= 10
         ? { kind: 'valid', value }
-        : { kind: 'invalid', problem: `is not a factor; write ${hint}` };
+        : { kind: 'invalid', problem: `is not a valid factor; must be ${hint}` };
     },
   };
 }
@@ -268,7 +264,7 @@ function units(): SettingParser<readonly Unit[]> {
       const wrong = words.find((word) => !LOGGED_UNITS.some((unit) => unit === word));
       return wrong === undefined
         ? { kind: 'valid', value: known }
-        : { kind: 'invalid', problem: `holds "${wrong}"; write ${hint}` };
+        : { kind: 'invalid', problem: `contains the unsupported unit "${wrong}"; must be ${hint}` };
     },
   };
 }
@@ -333,7 +329,7 @@ function suggestionMarkdown(
   const doubts = warnings.length === 0 ? [] : [{ kind: 'list', title: 'Warnings', items: warnings } as const];
   const report = toMarkdown({ headline: `Suggested limits. ${headline}`, blocks: [...blocks, ...doubts] });
   if (yaml.length > MAX_YAML)
-    return `${report}\nThe policies are too long for a comment: \`flyball suggest\` prints them.\n`;
+    return `${report}\nThe policies are too long for a comment: run \`flyball suggest\` to print them.\n`;
   // Agent names appear only in YAML comments, where they cannot end the code fence.
   return `${report}\n\`\`\`yaml\n${yaml}\`\`\`\n`;
 }

@@ -34,8 +34,8 @@ export function suggestionYaml(tenant: string, limits: readonly SuggestedLimit[]
     : '';
   return [
     `# ${origin}`,
-    '# A number is the 99th percentile of what one key used in a window, over the windows in which it was active, of the',
-    '# agent that used most, with headroom and rounded up. A burst comes from windows of 10 s and from the largest call.',
+    "# Each value is the 99th percentile of one key's usage per window, over the windows in which it was active, for the",
+    '# busiest agent, with headroom and rounded up. Bursts are derived from 10 s windows and from the largest call.',
     'apiVersion: flyball.dev/v1alpha1',
     'kind: RateLimitPolicy',
     `metadata: {name: suggested${namespace}}`,
@@ -57,7 +57,7 @@ function limitLines({ name, kind, kinds, unit, bound }: SuggestedLimit): string[
   // Use `Learned`, because the log records actual usage. `Strict` reserves output caps, which the log does not record.
   if (unit === 'USD') lines.push('    reserve: Learned');
   if (bound.kind === 'max')
-    return [...lines, `    # at once: ${seenText(unit, bound.seen)}`, `    max: ${bound.max}`];
+    return [...lines, `    # concurrent: ${seenText(unit, bound.seen)}`, `    max: ${bound.max}`];
   return [...lines, '    rates:', ...bound.rates.flatMap((rate) => rateLines(unit, rate))];
 }
 

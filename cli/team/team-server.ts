@@ -81,7 +81,7 @@ export async function prepareTeamServer(
       const fix = 'choose an address of this machine and a free port above 1023';
       throw new Problem(
         'INVALID',
-        `--listen: cannot listen on ${writeHostPort(address)} (${error.code}): ${fix}`,
+        `--listen: failed to listen on ${writeHostPort(address)} (${error.code}): ${fix}`,
       );
     });
     const lines = await describe({ ...address, port }, settings, sidecar);
@@ -101,9 +101,9 @@ async function describe({ host, port }: HostPort, settings: Settings, sidecar: S
   const upstreams = about.kind === 'answered' ? (about.body as AboutView).upstreams : {};
   const credential = settings.userKeys === undefined ? '--cert FILE --key FILE' : '--token FILE';
   return [
-    'The prompts, answers and API keys of the team pass through this machine, and go on to:',
+    "The team's prompts, responses and API keys pass through this machine, which forwards calls to:",
     ...Object.entries(upstreams).map(([name, upstream]) => `  ${name}: ${upstream}`),
-    `Other machines are served at ${url} (docs/guides/team-server.md#join):`,
+    `Other machines can connect at ${url} (docs/guides/team-server.md#join):`,
     `  flyball run --join ${url} ${credential} -- COMMAND`,
     '',
   ].join('\n');

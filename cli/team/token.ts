@@ -12,7 +12,7 @@ const TABLE = {
   key: {
     flag: '--key',
     parser: string('FILE'),
-    doc: 'The private key in PEM: Ed25519, ECDSA or RSA. Its public key is the --user-keys of the server.',
+    doc: "The private key in PEM format: Ed25519, ECDSA or RSA. Pass its public key to the server's --user-keys.",
   },
   days: { flag: '--days', parser: count(1, 3_650), default: '90', doc: 'How long the token is valid.' },
 } as const;
@@ -32,14 +32,13 @@ export const token: Command<typeof TABLE> = {
   group: 'govern',
   usage: ['token USER --key FILE [--days N]'],
   description:
-    'Prints a JSON Web Token that names USER, for flyball run --join https://HOST --token FILE. Its id goes to standard\n' +
-    'error: a line with it in the --revoked file of the server revokes this token. See docs/guides/team-server.md#give-tokens.',
+    'Prints a JSON Web Token for USER, for use with flyball run --join https://HOST --token FILE. The token id is printed to standard\n' + "error: to revoke the token, add the id as a line in the server's --revoked file. See docs/guides/team-server.md#give-tokens.",
   examples: [['flyball token alice --key signing.key > alice.token', 'valid for 90 days']],
   table: TABLE,
   run: async ({ settings: { key, days }, words, terminal, fail }) => {
     const [user = ''] = words;
     if (words.length !== 1 || !CLEAN_ID.test(user) || key === undefined)
-      return fail('give one USER and --key FILE, as in: flyball token alice --key signing.key', EXIT.usage);
+      return fail('specify one USER and --key FILE. For example: flyball token alice --key signing.key', EXIT.usage);
     const claims = { sub: user, jti: randomUUID(), exp: Math.floor(Date.now() / 1_000) + days * 86_400 };
     try {
       const [signingKey, alg] = await readKey(key);
@@ -50,7 +49,7 @@ export const token: Command<typeof TABLE> = {
     }
     const until = new Date(claims.exp * 1_000).toISOString().slice(0, 10);
     terminal.err(
-      `flyball token: the token of ${user} has the id ${claims.jti} and is valid until ${until}\n`,
+      `flyball token: the token for ${user} has the id ${claims.jti} and is valid until ${until}\n`,
     );
     return EXIT.ok;
   },
@@ -58,7 +57,7 @@ export const token: Command<typeof TABLE> = {
 
 async function readKey(file: string): Promise<[KeyObject, algorithm: string]> {
   const text = await readTextFile(file).catch((error: NodeJS.ErrnoException) => {
-    throw new Problem('INVALID', `${file} cannot be read (${error.code}): give the private key`, error);
+    throw new Problem('INVALID', `failed to read ${file} (${error.code}): specify the private key file`, error);
   });
   const key = toPrivateKey(text, file);
   const { namedCurve, modulusLength = 2_048 } = key.asymmetricKeyDetails ?? {};
@@ -66,6 +65,6 @@ async function readKey(file: string): Promise<[KeyObject, algorithm: string]> {
   if (algorithm !== undefined && modulusLength >= 2_048) return [key, algorithm];
   throw new Problem(
     'INVALID',
-    `${file} cannot sign tokens: make a key with openssl genpkey -algorithm ed25519`,
+    `${file} is not a valid signing key: generate one with openssl genpkey -algorithm ed25519`,
   );
 }

@@ -4,18 +4,18 @@ import type { BudgetNote } from '../../core/budget-notes/budget-note.ts';
 import { limitLabel } from '../../core/denial/denial.ts';
 
 const WHY_NOT: Readonly<Record<string, string>> = {
-  shadow: 'the budget is in mode Shadow',
+  shadow: 'the budget is in Shadow mode',
   'no-history': 'the request has no earlier response that a note could follow',
   'too-long': 'the last turn of the conversation has too many messages',
   'not-accepted': 'the provider does not accept a note at this point of the conversation',
-  'no-room': 'no room was left for another response; lower tellModelAtPercent',
+  'no-room': 'the remaining budget was too small for another response; lower tellModelAtPercent',
 };
 
 /** Returns the rest of a sentence whose subject is the caller. */
 export function describeBudgetNote({ outcome, policy, limit, isSigned }: BudgetNote): string {
   const nearEnd = `that the budget ${limitLabel(policy, limit)} is nearly spent`;
-  if (outcome === 'resumed') return 'was told that the earlier note about its budget no longer applies';
-  if (outcome !== 'told') return `was not told ${nearEnd}: ${WHY_NOT[outcome] ?? outcome}`;
+  if (outcome === 'resumed') return 'was notified that the earlier note about its budget no longer applies';
+  if (outcome !== 'told') return `was not notified ${nearEnd}: ${WHY_NOT[outcome] ?? outcome}`;
   const signed = ' (resume this conversation only through Flyball: its signed reasoning depends on the note)';
-  return `was told ${nearEnd}, and to finish or save its work${isSigned ? signed : ''}`;
+  return `was notified ${nearEnd}, and instructed to finish or save its work${isSigned ? signed : ''}`;
 }

@@ -13,7 +13,7 @@ const MAX_KEPT = 100;
 const REUSE_MS = 200;
 
 /** A desktop notification (OSC 9) and the bell. Terminals without OSC 9 ignore it. Neither changes the screen. */
-const RING = '\x1b]9;flyball: a call waits for you. In another terminal: flyball approvals\x07\x07';
+const RING = '\x1b]9;flyball: a call is waiting for your approval. In another terminal, run: flyball approvals\x07\x07';
 
 /** Writes messages immediately, or buffers them while the command draws. */
 export class DrawnTerminal {
@@ -51,7 +51,7 @@ export class DrawnTerminal {
   /** Flushes the buffered messages. Call it when the command has ended. */
   end(): void {
     for (const text of this.#kept) this.#write(text);
-    if (this.#dropped > 0) this.#write(`flyball: ${this.#dropped} more messages are left out\n`);
+    if (this.#dropped > 0) this.#write(`flyball: ${this.#dropped} more messages were dropped\n`);
     this.#kept = [];
     this.#dropped = 0;
   }

@@ -10,6 +10,6 @@ export function describeModelChange(change: ModelChange): string {
   const why =
     spentPercent >= fromSpentPercent
       ? `${spentPercent} % of ${budget} is spent (cheaperModels, from ${fromSpentPercent} %)`
-      : `${budget} has no room for a more expensive model (cheaperModels)`;
-  return `${isShadow ? 'without Shadow would get' : 'gets'} ${to} in place of ${from}: ${why}`;
+      : `${budget} has too little remaining for a more expensive model (cheaperModels)`;
+  return `${isShadow ? 'would, outside Shadow mode, use' : 'uses'} ${to} instead of ${from}: ${why}`;
 }

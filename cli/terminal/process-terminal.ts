@@ -27,7 +27,7 @@ export function createProcessTerminal(packageRoot?: URL): Terminal {
     if (isOutBroken) return;
     isOutBroken = true;
     if (process.stdout.isTTY || READER_LEFT.has(code)) return;
-    err(`flyball: cannot write its output: ${message}\n`);
+    err(`flyball: failed to write output: ${message}\n`);
     process.once('exit', () => {
       process.exitCode ||= EXIT.failed;
     });

@@ -40,7 +40,7 @@ const LAST_WORDS = ['last reason', 'flyball explain'];
 /** Maximum number of models listed in a footnote. */
 const MAX_NAMED = 3;
 
-const TOTAL_NOTE = 'The total of calls leaves out tools "asked by model"; the other totals include them.';
+const TOTAL_NOTE = 'The call total excludes tools marked "requested by model"; the other totals include them.';
 
 function markEstimate({ estimatedCalls }: UsageSum, amount: string): string {
   return estimatedCalls ? `~${amount}` : amount;
@@ -125,7 +125,7 @@ export function toUsageTable(rows: readonly UsageRow[]): {
   const lastWords = hasDenial ? LAST_WORDS : [];
   const numbersOf = (row: UsageSum): string[] => numbers.map(({ textOf }) => textOf(row));
   const cells = rows.map((row) => [
-    ...[row.agent, row.upstream, row.fromModel ? `${row.subject} (asked by model)` : row.subject],
+    ...[row.agent, row.upstream, row.fromModel ? `${row.subject} (requested by model)` : row.subject],
     ...numbersOf(row),
     ...(hasDenial ? [row.lastRefusal?.reason ?? '', row.lastRefusal?.id ?? ''] : []),
   ]);

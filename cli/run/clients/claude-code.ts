@@ -14,7 +14,7 @@ export const claudeCode: ClientSetup = ({ terminal, clientLimits }) => ({
     for (const [cloud, [selector, url]] of Object.entries(CLAUDE_CODE.clouds ?? {})) {
       if (capture === 'hooks' && env[selector] && env[url] === terminal.env[url])
         terminal.err(
-          `flyball: warning: calls of Claude Code to ${cloud} are not governed: give --capture all\n`,
+          `flyball: warning: calls from Claude Code to ${cloud} are not governed: use --capture all\n`,
         );
     }
     return { words, env: clientLimits ? clientLimitsEnvironment(env) : env };
@@ -25,7 +25,7 @@ export const claudeCode: ClientSetup = ({ terminal, clientLimits }) => ({
 export function clientLimitsProblem(env: NodeJS.ProcessEnv): string | undefined {
   return env.ANTHROPIC_API_KEY || env.ANTHROPIC_AUTH_TOKEN
     ? undefined
-    : '--client-limits: Claude Code shows limits only with a key: set ANTHROPIC_API_KEY';
+    : '--client-limits: Claude Code shows limits only with an API key: set ANTHROPIC_API_KEY';
 }
 
 /** The environment in which Claude Code treats the sidecar as a gateway. */

@@ -30,7 +30,7 @@ export function toFlagPolicy({
   | { readonly kind: 'invalid'; readonly problem: string } {
   const tools = deniedToolRules(denyTools ?? '');
   if (denyTools !== undefined && tools.length === 0)
-    return { kind: 'invalid', problem: `${LIMIT_FLAGS.denyTools.flag}: name a tool, such as send_email` };
+    return { kind: 'invalid', problem: `${LIMIT_FLAGS.denyTools.flag}: specify a tool name, such as send_email` };
   const groups = [
     { flag: LIMIT_FLAGS.budget.flag, rules: budgetRules(budget) },
     {
@@ -55,7 +55,7 @@ function budgetRules({ run, day }: NonNullable<LimitFlags['budget']>): DraftRule
     rules.push({
       list: 'limits',
       entry: { name: 'run-budget', per: ['pod'], unit: 'USD', budget: { limit: run, period: 'Total' } },
-      comments: ['Outside Kubernetes, each flyball run is a pod of its own.'],
+      comments: ['Outside Kubernetes, each flyball run counts as a separate pod.'],
     });
   if (day !== undefined) {
     const budget = { limit: day, period: 'Day', timeZone: localTimeZone() } as const;

@@ -6,7 +6,7 @@ import { boolean, count, type SettingParser, string } from '../../../lib/runtime
 /** Per-run and daily dollar amounts, in policy syntax. */
 type Budgets = { readonly run?: string; readonly day?: string };
 
-const BUDGET_HINT = 'dollars for this run, such as 2.50, or dollars a day, such as 5/day';
+const BUDGET_HINT = 'dollars for this run, such as 2.50, or dollars per day, such as 5/day';
 
 const BUDGETS: SettingParser<Budgets> = {
   form: 'DOLLARS[/day]',
@@ -18,11 +18,11 @@ const BUDGETS: SettingParser<Budgets> = {
     const value: { run?: string; day?: string } = {};
     for (const each of text.split('\n')) {
       const [, dollars = '', perDay] = /^\$?(\d+(?:\.\d+)?)(\/day)?$/i.exec(each) ?? [];
-      if (dollars === '') return { kind: 'invalid', problem: `is not a budget; write ${BUDGET_HINT}` };
+      if (dollars === '') return { kind: 'invalid', problem: `is not a valid budget; must be ${BUDGET_HINT}` };
       if (parseAmount('USD', dollars).kind === 'invalid')
-        return { kind: 'invalid', problem: 'is too large, or has more than six decimals' };
+        return { kind: 'invalid', problem: 'is too large, or has more than six decimal places' };
       const period = perDay === undefined ? 'run' : 'day';
-      if (period in value) return { kind: 'invalid', problem: `has two budgets for the ${period}; give one` };
+      if (period in value) return { kind: 'invalid', problem: `has two budgets for the ${period}; specify only one` };
       value[period] = dollars;
     }
     return { kind: 'valid', value };
@@ -36,16 +36,16 @@ export const LIMIT_FLAGS = {
   budget: {
     flag: '--budget',
     parser: BUDGETS,
-    doc: 'What this run may spend, or with /day what this agent may spend each day. A day counts all runs of the agent that have a daily --budget. Repeat the flag to set both. The last calls can exceed a budget, because their cost is known only afterwards.',
+    doc: "Budget in dollars for this run or, with /day, this agent's daily budget. A daily budget is shared by all runs of the agent that have a daily --budget. Repeat the flag to set both. The last calls can exceed a budget, because their cost is known only afterwards.",
   },
   callsPerMinute: {
     flag: '--calls-per-minute',
     parser: count(0, 1_000_000),
-    doc: 'The most model calls that the agent may make in any minute of this run.',
+    doc: 'Maximum number of model calls in any minute of this run.',
   },
   denyTools: {
     flag: '--deny-tools',
-    parser: { ...string('GLOB,...'), hint: 'tool names with commas, such as send_email,delete_*' },
+    parser: { ...string('GLOB,...'), hint: 'comma-separated tool names, such as send_email,delete_*' },
     doc: 'Tools that the agent may not call.',
   },
 } as const;
@@ -54,7 +54,7 @@ export const PRINT_POLICY = {
   flag: '--print-policy',
   parser: boolean(),
   default: 'false',
-  doc: 'Print the policy that --budget, --calls-per-minute and --deny-tools stand for, as YAML, and exit. COMMAND is not run.',
+  doc: 'Print the policy generated from --budget, --calls-per-minute and --deny-tools as YAML, and exit. COMMAND is not run.',
 } as const;
 
 /** The limit flags among the `given` settings, as the user spelled them. */

@@ -35,7 +35,7 @@ export function renderJobSummary({ usage, remarks }: EndedJob): string {
 }
 
 function toHeadline(usage: EndedJob['usage']): string {
-  if (usage === undefined) return 'Flyball: the usage is unknown';
+  if (usage === undefined) return 'Flyball: usage is unknown';
   const total = sumUsage(usage);
   return `Flyball: ${total.estimatedCalls || total.guessedMicros ? 'about ' : ''}${toDollars(total.spendMicros)} in ${counted(total.admitted, 'call')}, ${toCount(total.refused)} denied`;
 }
