@@ -9,7 +9,8 @@ import { createProcessTerminal } from './terminal/process-terminal.ts';
 const FLYBALL: Omit<Program, 'commands'> = {
   name: 'flyball',
   purpose:
-    'Flyball runs beside an agent and allows, holds or denies every model and tool call, according to your policies.\n' + 'To operate it in a cluster, use `kubectl flyball`.',
+    'Flyball runs beside an agent and allows, holds or denies every model and tool call, according to your policies.\n' +
+    'To operate it in a cluster, use `kubectl flyball`.',
   start: 'flyball run --budget 2 -- python agent.py',
 };
 

@@ -108,7 +108,8 @@ export class PolicyFlow {
       log.error('the newest policies are not enforced by this replica', { revision, problem });
       return;
     }
-    if (problem !== '') log.error('failed to parse a policy: this replica enforces the remaining policies', { problem });
+    if (problem !== '')
+      log.error('failed to parse a policy: this replica enforces the remaining policies', { problem });
     for (const warning of load.warnings)
       if (!this.#warnings.has(warning)) log.warn('a stored policy needs to be updated', { problem: warning });
     this.#warnings = new Set(load.warnings);

@@ -45,8 +45,8 @@ const TYPES: Readonly<Record<string, { readonly words: string; readonly schema: 
     words: '0 to 1',
     schema: { type: ['number', 'string'], minimum: 0, maximum: 1, pattern: '^(0(\\.[0-9]+)?|1(\\.0+)?)$' },
   },
-  texts: { words: 'list of texts', schema: list(TEXT) },
-  strings: { words: 'texts by name', schema: mapOf(TEXT) },
+  texts: { words: 'list of strings', schema: list(TEXT) },
+  strings: { words: 'map of strings', schema: mapOf(TEXT) },
   ports: { words: 'list of ports', schema: list({ ...INTEGER, minimum: 1, maximum: 65_535 }) },
   references: { words: 'list of names', schema: list(fields({ name: TEXT }, ['name'])) },
   resources: {
@@ -162,7 +162,7 @@ const PAGE = `# The Helm chart of Flyball
 
 \`\`\`sh
 helm install flyball oci://REGISTRY/charts/flyball --namespace flyball --create-namespace --wait
-helm test flyball --namespace flyball     # can a sidecar do what it must?
+helm test flyball --namespace flyball     # checks that a sidecar works
 \`\`\`
 
 How to use and operate it: [docs/kubernetes/install.md](../../docs/kubernetes/install.md). Names of release and namespace are free. \`values-ha.yaml\` is

@@ -10,7 +10,7 @@ import { describeAnswer, describeApproval } from './approval-lines.ts';
 import { machineApprovals } from './machine-approvals.ts';
 
 const CONTROL = controlFlag(
-  "The health address of any control replica. Uses that control plane instead of this machine.",
+  'The health address of any control replica. Uses that control plane instead of this machine.',
 );
 
 const LIST_FLAGS = {
@@ -32,13 +32,16 @@ const AMOUNT_FLAG = {
 } as const;
 
 const LISTS =
-  'Lists pending approval requests with their tool arguments, and decided requests whose verdict can\n' + 'still be changed. See docs/guides/tools-and-approvals.md#require-approval.';
+  'Lists pending approval requests with their tool arguments, and decided requests whose verdict can\n' +
+  'still be changed. See docs/guides/tools-and-approvals.md#require-approval.';
 
 const APPROVES =
-  'Allows a tool call once, with the arguments that were shown, or tops up a budget for its current period.\n' + 'Overrides an earlier denial. Exits with 1 if the request has expired or its approval was already used.';
+  'Allows a tool call once, with the arguments that were shown, or tops up a budget for its current period.\n' +
+  'Overrides an earlier denial. Exits with 1 if the request has expired or its approval was already used.';
 
 const DENIES =
-  'Denies the call and any retries until the request expires. Overrides an earlier unused approval.\n' + 'Exits with 1 if the request has expired or its approval was already used.';
+  'Denies the call and any retries until the request expires. Overrides an earlier unused approval.\n' +
+  'Exits with 1 if the request has expired or its approval was already used.';
 
 const CODE = '\nflyball run and serve require their confirmation code, which is read from standard input.';
 
@@ -96,9 +99,7 @@ export const approve = adminCommand({
   kubectl: {
     usage: ['approve ID [-n NAMESPACE | -A] [--amount N]'],
     description: APPROVES,
-    examples: [
-      ['kubectl flyball approve 3f9a1c2e07', "requires the admin role in the request's namespace"],
-    ],
+    examples: [['kubectl flyball approve 3f9a1c2e07', "requires the admin role in the request's namespace"]],
     table: { ...NARROWING_FLAGS, ...AMOUNT_FLAG },
   },
   positionals: ONE_ID,

@@ -46,7 +46,10 @@ const CUSTOM_VALUES: SettingParser<readonly (readonly string[])[]> = {
     const value = text.split('\n').map((pair) => pair.split(/=(.*)/s, 2));
     return value.every(([part = '', given]) => isCustomPart(part) && given)
       ? { kind: 'valid', value }
-      : { kind: 'invalid', problem: 'must be a label, claim or tag with a value, such as label:team=research' };
+      : {
+          kind: 'invalid',
+          problem: 'must be a label, claim or tag with a value, such as label:team=research',
+        };
   },
 };
 
@@ -87,7 +90,9 @@ export function toUsage(place: string): string[] {
 }
 
 export const BUDGET_DESCRIPTION =
-  'Changes a budget for one key until the period ends, without editing the policy. add adds AMOUNT, in the unit of the limit;\n' + 'reset restores the full limit; undo reverts the unspent part of an add or a reset. LIMIT is a limit name,\n' + 'POLICY/LIMIT or NAMESPACE/POLICY/LIMIT. KEY is as many of --agent, --user, --session, --key and so on as identify one key. See docs/guides/limits-and-budgets.md#one-time-top-up.';
+  'Changes a budget for one key until the period ends, without editing the policy. add adds AMOUNT, in the unit of the limit;\n' +
+  'reset restores the full limit; undo reverts the unspent part of an add or a reset. LIMIT is a limit name,\n' +
+  'POLICY/LIMIT or NAMESPACE/POLICY/LIMIT. KEY is as many of --agent, --user, --session, --key and so on as identify one key. See docs/guides/limits-and-budgets.md#one-time-top-up.';
 
 /** The parsed arguments. `value` is the amount for `add`, and the id for `undo`. */
 export type BudgetArguments = {
@@ -176,7 +181,10 @@ async function listHistory({ admin, terminal, toCommand }: BudgetActor, { json }
     : [
         ...tableLines(shape, records.map(toHistoryRow), outStyle(terminal)),
         // Print the commands below the table, so that they are not wrapped.
-        ...Array.from(commands, ([id, command]) => `To refund ${id}, if no call actually spent it: ${command}`),
+        ...Array.from(
+          commands,
+          ([id, command]) => `To refund ${id}, if no call actually spent it: ${command}`,
+        ),
       ];
   if (records.length === 0) terminal.err('no budget changes found\n');
   else terminal.out(`${lines.join('\n')}\n`);

@@ -24,7 +24,8 @@ const FAILURES: Readonly<Record<BudgetFailure, string>> = {
   'too-large': 'the amount is too large to represent exactly: specify a smaller amount',
   expired: 'the budget period has already ended',
   'at-hub': 'this budget spans all clusters: run the command against the hub',
-  'no-such-act': 'no change with this id found for this key in the current period: see the budget history command',
+  'no-such-act':
+    'no change with this id found for this key in the current period: see the budget history command',
   spent: 'the entire amount is already spent, reserved by open calls, or reverted',
   pending: 'the change is not saved yet, but may still be applied',
 };
@@ -40,7 +41,9 @@ export function describeDone({ bucket, kind, id }: BudgetAction, done: BudgetDon
   const [units, spent, limit, extra, left] = [done.units, done.spent, done.limit, done.extra, done.left].map(
     (steps) => amountOf(bucket, steps),
   );
-  const what = { add: `was increased by ${units}`, reset: 'was reset', undo: `was reduced by ${units}` }[kind];
+  const what = { add: `was increased by ${units}`, reset: 'was reset', undo: `was reduced by ${units}` }[
+    kind
+  ];
   const first =
     done.outcome === 'repeated'
       ? `${id} was already applied; nothing was changed`

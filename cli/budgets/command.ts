@@ -71,7 +71,8 @@ export const budget = adminCommand({
     const places = Object.entries({ control: at.control?.origin, state, pid }).flatMap(([flag, value]) =>
       value === undefined ? [] : [` --${flag} ${quoted(value)}`],
     );
-    if (places.length > 1) throw new Problem('INVALID', '--control, --state and --pid are mutually exclusive');
+    if (places.length > 1)
+      throw new Problem('INVALID', '--control, --state and --pid are mutually exclusive');
     checkHasState(state, 'omit that setting, or select the running process with --pid PID');
     const [namespace, by] = await Promise.all([
       allNamespaces ? undefined : (given ?? at.namespace()),

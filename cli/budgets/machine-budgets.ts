@@ -60,10 +60,7 @@ export function machineBudgets(terminal: Terminal, { state, pid }: MachineFilter
       return { ...found, rules: [...found.rules, ...(saved?.rules ?? [])] };
     }
     if (pid !== undefined)
-      throw new Problem(
-        'INVALID',
-        `no flyball run or serve with pid ${pid} has this budget: omit --pid`,
-      );
+      throw new Problem('INVALID', `no flyball run or serve with pid ${pid} has this budget: omit --pid`);
     const found = inFolder(state ?? home, search, terminal);
     return { ...found, rules: [...found.rules, ...running.flatMap(({ rules }) => rules)] };
   };
@@ -174,7 +171,10 @@ async function actAt(
 
 function inFolder(folder: string | undefined, search: BudgetSearch, terminal: Terminal): BudgetMatches {
   if (folder === undefined)
-    throw new Problem('INVALID', 'failed to locate the state folder: set HOME or XDG_STATE_HOME, or pass --state DIR');
+    throw new Problem(
+      'INVALID',
+      'failed to locate the state folder: set HOME or XDG_STATE_HOME, or pass --state DIR',
+    );
   const saved = listUse(folder).filter((record) => isRunning(record, Date.now()));
   // Editing a limit's unit or period leaves records behind under its old id.
   const ids = saved.toSorted((a, b) => a.wallMs - b.wallMs).map(({ ruleId }) => ruleId);

@@ -42,8 +42,7 @@ export type CommandCapture = {
 };
 
 const NOTES = {
-  hooks:
-    'Node and Python calls to model hosts and named upstreams are captured (disable with --capture off)',
+  hooks: 'Node and Python calls to model hosts and named upstreams are captured (disable with --capture off)',
   all: 'calls to model hosts and named upstreams are captured; other HTTPS traffic is tunneled',
 } as const;
 
@@ -112,9 +111,13 @@ function describePlan(
   const cause = mode === 'all' ? WHY_UNHOOKED[runtime] : undefined;
   return [
     ...(agent && keepsBaseUrls
-      ? [`${agent.commands[0]} is a known agent, so its base URLs are left unchanged (disable with --base-urls override)`]
+      ? [
+          `${agent.commands[0]} is a known agent, so its base URLs are left unchanged (disable with --base-urls override)`,
+        ]
       : []),
-    ...(cause === undefined ? [] : [`${cause}, so the hooks may not load, and only its HTTPS traffic is captured`]),
+    ...(cause === undefined
+      ? []
+      : [`${cause}, so the hooks may not load, and only its HTTPS traffic is captured`]),
   ];
 }
 

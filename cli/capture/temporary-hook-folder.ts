@@ -88,6 +88,7 @@ function findOwnTemporaryFolder(): string {
   const own = join(usual, `flyball-hooks-${uid}`);
   if (mkdirSync(own, { recursive: true, mode: 0o711 }) !== undefined) chmodSync(own, 0o711);
   const stats = lstatSync(own);
-  if (stats.uid !== uid || (stats.mode & OTHERS_WRITE) !== 0) throw new Error(`${own} is writable by other users`);
+  if (stats.uid !== uid || (stats.mode & OTHERS_WRITE) !== 0)
+    throw new Error(`${own} is writable by other users`);
   return own;
 }

@@ -67,9 +67,7 @@ export function renderHelp(program: Pick<Program, 'name'>, command: Command, pai
     ...section('Examples', exampleLines(examples.slice(0, SHORT_EXAMPLES), paint), paint),
     ...section('Common settings', flags, paint),
     '',
-    ...proseLines(
-      `Run \`${program.name} ${name} --help-all\` for details and all ${all.length} settings.`,
-    ),
+    ...proseLines(`Run \`${program.name} ${name} --help-all\` for details and all ${all.length} settings.`),
     '',
   ].join('\n');
 }

@@ -44,10 +44,7 @@ export function toCommandWords(commands: readonly Command[]): CommandWords[] {
     flags: [...Object.values(table).flatMap(toFlagWords), ...HELP_FLAGS],
   }));
   const verbs = commands.map(({ name }) => name);
-  return [
-    ...own,
-    { name: 'help', summary: 'show help for a command', verbs, takesFiles: false, flags: [] },
-  ];
+  return [...own, { name: 'help', summary: 'show help for a command', verbs, takesFiles: false, flags: [] }];
 }
 
 function toFlagWords({ flag, short, parser: { form }, doc }: SettingRow<unknown>): FlagWords[] {

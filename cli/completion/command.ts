@@ -21,7 +21,8 @@ export function createCompletion(loadCommands: () => Promise<readonly Command[]>
     group: 'shell',
     usage: [...SCRIPTS.keys()].map((shell) => `completion ${shell}`),
     description:
-      'Prints a script that completes flyball commands, flags and flag values. Load it when the\n' + 'shell starts, so that it matches the installed version.',
+      'Prints a script that completes flyball commands, flags and flag values. Load it when the\n' +
+      'shell starts, so that it matches the installed version.',
     examples: [
       ['eval "$(flyball completion bash)"', 'in ~/.bashrc'],
       ['eval "$(flyball completion zsh)"', 'in ~/.zshrc, after compinit'],

@@ -60,5 +60,7 @@ function statusOf(fetched: ViewResponse | undefined): number | undefined {
 function causeOf(fetched: ViewResponse): string {
   const status = statusOf(fetched);
   if (status === 401) return 'requires its confirmation code for this action';
-  return status === 403 ? NO_TERMINAL : 'failed to perform the action: see its terminal output for the cause, and try again';
+  return status === 403
+    ? NO_TERMINAL
+    : 'failed to perform the action: see its terminal output for the cause, and try again';
 }

@@ -36,7 +36,9 @@ export const audit: Command<typeof TABLE> = reportingProblems({
   exitCodes: { 1: 'verify: the audit record is corrupt or empty' },
   usage: ['audit list (--etcd URL | --from FILE) [--json]', 'audit verify (--etcd URL | --from FILE)'],
   description:
-    'Each policy change in etcd is an entry: author, time, and the policies that were added, changed or deleted. Each entry\n' + 'contains the digest of the previous one. `verify` checks this chain, and exits with 1 at the first entry or\n' + 'policy that was edited, removed or moved. For what this proves, see docs/kubernetes/security.md#audit-record.',
+    'Each policy change in etcd is an entry: author, time, and the policies that were added, changed or deleted. Each entry\n' +
+    'contains the digest of the previous one. `verify` checks this chain, and exits with 1 at the first entry or\n' +
+    'policy that was edited, removed or moved. For what this proves, see docs/kubernetes/security.md#audit-record.',
   examples: [
     ['flyball audit list --etcd http://127.0.0.1:2379', 'list changes, oldest first'],
     ['flyball audit list --etcd http://127.0.0.1:2379 --json > audit.jsonl', 'export the record'],
@@ -97,7 +99,11 @@ export async function readExport(file: string): Promise<readonly string[]> {
   try {
     return (await readTextFile(file)).split('\n').filter((line) => line !== '');
   } catch (error) {
-    throw new Problem('INVALID', `cannot read ${file}: expected a file written by \`audit list --json\``, error);
+    throw new Problem(
+      'INVALID',
+      `cannot read ${file}: expected a file written by \`audit list --json\``,
+      error,
+    );
   }
 }
 
@@ -129,7 +135,9 @@ function verify({ terminal }: Audit, lines: readonly string[]): number {
   const verdict = verifyAuditLog(lines);
   switch (verdict.kind) {
     case 'empty':
-      terminal.out('the audit record is empty: no policies have been published yet, or all entries were deleted\n');
+      terminal.out(
+        'the audit record is empty: no policies have been published yet, or all entries were deleted\n',
+      );
       return EXIT.problems;
     case 'broken':
       terminal.out(`broken: ${verdict.problem}\n`);

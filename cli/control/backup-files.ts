@@ -29,10 +29,7 @@ export function save(store: Store, file: string): Promise<string> {
  */
 export async function saveInFolder(store: Store, folder: string, keep: number): Promise<string> {
   const names = await readdir(folder).catch((error: NodeJS.ErrnoException) => {
-    throw new Problem(
-      'INVALID',
-      `cannot read ${folder} (${error.code}): --keep requires an existing folder`,
-    );
+    throw new Problem('INVALID', `cannot read ${folder} (${error.code}): --keep requires an existing folder`);
   });
   const newestFirst = names
     .filter((name) => SCHEDULED.test(name))
@@ -81,10 +78,7 @@ async function saveAfter(store: Store, file: string, earlier: readonly string[])
     );
   }
   await replaceFile(file, formatBackup(taken)).catch((error: NodeJS.ErrnoException) => {
-    throw new Problem(
-      'INVALID',
-      `cannot write ${file} (${error.code}): choose a writable path`,
-    );
+    throw new Problem('INVALID', `cannot write ${file} (${error.code}): choose a writable path`);
   });
   return `saved ${taken.entries.length} keys to ${file}\n`;
 }

@@ -50,7 +50,9 @@ export const BACKUP_HELP = {
   summary: 'save budgets, audit record and usage from etcd, and restore them',
   group: 'operate',
   description:
-    '`save` writes all control plane state from etcd to a file, without downtime. `restore` replaces the state in etcd with it;\n' + 'stop the control plane first. Sidecars continue without a restart, and the audit record shows the gap. Not all spending since\n' + 'the backup can be recovered, so specify how much to write off. See docs/kubernetes/production.md#backup-and-restore.',
+    '`save` writes all control plane state from etcd to a file, without downtime. `restore` replaces the state in etcd with it;\n' +
+    'stop the control plane first. Sidecars continue without a restart, and the audit record shows the gap. Not all spending since\n' +
+    'the backup can be recovered, so specify how much to write off. See docs/kubernetes/production.md#backup-and-restore.',
 } as const;
 
 /** A save or restore operation. `by` is the user name. Resolves to the text to print. */
@@ -109,9 +111,11 @@ export async function toBackupTask({
   return async (store, by) => {
     const { entry, budgetKeys } = await restore({ store, clock: createClock(), from, spentPercent, by });
     const writtenOff =
-      `budget keys with ${spentPercent}% written off: ${budgetKeys}; \`budget history\` lists them once the control plane is running\n` + 'up to 27.5% more stays reserved for two minutes, and for as long as any sidecar in the backup is missing\n';
+      `budget keys with ${spentPercent}% written off: ${budgetKeys}; \`budget history\` lists them once the control plane is running\n` +
+      'up to 27.5% more stays reserved for two minutes, and for as long as any sidecar in the backup is missing\n';
     return (
-      `restored the state as of ${entry.gap?.since}; entry ${entry.revision} of the audit record shows the gap\n` + `${spentPercent > 0 ? writtenOff : ''}start the control plane now\n`
+      `restored the state as of ${entry.gap?.since}; entry ${entry.revision} of the audit record shows the gap\n` +
+      `${spentPercent > 0 ? writtenOff : ''}start the control plane now\n`
     );
   };
 }

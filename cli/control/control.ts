@@ -59,7 +59,10 @@ export const control: Command<typeof TABLE> = {
   group: 'operate',
   usage: ['control --policies PATH --etcd URL[,URL] [settings]'],
   description:
-    'Starts a control plane replica in the foreground. Replicas divide the work among themselves, and take over from any\n' + 'replica that stops. One replica publishes the policies in its folder. All replicas should have the same policies;\n' + '/readyz reports differences. Sidecars connect with `flyball serve --control`.\n' + 'SIGTERM and SIGINT trigger a graceful shutdown: the other replicas take over the shards immediately.',
+    'Starts a control plane replica in the foreground. Replicas divide the work among themselves, and take over from any\n' +
+    'replica that stops. One replica publishes the policies in its folder. All replicas should have the same policies;\n' +
+    '/readyz reports differences. Sidecars connect with `flyball serve --control`.\n' +
+    'SIGTERM and SIGINT trigger a graceful shutdown: the other replicas take over the shards immediately.',
   examples: [
     ['flyball control --policies policies/ --etcd http://127.0.0.1:2379', 'for sidecars on this machine'],
     [
@@ -148,7 +151,8 @@ async function start({ settings, terminal }: Control, confirmation: Confirmation
   return { replica, close: () => replica.close().then(etcd.close) };
 }
 
-const OTHERS_PUBLISHED = 'flyball: the valid policies are published; no policy is removed until all policies are valid\n';
+const OTHERS_PUBLISHED =
+  'flyball: the valid policies are published; no policy is removed until all policies are valid\n';
 
 function describeLoad(load: PolicyLoad): string {
   return load.kind === 'broken'

@@ -15,7 +15,8 @@ export const etcdMember: Command<Record<never, never>> = reportingProblems({
   group: 'operate',
   usage: ['etcd-member FILE -- FLAGS'],
   description:
-    'Writes the etcd flags to FILE, for `etcd --config-file`. A member that has lost its data is first replaced in its\n' + 'cluster, and then copies the data from the other members. See docs/kubernetes/production.md#replace-one-etcd-member.',
+    'Writes the etcd flags to FILE, for `etcd --config-file`. A member that has lost its data is first replaced in its\n' +
+    'cluster, and then copies the data from the other members. See docs/kubernetes/production.md#replace-one-etcd-member.',
   examples: [['helm install flyball helm/flyball --set etcd.replicas=3', 'runs this command']],
   table: {},
   run: async ({ words: [file], rest }) => {

@@ -36,10 +36,16 @@ export const forget: Command<typeof TABLE> = reportingProblems({
   exitCodes: { 1: 'the sidecar is connected or unknown, or the name is ambiguous' },
   usage: ['forget NAMESPACE/NAME --control URL [--instance ID]'],
   description:
-    'If a sidecar disappears without shutting down, its allowances and slots stay reserved, because it may only be disconnected. If\n' + 'you know that it is dead, this command releases them immediately on all replicas. A connected sidecar cannot be forgotten.\n' + 'Warning: a sidecar that is still running can continue to use them, so limits can be exceeded by that amount. If it reconnects,\n' + 'it is counted again.',
+    'If a sidecar disappears without shutting down, its allowances and slots stay reserved, because it may only be disconnected. If\n' +
+    'you know that it is dead, this command releases them immediately on all replicas. A connected sidecar cannot be forgotten.\n' +
+    'Warning: a sidecar that is still running can continue to use them, so limits can be exceeded by that amount. If it reconnects,\n' +
+    'it is counted again.',
   examples: [
     ['flyball top --control http://127.0.0.1:15592', 'list disconnected sidecars, and for how long'],
-    ['flyball forget default/worker-7 --control http://127.0.0.1:15592', 'after its machine is permanently lost'],
+    [
+      'flyball forget default/worker-7 --control http://127.0.0.1:15592',
+      'after its machine is permanently lost',
+    ],
   ],
   table: TABLE,
   positionals: { max: 1, hint: () => 'Specify one sidecar at a time' },
@@ -73,7 +79,10 @@ async function postForget(control: URL, sidecar: string, instance: string | unde
   const fetched = await postAction(control, `/v1/forget?${query}`);
   if (fetched.kind === 'answered' && isForgetReply(fetched.body)) return fetched.body;
   if (fetched.kind === 'rejected' && fetched.status === 500)
-    throw new Problem('UNAVAILABLE', 'failed to notify the other replicas: check that etcd is reachable, and try again');
+    throw new Problem(
+      'UNAVAILABLE',
+      'failed to notify the other replicas: check that etcd is reachable, and try again',
+    );
   throw new Problem(
     'UNAVAILABLE',
     `no control replica that supports this command responded at ${control.origin}; check that it is running, and use its --health address, not its address for sidecars`,

@@ -54,7 +54,13 @@ const tooOld: Check<InstallSnapshot> = {
   severity: 'mistake',
   find: ({ version }) =>
     Number(/^v1\.(\d+)/.exec(version)?.[1]) < MIN_MINOR
-      ? [{ where: 'cluster', problem: `the Kubernetes version is ${version}`, fix: `upgrade Kubernetes to 1.${MIN_MINOR} or later` }]
+      ? [
+          {
+            where: 'cluster',
+            problem: `the Kubernetes version is ${version}`,
+            fix: `upgrade Kubernetes to 1.${MIN_MINOR} or later`,
+          },
+        ]
       : [],
 };
 
@@ -77,7 +83,8 @@ const rights: Check<InstallSnapshot> = {
 
 const installed: Check<ReadCluster> = {
   name: 'already-installed',
-  title: 'Flyball is already installed, possibly by a failed release. A cluster supports only one installation.',
+  title:
+    'Flyball is already installed, possibly by a failed release. A cluster supports only one installation.',
   severity: 'mistake',
   find: (cluster) =>
     operatorsIn(cluster).map((operator) => ({
@@ -140,8 +147,7 @@ const noStorage: Check<ReadCluster> = {
 
 const denied: Check<ReadCluster> = {
   name: 'pods-denied',
-  title:
-    "A LimitRange, Pod Security or an admission policy would reject Flyball's pods in the namespace.",
+  title: "A LimitRange, Pod Security or an admission policy would reject Flyball's pods in the namespace.",
   severity: 'mistake',
   find: ({ namespace, podDenial, limitRanges }) => {
     if (podDenial === undefined) return [];
@@ -166,7 +172,8 @@ const volumeLeft: Check<ReadCluster> = {
   find: (cluster) =>
     (operatorsIn(cluster).length > 0 ? [] : ownClaims(cluster)).map(({ metadata: { name, namespace } }) => ({
       where: `pvc ${namespace}/${name}`,
-      problem: 'the new etcd would reuse the data on this volume, and must have as many members as the old one',
+      problem:
+        'the new etcd would reuse the data on this volume, and must have as many members as the old one',
       note: 'run the fix only to start with no data: it deletes budget usage and the audit record',
       fix: `kubectl delete pvc ${name} -n ${namespace}`,
     })),
@@ -220,7 +227,13 @@ function findLeftover(resource: FoundResource, { release, namespace }: HelmTarge
   const where = `${kind.toLowerCase()} ${metadata.name}`;
   if (!clusterNamesOf(release)[kind]?.includes(metadata.name))
     return kind === 'MutatingWebhookConfiguration' && isOurs(resource as WebhookConfiguration)
-      ? [{ where, problem: 'the webhook calls operators that no longer exist', fix: `kubectl delete ${where}` }]
+      ? [
+          {
+            where,
+            problem: 'the webhook calls operators that no longer exist',
+            fix: `kubectl delete ${where}`,
+          },
+        ]
       : [];
   // Mirrors Helm's `checkOwnership` in pkg/action/validate.go.
   const owner = { 'meta.helm.sh/release-name': release, 'meta.helm.sh/release-namespace': namespace };

@@ -38,8 +38,7 @@ type UnknownField = {
 
 const old: Check = {
   name: 'crd-old',
-  title:
-    'A CustomResourceDefinition is older than Flyball: newer policy fields are rejected or dropped.',
+  title: 'A CustomResourceDefinition is older than Flyball: newer policy fields are rejected or dropped.',
   severity: 'mistake',
   find: (cluster) =>
     POLICY_KINDS.flatMap((kind) => {
@@ -75,7 +74,9 @@ const dropped: Check = {
           where: whereOf(policy),
           problem: `the policy was applied with the unknown field ${path}, which was dropped`,
           note:
-            nearest === undefined ? 'first remove the field from the manifest' : `first rename the field to ${nearest} in the manifest`,
+            nearest === undefined
+              ? 'first remove the field from the manifest'
+              : `first rename the field to ${nearest} in the manifest`,
           fix: 'kubectl apply -f FILE',
         };
       });

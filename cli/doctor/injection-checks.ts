@@ -25,7 +25,8 @@ import type { PodResource } from './resources.ts';
 
 const LABEL = POD_KEYS.injectLabel.key;
 
-const REPLACES_PODS = 'only new pods get a sidecar, so the fix terminates the existing pods; a Job counts that as a failure';
+const REPLACES_PODS =
+  'only new pods get a sidecar, so the fix terminates the existing pods; a Job counts that as a failure';
 
 /** The maximum edit distance at which a label key is considered a typo of ours. */
 const MAX_EDITS = 4;
@@ -75,7 +76,8 @@ const notLabelled: Check = {
 
 const olderThanLabel: Check = {
   name: 'pods-not-restarted',
-  title: 'Pods started before their namespace was labelled, or while no operator was running: they have no sidecar.',
+  title:
+    'Pods started before their namespace was labelled, or while no operator was running: they have no sidecar.',
   severity: 'mistake',
   find: (cluster) =>
     byWorkload(ungoverned(cluster).filter((pod) => decide(cluster, pod).kind === 'injected')).map(
@@ -114,7 +116,8 @@ const skipped: Check = {
 
 const past: Check = {
   name: 'calls-ungoverned',
-  title: 'Pods have a sidecar, but some of their calls bypass it because the original destination cannot be determined.',
+  title:
+    'Pods have a sidecar, but some of their calls bypass it because the original destination cannot be determined.',
   severity: 'mistake',
   find: (cluster) =>
     byWorkload(
@@ -128,15 +131,19 @@ const past: Check = {
 
 const agentsOptedOut: Check = {
   name: 'agents-opted-out',
-  title: "A policy selects pods that set a provider's environment variable but opted out of injection: their calls are not limited.",
+  title:
+    "A policy selects pods that set a provider's environment variable but opted out of injection: their calls are not limited.",
   severity: 'mistake',
   find: (cluster) =>
-    byWorkload(optedOut(cluster, isAgent)).map((group) => toOptIn(group, "with a provider's environment variable")),
+    byWorkload(optedOut(cluster, isAgent)).map((group) =>
+      toOptIn(group, "with a provider's environment variable"),
+    ),
 };
 
 const unknownOptedOut: Check = {
   name: 'pods-opted-out',
-  title: 'A policy selects pods that opted out of injection and may be agents: their `envFrom` may contain an API key.',
+  title:
+    'A policy selects pods that opted out of injection and may be agents: their `envFrom` may contain an API key.',
   severity: 'risk',
   find: (cluster) =>
     byWorkload(

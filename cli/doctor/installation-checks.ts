@@ -30,7 +30,8 @@ const missing: Check = {
 
 const twice: Check = {
   name: 'installed-twice',
-  title: 'Flyball is installed twice: each installation counts usage separately, so agents can use twice the limit.',
+  title:
+    'Flyball is installed twice: each installation counts usage separately, so agents can use twice the limit.',
   severity: 'mistake',
   find: (cluster) =>
     operatorsOf(cluster)
@@ -154,7 +155,10 @@ function whyUnavailable(cluster: ClusterSnapshot, asking: string): Omit<CheckFin
 function findUnscheduled({ metadata: { name, namespace }, status }: PodResource): readonly CheckFinding[] {
   const scheduled = status?.conditions?.find(({ type }) => type === 'PodScheduled');
   if (scheduled?.status !== 'False') return [];
-  const found = { where: `pod ${namespace}/${name}`, problem: `the pod cannot be scheduled: ${scheduled.message}` };
+  const found = {
+    where: `pod ${namespace}/${name}`,
+    problem: `the pod cannot be scheduled: ${scheduled.message}`,
+  };
   if (!/unbound.*PersistentVolumeClaims/.test(scheduled.message ?? ''))
     return [{ ...found, note: 'check the events for details', fix: warningsIn(namespace) }];
   return [

@@ -54,7 +54,10 @@ const idle: Check = {
           where: whereOf(resource),
           problem: `no pod has the labels ${toSelectorText(policy.selector)}${meant}`,
           ...(typo === undefined
-            ? { note: "start the agents, or change the policy's selector", fix: `kubectl edit ${wordsOf(resource)}` }
+            ? {
+                note: "start the agents, or change the policy's selector",
+                fix: `kubectl edit ${wordsOf(resource)}`,
+              }
             : { fix: toPatch(resource, typo) }),
         };
       }),

@@ -148,7 +148,8 @@ const outdated: Check = {
 
 const labelsNotFollowed: Check = {
   name: 'labels-not-followed',
-  title: 'A label change affects which policies select a pod, but its sidecar is too old to detect label changes.',
+  title:
+    'A label change affects which policies select a pod, but its sidecar is too old to detect label changes.',
   severity: 'mistake',
   find: (cluster) => {
     const misselected = findMisselectedPods(cluster);

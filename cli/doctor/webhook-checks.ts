@@ -26,8 +26,7 @@ const missing: Check = {
 
 const unreachable: Check = {
   name: 'webhook-unreachable',
-  title:
-    "The webhook's Service has no ready operator: new pods start without a sidecar, or not at all.",
+  title: "The webhook's Service has no ready operator: new pods start without a sidecar, or not at all.",
   severity: 'mistake',
   find: (cluster) =>
     cluster.webhookConfigurations.flatMap((configuration): CheckFinding[] => {
@@ -109,8 +108,7 @@ const failsOpen: Check = {
       )
       .map((operator) => ({
         where: `mutatingwebhookconfiguration ${serviceOf(operator)}`,
-        problem:
-          'failurePolicy is Ignore, so pods created while no operator responds run without limits',
+        problem: 'failurePolicy is Ignore, so pods created while no operator responds run without limits',
         note: 'with Fail, such a pod is not created, and its controller retries',
         fix: helmUpgrade(operator, 'webhook.failurePolicy=Fail'),
       })),

@@ -64,7 +64,9 @@ export const explain: Command<typeof TABLE> = reportingProblems({
   exitCodes: { 1: 'no matching decision or denial was found' },
   usage: ['explain [ID] [--from FILE... | --url URL] [--json]'],
   description:
-    'Every response has a flyball-decision header with a decision id. This command shows the policy,\n' + 'limit, revision, key and amounts behind that decision, and the final usage of the call.\n' + 'Without ID, it explains the most recent denial.',
+    'Every response has a flyball-decision header with a decision id. This command shows the policy,\n' +
+    'limit, revision, key and amounts behind that decision, and the final usage of the call.\n' +
+    'Without ID, it explains the most recent denial.',
   examples: [
     ['flyball explain', 'explain the most recent denial'],
     ['flyball explain 01JD8ZK3Q6V7N2M5R8T0W4X1Y3', 'query the running sidecar'],
@@ -233,7 +235,9 @@ function describePriorities({ priorities }: DecisionLine): string[] {
   if (priorities === undefined) return [];
   const { namespace, cluster } = priorities;
   const inCluster =
-    cluster === namespace ? '' : `; under cluster limits, priority ${cluster} with weight ${WEIGHTS[cluster]}`;
+    cluster === namespace
+      ? ''
+      : `; under cluster limits, priority ${cluster} with weight ${WEIGHTS[cluster]}`;
   return [
     `priority ${namespace}: weight ${WEIGHTS[namespace]} when a shared limit is full, compared with ${WEIGHTS.Normal} for Normal${inCluster}`,
   ];

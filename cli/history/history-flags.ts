@@ -86,7 +86,10 @@ export function readHistoryFlags(flags: HistoryFlags, now: Now): UsageRequest {
 function readSpan(flag: string, text: string, now: Now): Span {
   const span = parseSpan(text, now);
   if (span === undefined)
-    throw new Problem('INVALID', `invalid ${flag} ${JSON.stringify(text)}: must be a time such as ${SPAN_HINT}`);
+    throw new Problem(
+      'INVALID',
+      `invalid ${flag} ${JSON.stringify(text)}: must be a time such as ${SPAN_HINT}`,
+    );
   if (span.fromMs > now.wallMs) throw new Problem('INVALID', `${flag} ${text} is in the future`);
   return { fromMs: span.fromMs, toMs: span.toMs };
 }

@@ -34,7 +34,8 @@ export function folderHistory(folder: string): HistorySource {
   const file = join(folder, HISTORY_FILE);
   return {
     name: `in ${folder}`,
-    elsewhere: 'For flyball serve, pass its --state DIR or --url URL. For a control plane, pass --control URL.',
+    elsewhere:
+      'For flyball serve, pass its --state DIR or --url URL. For a control plane, pass --control URL.',
     query: async (query) => {
       if (!existsSync(file)) return [];
       const history = openHistory(file);
@@ -46,7 +47,8 @@ export function folderHistory(folder: string): HistorySource {
 
 /** The history of a control plane, at the health address of a replica. */
 export function controlHistory(control: URL, timeoutMs?: number): HistorySource {
-  const elsewhere = 'A hub does not record calls: run flyball top with the same --control to see spend by cluster.';
+  const elsewhere =
+    'A hub does not record calls: run flyball top with the same --control to see spend by cluster.';
   const { usage, openJobs } = adminClient(control, timeoutMs);
   return { name: 'in the control plane', elsewhere, query: usage, openJobs };
 }

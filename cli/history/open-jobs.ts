@@ -33,7 +33,8 @@ export function describeOpenJobs(jobs: readonly OpenJob[], style: OutputStyle): 
     rows,
     style,
   );
-  const more = jobs.length > MAX_ROWS ? [`${jobs.length - MAX_ROWS} more not shown: use --json to list all.`] : [];
+  const more =
+    jobs.length > MAX_ROWS ? [`${jobs.length - MAX_ROWS} more not shown: use --json to list all.`] : [];
   return ['', ...wrapLine(intro, style.columns), '', ...table, ...more, ''].join('\n');
 }
 

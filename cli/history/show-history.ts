@@ -27,7 +27,7 @@ const TITLES = {
   calls: 'calls',
   held: 'held',
   denied: 'denied',
-  askedTools: 'tools asked by model',
+  askedTools: 'tools requested by model',
   inputTokens: 'input tokens',
   outputTokens: 'output tokens',
   usd: 'USD',

@@ -47,7 +47,10 @@ export const importLimits: Command<typeof TABLE> = {
   exitCodes: { 1: 'FILE cannot be read or has nothing to import, or the prices cannot be written' },
   usage: ['import FILE [--write-prices FILE]'],
   description:
-    "Prints policies with the limits from FILE: OpenClaw's denied tools and concurrency,\n" + "or LiteLLM's budgets, rpm and tpm. Rates become hard caps. Skipped settings are\n" + 'listed. Credentials are never printed. Use - to read standard input.\n' + 'See docs/reference/files.md#what-import-maps for how each setting is mapped.',
+    "Prints policies with the limits from FILE: OpenClaw's denied tools and concurrency,\n" +
+    "or LiteLLM's budgets, rpm and tpm. Rates become hard caps. Skipped settings are\n" +
+    'listed. Credentials are never printed. Use - to read standard input.\n' +
+    'See docs/reference/files.md#what-import-maps for how each setting is mapped.',
   examples: [['flyball import config.yaml > policies/imported.yaml', 'then review its comments']],
   table: TABLE,
   positionals: { required: 'FILE', max: 1, hint: () => 'For example: flyball import config.yaml' },
@@ -95,7 +98,10 @@ function translate({ name, text }: PolicyFile, pricesPath: string | undefined, t
   for (const reason of reasons) say(`${name}:${reason}`);
   for (const line of unread) say(`${name}: ${line}`);
   if (rules.length + prices.size === 0)
-    throw new Problem('INVALID', 'has no limits that can be imported; run flyball init to create a starter policy');
+    throw new Problem(
+      'INVALID',
+      'has no limits that can be imported; run flyball init to create a starter policy',
+    );
   if (pricesPath !== undefined) say(`flyball import: ${writePrices(pricesPath, translation)}`);
   const comments = [
     `Imported from ${basename(name)} (${formats.map((format) => format.name).join(' and ')} configuration).`,
@@ -162,7 +168,8 @@ function readJson5(text: string): ValueNode | undefined {
   } catch (error) {
     if (!COMMENTED_OBJECT.test(text)) return undefined;
     const { line = 1 } = mapOf(error);
-    const hint = oddCharacterHint(text) || ': check for a missing comma, quote or bracket on or before that line';
+    const hint =
+      oddCharacterHint(text) || ': check for a missing comma, quote or bracket on or before that line';
     throw new Problem('INVALID', `line ${line} is not valid JSON5${hint}`);
   }
 }
@@ -175,7 +182,10 @@ function json5Data(node: ValueNode, text: string, depth: number): unknown {
   const fields = new Map<string, unknown>();
   for (const member of node.members) {
     if (fields.has(keyOf(member)))
-      throw new Problem('INVALID', `line ${member.loc.start.line} has a duplicate key: remove one of the two`);
+      throw new Problem(
+        'INVALID',
+        `line ${member.loc.start.line} has a duplicate key: remove one of the two`,
+      );
     fields.set(keyOf(member), json5Data(member.value, text, depth + 1));
   }
   return Object.fromEntries(fields);

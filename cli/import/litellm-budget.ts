@@ -77,9 +77,6 @@ export function addBudget(
     ];
     translation.add({ list: 'limits', entry: { ...limit, unit: 'USD', rates }, comments }, from);
   } else {
-    translation.leaveOut(
-      from,
-      'a budget duration must be 3mo, 12mo, or at most 31d, such as 1d or 30d',
-    );
+    translation.leaveOut(from, 'a budget duration must be 3mo, 12mo, or at most 31d, such as 1d or 30d');
   }
 }

@@ -77,7 +77,10 @@ function addPrice(
   translation: Translation,
 ): void {
   if (match.when !== undefined || match.upstreams !== undefined) {
-    translation.leaveOut(from, 'the wildcard would also set the price of other models: list each model by name');
+    translation.leaveOut(
+      from,
+      'the wildcard would also set the price of other models: list each model by name',
+    );
     return;
   }
   const problems = models.flatMap((model) => {

@@ -82,7 +82,8 @@ function reasonOf({ keys, text }: SourceValue): string | undefined {
   if (!names.some((name) => LIMITING.test(name)) || /thinking|budget_tokens/i.test(names.join()))
     return undefined;
   return (
-    REASONS.find(([pattern]) => pattern.test(names.join()))?.[1] ?? 'Flyball has no equivalent for this setting in this section'
+    REASONS.find(([pattern]) => pattern.test(names.join()))?.[1] ??
+    'Flyball has no equivalent for this setting in this section'
   );
 }
 

@@ -53,7 +53,10 @@ const REASONS: readonly (readonly [RegExp, string])[] = [
     /(?:^|\.)tools\.(?:allow|alsoAllow|profile)$/,
     "Flyball does not have a complete list of OpenClaw's tools: list them in allowedTools",
   ],
-  [/^tools\.codeMode$/, 'in code mode, Flyball sees only the exec and wait tools, not the tools that they call'],
+  [
+    /^tools\.codeMode$/,
+    'in code mode, Flyball sees only the exec and wait tools, not the tools that they call',
+  ],
   [
     /(?:^|\.)(?:toolsBySender|tools\.(?:deny|byProvider|sandbox|subagents))$/,
     'the setting applies only to certain callers, which Flyball cannot distinguish',
@@ -63,7 +66,10 @@ const REASONS: readonly (readonly [RegExp, string])[] = [
   [/\.max(?:SpawnDepth|Children\w+|TotalPerGroup)$/, "Flyball cannot distinguish OpenClaw's subagents"],
   [/\.(?:maxConcurrent\w*|concurrency)$/, 'Flyball cannot distinguish these calls from other calls'],
   [/^models\..*\.cost$/, 'set prices in a custom price table (docs/reference/files.md#price-table)'],
-  [/(?:budget|rate_?limits?|per_?(?:minute|hour|day))$/i, 'Flyball has no equivalent for this setting in this section'],
+  [
+    /(?:budget|rate_?limits?|per_?(?:minute|hour|day))$/i,
+    'Flyball has no equivalent for this setting in this section',
+  ],
 ];
 
 /** Whether the document is an OpenClaw configuration. Some section names overlap with LiteLLM's. */
@@ -150,7 +156,10 @@ function toolsOf(item: SourceValue, translation: Translation): readonly string[]
   if (tools !== undefined) return tools;
   if (name === '') translation.leaveOut([item], 'the value is not a tool name');
   else if (ENVIRONMENT.test(name))
-    translation.leaveOut([item], 'the value comes from an environment variable: replace it with the tool name');
+    translation.leaveOut(
+      [item],
+      'the value comes from an environment variable: replace it with the tool name',
+    );
   else if (name.startsWith('group:') || name === 'bundle-mcp')
     translation.leaveOut([item], 'Flyball does not recognize this tool group: list its tools by name');
   else return [toGlob(name)];

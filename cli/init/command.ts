@@ -59,7 +59,9 @@ export const init: Command<typeof TABLE> = reportingProblems({
   exitCodes: { 1: 'the file already exists' },
   usage: ['init [PATH] [settings]'],
   description:
-    'Writes a policy with a daily budget and a call rate limit. PATH is a file, or a\n' + 'folder for limits.yaml (default: policies/). In a terminal, prompts for values\n' + 'not set by flags; otherwise uses the defaults. Never overwrites a file.',
+    'Writes a policy with a daily budget and a call rate limit. PATH is a file, or a\n' +
+    'folder for limits.yaml (default: policies/). In a terminal, prompts for values\n' +
+    'not set by flags; otherwise uses the defaults. Never overwrites a file.',
   examples: [
     ['flyball init', 'prompt for three values'],
     ['flyball init --daily-usd 20 < /dev/null', 'no prompts'],
@@ -70,10 +72,16 @@ export const init: Command<typeof TABLE> = reportingProblems({
     const { terminal, words, fail } = invocation;
     const [path = 'policies/'] = words;
     if (/\.(?:json|ya?ml)$/i.test(path) && !/\.ya?ml$/.test(path))
-      throw new Problem('INVALID', `${path}: init writes YAML, so the file name must end in .yaml (lowercase)`);
+      throw new Problem(
+        'INVALID',
+        `${path}: init writes YAML, so the file name must end in .yaml (lowercase)`,
+      );
     const file = /\.ya?ml$/.test(path) ? path : join(path, 'limits.yaml');
     if (isTaken(file))
-      return fail(`${file} already exists and was not changed: edit it, or specify a different PATH`, EXIT.problems);
+      return fail(
+        `${file} already exists and was not changed: edit it, or specify a different PATH`,
+        EXIT.problems,
+      );
     const rules: DraftRule[] = [];
     for (const question of QUESTIONS) rules.push(...(await ask(question, invocation)));
     write(file, renderComments(HEAD) + renderPolicies(basename(file, extname(file)), rules));

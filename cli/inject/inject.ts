@@ -51,7 +51,13 @@ export const inject: Command<typeof TABLE> = reportingProblems({
   exitCodes: { 1: 'the file is invalid, or a workload was rejected' },
   usage: ['inject -f FILE|- --sidecar-image IMAGE --sidecar-control URL [settings]'],
   description:
-    'Reads workloads and prints them with the sidecar injected, as the webhook does in a namespace with the label\n' + `${POD_KEYS.injectLabel.key}=enabled. Everything else is printed unchanged. A report is written to standard error.\n` + "`kubectl flyball inject` does the same with the cluster's settings.\n" + 'These pod labels and annotations configure the sidecar:\n' + Object.values(POD_KEYS) .map(({ key, kind, parser, doc }) => `  ${kind} ${key}: ${parser.form}\n    ${withoutLinks(doc)}`) .join('\n'),
+    'Reads workloads and prints them with the sidecar injected, as the webhook does in a namespace with the label\n' +
+    `${POD_KEYS.injectLabel.key}=enabled. Everything else is printed unchanged. A report is written to standard error.\n` +
+    "`kubectl flyball inject` does the same with the cluster's settings.\n" +
+    'These pod labels and annotations configure the sidecar:\n' +
+    Object.values(POD_KEYS)
+      .map(({ key, kind, parser, doc }) => `  ${kind} ${key}: ${parser.form}\n    ${withoutLinks(doc)}`)
+      .join('\n'),
   examples: [
     ['flyball inject -f agent.yaml | kubectl apply -f -', 'image and control plane from the environment'],
     ['kubectl get deploy coder -o yaml | flyball inject -f - | kubectl apply -f -', 'a running workload'],

@@ -20,7 +20,8 @@ export const clusterAgents = clusterCommand({
   group: 'observe',
   usage: ['agents [-n NAMESPACE | -A] [--json]'],
   description:
-    `Lists agents that have pods or made calls in the last ${RECORD_DAYS} days. NONE marks agents that no policy selects. A policy\n` + 'name that begins with / is a ClusterRateLimitPolicy.',
+    `Lists agents that have pods or made calls in the last ${RECORD_DAYS} days. NONE marks agents that no policy selects. A policy\n` +
+    'name that begins with / is a ClusterRateLimitPolicy.',
   examples: [
     ['kubectl flyball agents -n team-a', 'the agents of one namespace'],
     [

@@ -15,7 +15,9 @@ export const clusterAudit = clusterCommand({
   exitCodes: { 1: 'verify: the audit record is corrupt or empty' },
   usage: ['audit list [--json]', 'audit verify [--from FILE]'],
   description:
-    'Each policy change is an entry: author, time, and the policies that were added, changed or deleted. Each entry contains\n' + 'the digest of the previous one, and `verify` exits with 1 at the first broken link. The record is fetched from\n' + 'etcd through an operator, and verified locally. Verifying an export does not require a cluster.',
+    'Each policy change is an entry: author, time, and the policies that were added, changed or deleted. Each entry contains\n' +
+    'the digest of the previous one, and `verify` exits with 1 at the first broken link. The record is fetched from\n' +
+    'etcd through an operator, and verified locally. Verifying an export does not require a cluster.',
   examples: [
     ['kubectl flyball audit list', 'list changes, oldest first'],
     ['kubectl flyball audit list --json > audit.jsonl', 'export the record'],

@@ -16,7 +16,10 @@ const OF_INSTALLATION = namespaceFlags(
 );
 
 const OF_ONE_NAMESPACE = {
-  allNamespaces: { ...OF_INSTALLATION.allNamespaces, doc: 'Not supported: this command applies to one namespace.' },
+  allNamespaces: {
+    ...OF_INSTALLATION.allNamespaces,
+    doc: 'Not supported: this command applies to one namespace.',
+  },
 };
 
 /**
@@ -33,8 +36,7 @@ export function clusterCommand<Table extends SettingsTable>(command: Command<Tab
         ([name, row]) =>
           row.short === short && invocation.given.has(name) && mapOf(invocation.settings)[name],
       );
-    if (isGiven('-n') && isGiven('-A'))
-      throw new Problem('INVALID', '-n cannot be combined with -A');
+    if (isGiven('-n') && isGiven('-A')) throw new Problem('INVALID', '-n cannot be combined with -A');
     if (isGiven('-n') && !has('-n'))
       throw new Problem('INVALID', '-n is not supported: this command applies to the whole installation');
     if (isGiven('-A') && has('-n') && !has('-A'))

@@ -20,7 +20,9 @@ export const clusterDoctor = clusterCommand({
   exitCodes: { 1: 'an error was found; warnings do not count' },
   usage: ['doctor [--json]', 'doctor --before-install [-n NAMESPACE] [--release NAME] [--json]'],
   description:
-    `Runs ${CHECKS.length} read-only checks. Each line describes a problem, its location and its fix. Findings that\n` + 'are caused by another finding are omitted. The exit code is 1 if there is an error. A warning, such as for a single\n' + 'replica, does not change the exit code. docs/reference/command-line.md#doctor-checks lists the checks.',
+    `Runs ${CHECKS.length} read-only checks. Each line describes a problem, its location and its fix. Findings that\n` +
+    'are caused by another finding are omitted. The exit code is 1 if there is an error. A warning, such as for a single\n' +
+    'replica, does not change the exit code. docs/reference/command-line.md#doctor-checks lists the checks.',
   examples: [
     ['kubectl flyball doctor', 'the current cluster'],
     ['kubectl flyball doctor --before-install', 'check that helm install would succeed'],
@@ -82,6 +84,7 @@ function explainDenial(error: unknown): never {
   if (rights === undefined) throw error;
   throw new Problem(
     'FORBIDDEN',
-    `permission denied: the doctor requires cluster-wide permission to ${rights}. Ask a cluster administrator ` + 'to run it. For one namespace, run kubectl describe frlp -n NAMESPACE and kubectl flyball top -n NAMESPACE',
+    `permission denied: the doctor requires cluster-wide permission to ${rights}. Ask a cluster administrator ` +
+      'to run it. For one namespace, run kubectl describe frlp -n NAMESPACE and kubectl flyball top -n NAMESPACE',
   );
 }

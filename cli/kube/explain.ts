@@ -15,7 +15,9 @@ export const clusterExplain = clusterCommand({
   group: 'observe',
   usage: ['explain POD [-n NAMESPACE] [--json]', 'explain POD ID [-n NAMESPACE] [--json]'],
   description:
-    "Queries the sidecar of a pod. Without an ID, it shows the pod's agents and the usage of its limits. ID is the\n" + 'flyball-decision header of a response. The sidecar stores its last 10,000 decisions, each with the deciding policy, limit,\n' + 'revision, key and amounts. POD may be deployment/NAME, in which case kubectl picks one of its pods.',
+    "Queries the sidecar of a pod. Without an ID, it shows the pod's agents and the usage of its limits. ID is the\n" +
+    'flyball-decision header of a response. The sidecar stores its last 10,000 decisions, each with the deciding policy, limit,\n' +
+    'revision, key and amounts. POD may be deployment/NAME, in which case kubectl picks one of its pods.',
   examples: [
     ['kubectl flyball explain deployment/code-review -n agents', 'the limits that apply to the pod'],
     ['kubectl flyball explain code-review-7d9f8 01JD8ZK3Q6V7N2M5R8T0W4X1Y3 -n agents', 'one decision'],

@@ -24,7 +24,10 @@ export const clusterForget = clusterCommand({
     const [word = ''] = words;
     const sidecar = settings.namespace === undefined ? word : `${settings.namespace}/${word}`;
     if (words.length > 1 || !/^[^/]+\/./.test(sidecar))
-      throw new Problem('INVALID', 'specify one sidecar as NAMESPACE/POD, as shown by kubectl flyball doctor');
+      throw new Problem(
+        'INVALID',
+        'specify one sidecar as NAMESPACE/POD, as shown by kubectl flyball doctor',
+      );
     return withReadyOperator(new Kubectl(settings), (health) =>
       forgetAt(health, { sidecar, instance: settings.instance }, terminal),
     );

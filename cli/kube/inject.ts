@@ -22,10 +22,9 @@ export const clusterInject = clusterCommand({
   exitCodes: { 1: 'the file is invalid, or a workload was rejected' },
   usage: ['inject -f FILE|- [-n NAMESPACE]'],
   description:
-    'Reads workloads and prints them with the sidecar injected, as the webhook does in a labelled namespace. It uses the\n' + "installation's image and settings, and the labels, LimitRanges and quotas of the namespaces in the cluster.",
-  examples: [
-    ['kubectl flyball inject -f agent.yaml | kubectl apply -f -', 'inject without the webhook'],
-  ],
+    'Reads workloads and prints them with the sidecar injected, as the webhook does in a labelled namespace. It uses the\n' +
+    "installation's image and settings, and the labels, LimitRanges and quotas of the namespaces in the cluster.",
+  examples: [['kubectl flyball inject -f agent.yaml | kubectl apply -f -', 'inject without the webhook']],
   table: { file: INJECT_FILE, namespace: NAMESPACE_SETTING, ...KUBECTL_SETTINGS },
   positionals: { max: 0, hint: (word) => `To read a file, use -f ${word}` },
   run: async ({ settings, terminal }) => {

@@ -39,7 +39,9 @@ export async function findInstallation(kubectl: Kubectl): Promise<Installation> 
   const [operator, another] = operatorsOf({ deployments, webhookConfigurations });
   if (operator === undefined || another !== undefined) {
     const problem =
-      operator === undefined ? 'Flyball is not installed in this cluster' : 'Flyball is installed twice in this cluster';
+      operator === undefined
+        ? 'Flyball is not installed in this cluster'
+        : 'Flyball is installed twice in this cluster';
     throw new Problem('NOT_FOUND', `${problem}: run kubectl flyball doctor for the fix`);
   }
   return { operator, pods: operatorPods({ pods }, operator) };
@@ -53,6 +55,7 @@ export async function findInstallation(kubectl: Kubectl): Promise<Installation> 
 export function injectionOf({ operator }: Installation): InjectionSettings {
   const env = { get: (name: string) => variableOf(operator, name) };
   const read = readSettings(INJECTION_SETTINGS, { flag: { get: () => undefined }, env });
-  if (read.kind === 'invalid') throw new Problem('INVALID', `the operator is misconfigured: ${read.problems.join('; ')}`);
+  if (read.kind === 'invalid')
+    throw new Problem('INVALID', `the operator is misconfigured: ${read.problems.join('; ')}`);
   return toInjectionSettings(read.settings, PROVIDERS);
 }

@@ -61,7 +61,9 @@ export class Kubectl {
       const child = execFile('kubectl', [...this.select, ...words], options, (error, out, complaint) => {
         if (error === null) return resolve(out);
         const isMissing = 'code' in error && error.code === 'ENOENT';
-        const message = isMissing ? 'command not found: install it, and add it to your PATH' : withoutLog(complaint);
+        const message = isMissing
+          ? 'command not found: install it, and add it to your PATH'
+          : withoutLog(complaint);
         reject(new Problem('UNAVAILABLE', `kubectl: ${toPrintable(message, MAX_MESSAGE)}`, error));
       });
       // kubectl may exit before it has read all input.

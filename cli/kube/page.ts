@@ -28,8 +28,17 @@ const LINK_FLAGS = {
     ...NAMESPACE_SETTING,
     doc: "Comma-separated namespaces. Defaults to the current context's namespace.",
   },
-  allNamespaces: { ...SWITCH, flag: '--all-namespaces', short: '-A', doc: 'All namespaces that you can access.' },
-  act: { ...SWITCH, flag: '--act', doc: 'Also let users of the link approve, deny, stop, resume and top up.' },
+  allNamespaces: {
+    ...SWITCH,
+    flag: '--all-namespaces',
+    short: '-A',
+    doc: 'All namespaces that you can access.',
+  },
+  act: {
+    ...SWITCH,
+    flag: '--act',
+    doc: 'Also let users of the link approve, deny, stop, resume and top up.',
+  },
   for: {
     flag: '--for',
     parser: duration(1_000, MAX_LINK_MS),
@@ -58,7 +67,9 @@ export const clusterPage = clusterCommand({
   group: 'observe',
   usage: ['page [-n NAMESPACE | -A] [--act] [--for DURATION] [--to NAME] [--forward]', 'page --revoke-all'],
   description:
-    'Prints a link that signs in anyone who opens it. The link is read-only without --act, and never exceeds your own permissions.\n' + 'If the chart has no page.url, the command forwards a port until you stop it. It requires permission to port-forward to an\n' + 'operator; users without that permission sign in with a token. See docs/kubernetes/security.md#web-ui-access.',
+    'Prints a link that signs in anyone who opens it. The link is read-only without --act, and never exceeds your own permissions.\n' +
+    'If the chart has no page.url, the command forwards a port until you stop it. It requires permission to port-forward to an\n' +
+    'operator; users without that permission sign in with a token. See docs/kubernetes/security.md#web-ui-access.',
   examples: [
     ['kubectl flyball page -A --act', 'for yourself'],
     ['kubectl flyball page -n team-a --to maria --for 72h', 'read-only, for a team lead'],
@@ -104,7 +115,9 @@ async function showLink(kubectl: Kubectl, { settings, terminal }: Page): Promise
   return withPortForward(kubectl, { namespace, name, ports: [PAGE_PORT] }, async (forward) => {
     const stopped = untilStopped().then(() => true);
     show(forward.addressOf(PAGE_PORT).href);
-    terminal.err('The link works on this machine until you press Ctrl-C. To share links, set page.url in the chart.\n');
+    terminal.err(
+      'The link works on this machine until you press Ctrl-C. To share links, set page.url in the chart.\n',
+    );
     if (await Promise.race([stopped, forward.ended.then(() => false)])) return EXIT.ok;
     throw new Problem('UNAVAILABLE', `port forwarding to ${pod} has stopped: run this command again`);
   });

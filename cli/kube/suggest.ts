@@ -28,7 +28,9 @@ export const clusterSuggest = clusterCommand({
     'suggest [-n NAMESPACE] [-l SELECTOR] [--headroom FACTOR] [--units UNIT,...] [--json | --markdown]',
   ],
   description:
-    `Like flyball suggest, but reads the logs of pods annotated ${POD_KEYS.decisionLog.key}: "true". It requires permission\n` + 'to read their logs. By default, a node retains only the last 10 MiB of each log, and none for deleted pods. To cover a longer\n' + 'period, run flyball suggest on an export from your log store.',
+    `Like flyball suggest, but reads the logs of pods annotated ${POD_KEYS.decisionLog.key}: "true". It requires permission\n` +
+    'to read their logs. By default, a node retains only the last 10 MiB of each log, and none for deleted pods. To cover a longer\n' +
+    'period, run flyball suggest on an export from your log store.',
   examples: [
     [
       'kubectl flyball suggest -n agents > suggested.yaml',

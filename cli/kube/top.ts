@@ -24,7 +24,9 @@ export const clusterTop = clusterCommand({
   group: 'observe',
   usage: ['top [-n NAMESPACE | -A] [--once] [--json]'],
   description:
-    'Shows the shared limits of the cluster, highest usage first, with the share of each sidecar, and lists disconnected\n' + 'sidecars. It refreshes every second until you press Ctrl-C. It queries every operator through kubectl port-forward.\n' + 'With -n, it shows the agents and limits of one namespace, from up to 20 sidecars, and needs permissions only in that namespace.',
+    'Shows the shared limits of the cluster, highest usage first, with the share of each sidecar, and lists disconnected\n' +
+    'sidecars. It refreshes every second until you press Ctrl-C. It queries every operator through kubectl port-forward.\n' +
+    'With -n, it shows the agents and limits of one namespace, from up to 20 sidecars, and needs permissions only in that namespace.',
   examples: [
     ['kubectl flyball top', 'the current cluster'],
     ['kubectl flyball top -n agents', 'with the edit role in that namespace'],
@@ -58,7 +60,10 @@ async function showNamespace(
   };
   try {
     if (await showTop(poll, settings, terminal)) return EXIT.ok;
-    throw new Problem('UNAVAILABLE', `no sidecar in ${namespace} responded: check kubectl get pods -n ${namespace}`);
+    throw new Problem(
+      'UNAVAILABLE',
+      `no sidecar in ${namespace} responded: check kubectl get pods -n ${namespace}`,
+    );
   } finally {
     sidecars.close();
   }

@@ -19,7 +19,9 @@ export const clusterUninstall = clusterCommand({
   group: 'operate',
   usage: ['uninstall [--dry-run] [--yes] [--timeout DURATION]'],
   description:
-    'Prints a plan and asks for confirmation. It then removes namespace labels, restarts each workload that has sidecars, sets\n' + 'ENFORCED to Unknown on every policy, and runs helm uninstall. It lists pods that it cannot restart. Policies and etcd volumes\n' + 'are kept. Run it again to continue after a failure, or after another tool has removed the control plane.',
+    'Prints a plan and asks for confirmation. It then removes namespace labels, restarts each workload that has sidecars, sets\n' +
+    'ENFORCED to Unknown on every policy, and runs helm uninstall. It lists pods that it cannot restart. Policies and etcd volumes\n' +
+    'are kept. Run it again to continue after a failure, or after another tool has removed the control plane.',
   examples: [
     ['kubectl flyball uninstall --dry-run', 'print the plan'],
     ['kubectl flyball uninstall --yes', 'in a script'],
@@ -78,7 +80,8 @@ function describe({ kept }: RemovalPlan, steps: readonly RemovalStep[]): string 
   return `${lines.join('\n')}\n`;
 }
 
-const KEPT = 'These workloads keep their sidecars, which may deny calls under shared limits without a control plane:';
+const KEPT =
+  'These workloads keep their sidecars, which may deny calls under shared limits without a control plane:';
 
 async function confirm(terminal: Terminal): Promise<void> {
   const answer = await terminal.readLine('Agents will run without limits. Continue? [y/N] ');

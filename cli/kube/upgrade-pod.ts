@@ -48,7 +48,9 @@ export async function upgradePod(
   if (seen !== undefined && isUpgraded(seen)) return;
   const { namespace = '', name } = pod.metadata;
   const cause =
-    seen === undefined ? 'did not become ready' : `could not be pulled (${reasonOf(seen) || 'see the pod events'})`;
+    seen === undefined
+      ? 'did not become ready'
+      : `could not be pulled (${reasonOf(seen) || 'see the pod events'})`;
   const outcome = await rollBack(sidecar, old);
   throw new Problem(
     'UNAVAILABLE',
@@ -65,7 +67,9 @@ async function rollBack(sidecar: PodSidecar, image: string): Promise<string> {
     return `and the rollback to ${shown} failed (${toProblem(error).message}), so correct the chart's image and upgrade again`;
   }
   const isReady = (await sidecar.until(({ ready }) => ready)) !== undefined;
-  return isReady ? `which was rolled back to ${shown}` : `which was rolled back to ${shown} but is not ready yet`;
+  return isReady
+    ? `which was rolled back to ${shown}`
+    : `which was rolled back to ${shown} but is not ready yet`;
 }
 
 class PodSidecar {

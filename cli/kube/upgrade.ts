@@ -31,7 +31,10 @@ export const clusterUpgrade = clusterCommand({
   group: 'operate',
   usage: ['upgrade [-n NAMESPACE | -A] [--dry-run] [--pause DURATION]'],
   description:
-    'Pods keep the sidecar that they started with. This command updates the sidecar image in the running pods of a namespace,\n' + "one pod at a time. Kubernetes restarts only that container. For a few seconds, the agent's connections are\n" + 'refused, and SDKs retry them. The command stops at the first sidecar that fails to pull the image or to\n' + 'become ready, and rolls that sidecar back.',
+    'Pods keep the sidecar that they started with. This command updates the sidecar image in the running pods of a namespace,\n' +
+    "one pod at a time. Kubernetes restarts only that container. For a few seconds, the agent's connections are\n" +
+    'refused, and SDKs retry them. The command stops at the first sidecar that fails to pull the image or to\n' +
+    'become ready, and rolls that sidecar back.',
   examples: [
     ['kubectl flyball upgrade -A --dry-run', 'list sidecars that run a different version'],
     ['kubectl flyball upgrade -n agents --pause 30s', 'slowly'],

@@ -39,7 +39,11 @@ export const mcp: Command<typeof MCP_SETTINGS> = {
     'mcp unwrap FILE...',
   ],
   description:
-    'Runs the MCP server COMMAND and checks each tool call before forwarding it to the server. Restricted tools are not listed.\n' + "Uses the sidecar at --join, or starts its own with --policies; under flyball run, the run's sidecar must also allow the call.\n" + 'Otherwise uses the sidecar on the default port, as in a pod. If no sidecar responds, the server is not started.\n' + "wrap prepends this command to every stdio server in a client's configuration (Claude Code, Claude Desktop, Cursor,\n" + 'VS Code, gemini-cli, Codex), and unwrap removes it. HTTP servers need only --upstream: docs/guides/tools-and-approvals.md#mcp-over-http.',
+    'Runs the MCP server COMMAND and checks each tool call before forwarding it to the server. Restricted tools are not listed.\n' +
+    "Uses the sidecar at --join, or starts its own with --policies; under flyball run, the run's sidecar must also allow the call.\n" +
+    'Otherwise uses the sidecar on the default port, as in a pod. If no sidecar responds, the server is not started.\n' +
+    "wrap prepends this command to every stdio server in a client's configuration (Claude Code, Claude Desktop, Cursor,\n" +
+    'VS Code, gemini-cli, Codex), and unwrap removes it. HTTP servers need only --upstream: docs/guides/tools-and-approvals.md#mcp-over-http.',
   examples: [
     ['flyball mcp --name files --policies p.yaml -- ./server', 'one server with its own limits'],
     ['flyball mcp wrap --policies policies/ .mcp.json', 'all servers in a project'],
@@ -90,7 +94,10 @@ function flagsProblem({ words: [action], given }: McpInvocation): string | undef
     return unused && `${action} does not accept ${unused}${hint}`;
   }
   const unused = given.has('policies') ? undefined : WITH_POLICIES.find((name) => flags.has(name));
-  return unused && `${flags.get(unused)} requires --policies; otherwise, set it on the sidecar that governs this server`;
+  return (
+    unused &&
+    `${flags.get(unused)} requires --policies; otherwise, set it on the sidecar that governs this server`
+  );
 }
 
 /** Rejects a team server address, because a server wrapped with it could never start. */

@@ -36,7 +36,9 @@ export async function editConfigFiles({
   const policies = wrapper && settings.policies;
   const load = policies === undefined ? undefined : await createPolicyDirectory(policies).load();
   if (load?.kind === 'broken') {
-    terminal.err(`flyball mcp: no files were changed, because the policies are invalid:\n${describeProblems(load)}`);
+    terminal.err(
+      `flyball mcp: no files were changed, because the policies are invalid:\n${describeProblems(load)}`,
+    );
     return EXIT.problems;
   }
   const isEdited = files.map((file) => {

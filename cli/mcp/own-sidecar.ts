@@ -32,7 +32,8 @@ export async function startOwnSidecar(
   const { rules, tools } = await readRules(settings);
   for (const rule of tools.filter(({ longRunning }) => longRunning.length > 0))
     terminal.err(
-      `flyball mcp: warning: ${policyLabel(policyOf(rule))}: longRunning does not create tasks over stdio; ` + 'serve the tool over HTTP: docs/guides/your-own-code.md#run-a-long-tool-as-a-task\n',
+      `flyball mcp: warning: ${policyLabel(policyOf(rule))}: longRunning does not create tasks over stdio; ` +
+        'serve the tool over HTTP: docs/guides/your-own-code.md#run-a-long-tool-as-a-task\n',
     );
   const place: BudgetPlace =
     ofAgent === undefined || given.state !== undefined
@@ -78,7 +79,8 @@ async function placeBudgets(rules: readonly LimitRule[], ofAgent: URL): Promise<
   const twice = budgets.find((own) => there.some((other) => hasSameName(own, other)));
   if (twice === undefined) return { kind: 'chosen', state: undefined };
   const problem =
-    `the budget ${limitLabel(twice.policy, twice.limit)} would count each call twice: the agent's sidecar has a budget with the same name, ` + 'but its budgets do not all match those in --policies. Rename the budget, or pass --state DIR for this server';
+    `the budget ${limitLabel(twice.policy, twice.limit)} would count each call twice: the agent's sidecar has a budget with the same name, ` +
+    'but its budgets do not all match those in --policies. Rename the budget, or pass --state DIR for this server';
   return { kind: 'none', problems: [problem] };
 }
 

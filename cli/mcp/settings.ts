@@ -22,7 +22,10 @@ export const MCP_SETTINGS = {
     doc: 'Use the flyball serve sidecar at this URL.',
   },
   policies,
-  agent: { ...agent, doc: "Name of the agent. Defaults to the sidecar's agent name, or to mcp with --policies." },
+  agent: {
+    ...agent,
+    doc: "Name of the agent. Defaults to the sidecar's agent name, or to mcp with --policies.",
+  },
   user,
   labels,
   namespace,

@@ -25,7 +25,10 @@ export const rename: Command<typeof TABLE> = reportingProblems({
   group: 'govern',
   usage: ['rename OLD NEW [--state DIR]'],
   description:
-    'Copies the usage of budgets and slow-refilling limits from agent OLD to NEW. If\n' + 'OLD is an interpreter and NEW its script, flyball run then uses NEW. Shut down\n' + 'the agent first: later usage under OLD is not copied. Policies, stops and\n' + 'past rows in flyball usage keep the name OLD.',
+    'Copies the usage of budgets and slow-refilling limits from agent OLD to NEW. If\n' +
+    'OLD is an interpreter and NEW its script, flyball run then uses NEW. Shut down\n' +
+    'the agent first: later usage under OLD is not copied. Policies, stops and\n' +
+    'past rows in flyball usage keep the name OLD.',
   examples: [['flyball rename python review', 'for python review.py']],
   table: TABLE,
   run: async ({ settings, words, terminal }) => {
@@ -58,8 +61,16 @@ function copy(folder: string, change: NameChange): number {
     return count;
   } catch (error) {
     if (!(error instanceof Problem))
-      throw new Problem('UNAVAILABLE', `failed to write to ${folder}: check its permissions and the disk`, error);
+      throw new Problem(
+        'UNAVAILABLE',
+        `failed to write to ${folder}: check its permissions and the disk`,
+        error,
+      );
     if (error.code !== 'CONFLICT') throw error;
-    throw new Problem('CONFLICT', `${folder} is in use by a running flyball process: shut it down first`, error);
+    throw new Problem(
+      'CONFLICT',
+      `${folder} is in use by a running flyball process: shut it down first`,
+      error,
+    );
   }
 }

@@ -26,7 +26,9 @@ export const page: Command<typeof TABLE> = {
   group: 'observe',
   usage: ['page [--state DIR]'],
   description:
-    'Serves a read-only web UI on 127.0.0.1 until you press Ctrl-C, and opens it with the program in BROWSER, or with\n' + 'the default browser. It shows saved spending, budgets, denied calls and stops, and does not affect running processes.\n' + 'For live status and actions, use flyball run --open or flyball serve.',
+    'Serves a read-only web UI on 127.0.0.1 until you press Ctrl-C, and opens it with the program in BROWSER, or with\n' +
+    'the default browser. It shows saved spending, budgets, denied calls and stops, and does not affect running processes.\n' +
+    'For live status and actions, use flyball run --open or flyball serve.',
   examples: [['flyball page', 'review the spending of earlier runs']],
   table: TABLE,
   positionals: { max: 0, hint: () => 'To watch a command while it runs: flyball run --open -- COMMAND' },

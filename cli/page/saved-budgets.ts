@@ -22,7 +22,9 @@ export function readSavedBudgets(folder: string, wallMs: number): PageLimits & {
   } catch (error) {
     const { code, message } = toProblem(error);
     const cause =
-      code === 'CONFLICT' ? 'they are locked by a running flyball process; use flyball top to see them' : message;
+      code === 'CONFLICT'
+        ? 'they are locked by a running flyball process; use flyball top to see them'
+        : message;
     return { limits: [], omittedKeys: 0, problem: `Budgets are not shown: ${cause}.` };
   }
 }

@@ -33,7 +33,11 @@ export const check: Command<typeof TABLE> = {
   exitCodes: { 1: 'a file has a problem, or cannot be read' },
   usage: ['check PATH... [--json]', 'check --policies PATH --policies PATH... [--json]'],
   description:
-    'Loads policy files or folders as `run` does, and reports every problem with its\n' + 'file, line, path, value and suggested fix. Valid fields that this version does not enforce are also rejected,\n' + 'so that no limit is silently ignored. For each valid rate, prints the maximum\n' + 'that it allows in one window. Warns about expired overrides, and about models, agents and labels that seem\n' + 'misspelled. Use - to read standard input.',
+    'Loads policy files or folders as `run` does, and reports every problem with its\n' +
+    'file, line, path, value and suggested fix. Valid fields that this version does not enforce are also rejected,\n' +
+    'so that no limit is silently ignored. For each valid rate, prints the maximum\n' +
+    'that it allows in one window. Warns about expired overrides, and about models, agents and labels that seem\n' +
+    'misspelled. Use - to read standard input.',
   examples: [
     ['flyball check policies/', 'all files in a folder'],
     ['flyball check policy.yaml && git push', 'exit code 1 when there is a problem'],

@@ -48,7 +48,8 @@ export type DraftRule = { readonly comments: readonly string[] } & (
 /** Maximum number of entries in a policy list. */
 export const MAX_ENTRIES = 32;
 const LONG_PROMPT_TOKENS = 100_000;
-const NO_HARD_CAP = 'This is not a hard cap, because this rate cannot be strict. Run flyball check to see what it allows.';
+const NO_HARD_CAP =
+  'This is not a hard cap, because this rate cannot be strict. Run flyball check to see what it allows.';
 const MAX_NAME = 56;
 const MAX_COMMENT = 400;
 

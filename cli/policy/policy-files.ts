@@ -50,7 +50,8 @@ export async function readFiles(paths: readonly string[], texts = new FileTexts(
     const fail = (error: unknown): undefined => void problems.push(toProblem(path, error));
     const listing = await list(path).catch(fail);
     leftOut.push(...(listing?.leftOut ?? []));
-    if (listing?.names.length === 0) problems.push(fileProblem(path, 'contains no .yaml, .yml or .json files'));
+    if (listing?.names.length === 0)
+      problems.push(fileProblem(path, 'contains no .yaml, .yml or .json files'));
     for (const read of await texts.readAll(listing?.names ?? [])) {
       if (read.status === 'fulfilled') files.set(resolve(read.value.name), read.value);
       else fail(read.reason);

@@ -29,7 +29,11 @@ const OF_POLICY = /flyball|rate.?limit/i;
 const MAX_ERRORS = 10;
 
 const MOVE = 'move it out of the policies path';
-const BINARY: YamlFinding = { kind: 'error', line: 1, message: `is not a policy: it is not a text file; ${MOVE}` };
+const BINARY: YamlFinding = {
+  kind: 'error',
+  line: 1,
+  message: `is not a policy: it is not a text file; ${MOVE}`,
+};
 
 /**
  * Matches syntax that can change the parsed structure: a bare CR line ending, an embedded byte order mark, or a
@@ -172,5 +176,11 @@ function differences(earlier: ExaminedDocument, now: ExaminedDocument | undefine
   const at = Math.max(0, document.text.search(OTHER_STRUCTURE));
   const message =
     'kubectl parses this file differently from earlier versions of Flyball: use consistent line endings, and remove %YAML and byte order marks';
-  return [outdated(document.positionAt(at).line, message, 'until this is fixed, the file is parsed as in earlier versions')];
+  return [
+    outdated(
+      document.positionAt(at).line,
+      message,
+      'until this is fixed, the file is parsed as in earlier versions',
+    ),
+  ];
 }

@@ -141,7 +141,9 @@ function aliasErrors({ document, all }: Nodes): Located[] {
     if (!isAlias(node)) anchors.add(node.anchor);
     else if (!anchors.has(node.source)) {
       const name = node.source.slice(0, MAX_NAME);
-      errors.push(notYaml(lineOf(document, node), `*${name} refers to an undefined anchor; ${QUOTE_HINT} "*${name}"`));
+      errors.push(
+        notYaml(lineOf(document, node), `*${name} refers to an undefined anchor; ${QUOTE_HINT} "*${name}"`),
+      );
     }
   }
   if (errors.length > 0 || all.filter(isAlias).length <= MAX_ALIASES) return errors;
@@ -190,7 +192,15 @@ function commaFindings({ document, all }: Nodes): YamlFinding[] {
       : `"${written.replace(',', '.').replace('$', '')}"`;
     const message = `the comma in ${written} ends the value inside {...}: write ${fix}`;
     const line = lineOf(document, value);
-    return [{ kind: 'outdated', line, message, meanwhile: 'until this is fixed, it is parsed as two fields', misleads: true }];
+    return [
+      {
+        kind: 'outdated',
+        line,
+        message,
+        meanwhile: 'until this is fixed, it is parsed as two fields',
+        misleads: true,
+      },
+    ];
   });
 }
 

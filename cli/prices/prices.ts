@@ -25,7 +25,10 @@ const ADD_PRICE = 'add it with --prices (docs/reference/files.md#price-table)';
 const TABLE = {
   prices: SIDECAR_SETTINGS.prices,
   unpricedModels: SIDECAR_SETTINGS.unpricedModels,
-  pricesUrl: { ...SIDECAR_SETTINGS.pricesUrl, doc: 'The source that update fetches from if no FILE or URL is specified.' },
+  pricesUrl: {
+    ...SIDECAR_SETTINGS.pricesUrl,
+    doc: 'The source that update fetches from if no FILE or URL is specified.',
+  },
   upstreamCa: { ...SIDECAR_SETTINGS.upstreamCa, doc: 'PEM certificates that update trusts.' },
   state: {
     ...SIDECAR_SETTINGS.state,
@@ -49,7 +52,10 @@ export const prices: Command<typeof TABLE> = reportingProblems({
   exitCodes: { 1: 'MODEL has no price, FILE is invalid, or the update failed' },
   usage: ['prices [MODEL] [--prices FILE] [--json]', 'prices update [FILE|URL] [--json]'],
   description:
-    'Prints the prices that run and serve currently use to calculate costs: the dated price list, with FILE applied if specified.\n' + 'With MODEL or PROVIDER/MODEL, prints all prices for that model and their next change. If it has no price, shows which model is used instead.\n' + 'update downloads the prices published by genai-prices, validates them, and saves them for all sidecars of this user.\n' + 'To revert to the built-in prices, delete the file whose path update prints.',
+    'Prints the prices that run and serve currently use to calculate costs: the dated price list, with FILE applied if specified.\n' +
+    'With MODEL or PROVIDER/MODEL, prints all prices for that model and their next change. If it has no price, shows which model is used instead.\n' +
+    'update downloads the prices published by genai-prices, validates them, and saves them for all sidecars of this user.\n' +
+    'To revert to the built-in prices, delete the file whose path update prints.',
   examples: [
     ['flyball prices gpt-5-mini', 'one model'],
     ['flyball prices update', 'fetch the latest prices, also for running sidecars'],
@@ -60,7 +66,8 @@ export const prices: Command<typeof TABLE> = reportingProblems({
   run: async ({ settings, words, terminal, fail }) => {
     const isUpdate = words[0] === 'update';
     const [word, ...others] = isUpdate ? words.slice(1) : words;
-    if (others.length > 0) return fail(`specify at most one ${isUpdate ? 'FILE or URL' : 'MODEL'}`, EXIT.usage);
+    if (others.length > 0)
+      return fail(`specify at most one ${isUpdate ? 'FILE or URL' : 'MODEL'}`, EXIT.usage);
     if (isUpdate) return (await import('./update.ts')).updatePrices(word, settings, terminal);
     const book = await readPriceBook(settings, terminal.env, (file) =>
       terminal.err(`flyball prices: failed to load ${file}, ignoring it: run flyball prices update\n`),

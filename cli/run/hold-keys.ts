@@ -78,7 +78,10 @@ export function holdKeys(
     keys: held,
     env: hidden,
     describe: (capture) => ({
-      notes: held.length === 0 ? [] : [`the sidecar stores ${listOf(held)}; the command receives only placeholders`],
+      notes:
+        held.length === 0
+          ? []
+          : [`the sidecar stores ${listOf(held)}; the command receives only placeholders`],
       warnings: [
         ...(held.length === 0 ? ['--hold-keys found no provider API key in the environment'] : []),
         ...held.flatMap((each) => warnIfUnusable(each, { env, named, capture })),

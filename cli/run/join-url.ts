@@ -27,7 +27,10 @@ export function loopbackUrl(): SettingParser<URL> {
     parsed.value.hostname = LOOPBACK;
     return isBare
       ? parsed
-      : { kind: 'invalid', problem: `must not have a path; use ${hint}, and pass the agent name with --agent` };
+      : {
+          kind: 'invalid',
+          problem: `must not have a path; use ${hint}, and pass the agent name with --agent`,
+        };
   };
   return { ...inner, hint, parse };
 }
@@ -46,7 +49,10 @@ export function joinUrl(): SettingParser<URL> {
     }
     return href === `${origin}/`
       ? parsed
-      : { kind: 'invalid', problem: `must not have a path; use ${origin}, and pass the agent name with --agent` };
+      : {
+          kind: 'invalid',
+          problem: `must not have a path; use ${origin}, and pass the agent name with --agent`,
+        };
   };
   return { ...local, hint: `${local.hint}, or https://HOST:PORT for a team server`, parse };
 }

@@ -135,7 +135,8 @@ function divertedTo(
     ];
   if (there === here) return [];
   return [
-    `calls to ${name} are configured for ${here}, but the sidecar would forward them to ${there}: set ${variable}=${there} to accept this, ` + `or start flyball serve with --upstream ${name}=${here}`,
+    `calls to ${name} are configured for ${here}, but the sidecar would forward them to ${there}: set ${variable}=${there} to accept this, ` +
+      `or start flyball serve with --upstream ${name}=${here}`,
   ];
 }
 

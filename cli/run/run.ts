@@ -111,7 +111,19 @@ export const run: Command<typeof TABLE> = {
     'run --join https://HOST --token FILE -- COMMAND [ARGUMENT...]',
   ],
   description:
-    "Starts a sidecar on this machine, points COMMAND's SDKs at it (OPENAI_BASE_URL, ANTHROPIC_BASE_URL,\n" + 'GOOGLE_GEMINI_BASE_URL), runs COMMAND, reports which limit holds or denies a call, and prints a usage summary on exit.\n' + 'Calls to a model host that ignore the base URLs are captured: docs/guides/agents-and-providers.md#capture. For a known\n' + 'agent, such as claude or codex, no base URL is set: its model calls are captured at their real addresses.\n' + `These providers are also governed if their environment variables are set (docs/guides/agents-and-providers.md#providers):\n${OPTIONAL_NAMES}.\n` + 'COMMAND needs no changes; its exit code and signals are passed through. A base URL that is already set is used as the\n' + 'upstream. With --upstream NAME=URL, HTTP tools are available at $FLYBALL_URL/upstream/NAME/... Programs that do not\n' + 'use HTTP can call the gRPC API at $FLYBALL_GRPC (requires --grpc-port or --grpc-socket), or\n' + 'wrap their functions in limited(): docs/guides/your-own-code.md#limit-a-function. Policies are reloaded when their files change.\n' + 'Limits from flags and from policy files both apply. Without either, calls are only measured.\n' + 'With --join, an existing flyball serve is used instead of a new sidecar, so that several commands share\n' + 'its limits. It must forward to the same upstreams that COMMAND would otherwise call.\n' + 'The usage of daily and other shared budgets carries over to later runs: see flyball usage.',
+    "Starts a sidecar on this machine, points COMMAND's SDKs at it (OPENAI_BASE_URL, ANTHROPIC_BASE_URL,\n" +
+    'GOOGLE_GEMINI_BASE_URL), runs COMMAND, reports which limit holds or denies a call, and prints a usage summary on exit.\n' +
+    'Calls to a model host that ignore the base URLs are captured: docs/guides/agents-and-providers.md#capture. For a known\n' +
+    'agent, such as claude or codex, no base URL is set: its model calls are captured at their real addresses.\n' +
+    `These providers are also governed if their environment variables are set (docs/guides/agents-and-providers.md#providers):\n${OPTIONAL_NAMES}.\n` +
+    'COMMAND needs no changes; its exit code and signals are passed through. A base URL that is already set is used as the\n' +
+    'upstream. With --upstream NAME=URL, HTTP tools are available at $FLYBALL_URL/upstream/NAME/... Programs that do not\n' +
+    'use HTTP can call the gRPC API at $FLYBALL_GRPC (requires --grpc-port or --grpc-socket), or\n' +
+    'wrap their functions in limited(): docs/guides/your-own-code.md#limit-a-function. Policies are reloaded when their files change.\n' +
+    'Limits from flags and from policy files both apply. Without either, calls are only measured.\n' +
+    'With --join, an existing flyball serve is used instead of a new sidecar, so that several commands share\n' +
+    'its limits. It must forward to the same upstreams that COMMAND would otherwise call.\n' +
+    'The usage of daily and other shared budgets carries over to later runs: see flyball usage.',
   examples: [
     ['flyball run --budget 2 -- claude', 'at most about $2 for this run'],
     [

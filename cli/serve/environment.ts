@@ -210,7 +210,10 @@ function baseUrlOf(provider: ProviderAddress, env: NodeJS.ProcessEnv): BaseUrl {
       problem: `${listening} is a listen address; set it to the server's URL`,
     };
   if (new Set(set.map((each) => rootOf(provider, env[each] ?? ''))).size > 1) {
-    return { kind: 'invalid', problem: `${set.join(' and ')} specify different addresses; unset one of them` };
+    return {
+      kind: 'invalid',
+      problem: `${set.join(' and ')} specify different addresses; unset one of them`,
+    };
   }
   const parsed = parseUpstreamUrl(complete(env[name] ?? '') ?? '');
   return parsed.kind === 'valid' ? parsed : { kind: 'invalid', problem: `${name} ${parsed.problem}` };

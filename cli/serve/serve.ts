@@ -35,7 +35,14 @@ export const serve: Command<typeof TABLE> = {
   group: 'govern',
   usage: ['serve --policies PATH [settings]', 'serve --control URL[,URL] [settings]'],
   description:
-    'Starts a sidecar in the foreground for any number of agents on this machine. Each agent puts its name in the path of\n' + 'its base URL, /@NAME/openai/v1, and limits that are not per agent are shared by all. `flyball run --join URL` points a\n' + 'command at it. SIGTERM or SIGINT shuts it down gracefully: open calls may finish, and a usage summary is printed.\n' + 'Labels and the namespace apply to the entire process. Without --agents, up to 256 agent names\n' + 'are served. Calls without a name in their path are attributed to --agent.\n' + 'With --control, policies come from a control plane (flyball control), and limits are shared by all sidecars that\n' + 'connect to it.\n' + 'With --listen, it also serves other machines over TLS, for authenticated users only: docs/guides/team-server.md#set-up-the-server.',
+    'Starts a sidecar in the foreground for any number of agents on this machine. Each agent puts its name in the path of\n' +
+    'its base URL, /@NAME/openai/v1, and limits that are not per agent are shared by all. `flyball run --join URL` points a\n' +
+    'command at it. SIGTERM or SIGINT shuts it down gracefully: open calls may finish, and a usage summary is printed.\n' +
+    'Labels and the namespace apply to the entire process. Without --agents, up to 256 agent names\n' +
+    'are served. Calls without a name in their path are attributed to --agent.\n' +
+    'With --control, policies come from a control plane (flyball control), and limits are shared by all sidecars that\n' +
+    'connect to it.\n' +
+    'With --listen, it also serves other machines over TLS, for authenticated users only: docs/guides/team-server.md#set-up-the-server.',
   examples: [
     [
       'flyball serve --policies policies/ --shared-state',

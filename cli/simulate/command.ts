@@ -88,11 +88,17 @@ export const simulate: Command<typeof TABLE> = {
     'simulate POLICY --runaway [--model MODEL] [--json | --markdown]',
   ],
   description:
-    'POLICY is a policy file or folder; Shadow policies are treated as enforced. No calls are sent, and no budget is spent.\n' + '--from replays the calls in decision logs at their original times, and reports who would have been held or denied, and by which\n' + 'limit. Logs contain no prompts or tool arguments; rules that need them are listed as not evaluated.\n' + '--runaway simulates an agent that calls a model endlessly, and reports when it is held, denied and stopped, and what it costs.',
+    'POLICY is a policy file or folder; Shadow policies are treated as enforced. No calls are sent, and no budget is spent.\n' +
+    '--from replays the calls in decision logs at their original times, and reports who would have been held or denied, and by which\n' +
+    'limit. Logs contain no prompts or tool arguments; rules that need them are listed as not evaluated.\n' +
+    '--runaway simulates an agent that calls a model endlessly, and reports when it is held, denied and stopped, and what it costs.',
   examples: [
     ['flyball simulate policies/ --from decisions.jsonl*', 'a log and its rotated files'],
     ['flyball simulate policy.yaml --runaway', 'what one looping agent costs'],
-    ['flyball simulate policies/ --from week.jsonl --markdown | gh pr comment -F -', 'comment on a pull request'],
+    [
+      'flyball simulate policies/ --from week.jsonl --markdown | gh pr comment -F -',
+      'comment on a pull request',
+    ],
   ],
   table: TABLE,
   positionals: { required: 'POLICY', hint: () => 'For example: flyball simulate policy.yaml --runaway' },

@@ -135,18 +135,18 @@ function notesOf(replay: Replay, { policies, clientTimeoutMs }: ReplayOptions): 
 
 function logNotes({ counts }: Replay): string[] {
   const notes: readonly (readonly [count: number, noun: string, fate: string])[] = [
-    [
-      counts.neverSent,
-      'call',
-      'skipped: denied or abandoned in the original run, so the cost is unknown.',
-    ],
+    [counts.neverSent, 'call', 'skipped: denied or abandoned in the original run, so the cost is unknown.'],
     [
       counts.outOfOrder,
       'call',
       "skipped: not in chronological order. Pass each sidecar's log as a separate file.",
     ],
     [counts.brokenLines, 'line', 'skipped: truncated or corrupt.'],
-    [counts.withoutEnd, 'call', 'without a settlement in the log: counted as requests, without tokens or dollars.'],
+    [
+      counts.withoutEnd,
+      'call',
+      'without a settlement in the log: counted as requests, without tokens or dollars.',
+    ],
     [counts.priceGuessed, 'call', `logged at a guessed price (~). For later calls, ${GUESS_FIX}.`],
   ];
   return notes.filter(([count]) => count > 0).map(([count, noun, fate]) => `${counted(count, noun)} ${fate}`);

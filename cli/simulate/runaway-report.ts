@@ -43,7 +43,8 @@ export function toRunawayReport(played: PlayedRunaway): PrintedReport {
   const worst = courses.reduce((a, b) => (costOf(b) > costOf(a) ? b : a));
   const tokens = `${toCount(inputTokens)} input and ${toCount(outputTokens)} output tokens`;
   const text =
-    `The agent calls ${quoted(model)} endlessly, one call at a time: ${tokens}, ${toDuration(callMs)} and ${toCost(callMicros, played)} each.\n` + 'When it is denied, it waits for the indicated retry delay and retries.';
+    `The agent calls ${quoted(model)} endlessly, one call at a time: ${tokens}, ${toDuration(callMs)} and ${toCost(callMicros, played)} each.\n` +
+    'When it is denied, it waits for the indicated retry delay and retries.';
   return {
     headline: `A runaway agent ${toVerdict(worst, played)}`,
     blocks: [
@@ -97,7 +98,9 @@ function toVerdict(course: RunawayCourse, played: PlayedRunaway): string {
 function toFate({ denied, held, changed }: RunawayCourse): string {
   if (denied !== undefined) return 'is sometimes denied but never stopped permanently';
   if (held !== undefined) return 'is slowed but never stopped';
-  return changed === undefined ? 'is never slowed or stopped' : 'has the cost of its calls reduced but is never stopped';
+  return changed === undefined
+    ? 'is never slowed or stopped'
+    : 'has the cost of its calls reduced but is never stopped';
 }
 
 function tableOf(course: RunawayCourse, played: PlayedRunaway): ReportBlock {
@@ -165,7 +168,9 @@ function notesOf({ policies, runaway, guessedFrom, courses }: PlayedRunaway): st
       : []),
     ...shadowNotes(policies),
     ...(isStrict
-      ? ["The agent does not set `max_tokens`: under `Strict`, each call reserves its model's maximum output."]
+      ? [
+          "The agent does not set `max_tokens`: under `Strict`, each call reserves its model's maximum output.",
+        ]
       : []),
     `The simulation starts on Monday, 1 January, at midnight in ${quoted(timeZoneOf(policies))}, with all limits unspent and no other agents.`,
     'The agent uses one session and one user. An agent that starts new ones, or pauses for `resetAfterIdle`, gets a fresh allowance under those limits.',

@@ -113,7 +113,9 @@ export class SimulatedSidecar {
   decideHeld(): void {
     this.time.runWhile(() => this.#isHolding(), this.time.wallMs() + MAX_HOLD_MS);
     if (this.#isHolding())
-      throw new Error('a call was held past its deadline: a simulation step is waiting for a real timer or promise');
+      throw new Error(
+        'a call was held past its deadline: a simulation step is waiting for a real timer or promise',
+      );
   }
 
   /** Submits a call at the current time. `decided` is called once, immediately or after time advances. */

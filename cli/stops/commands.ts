@@ -54,7 +54,10 @@ export const stop = adminCommand({
   flyball: {
     usage: ['stop TARGET [--for DURATION | --until TIME] [--reason TEXT] [--control URL]'],
     description:
-      'Within a second, open responses are aborted, and held and new calls are denied with the reason. The stop persists across restarts until\n' + 'it expires, or until flyball resume. TARGET is --everything, or one or more of --agent, --user, --session, --tool, --key and\n' + '--namespace, which must all match. Without --control, it applies to every flyball run, serve and mcp of this user on this machine.\n' + 'See docs/guides/stops-and-runaways.md.',
+      'Within a second, open responses are aborted, and held and new calls are denied with the reason. The stop persists across restarts until\n' +
+      'it expires, or until flyball resume. TARGET is --everything, or one or more of --agent, --user, --session, --tool, --key and\n' +
+      '--namespace, which must all match. Without --control, it applies to every flyball run, serve and mcp of this user on this machine.\n' +
+      'See docs/guides/stops-and-runaways.md.',
     examples: [
       ['flyball stop --agent claude --reason "it loops"', 'until it is resumed'],
       ['flyball stop --tool send_email --for 30m', 'agents continue without this tool'],
@@ -65,7 +68,9 @@ export const stop = adminCommand({
   kubectl: {
     usage: ['stop TARGET [-n NAMESPACE | -A] [--for DURATION | --until TIME] [--reason TEXT]'],
     description:
-      'Within a second after the operator receives the stop, open responses are aborted, and held and new calls are denied with the reason.\n' + 'TARGET is --everything, or one or more of --agent, --user, --session, --tool, --key and -n. Requires the admin role in the\n' + 'namespace; -A and --everything require cluster-wide permissions. See docs/guides/stops-and-runaways.md.',
+      'Within a second after the operator receives the stop, open responses are aborted, and held and new calls are denied with the reason.\n' +
+      'TARGET is --everything, or one or more of --agent, --user, --session, --tool, --key and -n. Requires the admin role in the\n' +
+      'namespace; -A and --everything require cluster-wide permissions. See docs/guides/stops-and-runaways.md.',
     examples: [
       ['kubectl flyball stop --agent researcher -n team-a --reason "it loops"', 'until it is resumed'],
       [
@@ -110,14 +115,17 @@ export const resume = adminCommand({
   flyball: {
     usage: ['resume TARGET [--control URL]'],
     description:
-      'Lifts only the stop that was created with the same TARGET: after resume --everything, an agent that was stopped by\n' + 'name remains stopped. Exits with 1 if no stop matches. To lift a stop defined in a policy, edit the policy.\n' + 'If a flyball run or serve enforces the stop, its confirmation code is read from standard input.',
+      'Lifts only the stop that was created with the same TARGET: after resume --everything, an agent that was stopped by\n' +
+      'name remains stopped. Exits with 1 if no stop matches. To lift a stop defined in a policy, edit the policy.\n' +
+      'If a flyball run or serve enforces the stop, its confirmation code is read from standard input.',
     examples: [['flyball resume --agent claude', 'allow its calls again']],
     table: { ...TARGET_FLAGS, ...CONTROL },
   },
   kubectl: {
     usage: ['resume TARGET [-n NAMESPACE | -A]'],
     description:
-      'Lifts only the stop that was created with the same TARGET. Exits with 1 if no stop matches. To lift a stop defined in a\n' + 'policy, edit the policy. A stop created with cluster-wide permissions can be lifted only with cluster-wide permissions.',
+      'Lifts only the stop that was created with the same TARGET. Exits with 1 if no stop matches. To lift a stop defined in a\n' +
+      'policy, edit the policy. A stop created with cluster-wide permissions can be lifted only with cluster-wide permissions.',
     examples: [['kubectl flyball resume --agent researcher -n team-a', 'allow its calls again']],
     table: CLUSTER_TARGET_FLAGS,
   },
@@ -157,7 +165,8 @@ export const stops = adminCommand({
   group: 'intervene',
   flyball: {
     usage: ['stops [--history] [--json] [--control URL]'],
-    description: 'Lists the stops created by flyball stop. Stops defined by a policy are in its `stops` field.',
+    description:
+      'Lists the stops created by flyball stop. Stops defined by a policy are in its `stops` field.',
     examples: [['flyball stops --history', 'every stop and resume, newest last']],
     table: { ...LIST_FLAGS, ...CONTROL },
   },
@@ -180,7 +189,8 @@ export const stops = adminCommand({
           ? actions.map((action) => JSON.stringify(toActionData(action)))
           : tableLines({ head, words: head.length }, actions.map(toRow), outStyle(terminal));
         if (actions.length > 0) terminal.out(`${lines.join('\n')}\n`);
-        else terminal.err(`no ${history ? 'stops' : 'active stops'} created by commands found ${placeOf(at)}\n`);
+        else
+          terminal.err(`no ${history ? 'stops' : 'active stops'} created by commands found ${placeOf(at)}\n`);
         return EXIT.ok;
       },
       namespaceOf(settings),
@@ -200,7 +210,10 @@ export async function applyStop(
 ): Promise<boolean> {
   const { outcome, unsaved } = await admin.stop(action);
   if (outcome === 'full')
-    throw new Problem('EXHAUSTED', `the maximum of ${MAX_STOPS} active stops has been reached: lift some, or use a glob to cover several targets`);
+    throw new Problem(
+      'EXHAUSTED',
+      `the maximum of ${MAX_STOPS} active stops has been reached: lift some, or use a glob to cover several targets`,
+    );
   if (unsaved)
     err(
       'warning: etcd is full, so the stop exists only on this replica, which sends it to all sidecars. Until etcd has free space, keep this replica running and send further stops to it\n',

@@ -49,7 +49,10 @@ export function machineStops(terminal: Terminal): StopAdmin {
     const isLifted = holders.length > 0 ? answers.length > 0 : hasEffect(await stops(), action);
     if (isLifted) await append(action);
     if (problems.length > 0)
-      throw new Problem('UNAVAILABLE', `the stop remains active in processes where the resume was not confirmed: ${problems.join('; ')}`);
+      throw new Problem(
+        'UNAVAILABLE',
+        `the stop remains active in processes where the resume was not confirmed: ${problems.join('; ')}`,
+      );
     return isLifted;
   };
   return {
@@ -59,7 +62,9 @@ export function machineStops(terminal: Terminal): StopAdmin {
       if (action.kind === 'resume') return { outcome: (await resume(action)) ? 'done' : 'unchanged' };
       await append(action);
       for (const { name } of await findHolders(action, terminal))
-        terminal.err(`${name} already has this stop with a later expiry, which still applies unless you run flyball resume\n`);
+        terminal.err(
+          `${name} already has this stop with a later expiry, which still applies unless you run flyball resume\n`,
+        );
       return { outcome: 'done' };
     },
   };

@@ -48,7 +48,11 @@ export const END_FLAGS = {
     parser: duration(1_000, YEAR_MS),
     doc: 'Lift the stop automatically after this duration, such as 30m.',
   },
-  until: { flag: '--until', parser: string('TIME'), doc: 'Lift the stop at this time, such as 2027-01-31T18:00:00Z.' },
+  until: {
+    flag: '--until',
+    parser: string('TIME'),
+    doc: 'Lift the stop at this time, such as 2027-01-31T18:00:00Z.',
+  },
   reason: {
     flag: '--reason',
     parser: string('TEXT'),
@@ -152,8 +156,7 @@ export function readEnd(
       `--reason must be at most ${MAX_REASON_LENGTH} characters, got ${reason.length}`,
     );
   if (until === undefined) return { untilMs: wallMs + (flags.for ?? Number.POSITIVE_INFINITY), reason };
-  if (flags.for !== undefined)
-    throw new Problem('INVALID', '--for cannot be combined with --until');
+  if (flags.for !== undefined) throw new Problem('INVALID', '--for cannot be combined with --until');
   const untilMs = parseTimestamp(until);
   if (untilMs === undefined)
     throw new Problem(

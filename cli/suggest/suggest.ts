@@ -70,7 +70,11 @@ export const suggest: Command<typeof SUGGEST_SETTINGS> = reportingProblems({
   exitCodes: { 1: 'the logs contain no allowed calls' },
   usage: ['suggest FILE... [--headroom FACTOR] [--units UNIT,...] [--json | --markdown]'],
   description:
-    'Reads decision logs (--decision-log of run and serve; rotated files or several logs, in any order) and prints a\n' + 'policy that would have denied calls in about 1 % of windows. For each agent, and for each of its users, tools and models\n' + 'if there are several, the limit is the 99th percentile of usage per minute, hour and day, times --headroom. Record the log\n' + 'under a Shadow policy, which denies nothing; with enforced limits, a log shows only the usage that they allowed.\n' + 'Comments at the end show which logged calls the policy would have held and denied, according to flyball simulate.',
+    'Reads decision logs (--decision-log of run and serve; rotated files or several logs, in any order) and prints a\n' +
+    'policy that would have denied calls in about 1 % of windows. For each agent, and for each of its users, tools and models\n' +
+    'if there are several, the limit is the 99th percentile of usage per minute, hour and day, times --headroom. Record the log\n' +
+    'under a Shadow policy, which denies nothing; with enforced limits, a log shows only the usage that they allowed.\n' +
+    'Comments at the end show which logged calls the policy would have held and denied, according to flyball simulate.',
   examples: [
     [
       'flyball suggest decisions.jsonl > policies/suggested.yaml',
@@ -104,7 +108,9 @@ const MAX_YAML = 30_000;
 type Prediction = { readonly report: PrintedReport; readonly json: object | null };
 
 const READ_ONCE = unpredicted('Failed to read the log a second time. Pass it as a file, not as a pipe.');
-const NOT_VALID = unpredicted('The log contains amounts that are not valid in a policy. Run `flyball check` to list them.');
+const NOT_VALID = unpredicted(
+  'The log contains amounts that are not valid in a policy. Run `flyball check` to list them.',
+);
 
 /**
  * Prints the suggestion, and resolves to the exit code.
@@ -212,7 +218,9 @@ const LEAST_SECONDS = 1e9;
 
 function timeWarnings({ firstMs, lastMs }: ObservedLog): string[] {
   const isInSeconds = firstMs >= LEAST_SECONDS && lastMs < 10 * LEAST_SECONDS;
-  return isInSeconds ? ['the timestamps in the log are in 1970: ts must be in milliseconds, not seconds'] : [];
+  return isInSeconds
+    ? ['the timestamps in the log are in 1970: ts must be in milliseconds, not seconds']
+    : [];
 }
 
 function damageWarnings(lines: number): string[] {
@@ -228,7 +236,9 @@ function logWarnings({ denied, profiles, tenantsLeftOut }: ObservedLog): string[
   return [
     ...(denied === 0
       ? []
-      : [`${denied} calls (${share} %) were denied; the suggested limits reflect only the calls that were allowed`]),
+      : [
+          `${denied} calls (${share} %) were denied; the suggested limits reflect only the calls that were allowed`,
+        ]),
     ...(tenantsLeftOut === 0
       ? []
       : [`the log has more than 16 namespaces; ${tenantsLeftOut} calls were skipped`]),

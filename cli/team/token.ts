@@ -32,13 +32,17 @@ export const token: Command<typeof TABLE> = {
   group: 'govern',
   usage: ['token USER --key FILE [--days N]'],
   description:
-    'Prints a JSON Web Token for USER, for use with flyball run --join https://HOST --token FILE. The token id is printed to standard\n' + "error: to revoke the token, add the id as a line in the server's --revoked file. See docs/guides/team-server.md#give-tokens.",
+    'Prints a JSON Web Token for USER, for use with flyball run --join https://HOST --token FILE. The token id is printed to standard\n' +
+    "error: to revoke the token, add the id as a line in the server's --revoked file. See docs/guides/team-server.md#give-tokens.",
   examples: [['flyball token alice --key signing.key > alice.token', 'valid for 90 days']],
   table: TABLE,
   run: async ({ settings: { key, days }, words, terminal, fail }) => {
     const [user = ''] = words;
     if (words.length !== 1 || !CLEAN_ID.test(user) || key === undefined)
-      return fail('specify one USER and --key FILE. For example: flyball token alice --key signing.key', EXIT.usage);
+      return fail(
+        'specify one USER and --key FILE. For example: flyball token alice --key signing.key',
+        EXIT.usage,
+      );
     const claims = { sub: user, jti: randomUUID(), exp: Math.floor(Date.now() / 1_000) + days * 86_400 };
     try {
       const [signingKey, alg] = await readKey(key);
@@ -57,7 +61,11 @@ export const token: Command<typeof TABLE> = {
 
 async function readKey(file: string): Promise<[KeyObject, algorithm: string]> {
   const text = await readTextFile(file).catch((error: NodeJS.ErrnoException) => {
-    throw new Problem('INVALID', `failed to read ${file} (${error.code}): specify the private key file`, error);
+    throw new Problem(
+      'INVALID',
+      `failed to read ${file} (${error.code}): specify the private key file`,
+      error,
+    );
   });
   const key = toPrivateKey(text, file);
   const { namedCurve, modulusLength = 2_048 } = key.asymmetricKeyDetails ?? {};

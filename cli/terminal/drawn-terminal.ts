@@ -13,7 +13,8 @@ const MAX_KEPT = 100;
 const REUSE_MS = 200;
 
 /** A desktop notification (OSC 9) and the bell. Terminals without OSC 9 ignore it. Neither changes the screen. */
-const RING = '\x1b]9;flyball: a call is waiting for your approval. In another terminal, run: flyball approvals\x07\x07';
+const RING =
+  '\x1b]9;flyball: a call is waiting for your approval. In another terminal, run: flyball approvals\x07\x07';
 
 /** Writes messages immediately, or buffers them while the command draws. */
 export class DrawnTerminal {

@@ -83,7 +83,9 @@ function codeLines(lines: readonly string[]): string[] {
 }
 
 function rest({ length }: readonly unknown[], allRows = '`flyball simulate --json`'): string[] {
-  return length > MAX_SHOWN ? [`And ${toCount(length - MAX_SHOWN)} more: see ${allRows} for the full list.`] : [];
+  return length > MAX_SHOWN
+    ? [`And ${toCount(length - MAX_SHOWN)} more: see ${allRows} for the full list.`]
+    : [];
 }
 
 /**

@@ -40,7 +40,8 @@ const LAST_WORDS = ['last reason', 'flyball explain'];
 /** Maximum number of models listed in a footnote. */
 const MAX_NAMED = 3;
 
-const TOTAL_NOTE = 'The call total excludes tools marked "requested by model"; the other totals include them.';
+const TOTAL_NOTE =
+  'The call total excludes tools marked "requested by model"; the other totals include them.';
 
 function markEstimate({ estimatedCalls }: UsageSum, amount: string): string {
   return estimatedCalls ? `~${amount}` : amount;

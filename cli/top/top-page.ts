@@ -53,7 +53,9 @@ function describeGuesses(agents: readonly AgentView[]): string[] {
  * Returns the message for an empty view. A sidecar with a control plane may still be waiting for its first policies.
  */
 function nothingOf({ revision }: TopView): string {
-  return revision === 0 ? 'No policies have been received yet: every call is denied.' : 'No limits are active.';
+  return revision === 0
+    ? 'No policies have been received yet: every call is denied.'
+    : 'No limits are active.';
 }
 
 function agentCells(agent: AgentView, rate: AgentRate): string[] {

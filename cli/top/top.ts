@@ -57,7 +57,9 @@ export const top: Command<typeof TABLE> = {
   group: 'observe',
   usage: ['top [--url URL] [--once] [--json]', 'top --control URL[,URL] [--once] [--json]'],
   description:
-    'Shows the agents of a running sidecar and the usage of its limits, highest usage first. It refreshes every second until\n' + 'you press Ctrl-C. Rates are measured over the last minute.\n' + 'With --control, it shows the shared limits: their usage, the share of each sidecar, and the disconnected sidecars.',
+    'Shows the agents of a running sidecar and the usage of its limits, highest usage first. It refreshes every second until\n' +
+    'you press Ctrl-C. Rates are measured over the last minute.\n' +
+    'With --control, it shows the shared limits: their usage, the share of each sidecar, and the disconnected sidecars.',
   examples: [
     ['flyball top', 'the sidecar on this machine'],
     ['flyball top --once --json | jq .agents', 'for a script'],

@@ -115,7 +115,9 @@ function toCommon(
   const untilMs = untilOf(entry);
   const isUsedUp = percent === USED_UP;
   const held = rule.needsApproval ? 'wait for approval' : 'are denied';
-  const end = Number.isFinite(untilMs) ? `at ${toTimestamp(untilMs)}, or ${isUsedUp ? 'immediately ' : ''}` : '';
+  const end = Number.isFinite(untilMs)
+    ? `at ${toTimestamp(untilMs)}, or ${isUsedUp ? 'immediately ' : ''}`
+    : '';
   return {
     kind: isUsedUp ? 'FlyballBudgetUsedUp' : 'FlyballBudgetWarning',
     labels: {

@@ -101,8 +101,9 @@ export function toDeniedSentence(
     return `${capital(its)} calls require approval, but approvals are currently unavailable. ${capital(its)} next call will request approval again.`;
   const at = Number.isFinite(untilMs) ? describeTime(untilMs, context) : undefined;
   if (reason === 'LIMIT_IS_ZERO')
-    return `${capital(its)} limit is 0. ${it} ${goes} only if the policy changes.`;
-  if (limit === undefined) return at === undefined ? detail : `${detail} The next call can be allowed at ${at}.`;
+    return `${capital(its)} limit is 0. ${it} ${verb} only if the policy changes.`;
+  if (limit === undefined)
+    return at === undefined ? detail : `${detail} The next call can be allowed at ${at}.`;
   return toLimitSentence(reason, limit, at, context);
 }
 
@@ -114,12 +115,12 @@ function toLimitSentence(
 ): string {
   const { it, its, goes } = wordsFor(context);
   if (reason === 'BUDGET_EXHAUSTED')
-    return `${toUsedUp(limit, context)} ${it} ${goes} ${at ? `at ${at}, or immediately ` : ''}if you top up the budget.`;
+    return `${toUsedUp(limit, context)} ${it} ${verb} ${at ? `at ${at}, or immediately ` : ''}if you top up the budget.`;
   const next = at === undefined ? '' : ` The next call can be allowed at ${at}.`;
   if (reason === 'PACE_EXCEEDED')
     return `${capital(its)} spending is ahead of the pace for a budget of ${describeAllowance(limit)}.${next}`;
   if (limit.windowSeconds === 0 || limit.period)
-    return `Running calls have reserved the rest of the limit of ${describeAllowance(limit)}. ${it} ${goes} when one of those calls ends.`;
+    return `Running calls have reserved the rest of the limit of ${describeAllowance(limit)}. ${it} ${verb} when one of those calls ends.`;
   return toUsedUp(limit, context) + next;
 }
 
@@ -139,7 +140,10 @@ export function toAsksSentence(
         'Their runs are waiting, and will continue where they left off',
         'Their runs may have timed out; their next calls will be allowed',
       ]
-    : ['Its run is waiting, and will continue where it left off', 'Its run may have timed out; its next call will be allowed'];
+    : [
+        'Its run is waiting, and will continue where it left off',
+        'Its run may have timed out; its next call will be allowed',
+      ];
   const waits = isOld ? old : fresh;
   return `${limit ? toUsedUp(limit, context) : 'A budget is exhausted.'} ${waits} if you top up the budget.`;
 }
@@ -155,12 +159,12 @@ export function toStoppedSentence(
   const at = Number.isFinite(untilMs) ? describeTime(untilMs, context) : undefined;
   const why = reason === '' ? '' : `: ${reason.replace(/\.$/, '')}`;
   if (typeof by !== 'string')
-    return `The policy ${by.name} has stopped ${them}${why}. ${it} ${goes} ${at ? `at ${at}, or ` : ''}when the policy changes.`;
+    return `The policy ${by.name} has stopped ${them}${why}. ${it} ${verb} ${at ? `at ${at}, or ` : ''}when the policy changes.`;
   const resume = isWhole ? them : 'it';
   const end = at ? `at ${at}, or immediately if you resume ${resume}` : `when a user resumes ${resume}`;
-  if (target.runaway !== undefined && reason !== '') return `${reason}. ${it} ${goes} ${end}.`;
+  if (target.runaway !== undefined && reason !== '') return `${reason}. ${it} ${verb} ${end}.`;
   const when = atMs === undefined ? '' : ` at ${describeTime(atMs, context)}`;
-  return `${fromAuthor(by).who} stopped ${them}${when}${at ? '' : ' with no end time'}${why}. ${it} ${goes} ${end}.`;
+  return `${fromAuthor(by).who} stopped ${them}${when}${at ? '' : ' with no end time'}${why}. ${it} ${verb} ${end}.`;
 }
 
 /** Why one call was denied or held. */

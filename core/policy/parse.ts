@@ -198,9 +198,7 @@ function copyValue(value: unknown, path: Path, progress: Progress): unknown {
   if (value === 0) return 0; // Normalizes -0, because amounts are unsigned.
   if (typeof value !== 'object' || value === null) return value;
   if (path.length >= MAX_DEPTH) {
-    progress.findings.push(
-      invalid(path, `exceeds the maximum nesting depth of ${MAX_DEPTH} levels`),
-    );
+    progress.findings.push(invalid(path, `exceeds the maximum nesting depth of ${MAX_DEPTH} levels`));
     return null;
   }
   return Array.isArray(value) ? copyList(value, path, progress) : copyMap(value, path, progress);

@@ -89,11 +89,7 @@ class PriceReader {
     this.#onlyFields('', raw, TABLE_FIELDS);
     const date = this.#date(raw.date);
     if (raw.extends !== undefined && raw.extends !== BUILT_IN)
-      this.#wrong(
-        'extends',
-        raw.extends,
-        `must be "${BUILT_IN}"; omit it to replace the built-in table`,
-      );
+      this.#wrong('extends', raw.extends, `must be "${BUILT_IN}"; omit it to replace the built-in table`);
     const extendsList = raw.extends === BUILT_IN;
     const rawModels = raw.models;
     if (!isMap(rawModels)) {
@@ -143,7 +139,11 @@ class PriceReader {
     return [...others].flatMap(([name, other]) => {
       const price = find(other);
       if (price !== undefined) return [[name, price] as const];
-      this.#wrong(pathOf(name), other, 'must be an object with prices, or the name of a model that has prices');
+      this.#wrong(
+        pathOf(name),
+        other,
+        'must be an object with prices, or the name of a model that has prices',
+      );
       return [];
     });
   }
@@ -169,7 +169,8 @@ class PriceReader {
       maxInputTokens: this.#count(path, raw, 'maxInputTokens', MOST_INPUT_TOKENS),
     };
     if (rates?.inputMicrosPerMTok === 0 && longContext.length + rest.tiers.size > 0) {
-      const message = 'must be greater than 0 when longContext or tierInputPerMTok is set, because they scale with it';
+      const message =
+        'must be greater than 0 when longContext or tierInputPerMTok is set, because they scale with it';
       return this.#wrong(`${path}.inputPerMTok`, tokens.inputPerMTok, message);
     }
     return standard && { ...standard, ...rest, ...units, ...(isWithoutTokens && { isWithoutTokens }) };

@@ -75,7 +75,10 @@ export function unjudgedRules(policies: readonly Policy[], traffic: Traffic): Un
       ...policy.limits
         .filter(({ onLimit }) => onLimit.kind === 'Ask')
         .map(({ name }) =>
-          unjudged(`limits[${name}].onLimit`, 'Budget approvals are not simulated: these calls count as denied.'),
+          unjudged(
+            `limits[${name}].onLimit`,
+            'Budget approvals are not simulated: these calls count as denied.',
+          ),
         ),
       ...restricted.flatMap(({ when }, at) => leftOut(`restrictedCalls[${at}]`, unloggedIn(when))),
       ...parts.filter(([, isThere]) => isThere(policy)).map(([rule, , why]) => unjudged(rule, why)),

@@ -171,7 +171,8 @@ export class UseProfile {
 
   #take(kind: KeyKind, windowMs: WindowMs, { group, key, used }: WindowUse): void {
     const distributions = this.#agents.get(group);
-    if (distributions === undefined) throw new Error('found a usage window for an agent that was never added');
+    if (distributions === undefined)
+      throw new Error('found a usage window for an agent that was never added');
     for (const unit of VECTOR_UNITS) {
       const amount = used[UNIT_INDEX[unit]] ?? 0;
       if (amount === 0) continue;

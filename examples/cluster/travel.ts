@@ -17,15 +17,17 @@ type Line = {
 
 /** The times at which calls under this limit were allowed, in Unix milliseconds, in ascending order. */
 export function readAllowedTimes(decisionLogs: readonly string[], { policy }: Limit): readonly number[] {
-  return decisionLogs
-    .flatMap((file) => readFileSync(file, 'utf8').split('\n'))
-    .filter((text) => text !== '')
-    // The cast is safe: sidecar/observe/records/decision-log.ts writes this format.
-    .map((text) => JSON.parse(text) as Line)
-    .filter(({ event, outcome, reason }) => event === 'decision' && outcome !== 'aborted' && reason === '')
-    .filter(({ limits = [] }) => limits.some((limit) => limit.policy === policy))
-    .map(({ ts }) => ts)
-    .sort((a, b) => a - b);
+  return (
+    decisionLogs
+      .flatMap((file) => readFileSync(file, 'utf8').split('\n'))
+      .filter((text) => text !== '')
+      // The cast is safe: sidecar/observe/records/decision-log.ts writes this format.
+      .map((text) => JSON.parse(text) as Line)
+      .filter(({ event, outcome, reason }) => event === 'decision' && outcome !== 'aborted' && reason === '')
+      .filter(({ limits = [] }) => limits.some((limit) => limit.policy === policy))
+      .map(({ ts }) => ts)
+      .sort((a, b) => a - b)
+  );
 }
 
 /** The tolerance for clock readings, which are rounded to milliseconds and taken at different moments. */

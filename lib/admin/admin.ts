@@ -292,7 +292,10 @@ function parseUsageRows(body: unknown, { by, fromMs, toMs }: HistoryQuery, from?
     AMOUNTS.every((name) => typeof row[name] === 'number') &&
     by.every((name) => (name === 'hourMs' ? isTime(row[name]) : typeof row[name] === 'string'));
   if (isMap(body) && body.outcome === 'invalid')
-    throw new Problem('INVALID', `${from?.origin ?? 'the server'} does not record usage by label, claim or tag: upgrade it`);
+    throw new Problem(
+      'INVALID',
+      `${from?.origin ?? 'the server'} does not record usage by label, claim or tag: upgrade it`,
+    );
   // Default the amounts that earlier versions do not send.
   const absent = { guessedMicros: 0, cacheReadTokens: 0, cacheLostMicros: 0 };
   const rows = Array.isArray(body)

@@ -23,7 +23,10 @@ const MAX_BEFORE_RESERVE = 192;
 export function checkRight(acts: NamespaceScope, namespace: string | undefined): void {
   if (reaches(acts, namespace)) return;
   const where = namespace === undefined ? 'across all namespaces' : 'in this namespace';
-  throw new Problem('FORBIDDEN', `Permission denied: you may not make changes ${where}. Ask an administrator.`);
+  throw new Problem(
+    'FORBIDDEN',
+    `Permission denied: you may not make changes ${where}. Ask an administrator.`,
+  );
 }
 
 /**

@@ -52,7 +52,8 @@ export async function takePrices(
     bytes === undefined
       ? { kind: 'revised', providers: data.ids.flatMap((id) => data.provider(id) ?? []), changes: [] }
       : await inSteps(revisePrices(data, parseJson(bytes, source), wallMs));
-  if (revision.kind === 'refused') throw new Problem('INVALID', `rejected the prices from ${source}: ${revision.problem}`);
+  if (revision.kind === 'refused')
+    throw new Problem('INVALID', `rejected the prices from ${source}: ${revision.problem}`);
   const { providers, changes } = revision;
   const isSame = current !== undefined && changes.every(({ kind }) => kind === 'refused');
   const changedMs = isSame ? Math.min(current.changedMs, wallMs) : wallMs;

@@ -141,7 +141,10 @@ async function toReply(
     return errorResponse(404, `not found; try ${PATHS.join(', ')}`);
   const { methods } = own ?? { methods: READ };
   if (!methods.includes(request.method ?? ''))
-    return { ...errorResponse(405, `method not allowed; use ${methods.join(' or ')}`), allow: methods.join(', ') };
+    return {
+      ...errorResponse(405, `method not allowed; use ${methods.join(' or ')}`),
+      allow: methods.join(', '),
+    };
   if (hasBody(request)) return errorResponse(400, 'the request must not have a body');
   if (own !== undefined) return toPrivate(request, () => own.answer(new URLSearchParams(query)));
   if (path === '/healthz') return answer(200, TEXT, 'ok\n');

@@ -44,8 +44,7 @@ export function pairs(form: string, example: string): SettingParser<ReadonlyMap<
       for (const pair of text.split(',')) {
         const at = pair.indexOf('=');
         const key = at < 0 ? '' : pair.slice(0, at).trim();
-        if (key === '')
-          return { kind: 'invalid', problem: `must have the form ${form}, such as ${example}` };
+        if (key === '') return { kind: 'invalid', problem: `must have the form ${form}, such as ${example}` };
         if (map.has(key)) return { kind: 'invalid', problem: `specifies ${key} twice` };
         map.set(key, pair.slice(at + 1).trim());
       }
@@ -69,7 +68,10 @@ export function upstreams(): SettingParser<ReadonlyMap<string, UpstreamUrl>> {
       for (const [key, value] of parsed.value) {
         const url = parseWithApi(value);
         if (!NAME.test(key))
-          return { kind: 'invalid', problem: `contains the upstream name "${key}", which is not valid in a URL path` };
+          return {
+            kind: 'invalid',
+            problem: `contains the upstream name "${key}", which is not valid in a URL path`,
+          };
         if (url.kind === 'invalid')
           return { kind: 'invalid', problem: `has an address for ${key} that ${url.problem}` };
         urls.set(key, url.url);

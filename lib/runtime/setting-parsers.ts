@@ -181,7 +181,12 @@ export function urls(example: string): SettingParser<readonly URL[]> {
     }
     return valid(found);
   };
-  return { form: 'URL,...', hint: `${single.hint}; separate multiple URLs with commas`, secret: false, parse };
+  return {
+    form: 'URL,...',
+    hint: `${single.hint}; separate multiple URLs with commas`,
+    secret: false,
+    parse,
+  };
 }
 
 /** One line of text: not empty, at most 4,096 characters, no control characters. */

@@ -89,7 +89,9 @@ export function readSettings<const Table extends SettingsTable>(
     const parsed = row.parser.parse(given.text);
     const shown = toShown(given.text, row);
     if (isFileContent(given.text, row)) {
-      problems.push(`${given.origin}: expected a path, but got the contents of a file: save them to a file and pass its path`);
+      problems.push(
+        `${given.origin}: expected a path, but got the contents of a file: save them to a file and pass its path`,
+      );
     } else if (parsed.kind === 'valid') {
       values[name] = parsed.value;
       inUse.push({ name, origin: given.origin, text: shown });

@@ -21,7 +21,9 @@ export function webhookKeys(): SettingParser<readonly Buffer[]> {
     secret: true,
     parse: (text) => {
       const value = parseWebhookKeys(text.split(',').map((key) => key.trim()));
-      return value ? { kind: 'valid', value } : { kind: 'invalid', problem: `is not a valid signing key; expected ${HINT}` };
+      return value
+        ? { kind: 'valid', value }
+        : { kind: 'invalid', problem: `is not a valid signing key; expected ${HINT}` };
     },
   };
 }

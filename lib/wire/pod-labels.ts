@@ -37,6 +37,7 @@ export function toAppliedMessage(applied: AppliedLabels): MessageInitShape<typeo
  * @throws Problem (INVALID) that names the invalid field.
  */
 export function readAppliedLabels({ digest, changedAtMs }: LabelsApplied): AppliedLabels {
-  if (!/^[0-9a-f]{64}$/.test(digest)) throw new Problem('INVALID', 'labels_applied.digest must be a SHA-256 digest');
+  if (!/^[0-9a-f]{64}$/.test(digest))
+    throw new Problem('INVALID', 'labels_applied.digest must be a SHA-256 digest');
   return { digest, changedAtMs: readWhole('labels_applied.changed_at_ms', changedAtMs) };
 }

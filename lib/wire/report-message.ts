@@ -172,10 +172,7 @@ export function checkFields(request: Uint8Array): void {
     fields += 1;
     if (isInside && number === ASKS_FIELD) asks += 1;
     if (fields > MAX_FIELDS || asks > REPORT_BOUNDS.asks)
-      throw new Problem(
-        'TOO_LARGE',
-        'report has too many entries; send the rest in the next report',
-      );
+      throw new Problem('TOO_LARGE', 'report has too many entries; send the rest in the next report');
     if (!isInside && number === REPORT_FIELD && type === WireType.LengthDelimited)
       end = reader.uint32() + reader.pos;
     else reader.skip(type, number);

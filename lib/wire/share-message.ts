@@ -159,7 +159,10 @@ export function readSlotReport(message: ReportMessage): SlotReport {
   const { bucket, of, seq, acked, leasedTotal, returned, level, largest, isOver } = readShareReport(message);
   const held = leasedTotal - returned;
   if (level < 0 || level > held || held > MOST_SLOTS)
-    throw new Problem('INVALID', `slot_shares must satisfy 0 <= level <= leased_total - returned <= ${MOST_SLOTS}`);
+    throw new Problem(
+      'INVALID',
+      `slot_shares must satisfy 0 <= level <= leased_total - returned <= ${MOST_SLOTS}`,
+    );
   return { bucket, of, seq, acked, leasedTotal, returned, level, largest, isOver };
 }
 

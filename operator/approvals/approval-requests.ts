@@ -42,7 +42,8 @@ async function perform(
   if (json === '') return service.giveBack(namespace, claim).then(() => undefined);
   const question =
     Buffer.byteLength(json) > MAX_QUESTION_BYTES ? undefined : parseQuestion(parseJsonMap(json));
-  if (question === undefined) throw new Problem('INVALID', 'invalid approval request: question is malformed or too large');
+  if (question === undefined)
+    throw new Problem('INVALID', 'invalid approval request: question is malformed or too large');
   if (question.budget !== undefined) checkBudget(question.budget, namespace);
   return service.consult({ ...question, namespace }, claim);
 }
@@ -57,8 +58,5 @@ function checkBudget({ rule, key, unit }: AskedBudget, namespace: string): void 
   if (owners.some((owner) => owner !== undefined && owner !== namespace))
     throw new Problem('FORBIDDEN', 'the budget belongs to another namespace');
   if (parts.namespace !== namespaceOfRule(rule) || parts.unit !== unit)
-    throw new Problem(
-      'INVALID',
-      'invalid approval request: unknown rule kind or mismatched unit',
-    );
+    throw new Problem('INVALID', 'invalid approval request: unknown rule kind or mismatched unit');
 }

@@ -135,11 +135,17 @@ async function toReply(request: IncomingMessage, { keeper, signer }: Parts): Pro
     return [413, `The request must have a Content-Length of at most ${MAX_BODY_BYTES} bytes.`];
   const body = await text(request);
   if (!(await signer.verify(request.headers, body)))
-    return [401, 'webhook-signature is invalid, or webhook-timestamp is more than 5 minutes from the current time.'];
+    return [
+      401,
+      'webhook-signature is invalid, or webhook-timestamp is more than 5 minutes from the current time.',
+    ];
   const { id, answer, by, amount } = parseJsonMap(body);
   const isAmount = amount === undefined || typeof amount === 'string';
   if (typeof id !== 'string' || (answer !== 'approve' && answer !== 'deny') || !isAmount)
-    return [400, 'The body must be {"id": "...", "answer": "approve" or "deny", "by": "..."}; "amount" must be a string.'];
+    return [
+      400,
+      'The body must be {"id": "...", "answer": "approve" or "deny", "by": "..."}; "amount" must be a string.',
+    ];
   const givenAnswer = { id, amount, isYes: answer === 'approve', by: `${toAnswerer(by)} (webhook)` };
   return describe(await keeper.answer(givenAnswer, true));
 }

@@ -142,15 +142,13 @@ async function readRegistry(store: Pick<Store, 'read'>): Promise<RegistryReading
     throw new Problem('INVALID', 'the policy registry in this backup is corrupt: use another backup', error);
   });
   if (reading === undefined)
-    throw new Problem(
-      'INVALID',
-      'no Flyball data found in etcd: restore the snapshot into etcd first',
-    );
+    throw new Problem('INVALID', 'no Flyball data found in etcd: restore the snapshot into etcd first');
   return reading;
 }
 
 function toPolicies({ policies: { documents } }: RegistryReading): Policy[] {
-  const message = 'the backup contains a policy that this version cannot parse: use the same version as the control plane';
+  const message =
+    'the backup contains a policy that this version cannot parse: use the same version as the control plane';
   return parseDocuments(documents, () => new Problem('INVALID', message));
 }
 
@@ -168,7 +166,10 @@ async function takeClaims(store: Store, cluster: Reading, wallMs: number): Promi
     ],
   );
   if (written.kind === 'written') return written.revision;
-  throw new Problem('CONFLICT', 'a replica or another restore has just started: stop it, and run the restore again');
+  throw new Problem(
+    'CONFLICT',
+    'a replica or another restore has just started: stop it, and run the restore again',
+  );
 }
 
 function toWrite(store: Store, epoch: number): Write {

@@ -21,11 +21,16 @@ export async function serveDraw(
   ...[call, respond]: Parameters<Handlers<typeof ControlService>['draw']>
 ): Promise<void> {
   try {
-    if (server === undefined) throw new Problem('FORBIDDEN', 'this control plane is not a hub: start it with --clusters');
+    if (server === undefined)
+      throw new Problem('FORBIDDEN', 'this control plane is not a hub: start it with --clusters');
     const cluster = String(call.getAuthContext().sslPeerCertificate?.subject?.CN ?? '');
     if (!server.clusters.includes(cluster))
-      throw new Problem('FORBIDDEN', `the certificate is for the unknown cluster "${cluster}": add it to the hub's --clusters`);
-    if (call.request.message === undefined) throw new Problem('INVALID', 'the message is not a valid DrawRequest');
+      throw new Problem(
+        'FORBIDDEN',
+        `the certificate is for the unknown cluster "${cluster}": add it to the hub's --clusters`,
+      );
+    if (call.request.message === undefined)
+      throw new Problem('INVALID', 'the message is not a valid DrawRequest');
     const draw = readDraw(call.request.message);
     const owner = server.ownerOf(draw.shard);
     if (owner !== undefined) return respond(null, create(DrawResponseSchema, { owner }));

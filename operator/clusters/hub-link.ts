@@ -73,7 +73,10 @@ export class HubLink {
   ): Promise<HubLink | undefined> {
     if (hubUrl === undefined && hubTls === undefined) return undefined;
     if (clusters !== undefined)
-      throw new Problem('INVALID', '--clusters cannot be combined with --hub: a hub cannot have a parent hub');
+      throw new Problem(
+        'INVALID',
+        '--clusters cannot be combined with --hub: a hub cannot have a parent hub',
+      );
     if (hubUrl?.protocol !== 'https:' || hubTls === undefined)
       throw new Problem('INVALID', '--hub (as https://HOST:PORT) and --hub-tls must be used together');
     const link = new HubLink(hubUrl, hubTls, log, clock);

@@ -18,7 +18,8 @@ function toReference(text: string): EntryReference | undefined {
 
 /** One entry of a ConfigMap. */
 export function configMapEntry(): SettingParser<EntryReference> {
-  const hint = "a ConfigMap in the pod's namespace and an optional key, such as company-ca or company-ca/bundle.pem";
+  const hint =
+    "a ConfigMap in the pod's namespace and an optional key, such as company-ca or company-ca/bundle.pem";
   return {
     form: 'CONFIGMAP[/ENTRY]',
     hint,

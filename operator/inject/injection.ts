@@ -134,7 +134,10 @@ function findObstacle({ metadata, spec }: Pod, { namespace }: InjectionPlace): I
     warnings,
   });
   if ([...(spec.initContainers ?? []), ...spec.containers].some(({ name }) => name === SIDECAR))
-    return { kind: 'refused', problem: `the container name ${SIDECAR} is reserved for the sidecar: rename the container` };
+    return {
+      kind: 'refused',
+      problem: `the container name ${SIDECAR} is reserved for the sidecar: rename the container`,
+    };
   if (namespace === 'kube-system') return skipped('pods in kube-system are never injected');
   if (metadata?.annotations?.['kubernetes.io/config.mirror'] !== undefined)
     return skipped('this is the mirror of a static pod, which is managed by its node');

@@ -35,9 +35,7 @@ export function quantity(): SettingParser<string> {
     hint,
     secret: false,
     parse: (text) =>
-      SETTING.test(text)
-        ? { kind: 'valid', value: text }
-        : { kind: 'invalid', problem: `must be ${hint}` },
+      SETTING.test(text) ? { kind: 'valid', value: text } : { kind: 'invalid', problem: `must be ${hint}` },
   };
 }
 

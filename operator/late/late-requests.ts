@@ -62,7 +62,10 @@ async function perform(
     case 'recall':
       return { note: (await store.recall(readKey(operation.value))) ?? '' };
     case undefined:
-      throw new Problem('UNSUPPORTED', 'the control plane does not recognize this request; upgrade the control plane');
+      throw new Problem(
+        'UNSUPPORTED',
+        'the control plane does not recognize this request; upgrade the control plane',
+      );
   }
 }
 

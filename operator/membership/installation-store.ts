@@ -65,7 +65,9 @@ export class InstallationStore implements Store {
     this.#installation = installation;
     this.#log = log;
     const check = (): void =>
-      void this.#check().catch((error: unknown) => log.debug('failed to determine which installation owns etcd', { error }));
+      void this.#check().catch((error: unknown) =>
+        log.debug('failed to determine which installation owns etcd', { error }),
+      );
     this.#timer = setInterval(check, CHECK_MS).unref();
     check();
   }

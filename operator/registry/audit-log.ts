@@ -102,7 +102,8 @@ function wrongHead(
   if (head.revision > revision) return missing(revisionAfter(newest?.entry));
   if (head.revision < revision)
     return `the head points to entry ${head.revision}, but entry ${revision} is newer`;
-  if (head.entry !== newest?.digest) return `entry ${revision} was modified: its digest does not match the head`;
+  if (head.entry !== newest?.digest)
+    return `entry ${revision} was modified: its digest does not match the head`;
   const policies = Object.entries(head.policies);
   const hasSamePolicies =
     policies.length === active.size && policies.every(([policy, digest]) => active.get(policy) === digest);

@@ -90,7 +90,10 @@ export class ControlServer {
   async #connect(call: ConnectCall): Promise<void> {
     try {
       if (this.#isHub)
-        throw new Problem('FORBIDDEN', "this control plane is a hub: set --control to a cluster's control plane");
+        throw new Problem(
+          'FORBIDDEN',
+          "this control plane is a hub: set --control to a cluster's control plane",
+        );
       this.#hub.connect(call, await this.#access.identify(call.metadata));
     } catch (error) {
       const { meaning, message } = toProblem(error);

@@ -52,7 +52,10 @@ export class PolicyPush {
       this.#behind.delete(stream);
       this.#inFlight.set(
         stream,
-        setTimeout(() => stream.end('timed out waiting for the sidecar to read the policies'), READ_TIMEOUT_MS),
+        setTimeout(
+          () => stream.end('timed out waiting for the sidecar to read the policies'),
+          READ_TIMEOUT_MS,
+        ),
       );
       stream.send(policies, () => this.#arrived(stream));
     }

@@ -216,7 +216,8 @@ export class SidecarHub implements SidecarStreamListener {
       isLeaving: false,
     });
     // End the oldest streams, because an unread stream delays the policies for other sidecars.
-    for (const old of [...streams].slice(0, -MAX_STREAMS)) old.end('superseded by newer streams from the same sidecar');
+    for (const old of [...streams].slice(0, -MAX_STREAMS))
+      old.end('superseded by newer streams from the same sidecar');
     if (register.namesakesOf(sidecar).some((other) => this.#connected.has(other)))
       this.#logNamesakes(sidecar);
     this.#reportedStops.set(stream, stops);
@@ -335,9 +336,12 @@ export class SidecarHub implements SidecarStreamListener {
   #logNamesakes({ namespace, name }: SidecarIdentity): void {
     const complaint = `${namespace}/${name}`;
     if (this.#isNew(complaint))
-      this.#options.log.warn('two sidecars have the same name: outside Kubernetes, give each a unique name with --pod', {
-        name: complaint,
-      });
+      this.#options.log.warn(
+        'two sidecars have the same name: outside Kubernetes, give each a unique name with --pod',
+        {
+          name: complaint,
+        },
+      );
   }
 
   /** Returns true the first time it is called with this warning. */

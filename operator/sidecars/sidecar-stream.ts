@@ -250,7 +250,8 @@ export class SidecarStream implements Worker {
 
   #quarantine(sidecar: SidecarIdentity, { runaway, policy, reason }: Quarantine): void {
     if (!RUNAWAY_ID.test(runaway)) throw new Problem('INVALID', 'quarantine.runaway is not a valid id');
-    if (policy.length > MAX_POLICY_NAME) throw new Problem('INVALID', 'quarantine.policy is not a valid name');
+    if (policy.length > MAX_POLICY_NAME)
+      throw new Problem('INVALID', 'quarantine.policy is not a valid name');
     this.#listener.quarantine(sidecar, { runaway, policy, reason });
   }
 
@@ -290,7 +291,8 @@ function checkIdentity({ namespace, name }: SidecarIdentity, verified: VerifiedI
 
 function readRequest(received: Received<typeof ConnectRequestSchema>): ConnectRequest {
   if (received.bytes !== undefined) checkFields(received.bytes);
-  if (received.message === undefined) throw new Problem('INVALID', 'the message does not conform to the protocol');
+  if (received.message === undefined)
+    throw new Problem('INVALID', 'the message does not conform to the protocol');
   return received.message;
 }
 

@@ -124,7 +124,11 @@ const ERRORS: readonly (readonly [words: RegExp, code: ProblemCode, message: str
     'EXHAUSTED',
     'etcd is full and rejects writes: to free up space, see docs/help/runbook.md#when-etcd-is-full',
   ],
-  [/too large|larger than max|too many operations/, 'TOO_LARGE', "the write exceeds etcd's request size limit"],
+  [
+    /too large|larger than max|too many operations/,
+    'TOO_LARGE',
+    "the write exceeds etcd's request size limit",
+  ],
   [/requested lease not found/, 'NOT_FOUND', 'the etcd lease has expired or was revoked'],
   [/has been compacted/, 'NOT_FOUND', 'the etcd revision has been compacted'],
   [

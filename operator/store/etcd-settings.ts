@@ -118,6 +118,10 @@ function readPem(file: string): Buffer {
   try {
     return Buffer.from(readTextFileSync(file));
   } catch (error) {
-    throw new Problem('INVALID', `failed to read ${file}: expected a PEM file that the current user can read`, error);
+    throw new Problem(
+      'INVALID',
+      `failed to read ${file}: expected a PEM file that the current user can read`,
+      error,
+    );
   }
 }

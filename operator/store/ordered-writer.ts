@@ -61,7 +61,8 @@ export class OrderedWriter {
     }
     const { entries } = await this.#store.read(key);
     const newest = entries[0]?.modRevision ?? 0;
-    if (newest === this.#lastRevision) throw new Problem('CONFLICT', 'another replica has taken over writing these keys');
+    if (newest === this.#lastRevision)
+      throw new Problem('CONFLICT', 'another replica has taken over writing these keys');
     // An earlier write of this writer was applied although it got no response.
     this.#lastRevision = newest;
     await this.#writePart(changes);

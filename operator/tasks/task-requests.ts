@@ -58,7 +58,10 @@ async function perform(
       return (await store.remove(readKey(key), readWhole('revision', revision, 1))) ? { revision } : {};
     }
     case undefined:
-      throw new Problem('UNSUPPORTED', 'the control plane does not recognize this request; upgrade the control plane');
+      throw new Problem(
+        'UNSUPPORTED',
+        'the control plane does not recognize this request; upgrade the control plane',
+      );
   }
 }
 

@@ -40,7 +40,8 @@ export class ControlApprovals implements ApprovalService {
     this.#unanswered.set(subject, claim);
     const { verdict, id, by } = await this.#request(JSON.stringify(question), claim);
     const kind = KINDS.find((known) => known === verdict);
-    if (kind === undefined) throw new Problem('UNAVAILABLE', 'the control replica returned an unknown verdict');
+    if (kind === undefined)
+      throw new Problem('UNAVAILABLE', 'the control replica returned an unknown verdict');
     this.#unanswered.delete(subject);
     return { kind, id, by };
   }

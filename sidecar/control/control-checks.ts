@@ -42,7 +42,9 @@ function effectOf(revision: number, saved: SavedStart | undefined): string {
 /** Checks that the newest policies are active. `active` is the revision that is enforced, fully or partially. */
 export function checkNewest({ revision, problem }: AppliedPolicies, active: number): ReadinessCheck {
   const state =
-    active === revision ? 'is active except for the policies that failed to parse' : 'is not active in this sidecar';
+    active === revision
+      ? 'is active except for the policies that failed to parse'
+      : 'is not active in this sidecar';
   const detail =
     problem === ''
       ? 'The newest policies are active.'
@@ -73,7 +75,8 @@ export function checkOwners(revision: number, ownerless: readonly OwnerlessLimit
     return report(name, false, 'Shared limits are unknown until a control replica sends policies.');
   for (const [effect, words] of EFFECTS) {
     const rules = ownerless.filter((limit) => limit.effect === effect).map(({ rule }) => rule);
-    if (rules.length > 0) return report(name, false, `No owner is available for ${namesOf(rules)}: ${words}.`);
+    if (rules.length > 0)
+      return report(name, false, `No owner is available for ${namesOf(rules)}: ${words}.`);
   }
   // A replica that has lost etcd stays connected but does not reply.
   return report(

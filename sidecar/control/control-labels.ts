@@ -110,13 +110,15 @@ function format({ pod, namespace }: PodLabels): string {
 /** Parses the saved labels. Throws if the text was not written by `format`. */
 function parse(text: string): PodLabels {
   const data = mapOf(JSON.parse(text));
-  if (data.format !== FORMAT) throw new Problem('INVALID', `unsupported file format: expected format ${FORMAT}`);
+  if (data.format !== FORMAT)
+    throw new Problem('INVALID', `unsupported file format: expected format ${FORMAT}`);
   return { pod: parseLabels(data.pod), namespace: parseLabels(data.namespace) };
 }
 
 function parseLabels(data: unknown): VersionedLabels {
   const { labels, version } = mapOf(data);
-  if (!isLabelSet(labels) || !/^\d+$/.test(String(version))) throw new Problem('INVALID', 'the file is corrupt');
+  if (!isLabelSet(labels) || !/^\d+$/.test(String(version)))
+    throw new Problem('INVALID', 'the file is corrupt');
   return { labels, version: BigInt(String(version)) };
 }
 

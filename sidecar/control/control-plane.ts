@@ -256,7 +256,9 @@ export class ControlPlane {
   #resume(policies: ControlPolicies, saved: SavedRevision | undefined): string {
     if (saved === undefined) return '';
     if (!policies.resume(saved)) {
-      this.#saved?.reportUnusable(new Problem('INVALID', 'this version of flyball cannot parse some of the saved policies'));
+      this.#saved?.reportUnusable(
+        new Problem('INVALID', 'this version of flyball cannot parse some of the saved policies'),
+      );
       return '';
     }
     this.#savedRevision = saved.revision;

@@ -9,7 +9,10 @@ import { CODE_HEADER, type Confirmation, isConfirmed } from './confirmation.ts';
 const PROOFS = { code: 'code', hash: 'code', none: 'none', unseen: 'never' } as const;
 
 const DENIALS = {
-  host: { status: 403, detail: 'This page is available only from this machine: open it at 127.0.0.1 or localhost.' },
+  host: {
+    status: 403,
+    detail: 'This page is available only from this machine: open it at 127.0.0.1 or localhost.',
+  },
   unseen: {
     status: 403,
     detail: 'The page is read-only: no confirmation code is available, because this process has no terminal.',

@@ -22,7 +22,8 @@ const MAX_BYTES = 2 ** 20;
 const NO_KEYS: TokenCheck = {
   kind: 'refused',
   detail:
-    "The user token cannot be verified: the identity provider's keys have not been fetched yet. " + "This is a server problem, not a token problem: see the server's log and /readyz for the cause.",
+    "The user token cannot be verified: the identity provider's keys have not been fetched yet. " +
+    "This is a server problem, not a token problem: see the server's log and /readyz for the cause.",
   lacksKey: true,
 };
 

@@ -44,7 +44,8 @@ export function findUnmetClaim(claims: Claims, required: RequiredClaims | undefi
   for (const [name, globs] of required ?? []) {
     const { members, gap } = readClaim(claims, name);
     if (members.some((member) => matchesAny(globs, member))) continue;
-    if (gap === 'omitted') return `is missing the required claim ${name}, which the identity provider omitted.`;
+    if (gap === 'omitted')
+      return `is missing the required claim ${name}, which the identity provider omitted.`;
     if (gap === 'unreadable') return `has an unreadable value in the required claim ${name}.`;
     return members.length === 0
       ? `is missing the claim ${name}.`

@@ -51,7 +51,10 @@ export function toKeysUrl(text: string, audience: string | undefined, names: rea
   const url = URL.parse(text);
   const isLocal = url?.protocol === 'http:' && isLoopback(url.hostname.replace(/^\[|]$/g, ''));
   if (url === null || !(url.protocol === 'https:' || isLocal))
-    throw new Problem('INVALID', `${names[0]}: must be an https URL; http is allowed only for loopback addresses`);
+    throw new Problem(
+      'INVALID',
+      `${names[0]}: must be an https URL; http is allowed only for loopback addresses`,
+    );
   if (audience === undefined)
     throw new Problem(
       'INVALID',
@@ -178,9 +181,7 @@ function checkWebKey(key: unknown, file: string, position: number): void {
   try {
     checked(createPublicKey({ key: key as JWK, format: 'jwk' }), `${file} ${where}`); // Node validates the JWK.
   } catch (error) {
-    throw error instanceof Problem
-      ? error
-      : unfit(file, `has an invalid public key ${where}`, error);
+    throw error instanceof Problem ? error : unfit(file, `has an invalid public key ${where}`, error);
   }
 }
 

@@ -158,9 +158,12 @@ export class LateSettlements {
     this.#retryTimer?.cancel();
     await within(graceMs, Promise.all([...this.#work].map((work) => this.#attempt(work))));
     if (this.#work.size > 0)
-      this.#options.log.warn('failed to store open jobs before shutdown: their estimated costs remain charged', {
-        count: this.#work.size,
-      });
+      this.#options.log.warn(
+        'failed to store open jobs before shutdown: their estimated costs remain charged',
+        {
+          count: this.#work.size,
+        },
+      );
     for (const work of this.#work) this.#giveUp(work);
   }
 

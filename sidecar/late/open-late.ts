@@ -54,8 +54,7 @@ function openOwnStore(
       for (const correction of store.takeCorrections(ruleIds)) governor.correct(correction);
       isFailing = false;
     } catch (error) {
-      if (!isFailing)
-        log.warn('failed to read budget corrections', { reason: toProblem(error).message });
+      if (!isFailing) log.warn('failed to read budget corrections', { reason: toProblem(error).message });
       isFailing = true;
     }
   };

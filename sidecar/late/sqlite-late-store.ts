@@ -203,7 +203,8 @@ export class SqliteLateStore implements LateStore {
 
   #toProblem(error: unknown): Problem {
     const cause = error instanceof Error ? error.message : 'unknown error';
-    const fix = 'check the disk, or move the file aside (its open jobs then remain charged at their estimated cost)';
+    const fix =
+      'check the disk, or move the file aside (its open jobs then remain charged at their estimated cost)';
     return new Problem('UNAVAILABLE', `cannot use ${this.#file}: ${cause}; ${fix}`, error);
   }
 }

@@ -121,7 +121,8 @@ function* read(parts: McpParts, head: ToolHead, body?: ToolBody): Steps<ToolRequ
   )
     return undefined;
   const denial = malformed(
-    'The MCP message cannot be parsed, and a policy limits tools: send UTF-8 JSON-RPC with no duplicate fields, ' + `at most ${MAX_BATCH} messages, ${MAX_KEYS} keys and ${parts.maxBodyBytes} bytes (--max-body).`,
+    'The MCP message cannot be parsed, and a policy limits tools: send UTF-8 JSON-RPC with no duplicate fields, ' +
+      `at most ${MAX_BATCH} messages, ${MAX_KEYS} keys and ${parts.maxBodyBytes} bytes (--max-body).`,
   );
   return { calls: [], denial };
 }

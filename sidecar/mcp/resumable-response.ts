@@ -29,7 +29,10 @@ const MIN_RETRY_MS = 100;
 /** Maximum number of replies to server requests. It is bounded because each reply is an HTTP request. */
 const MAX_REPLIES = 1_000;
 
-const NO_CLIENT = { code: -32_601, message: 'the tool is running as a task, so it cannot send requests to the client' };
+const NO_CLIENT = {
+  code: -32_601,
+  message: 'the tool is running as a task, so it cannot send requests to the client',
+};
 
 /** Terminates a truncated event. */
 const EVENT_END = Buffer.from('\n\n');

@@ -68,10 +68,7 @@ export function parseClusterSettings(json: string): ClusterSettings {
   const [table, keys, url] = [given.get('prices'), given.get('userKeys'), given.get('userKeysUrl')];
   const needsKeys = Object.keys(TEXT_SETTINGS).find((name) => name.startsWith('user') && given.has(name));
   if ((keys ?? url) === undefined && needsKeys !== undefined)
-    throw new Problem(
-      'INVALID',
-      `sidecar.${needsKeys} requires sidecar.userKeys to verify users`,
-    );
+    throw new Problem('INVALID', `sidecar.${needsKeys} requires sidecar.userKeys to verify users`);
   return {
     ...read.settings,
     userText: JSON.stringify([...given].filter(([name]) => name.startsWith('user'))),

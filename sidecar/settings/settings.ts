@@ -39,7 +39,10 @@ function namespaceLabels(): SettingParser<ReadonlyMap<string, string>> {
     parse: (text) => {
       const parsed = inner.parse(text);
       return parsed.kind === 'valid' && parsed.value.has(NAMESPACE_NAME_LABEL)
-        ? { kind: 'invalid', problem: `must not set ${NAMESPACE_NAME_LABEL}, which is derived from --namespace` }
+        ? {
+            kind: 'invalid',
+            problem: `must not set ${NAMESPACE_NAME_LABEL}, which is derived from --namespace`,
+          }
         : parsed;
     },
   };

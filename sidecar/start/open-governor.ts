@@ -169,7 +169,9 @@ export async function watchPolicies(
 }
 
 function logSelection(log: Log, selected: readonly Policy[]): void {
-  log.info('labels changed: updated the applicable policies', { policy: selected.map(policyLabel).join(' ') });
+  log.info('labels changed: updated the applicable policies', {
+    policy: selected.map(policyLabel).join(' '),
+  });
 }
 
 function logPriorities(log: Log, before: Priorities, { namespace, cluster }: Priorities): void {

@@ -77,7 +77,8 @@ export async function servePage(
     Omit<OwnPageParts, 'admin' | 'history' | 'activity'> & { records: CallRecords; proxy: HttpProxy },
 ): Promise<number> {
   const { history } = records;
-  if (history === undefined) throw new Problem('UNSUPPORTED', 'this sidecar has no web UI: use the web UI of the control plane');
+  if (history === undefined)
+    throw new Problem('UNSUPPORTED', 'this sidecar has no web UI: use the web UI of the control plane');
   const { serveOwnPage } = await import('../observe/views/own-page.ts');
   const server = await serveOwnPage(options, {
     ...page,

@@ -124,7 +124,8 @@ function useUnder(rules: readonly LimitRule[], saved: readonly UseRecord[] = [])
   return saved.filter(({ ruleId }) => ids.has(ruleId));
 }
 
-const NO_HOME = 'no state folder, because neither HOME nor XDG_STATE_HOME is set; set one, or use --state DIR';
+const NO_HOME =
+  'no state folder, because neither HOME nor XDG_STATE_HOME is set; set one, or use --state DIR';
 
 function openBudgets(spending: SharedBudgets, folder: BudgetFolder | undefined, isFirst: boolean): void {
   try {
@@ -138,7 +139,9 @@ function openBudgets(spending: SharedBudgets, folder: BudgetFolder | undefined, 
 }
 
 function stateCheck({ isFailing }: Pick<UseSaver, 'isFailing'>): ReadinessCheck {
-  const detail = isFailing ? 'Failed to save usage: calls that spend from a budget are denied.' : 'Usage is being saved.';
+  const detail = isFailing
+    ? 'Failed to save usage: calls that spend from a budget are denied.'
+    : 'Usage is being saved.';
   return { name: 'state', ok: !isFailing, detail, advisory: true };
 }
 

@@ -270,7 +270,11 @@ export function toStateProblem(error: unknown, file: string): Problem {
       return invalidFile(file, 'is corrupt', MOVE_AWAY);
     case CODES.busy: {
       const fix = 'use a separate --state DIR for each process, or connect to the running one with --join';
-      return new Problem('CONFLICT', `the state file ${file} is in use by another flyball process; ${fix}`, error);
+      return new Problem(
+        'CONFLICT',
+        `the state file ${file} is in use by another flyball process; ${fix}`,
+        error,
+      );
     }
     default: {
       const why = error instanceof Error ? error.message : 'unknown error';

@@ -3,7 +3,10 @@
 import { Problem, type ProblemMeaning } from '../../lib/runtime/problem.ts';
 
 const KINDS = {
-  unknown: [404, 'task not found for this agent and user; send the request as the agent and user that made the call'],
+  unknown: [
+    404,
+    'task not found for this agent and user; send the request as the agent and user that made the call',
+  ],
   expired: [410, 'the task has expired; increase resultTTL to retain tasks longer'],
   open: [
     404,
@@ -22,7 +25,10 @@ const KINDS = {
     410,
     'the tool ran, but its result did not fit in the task store; only the sidecar that ran it may still have the result',
   ],
-  'key-reused': [422, 'this idempotency key was already used for a different request; use a unique key for each call'],
+  'key-reused': [
+    422,
+    'this idempotency key was already used for a different request; use a unique key for each call',
+  ],
 } as const;
 
 export class TaskProblem extends Problem {

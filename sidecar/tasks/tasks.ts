@@ -55,7 +55,8 @@ const POLL_MS = 1_000;
 const UNSTORED_TEXTS: Readonly<Record<UnstoredEnd, string>> = {
   answered:
     'The tool has responded, but the result is not stored yet. It can be read once the task store is available again.',
-  ended: 'The call has ended, but its outcome is not stored yet. The task will show it once the task store is available again.',
+  ended:
+    'The call has ended, but its outcome is not stored yet. The task will show it once the task store is available again.',
 };
 
 /**
@@ -102,7 +103,10 @@ export class Tasks {
       throw new TaskProblem('key-reused');
     const replayed = stored && (await this.records.change('replay', stored, replay));
     if (replayed === undefined)
-      throw new Problem('UNAVAILABLE', 'another call with this idempotency key is finishing; resend this request');
+      throw new Problem(
+        'UNAVAILABLE',
+        'another call with this idempotency key is finishing; resend this request',
+      );
     const answer = submission.request.toAccepted(this.#kept(await this.#current(replayed)));
     const headers = [...answer.headers, ['idempotency-replayed', 'true'] as const];
     sendResponse(submission.messages.response, { ...answer, headers });
@@ -191,9 +195,12 @@ export class Tasks {
     for (const running of this.#running.values()) running.drain();
     const count = [...this.#running.values()].filter(({ task }) => task.state === 'running').length;
     if (count > 0)
-      this.#log.warn('tasks are still running at shutdown; any that exceed the grace period will fail, although their tools may have run', {
-        count,
-      });
+      this.#log.warn(
+        'tasks are still running at shutdown; any that exceed the grace period will fail, although their tools may have run',
+        {
+          count,
+        },
+      );
   }
 
   /** Ends the running tasks that a stop matches. Call it after the proxy has answered or aborted their open calls. */

@@ -14,7 +14,8 @@ const API_VERSION = /[?&]api-version=/;
 /** Identifies a Vertex AI path. The Gemini API has neither projects nor publishers. */
 const OF_VERTEX = /^\/v1\w*\/(?:projects|publishers)\//;
 
-const AMBIGUOUS = 'This call is for Azure, but the pod has several Azure upstreams: set baseURL on the AzureOpenAI client.';
+const AMBIGUOUS =
+  'This call is for Azure, but the pod has several Azure upstreams: set baseURL on the AzureOpenAI client.';
 
 type KnownUpstreams = {
   readonly providers: readonly Provider[];

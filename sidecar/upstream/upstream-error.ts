@@ -6,12 +6,14 @@ import { isUntrustedCertificate } from '../../lib/runtime/outbound/untrusted.ts'
 
 type Cause = { readonly reason: Reason; readonly detail: string };
 
-const DNS = "Failed to resolve the upstream's host name: check its address and this machine's DNS configuration.";
+const DNS =
+  "Failed to resolve the upstream's host name: check its address and this machine's DNS configuration.";
 const NO_ROUTE = 'There is no network route from this machine to the upstream.';
 const SLOW = 'The upstream did not accept a connection in time (--connect-timeout).';
 const UNTRUSTED =
   "The upstream's certificate is not trusted: specify the CA that signed it with --upstream-ca or, in a pod, with the annotation flyball.dev/upstream-ca.";
-const NO_TLS = 'The upstream does not support a compatible TLS version: its address may need to begin with http://.';
+const NO_TLS =
+  'The upstream does not support a compatible TLS version: its address may need to begin with http://.';
 const PROXY = 'The proxy failed to connect to the upstream: check HTTPS_PROXY, HTTP_PROXY and NO_PROXY.';
 const PROXY_LOGIN =
   'The proxy to the upstream requires a user name and password (407): set HTTPS_PROXY or HTTP_PROXY to http://USER:PASSWORD@HOST:PORT.';
@@ -41,7 +43,8 @@ const UNREACHABLE: Readonly<Record<string, string>> = {
   EPROTO: NO_TLS,
   ERR_SSL_WRONG_VERSION_NUMBER: NO_TLS,
   ERR_SSL_PACKET_LENGTH_TOO_LONG: NO_TLS,
-  ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL: 'The upstream does not accept HTTP/1.1: enable HTTP/1.1 on the upstream.',
+  ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL:
+    'The upstream does not accept HTTP/1.1: enable HTTP/1.1 on the upstream.',
   UND_ERR_PRX_CONN: PROXY,
   UND_ERR_PRX_TLS: PROXY,
 };
@@ -81,5 +84,8 @@ function causeOf(error: unknown, wasSent: boolean): Cause {
     return { reason: 'UPSTREAM_TIMEOUT', detail: 'The upstream did not respond in time.' };
   if (!wasSent) return { reason: 'UPSTREAM_UNREACHABLE', detail: describeUnreachable(code, message) };
   const broken = BROKEN[code.startsWith('HPE_') ? 'MALFORMED_RESPONSE' : code];
-  return { reason: 'UPSTREAM_BROKEN', detail: broken ?? 'The upstream closed the connection before responding.' };
+  return {
+    reason: 'UPSTREAM_BROKEN',
+    detail: broken ?? 'The upstream closed the connection before responding.',
+  };
 }

@@ -108,9 +108,12 @@ export function toUpstreamOptions(settings: SidecarSettings, log: Pick<Log, 'war
   const egress = toEgress(settings, log);
   // Node ignores a file without certificates. This is only a warning, because older versions accepted such files.
   if (egress.cas.some((text) => !/-----BEGIN [A-Z\d ]*CERTIFICATE-----/.test(text)))
-    log.warn('--upstream-ca contains no PEM certificate, so it has no effect; set it to a CA certificate file', {
-      file: settings.upstreamCa ?? '',
-    });
+    log.warn(
+      '--upstream-ca contains no PEM certificate, so it has no effect; set it to a CA certificate file',
+      {
+        file: settings.upstreamCa ?? '',
+      },
+    );
   return {
     timeouts: {
       connectMs: settings.connectTimeout,

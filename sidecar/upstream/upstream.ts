@@ -153,7 +153,9 @@ export class RegionalDispatcher implements Dispatcher {
     if (known === undefined && this.#dispatchers.size >= MAX_REGIONS)
       return failSoon(
         handler,
-        new UnsentError(`The sidecar has reached its maximum of ${MAX_REGIONS} regions: check the location in the request.`),
+        new UnsentError(
+          `The sidecar has reached its maximum of ${MAX_REGIONS} regions: check the location in the request.`,
+        ),
       );
     const dispatcher = known ?? this.#open(new URL(origin));
     if (known === undefined) this.#dispatchers.set(origin, dispatcher);

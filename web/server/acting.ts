@@ -10,8 +10,5 @@ export type Acting = { readonly source: PageSource; readonly context: ViewerCont
 
 /** Builds the conflict error for when another user acted first: "ben already allowed it at 13:40." */
 export function toLate({ context }: Acting, by: string, did: string, atMs: number): Problem {
-  return new Problem(
-    'CONFLICT',
-    `${fromAuthor(by).who} already ${did} at ${describeTime(atMs, context)}.`,
-  );
+  return new Problem('CONFLICT', `${fromAuthor(by).who} already ${did} at ${describeTime(atMs, context)}.`);
 }

@@ -42,11 +42,16 @@ function toReply(acting: Acting, outcomes: readonly AnswerOutcome[], allow: bool
   const [first] = done;
   if (first === undefined) throw toFailure(acting, outcomes[0]);
   const others =
-    done.length < outcomes.length ? ` ${outcomes.length - done.length} could no longer be approved or denied.` : '';
+    done.length < outcomes.length
+      ? ` ${outcomes.length - done.length} could no longer be approved or denied.`
+      : '';
   const recipient = done.length === 1 ? first.agent : `${done.length} requests`;
   // No undo: a denied request cannot be reopened, and an approved tool call starts immediately.
   if (!allow || first.budget === undefined)
-    return { message: `${allow ? 'Allowed the tool call for' : 'Denied'} ${recipient}.${others}`, undo: null };
+    return {
+      message: `${allow ? 'Allowed the tool call for' : 'Denied'} ${recipient}.${others}`,
+      undo: null,
+    };
   const sum = done.reduce((all, { budget }) => all + (budget?.amount ?? 0), 0);
   return {
     message: `Allowed ${describeAmount(first.budget.unit, sum)} more for ${recipient}.${others}`,

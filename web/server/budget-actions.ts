@@ -18,7 +18,10 @@ const FAILURES: Readonly<Record<BudgetFailure, readonly [ProblemCode, string]>> 
   unknown: ['NOT_FOUND', 'This budget is no longer active.'],
   forbidden: ['INVALID', 'This budget has a limit of 0, which forbids all calls: edit the policy.'],
   'at-hub': ['INVALID', 'This budget is shared by all clusters: change it at the hub.'],
-  overflow: ['INVALID', 'This key shares an overflow bucket with other keys, because the limit has too many keys: edit the policy.'],
+  overflow: [
+    'INVALID',
+    'This key shares an overflow bucket with other keys, because the limit has too many keys: edit the policy.',
+  ],
   'too-large': ['INVALID', 'The amount is too large to count exactly: enter a smaller amount.'],
   expired: ['CONFLICT', 'The budget period has already ended.'],
   'no-such-act': ['NOT_FOUND', 'Top-up not found in the current budget period.'],
@@ -49,7 +52,10 @@ export async function allowMore(
     (each) => each.key[1] === verifiedUser && each.key.length === 2 + Object.keys(key).length,
   );
   if (bucket === undefined || other !== undefined)
-    throw new Problem('NOT_FOUND', 'This row does not match exactly one budget key: use the budget add command.');
+    throw new Problem(
+      'NOT_FOUND',
+      'This row does not match exactly one budget key: use the budget add command.',
+    );
   const { id, result } = await change(acting, bucket, { kind: 'add', units });
   if (!isDone(result)) throw new Problem(...FAILURES[result.outcome]);
   const message = `Allowed ${describeAmount(unit, units)} more for ${describeKey(key)}.`;
@@ -67,7 +73,10 @@ export async function takeBack(acting: Acting, gifts: readonly AddedAmount[]): P
     else failure = result.outcome;
   }
   if (units === 0) throw new Problem(...FAILURES[failure]);
-  return { message: `Reverted ${describeAmount(rules[0]?.unit ?? 'Requests', units)} of the top-up.`, undo: null };
+  return {
+    message: `Reverted ${describeAmount(rules[0]?.unit ?? 'Requests', units)} of the top-up.`,
+    undo: null,
+  };
 }
 
 async function change({ source, context, by }: Acting, bucket: BucketName, what: BudgetChange) {

@@ -95,7 +95,10 @@ export class PageRoutes {
     if ('status' in actor) return toProblemReply(actor);
     // Reject read-only viewers early: every action, even a failed one, queues behind the others and clears the caches.
     if (actor.acts !== 'all' && actor.acts.size === 0)
-      throw new Problem('FORBIDDEN', 'You have read-only access: ask a user who has permission to perform actions.');
+      throw new Problem(
+        'FORBIDDEN',
+        'You have read-only access: ask a user who has permission to perform actions.',
+      );
     const body = await readBody(request);
     const done = this.#lastAct
       .then(() => {

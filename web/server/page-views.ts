@@ -118,7 +118,10 @@ export class PageViews {
       [...tallies.values(), ...running, ...blocked].map((each) => each.namespace),
     );
     if (namespace === undefined)
-      throw new Problem('NOT_FOUND', 'No agent with this name has made a call this month or in the last 14 days.');
+      throw new Problem(
+        'NOT_FOUND',
+        'No agent with this name has made a call this month or in the last 14 days.',
+      );
     if (other !== undefined)
       throw new Problem('INVALID', 'Several namespaces have an agent with this name: choose a namespace.');
     const tally = tallies.get(toNameKey(namespace, name)) ?? toTally(toUnused({ namespace, name }));

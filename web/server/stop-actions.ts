@@ -72,7 +72,10 @@ async function toGone(acting: Acting, id: string): Promise<Problem> {
   const last = (await actsOn(acting, id)).at(-1);
   return last?.kind === 'resume'
     ? toLate(acting, last.by, 'resumed it', last.atMs)
-    : new Problem('NOT_FOUND', 'Stop not found. To lift a stop that is defined in a policy, edit the policy.');
+    : new Problem(
+        'NOT_FOUND',
+        'Stop not found. To lift a stop that is defined in a policy, edit the policy.',
+      );
 }
 
 function toSecond(wallMs: number): number {

@@ -37,7 +37,12 @@ const TABLE = {
     default: 'false',
     doc: 'Also contact other hosts: a team server, or the upstreams in use. No API key is sent.',
   },
-  json: { flag: '--json', parser: boolean(), default: 'false', doc: 'Print one line of JSON for each finding.' },
+  json: {
+    flag: '--json',
+    parser: boolean(),
+    default: 'false',
+    doc: 'Print one line of JSON for each finding.',
+  },
   policies,
   labels,
   namespace,
@@ -68,7 +73,10 @@ export const doctor: Command<typeof TABLE> = reportingProblems({
   exitCodes: { 0: 'no errors were found; there may be warnings', 1: 'an error was found' },
   usage: ['doctor [--connect] [--json] [settings of run]'],
   description:
-    'Checks policies, prices, the state folder, ports, running servers, base URLs,\n' + 'proxies, CAs, and clients that would bypass Flyball. Each line describes a\n' + 'problem and its fix. --policies defaults to policies/. No other host is contacted\n' + 'without --connect. docs/reference/command-line.md#checks-of-flyball-doctor lists the checks.',
+    'Checks policies, prices, the state folder, ports, running servers, base URLs,\n' +
+    'proxies, CAs, and clients that would bypass Flyball. Each line describes a\n' +
+    'problem and its fix. --policies defaults to policies/. No other host is contacted\n' +
+    'without --connect. docs/reference/command-line.md#checks-of-flyball-doctor lists the checks.',
   examples: [
     ['flyball doctor', 'check this shell and folder'],
     ['flyball doctor --connect', 'also check that providers are reachable'],

@@ -138,7 +138,11 @@ function findUnusableState(laptop: Laptop): CheckFinding[] {
   const where = stateFolderOf(laptop);
   if (where === undefined)
     return [
-      { where: 'state folder', problem: 'no state folder is available, so budgets reset on every run', fix: 'set HOME' },
+      {
+        where: 'state folder',
+        problem: 'no state folder is available, so budgets reset on every run',
+        fix: 'set HOME',
+      },
     ];
   if (laptop.hang !== undefined) return [fromMessage('state folder', laptop.hang, OTHER_FOLDER)];
   const nearest = nearestExisting(where);

@@ -64,7 +64,11 @@ async function findTakenPorts(laptop: Laptop, ofDefaults: boolean): Promise<Chec
       : 'Flyball fails to start';
     const where = `port ${each.port}`;
     if (owner === undefined || each.port !== port) {
-      found.push({ where, problem: `the port is already in use, so ${effect}`, fix: `choose another port with ${each.flag}` });
+      found.push({
+        where,
+        problem: `the port is already in use, so ${effect}`,
+        fix: `choose another port with ${each.flag}`,
+      });
       continue;
     }
     const fix = `share that server's limits with flyball run --join ${owner.origin.origin}, or choose other ports`;
@@ -83,7 +87,13 @@ function isFree(port: number): Promise<boolean> {
 async function examine({ origin, name, pid }: LocalSidecar, { version }: Laptop): Promise<CheckFinding[]> {
   const about = await getView(origin, '/v1/about');
   if (about.kind === 'unavailable')
-    return [{ where: name, problem: 'the server is not responding', fix: `if the process is suspended, run kill -CONT ${pid}` }];
+    return [
+      {
+        where: name,
+        problem: 'the server is not responding',
+        fix: `if the process is suspended, run kill -CONT ${pid}`,
+      },
+    ];
   const theirs = about.kind === 'answered' ? mapOf(about.body).flyball : version;
   const problem = `the server runs version ${theirs}, so this version (${version}) cannot join it`;
   return theirs === version ? [] : [{ where: name, problem, fix: 'restart the server' }];
@@ -95,7 +105,9 @@ async function findUnreachable(laptop: Laptop): Promise<CheckFinding[]> {
   const found = [...usedUpstreams(laptop)].map(async ([name, url]) => {
     const code = await reach(url, laptop).catch((error: NodeJS.ErrnoException) => String(error.code));
     const where = `upstream ${name} at ${url.host}`;
-    return code === undefined ? [] : [{ where, problem: `the upstream is unreachable (${code})`, fix: fixOf(code) }];
+    return code === undefined
+      ? []
+      : [{ where, problem: `the upstream is unreachable (${code})`, fix: fixOf(code) }];
   });
   return (await Promise.all(found)).flat();
 }

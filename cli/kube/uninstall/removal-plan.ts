@@ -103,7 +103,10 @@ function findRelease({ controllers, webhookConfigurations }: RemovalSurvey): Rem
   const deployments = controllers.filter(({ kind }) => kind === 'Deployment');
   const [operator, another]: readonly Controller[] = operatorsOf({ deployments, webhookConfigurations });
   if (another !== undefined)
-    throw new Problem('CONFLICT', 'Flyball is installed twice in this cluster: run kubectl flyball doctor for the fix');
+    throw new Problem(
+      'CONFLICT',
+      'Flyball is installed twice in this cluster: run kubectl flyball doctor for the fix',
+    );
   if (operator === undefined) return undefined;
   const { namespace = '', labels = {}, annotations = {} } = operator.metadata;
   const isOfFlux = 'helm.toolkit.fluxcd.io/name' in labels;
@@ -118,7 +121,9 @@ function judge({ workload, pods }: PodGroup, controller: Controller | undefined)
     return { why: 'its controller is not supported; restart it manually' };
   const needed = NEEDS_SIDECAR.find((key) => pods[0].metadata.annotations?.[key] !== undefined);
   if (needed !== undefined)
-    return { why: `it depends on its sidecar for ${needed}; configure that in its containers, and remove the annotation` };
+    return {
+      why: `it depends on its sidecar for ${needed}; configure that in its containers, and remove the annotation`,
+    };
   return judgeRestart(controller, pods[0].metadata.name);
 }
 
@@ -128,7 +133,8 @@ function judgeRestart(controller: Controller, pod: string): Fate {
   if (template.spec.initContainers?.some(({ name }) => name === SIDECAR))
     return { why: 'the sidecar is part of its pod template; reapply it without kubectl flyball inject' };
   if (kind === 'replicaset' || kind === 'replicationcontroller') return { way: 'delete' };
-  if (paused === true) return { why: 'its rollout is paused; resume the rollout, and run this command again' };
+  if (paused === true)
+    return { why: 'its rollout is paused; resume the rollout, and run this command again' };
   if (updateStrategy?.type === 'OnDelete' || (updateStrategy?.rollingUpdate?.partition ?? 0) > 0)
     return {
       why: `its updateStrategy requires manual restarts; delete its pods, such as ${pod}`,

@@ -30,7 +30,10 @@ export function toFlagPolicy({
   | { readonly kind: 'invalid'; readonly problem: string } {
   const tools = deniedToolRules(denyTools ?? '');
   if (denyTools !== undefined && tools.length === 0)
-    return { kind: 'invalid', problem: `${LIMIT_FLAGS.denyTools.flag}: specify a tool name, such as send_email` };
+    return {
+      kind: 'invalid',
+      problem: `${LIMIT_FLAGS.denyTools.flag}: specify a tool name, such as send_email`,
+    };
   const groups = [
     { flag: LIMIT_FLAGS.budget.flag, rules: budgetRules(budget) },
     {

@@ -18,11 +18,13 @@ const BUDGETS: SettingParser<Budgets> = {
     const value: { run?: string; day?: string } = {};
     for (const each of text.split('\n')) {
       const [, dollars = '', perDay] = /^\$?(\d+(?:\.\d+)?)(\/day)?$/i.exec(each) ?? [];
-      if (dollars === '') return { kind: 'invalid', problem: `is not a valid budget; must be ${BUDGET_HINT}` };
+      if (dollars === '')
+        return { kind: 'invalid', problem: `is not a valid budget; must be ${BUDGET_HINT}` };
       if (parseAmount('USD', dollars).kind === 'invalid')
         return { kind: 'invalid', problem: 'is too large, or has more than six decimal places' };
       const period = perDay === undefined ? 'run' : 'day';
-      if (period in value) return { kind: 'invalid', problem: `has two budgets for the ${period}; specify only one` };
+      if (period in value)
+        return { kind: 'invalid', problem: `has two budgets for the ${period}; specify only one` };
       value[period] = dollars;
     }
     return { kind: 'valid', value };

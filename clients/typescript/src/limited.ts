@@ -34,7 +34,9 @@ export function limited<Params extends unknown[], Result, Fallback = never>(
   if (typeof tool !== 'string' || typeof fn !== 'function')
     throw new TypeError('limited(tool, fn) requires a tool name and a function');
   if (isGeneratorFunction(fn))
-    throw new TypeError('cannot wrap a generator, because it would run after the call has ended: wrap the function that consumes it');
+    throw new TypeError(
+      'cannot wrap a generator, because it would run after the call has ended: wrap the function that consumes it',
+    );
   async function call(this: unknown, ...params: Params): Promise<Awaited<Result | Fallback>> {
     const given = typeof options === 'function' ? options(...params) : options;
     const { args = params.slice(0, 1).find(isArguments), signal = findSignal(params) } = given;

@@ -167,7 +167,8 @@ export class AllowanceTable {
 
   #entryOf(id: string): Entry {
     const entry = this.#entries.get(id);
-    if (entry === undefined) throw new Error(`sidecar ${id} has no allowance because it has not sent a report`);
+    if (entry === undefined)
+      throw new Error(`sidecar ${id} has no allowance because it has not sent a report`);
     return entry;
   }
 

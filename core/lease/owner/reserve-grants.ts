@@ -112,7 +112,8 @@ export class ReserveGrants {
     const saved: OpenRequest[] = [];
     for (const [open, version] of this.#unsaved) {
       const { state } = open;
-      if (state.kind !== 'granted') throw new Error('a reserve request is waiting to be saved but was not granted');
+      if (state.kind !== 'granted')
+        throw new Error('a reserve request is waiting to be saved but was not granted');
       // Wait until the usage is saved. If the owner died before that, its successor would grant these units again.
       if (this.#due !== undefined && this.#decider.durable?.isUnsaved(state.chain.slots, version)) continue;
       this.#unsaved.delete(open);

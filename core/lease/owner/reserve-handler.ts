@@ -273,7 +273,8 @@ export class ReserveHandler {
   }
 
   #decided(open: OpenRequest, decision: Exclude<Decision, { kind: 'hold' }>, nowMs: number): void {
-    if (decision.kind === 'needs-owner') throw new Error('an owner attempted to send a reserve request to another owner');
+    if (decision.kind === 'needs-owner')
+      throw new Error('an owner attempted to send a reserve request to another owner');
     if (decision.kind === 'deny') {
       this.#deny(open, decision.denial, nowMs);
       return;

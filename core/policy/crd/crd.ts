@@ -70,7 +70,9 @@ const STATUS: Schema = {
         'The shared limit with the highest usage at lastConfirmedTime. Absent if usage is unknown.',
       properties: {
         name: { type: 'string', description: 'The name of the limit.' },
-        usedPercent: whole('The usage of the most heavily used key, in percent. For a rate, this is a percentage of its burst.'),
+        usedPercent: whole(
+          'The usage of the most heavily used key, in percent. For a rate, this is a percentage of its burst.',
+        ),
       },
     },
     conditions: {

@@ -31,7 +31,8 @@ function checkMatch(match: Fields, unit: Unit | undefined, path: Path): Finding[
     const message = `has no effect with unit ${unit}, because tool calls do not consume that unit: remove it, or use unit ToolCalls`;
     findings.push(invalid([...path, 'tools'], message));
   } else if (match.tools !== undefined && hasOnly(match.kinds, ['LLM'])) {
-    const message = 'has no effect unless match.kinds includes Tool: add Tool to match.kinds, or remove this field';
+    const message =
+      'has no effect unless match.kinds includes Tool: add Tool to match.kinds, or remove this field';
     findings.push(invalid([...path, 'tools'], message));
   }
   if (isMetered && hasOnly(match.kinds, ['Tool', 'HTTP'])) {
@@ -39,10 +40,12 @@ function checkMatch(match: Fields, unit: Unit | undefined, path: Path): Finding[
     findings.push(invalid([...path, 'kinds'], message));
   }
   if (match.models !== undefined && hasOnly(match.kinds, ['Tool', 'HTTP'])) {
-    const message = 'has no effect unless match.kinds includes LLM, because only LLM calls have a model: add LLM, or remove this field';
+    const message =
+      'has no effect unless match.kinds includes LLM, because only LLM calls have a model: add LLM, or remove this field';
     findings.push(invalid([...path, 'models'], message));
   } else if (match.models !== undefined && match.tools !== undefined) {
-    const message = 'cannot be combined with match.tools, because tool calls have no model: use two separate limits';
+    const message =
+      'cannot be combined with match.tools, because tool calls have no model: use two separate limits';
     findings.push(invalid([...path, 'models'], message));
   }
   return findings;
@@ -62,7 +65,10 @@ function checkToolUnit(match: Fields, unit: Unit | undefined, path: Path): Findi
   }
   if (match.models === undefined) return [];
   return [
-    invalid([...path, 'models'], `has no effect with unit ${unit}, because tool calls have no model: remove it`),
+    invalid(
+      [...path, 'models'],
+      `has no effect with unit ${unit}, because tool calls have no model: remove it`,
+    ),
   ];
 }
 
@@ -79,7 +85,9 @@ function checkReserve({ reserve, rates }: Fields, unit: Unit | undefined, path: 
     return [invalid(path, message)];
   }
   if (reserve === undefined || unit === undefined || !COUNTED.has(unit)) return [];
-  return [invalid(path, `has no effect with unit ${unit}, because every call counts as exactly 1: remove it`)];
+  return [
+    invalid(path, `has no effect with unit ${unit}, because every call counts as exactly 1: remove it`),
+  ];
 }
 
 /** Findings for `onLimit` and `warnAt` in a limit of 0, under which no call waits and nothing is used. */

@@ -113,7 +113,10 @@ function checkWindow(window: unknown, path: Path, { firstByWindow, position }: W
   const first = firstByWindow.get(windowMs);
   if (first !== undefined) {
     return [
-      invalid(path, `duplicates the window of rates[${first}]: remove one of the two rates, or change its window`),
+      invalid(
+        path,
+        `duplicates the window of rates[${first}]: remove one of the two rates, or change its window`,
+      ),
     ];
   }
   firstByWindow.set(windowMs, position);
@@ -131,9 +134,7 @@ function checkRateAmounts(rate: Fields, unit: Unit, path: Path): Finding[] {
     );
   }
   if (limit.steps > 0 && burst.steps === 0) {
-    findings.push(
-      invalid([...path, 'burst'], 'must be greater than 0: to deny all calls, set limit: 0'),
-    );
+    findings.push(invalid([...path, 'burst'], 'must be greater than 0: to deny all calls, set limit: 0'));
   }
   return findings;
 }
@@ -167,8 +168,7 @@ function checkBudget(budget: Fields, unit: Unit | undefined, path: Path): Findin
 
 function checkAsk({ onLimit, budget }: Fields, path: Path): Finding[] {
   if (mapOf(onLimit).action !== 'Ask' || budget !== undefined) return [];
-  const message =
-    'requires a budget: use Hold, or use spec.requireApproval to approve individual tool calls';
+  const message = 'requires a budget: use Hold, or use spec.requireApproval to approve individual tool calls';
   return [invalid([...path, 'onLimit', 'action'], message)];
 }
 
@@ -181,7 +181,13 @@ function checkScope({ budget, onLimit }: Fields, path: Path): Finding[] {
     ...(pace === undefined ? [] : [against('move it to a single-cluster budget', 'budget', 'pace')]),
     ...(resetAfterIdle === undefined ? [] : [against('remove it', 'budget', 'resetAfterIdle')]),
     ...(mapOf(onLimit).action === 'Ask'
-      ? [against('use Hold, and top up the budget by running flyball budget add against the hub', 'onLimit', 'action')]
+      ? [
+          against(
+            'use Hold, and top up the budget by running flyball budget add against the hub',
+            'onLimit',
+            'action',
+          ),
+        ]
       : []),
   ];
 }
@@ -236,7 +242,9 @@ function checkPace({ pace, period }: Fields, path: Path): Finding[] {
 function checkTellModel({ tellModelAtPercent }: Fields, unit: Unit | undefined, path: Path): Finding[] {
   if (tellModelAtPercent === undefined || unit === undefined) return [];
   if (unit === 'Requests' || METERED_UNITS.has(unit)) return [];
-  return [invalid(path, `may not be used with unit ${unit}: it requires a budget in USD, requests or tokens`)];
+  return [
+    invalid(path, `may not be used with unit ${unit}: it requires a budget in USD, requests or tokens`),
+  ];
 }
 
 function checkCheaperModels(limit: Fields, unit: Unit | undefined, path: Path): Finding[] {
@@ -247,7 +255,12 @@ function checkCheaperModels(limit: Fields, unit: Unit | undefined, path: Path): 
   return entries.flatMap(({ fromSpentPercent, replace, with: model }, at) => {
     if (typeof replace !== 'string') return [];
     if (replace === model)
-      return [invalid([...path, at, 'with'], 'must differ from the model that it replaces: specify a cheaper model')];
+      return [
+        invalid(
+          [...path, at, 'with'],
+          'must differ from the model that it replaces: specify a cheaper model',
+        ),
+      ];
     const first = entries.findIndex(
       (other) =>
         other.fromSpentPercent === fromSpentPercent && other.replace === replace && other.with === model,
@@ -279,7 +292,8 @@ function besideLog(unit: Unit, path: Path): Finding {
 export function checkBucket(limit: number, burst: number | undefined, path: Path): Finding[] {
   const least = leastStrictBucket(limit);
   if (burst === undefined) {
-    const message = 'is too small for a strict rate, because the bucket would fit one call and never refill: increase it';
+    const message =
+      'is too small for a strict rate, because the bucket would fit one call and never refill: increase it';
     return least < limit ? [] : [invalid([...path, 'limit'], message)];
   }
   if (burst >= limit) {
@@ -314,7 +328,11 @@ function checkSum(limit: Fields, unit: Unit, path: Path): Finding[] {
     );
   };
   return [
-    ...at(argument === undefined, [], 'requires the field argument with unit ArgumentSum: specify the tool argument to sum, such as amount'),
+    ...at(
+      argument === undefined,
+      [],
+      'requires the field argument with unit ArgumentSum: specify the tool argument to sum, such as amount',
+    ),
     ...at(
       mapOf(match).tools === undefined,
       [],
@@ -337,7 +355,12 @@ function checkTimeZone(name: unknown, path: Path): Finding[] {
   if (isTimeZone(name))
     return usual === undefined
       ? []
-      : [doubtful(path, `does not observe daylight saving time: use a location-based time zone such as ${usual}`)];
+      : [
+          doubtful(
+            path,
+            `does not observe daylight saving time: use a location-based time zone such as ${usual}`,
+          ),
+        ];
   const resolved = placeOfAbbreviation(name);
   const message = `is an ambiguous time zone abbreviation: use an IANA time zone such as ${usual ?? resolved}`;
   // Earlier versions accepted every name that Intl knows.

@@ -18,7 +18,12 @@ export function checkOverrides(limit: Fields, path: Path): Finding[] {
   if (limit.overrides === undefined) return [];
   const [rate, secondRate] = listOf(limit.rates).map(mapOf);
   if (secondRate !== undefined)
-    return [invalid([...path, 'overrides'], 'may only be used with a single rate: define a separate limit for each window')];
+    return [
+      invalid(
+        [...path, 'overrides'],
+        'may only be used with a single rate: define a separate limit for each window',
+      ),
+    ];
   const unit = UNITS.find((known) => known === limit.unit);
   return listOf(limit.overrides)
     .map(mapOf)

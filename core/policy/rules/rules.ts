@@ -106,7 +106,8 @@ function checkExpression(expression: Readonly<Record<string, unknown>>, path: Pa
   const { operator, values } = expression;
   const count = listOf(values).length;
   if (operator === 'In' || operator === 'NotIn') {
-    if (values === undefined) return [invalid(path, `requires values with operator ${operator}: add at least one value`)];
+    if (values === undefined)
+      return [invalid(path, `requires values with operator ${operator}: add at least one value`)];
     if (Array.isArray(values) && count === 0)
       return [invalid([...path, 'values'], `must contain at least one value with operator ${operator}`)];
   }
@@ -138,7 +139,9 @@ function checkStop(stop: Readonly<Record<string, unknown>>, path: Path): Finding
       invalid(path, 'has no target: specify agent, user, session or tool, or set allCalls: true'),
     );
   if (hasTarget && stop.allCalls !== undefined)
-    findings.push(invalid([...path, 'allCalls'], 'cannot be combined with agent, user, session or tool: remove it'));
+    findings.push(
+      invalid([...path, 'allCalls'], 'cannot be combined with agent, user, session or tool: remove it'),
+    );
   return [...findings, ...checkUntil(stop, path)];
 }
 

@@ -33,12 +33,16 @@ export function checkSessions(limit: Fields, path: Path): Finding[] {
 
 function checkBound(limit: Fields, path: Path): Finding[] {
   if (limit.budget !== undefined) {
-    const message =
-      'may not be used with unit Sessions: use rates, such as {limit: 20, window: 10m}';
+    const message = 'may not be used with unit Sessions: use rates, such as {limit: 20, window: 10m}';
     return [invalid([...path, 'budget'], message)];
   }
   if (listOf(limit.rates).length < 2) return [];
-  return [invalid([...path, 'rates', 1], 'is not allowed, because unit Sessions supports only one rate: define a separate limit for each window')];
+  return [
+    invalid(
+      [...path, 'rates', 1],
+      'is not allowed, because unit Sessions supports only one rate: define a separate limit for each window',
+    ),
+  ];
 }
 
 function checkRate(rate: Fields, path: Path): Finding[] {

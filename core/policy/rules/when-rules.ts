@@ -21,9 +21,7 @@ export function checkWhens(spec: Readonly<Record<string, unknown>>): Finding[] {
     const read = readWhen(source);
     if (read.kind === 'invalid') {
       const finding = invalid(path, read.message);
-      findings.push(
-        read.wasValid ? { ...finding, meanwhile: 'until then it matches every call' } : finding,
-      );
+      findings.push(read.wasValid ? { ...finding, meanwhile: 'until then it matches every call' } : finding);
       continue;
     }
     total += read.parts;

@@ -72,7 +72,9 @@ function warnAboutAllTools(policy: Policy): string[] {
       tools.every(isSpecificGlob) ? [] : leavesOut(`restrictedCalls[${at}]`, 'deny their calls too'),
     ),
     ...requireApproval.flatMap(({ tools }, at) =>
-      tools.every(isSpecificGlob) ? [] : leavesOut(`requireApproval[${at}]`, 'require approval for their calls too'),
+      tools.every(isSpecificGlob)
+        ? []
+        : leavesOut(`requireApproval[${at}]`, 'require approval for their calls too'),
     ),
     ...(allowsAll ? [] : leavesOut('allowedTools', 'deny the unlisted ones')),
     ...limits.flatMap((limit, at) =>

@@ -10,13 +10,22 @@ export const ATTRIBUTES = {
   agent: ['string', 'Name of the agent.'],
   user: ['string', 'Name of the user; `""` if the caller does not specify one.'],
   session: ['string', 'Name of the session; defaults to the pod if the caller does not specify one.'],
-  tool: ['string', 'Primary name of the tool; `match.tools` tests all names of a call. `""` for model calls.'],
+  tool: [
+    'string',
+    'Primary name of the tool; `match.tools` tests all names of a call. `""` for model calls.',
+  ],
   model: ['string', 'Name of the model; `""` if the call does not specify one.'],
   upstream: ['string', 'Name of the upstream.'],
   method: ['string', 'HTTP method; `""` for calls that are not HTTP.'],
-  path: ['dyn<string>', 'Request path at the upstream, without the query string; `""` for calls that are not HTTP.'],
+  path: [
+    'dyn<string>',
+    'Request path at the upstream, without the query string; `""` for calls that are not HTTP.',
+  ],
   inputTokens: ['int', 'Input tokens as estimated before the call; 0 for calls that are not model calls.'],
-  maxOutputTokens: ['int', 'The output token cap that the caller set, summed over all choices; 0 if none is set.'],
+  maxOutputTokens: [
+    'int',
+    'The output token cap that the caller set, summed over all choices; 0 if none is set.',
+  ],
   keys: [
     'map<string, string>',
     'Values of [Custom keys](#custom-keys), only as in `call.keys["label:team"]`; `""` for a missing value. ' +

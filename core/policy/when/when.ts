@@ -43,8 +43,7 @@ const FUNCTIONS = ['has', 'size', 'int', 'double', 'startsWith', 'endsWith', 'co
 const HINTS: Readonly<Record<string, string>> = {
   expected_token: 'close every bracket, and include both branches of c ? a : b',
   invalid_logical_operand: 'each operand must be a boolean, such as a comparison',
-  invalid_macro_argument:
-    'use has(call.args.a), "id" in call.args.a[0], or call.args.a.exists(x, x == "b")',
+  invalid_macro_argument: 'use has(call.args.a), "id" in call.args.a[0], or call.args.a.exists(x, x == "b")',
   limit_exceeded: 'use a shorter expression without map literals',
   no_matching_overload: 'use a form such as call.path.startsWith("/a") or call.args.a.exists(x, x == "b")',
   no_such_key: `the attributes of call are ${Object.keys(ATTRIBUTES).join(', ')}`,
@@ -314,7 +313,9 @@ function parse(source: string): ParseResult {
   customPartsBelow(expression.ast);
   if (type !== 'bool') throw new ParseError(`expression must be of type bool, not ${type}: add a comparison`);
   if (nodes.every(({ op, args }) => op !== 'id' || args !== 'call')) {
-    throw new ParseError('expression has the same result for every call: reference an attribute, such as call.user');
+    throw new ParseError(
+      'expression has the same result for every call: reference an attribute, such as call.user',
+    );
   }
   return expression;
 }
@@ -331,7 +332,7 @@ function denyLeftOut(node: ASTNode): void {
   // Reject map literals and empty lists: their element type is unknown, which crashes the library instead of producing
   // an error.
   if (op === 'map' || (op === 'list' && args.length === 0))
-    throw new ParseError('empty lists and maps are not supported: remove the literal', node);
+    throw new ParseError('map literals and empty lists are not supported: remove the literal', node);
 }
 
 // Sets up the CEL library, which parses, type-checks and evaluates expressions. Only this folder imports it.

@@ -124,7 +124,9 @@ function toFailure(error: Error): ExportResult {
 /** An HTTP status or the system's error code. Never the collector's message, which may quote a key. */
 function causeOf(error: (Error & { readonly code?: number | string }) | undefined): string {
   const { code = 'ABORT_ERR' } = error ?? {};
-  return code === 'ABORT_ERR' ? 'the request timed out, or the collector responded with a retryable error' : String(code);
+  return code === 'ABORT_ERR'
+    ? 'the request timed out, or the collector responded with a retryable error'
+    : String(code);
 }
 
 /**

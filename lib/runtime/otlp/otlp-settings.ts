@@ -34,7 +34,8 @@ function collectorUrl(): SettingParser<URL> {
       return /\/v1\/(?:traces|metrics)\/?$/.test(parsed.value.pathname)
         ? {
             kind: 'invalid',
-            problem: 'is the URL of a single signal; omit /v1/traces and /v1/metrics, which are appended automatically',
+            problem:
+              'is the URL of a single signal; omit /v1/traces and /v1/metrics, which are appended automatically',
           }
         : parsed;
     },

@@ -64,7 +64,11 @@ function describeApproval({ id, namespace, agent, state, by, what, budget }: App
   const request = `request ${id} from agent ${agent} for ${wish}`;
   const placed = { namespace, type: 'Normal' } as const;
   if (state === 'open')
-    return { ...placed, reason: 'ApprovalRequested', message: `${request} is waiting for approval: run kubectl flyball approvals` };
+    return {
+      ...placed,
+      reason: 'ApprovalRequested',
+      message: `${request} is waiting for approval: run kubectl flyball approvals`,
+    };
   return state === 'denied'
     ? { ...placed, reason: 'ApprovalDenied', message: `${by} denied ${request}` }
     : { ...placed, reason: 'ApprovalGranted', message: `${by} approved ${request}` };

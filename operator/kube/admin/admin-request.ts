@@ -46,8 +46,7 @@ export const ADMIN_REQUEST_CRD = {
         schema: {
           openAPIV3Schema: {
             type: 'object',
-            description:
-              'A kubectl flyball command and its reply. Internal; deleted after about a minute.',
+            description: 'A kubectl flyball command and its reply. Internal; deleted after about a minute.',
             required: ['spec'],
             properties: {
               spec: {

@@ -194,9 +194,15 @@ async function carryOut(pathAndQuery: string, admin: ReplicaAdmin): Promise<Admi
   const { views, actions } = adminRoutes(admin);
   const handle = new Map(Object.entries({ ...views, ...actions })).get(path);
   if (handle === undefined)
-    throw new Problem('NOT_FOUND', "the operator does not recognize this request: use the plugin version that matches the operator");
+    throw new Problem(
+      'NOT_FOUND',
+      'the operator does not recognize this request: use the plugin version that matches the operator',
+    );
   const body = JSON.stringify(await handle(new URLSearchParams(query)));
   const reply = (await promisify(gzip)(body)).toString('base64');
   if (reply.length <= MAX_REPLY_BYTES) return { reply };
-  throw new Problem('TOO_LARGE', 'the reply is too large: pass -n, group by fewer fields, or use a shorter time range');
+  throw new Problem(
+    'TOO_LARGE',
+    'the reply is too large: pass -n, group by fewer fields, or use a shorter time range',
+  );
 }

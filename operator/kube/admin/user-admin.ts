@@ -114,6 +114,9 @@ function narrowQuery(query: HistoryQuery, reads: NamespaceScope): HistoryQuery {
   if (reads === 'all') return query;
   const namespace = query.where?.namespace ?? [...reads];
   if (namespace.length === 0 || !namespace.every((each) => reads.has(each)))
-    throw new Problem('FORBIDDEN', 'Permission denied: you may not view this namespace. Choose another namespace.');
+    throw new Problem(
+      'FORBIDDEN',
+      'Permission denied: you may not view this namespace. Choose another namespace.',
+    );
   return { ...query, where: { ...query.where, namespace } };
 }

@@ -178,7 +178,8 @@ function readReview(body: string): Review {
   const parsed = parseJsonText(body);
   if (parsed === undefined) throw new Problem('INVALID', 'request body is not valid JSON');
   const review = mapOf(parsed);
-  if (mapOf(review.request).uid === undefined) throw new Problem('INVALID', 'request body is not an AdmissionReview');
+  if (mapOf(review.request).uid === undefined)
+    throw new Problem('INVALID', 'request body is not an AdmissionReview');
   return review as Review; // The cast is safe: the API server follows the AdmissionReview schema.
 }
 

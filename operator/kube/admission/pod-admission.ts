@@ -51,7 +51,12 @@ export class PodAdmission {
       if (injection.kind === 'injected')
         void bundles
           .ensure(namespace, clock.nowMs())
-          .catch((error: unknown) => log.warn('failed to provide the CA bundle for the sidecars in a namespace', { name: namespace, error }));
+          .catch((error: unknown) =>
+            log.warn('failed to provide the CA bundle for the sidecars in a namespace', {
+              name: namespace,
+              error,
+            }),
+          );
       this.#report(injection, namespace, object);
       // Count each pod once. The API server calls the webhook again if another webhook changed the pod after injection.
       if (!readAgentPod(object).isInjected) metrics.injections.at({ outcome: injection.kind }).add(1);

@@ -145,7 +145,8 @@ async function keepTrust(keeper: TrustKeeper, { log, lifecycle }: WebhookParts):
     isFailing = false;
   };
   const stop = repeat(TRUST_RECONCILE_MS, reconcile, (error) => {
-    if (!isFailing) log.error('failed to renew or distribute certificates: keeping the current ones', { error });
+    if (!isFailing)
+      log.error('failed to renew or distribute certificates: keeping the current ones', { error });
     isFailing = true;
   });
   lifecycle.onStop('certificates', stop, 0);

@@ -83,7 +83,10 @@ async function complete(user: User, { folder, users }: KubeconfigFile): Promise<
   const written = listOf(users).find((each) => mapOf(each).name === user.name);
   const { tokenFile } = mapOf(mapOf(written).user);
   if (typeof tokenFile === 'string')
-    return { ...user, token: (await read(resolve(folder, tokenFile), 'check tokenFile in the kubeconfig')).trim() };
+    return {
+      ...user,
+      token: (await read(resolve(folder, tokenFile), 'check tokenFile in the kubeconfig')).trim(),
+    };
   const { apiVersion, command, env } = mapOf(user.exec);
   if (typeof command !== 'string') return user;
   const value = JSON.stringify({ apiVersion, kind: 'ExecCredential', spec: { interactive: false } });

@@ -175,7 +175,8 @@ export class ResourceWatcher<Item> {
       };
       const startMs = performance.now();
       for await (const event of client.watch(path, query, signal)) this.#take(event);
-      if (performance.now() - startMs < this.#pace.shortWatchMs) throw new Error('the watch closed immediately');
+      if (performance.now() - startMs < this.#pace.shortWatchMs)
+        throw new Error('the watch closed immediately');
     }
   }
 

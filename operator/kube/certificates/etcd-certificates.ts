@@ -46,7 +46,8 @@ export class EtcdCertificates {
       return this.#revise(files, wallMs);
     });
     const authority = readPair(kept, 'ca');
-    if (authority === undefined) throw new Error('the newly written certificate and key are not a valid key pair');
+    if (authority === undefined)
+      throw new Error('the newly written certificate and key are not a valid key pair');
     if (this.#own === undefined || isDue(this.#own, wallMs) || !isSigned(this.#own, authority))
       this.#own = await issue(authority, { names: ['flyball-operator'], lastsMs: LASTS_MS }, wallMs);
     this.#authority = authority;

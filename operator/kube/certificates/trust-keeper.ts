@@ -106,7 +106,9 @@ export class TrustKeeper {
     });
     if (!isRecent) this.#corrected = now;
     if (this.#hasWebhooks && !hasWebhooks)
-      log.error('webhook configuration not found: new pods will not get a sidecar', { name: settings.service });
+      log.error('webhook configuration not found: new pods will not get a sidecar', {
+        name: settings.service,
+      });
     this.#hasWebhooks = hasWebhooks;
   }
 }

@@ -88,7 +88,8 @@ async function makeLink(request: string, parts: LinkParts): Promise<Link> {
 function toPass(request: string, wallMs: number): LinkPass {
   const { namespaces, mayAct, lastsMs, holder, ...rest } = parseJsonMap(request);
   const maker = readClusterUser(rest.maker);
-  if (maker === undefined) throw new Problem('INVALID', 'the request does not identify the creator of the link');
+  if (maker === undefined)
+    throw new Problem('INVALID', 'the request does not identify the creator of the link');
   if (typeof lastsMs !== 'number' || lastsMs <= 0 || lastsMs > MAX_LINK_MS)
     throw new Problem('INVALID', 'a link may be valid for at most 7 days');
   const who = typeof holder === 'string' ? toPrintable(holder, MAX_HOLDER_LENGTH) : '';

@@ -60,7 +60,10 @@ export class TokenUsers {
     const nowMs = this.#clock.nowMs();
     const paidMs = Math.max(this.#paidMs, nowMs) + priceMs;
     if (priceMs > 0 && paidMs > nowMs + MAX_MISSES * MISS_EVERY_MS)
-      throw new Problem('EXHAUSTED', 'Too many sign-in attempts with invalid tokens. Try again soon, or open a link.');
+      throw new Problem(
+        'EXHAUSTED',
+        'Too many sign-in attempts with invalid tokens. Try again soon, or open a link.',
+      );
     this.#paidMs = paidMs;
     return this.#review(token).then((user) => {
       this.#good.delete(digest);

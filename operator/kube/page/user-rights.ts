@@ -138,7 +138,8 @@ export class UserRights {
   }
 }
 
-const OLD_CHART = 'The operator may not create subjectaccessreviews: upgrade the chart to grant this permission.';
+const OLD_CHART =
+  'The operator may not create subjectaccessreviews: upgrade the chart to grant this permission.';
 const UNAVAILABLE = 'Failed to check your permissions with the API server. Try again.';
 
 type May = (namespace: string) => Promise<boolean>;

@@ -170,7 +170,11 @@ function toEnforced(
   const withoutSidecar = toSidecarVerdict({ pods, ...rest }, view);
   if (withoutSidecar !== undefined) return withoutSidecar;
   if (pods.length === 0)
-    return { status: 'Unknown', reason: 'NoPods', message: `the policy selects no running pods${toRemarks(rest)}` };
+    return {
+      status: 'Unknown',
+      reason: 'NoPods',
+      message: `the policy selects no running pods${toRemarks(rest)}`,
+    };
   const leaking = pods.filter(({ ungoverned }) => ungoverned !== undefined);
   if (leaking[0]?.ungoverned !== undefined) {
     const message = `${leaking.length} of ${pods.length} pods: ${namesOf(leaking)}: ${leaking[0].ungoverned}`;

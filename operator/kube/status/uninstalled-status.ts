@@ -5,7 +5,8 @@ import { type StatusCondition, toStatusTime } from './policy-status.ts';
 /** The reason set on every condition of that status. */
 export const UNINSTALLED = 'Uninstalled';
 
-const MESSAGE = 'Flyball was uninstalled: sidecars that are still running enforce the last policies that they received';
+const MESSAGE =
+  'Flyball was uninstalled: sidecars that are still running enforce the last policies that they received';
 
 /** The final status for a policy of this generation. */
 export function toUninstalledStatus(

@@ -135,7 +135,11 @@ export class ReplicaStream {
       } else if (this.#isWelcome && message.case !== 'welcome') {
         // A replica of a later version may send unknown kinds of message.
         if (message.case !== undefined) this.#listener.received(message);
-      } else throw new Problem('INVALID', 'protocol error: the replica must start the stream with exactly one welcome message');
+      } else
+        throw new Problem(
+          'INVALID',
+          'protocol error: the replica must start the stream with exactly one welcome message',
+        );
     } catch (error) {
       this.fail(error);
     }

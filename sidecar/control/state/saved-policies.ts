@@ -70,10 +70,12 @@ function format({ lineage, revision, documents }: SavedRevision): string {
 function parse(text: string): SavedRevision {
   const [first = '', ...documents] = text.split('\n');
   const head = parseHead(first);
-  if (head?.format !== FORMAT) throw new Problem('INVALID', `unsupported file format: expected format ${FORMAT}`);
+  if (head?.format !== FORMAT)
+    throw new Problem('INVALID', `unsupported file format: expected format ${FORMAT}`);
   const { lineage, revision, digest } = head;
   // The text must end with a line feed.
-  if (documents.pop() !== '' || digest !== digestOf(documents)) throw new Problem('INVALID', 'the file is corrupt');
+  if (documents.pop() !== '' || digest !== digestOf(documents))
+    throw new Problem('INVALID', 'the file is corrupt');
   if (typeof lineage !== 'string' || !CLEAN_ID.test(lineage))
     throw new Problem('INVALID', 'the file does not specify a registry');
   return { lineage, revision: readWhole('revision', Number(revision), 1), documents };

@@ -31,8 +31,12 @@ import { beginsRequest, toEstablished } from './tunnel-head.ts';
 const BAD_CALLER = identityInvalid(
   'The user name and password in the proxy URL must be an agent name and a run id: use http://AGENT:RUN@HOST:PORT.',
 );
-const BAD_TUNNEL = malformed('A CONNECT request must specify HOST:PORT, must not have a body, and must not be sent inside a tunnel.');
-const BAD_URL = malformed('The request target must be an http or https URL without a user name or a fragment.');
+const BAD_TUNNEL = malformed(
+  'A CONNECT request must specify HOST:PORT, must not have a body, and must not be sent inside a tunnel.',
+);
+const BAD_URL = malformed(
+  'The request target must be an http or https URL without a user name or a fragment.',
+);
 
 /** How long a client may take to start its request in a tunnel that is expected to carry plain HTTP. */
 const FIRST_BYTES_MS = 5_000;

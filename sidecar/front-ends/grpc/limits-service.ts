@@ -52,7 +52,9 @@ export type LimitsContext = ReserveContext & {
 };
 
 /** The denial for a request that does not decode as the expected message. */
-const NO_MESSAGE = malformed('Failed to decode the request message: use the definitions in proto/flyball/v1.');
+const NO_MESSAGE = malformed(
+  'Failed to decode the request message: use the definitions in proto/flyball/v1.',
+);
 const WRONG_FIELDS = malformed('The request has invalid fields.');
 
 /** Creates the handlers of the Limits service. */

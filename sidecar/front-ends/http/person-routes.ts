@@ -29,10 +29,17 @@ export function servePersonRoute(
       .then(route)
       .then(
         (body) => send(200, body),
-        () => send(500, { status: 500, detail: "The operation failed: see this process's terminal output for the cause." }),
+        () =>
+          send(500, {
+            status: 500,
+            detail: "The operation failed: see this process's terminal output for the cause.",
+          }),
       );
   else if (confirmation.kind === 'unseen')
-    send(403, { status: 403, detail: 'No confirmation code is available, because this process has no terminal.' });
+    send(403, {
+      status: 403,
+      detail: 'No confirmation code is available, because this process has no terminal.',
+    });
   else
     send(401, {
       status: 401,

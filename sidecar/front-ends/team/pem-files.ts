@@ -20,15 +20,16 @@ export function toPems([certFile, keyFile, caFile]: Three, [cert, key, ca]: Thre
   const trust = ca === undefined ? {} : { ca };
   if (cert === undefined || key === undefined) return trust;
   if (!toCertificate(cert, certFile).checkPrivateKey(toPrivateKey(key, keyFile)))
-    throw new Problem(
-      'INVALID',
-      `the private key ${keyFile} does not match the certificate ${certFile}`,
-    );
+    throw new Problem('INVALID', `the private key ${keyFile} does not match the certificate ${certFile}`);
   try {
     createSecureContext({ cert, key });
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException; // OpenSSL errors always have a `code`.
-    throw new Problem('INVALID', `${certFile} cannot be used for TLS (${code}): reissue the certificate`, error);
+    throw new Problem(
+      'INVALID',
+      `${certFile} cannot be used for TLS (${code}): reissue the certificate`,
+      error,
+    );
   }
   return { ...trust, cert, key };
 }

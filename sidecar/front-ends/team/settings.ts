@@ -101,7 +101,5 @@ export function memberProblem(given: Given, isTeam: boolean): string | undefined
 
 function withoutEffect(given: Given, table: SettingsTable, needed: string): string | undefined {
   const origins = Object.keys(table).flatMap((name) => given.get(name) ?? []);
-  return origins.length === 0
-    ? undefined
-    : `${origins.join(', ')} cannot be used without ${needed}`;
+  return origins.length === 0 ? undefined : `${origins.join(', ')} cannot be used without ${needed}`;
 }

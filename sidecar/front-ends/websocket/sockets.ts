@@ -79,7 +79,8 @@ export class Sockets implements SocketFrontEnd {
   #denialOf(handshake: Handshake): Denial | undefined {
     const { context, request, caller } = handshake;
     if (this.#isDraining) return stopping(request.messages.connection.id);
-    if (this.#sockets.size >= MAX_SOCKETS) return useHttp(`The maximum of ${MAX_SOCKETS} open WebSockets has been reached.`);
+    if (this.#sockets.size >= MAX_SOCKETS)
+      return useHttp(`The maximum of ${MAX_SOCKETS} open WebSockets has been reached.`);
     if (request.kind !== 'responses') return voiceDenialOf(handshake);
     const declined = this.#declined.get(request.upstream);
     if (declined !== undefined && declined.untilMs > context.clock.nowMs()) return declined.denial;

@@ -168,7 +168,9 @@ function openDecisionLogger(
     try {
       writer?.reopen();
     } catch (error) {
-      failed(`failed to reopen the decision log, so the old file is still in use: ${toProblem(error).message}`);
+      failed(
+        `failed to reopen the decision log, so the old file is still in use: ${toProblem(error).message}`,
+      );
     }
   };
   return { decisionLogger, reopenLog };

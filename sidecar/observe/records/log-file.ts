@@ -23,7 +23,10 @@ export async function readLogFile(
   id: string,
 ): Promise<LogEntry | undefined> {
   if (!isDecisionId(id)) {
-    throw new Problem('INVALID', 'invalid decision id: expected the 26-character value of the flyball-decision header');
+    throw new Problem(
+      'INVALID',
+      'invalid decision id: expected the 26-character value of the flyball-decision header',
+    );
   }
   let decision: DecisionLine | undefined;
   let settle: SettleLine | undefined;

@@ -12,7 +12,8 @@ const NO_MODEL: Route = {
 };
 const BOTH_WAYS: Route = {
   kind: 'invalid',
-  problem: 'Bidirectional streams are not forwarded: configure this client to use the Bedrock endpoint directly.',
+  problem:
+    'Bidirectional streams are not forwarded: configure this client to use the Bedrock endpoint directly.',
 };
 
 const MODEL_CALL = /^\/model\/(.+)\/([a-z-]+)$/;

@@ -35,11 +35,7 @@ export function parsePrices(written: string, name: string, list = new PriceList(
   try {
     raw = JSON.parse(text);
   } catch (error) {
-    throw new Problem(
-      'INVALID',
-      `the price table ${name} is not valid JSON${jsonHint(text, error)}`,
-      error,
-    );
+    throw new Problem('INVALID', `the price table ${name} is not valid JSON${jsonHint(text, error)}`, error);
   }
   const parsed = parsePriceTable(raw, (model) => list.find(model) !== undefined);
   if (parsed.kind === 'valid') return parsed.table;

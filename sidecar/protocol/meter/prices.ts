@@ -153,7 +153,11 @@ export class Prices {
           : book.guess(model, seller?.name, wallMs, versionsFor(this.#rules.unpriced))) ?? null;
     const price = entry.guess?.at(wallMs);
     if (price?.guessedFrom !== undefined && !isUnread)
-      this.#logOnce('a model has no price and is charged at the price of another model', model, price.guessedFrom);
+      this.#logOnce(
+        'a model has no price and is charged at the price of another model',
+        model,
+        price.guessedFrom,
+      );
     return price;
   }
 

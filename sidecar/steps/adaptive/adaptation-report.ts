@@ -21,7 +21,10 @@ export function reportAdaptations(governor: Governor, metrics: Metrics, log: Log
       return;
     }
     metrics.adaptations.at({ ...names, cause }).add(1);
-    log.warn(isShadow ? 'adaptive limit would be reduced' : 'adaptive limit reduced', { ...names, reason: cause });
+    log.warn(isShadow ? 'adaptive limit would be reduced' : 'adaptive limit reduced', {
+      ...names,
+      reason: cause,
+    });
   });
 }
 

@@ -20,7 +20,9 @@ export function budgetNotes(governor: Governor, { store, log }: NoteParts): Admi
     try {
       toRun = (await import('./noted-call.ts')).notedCalls(governor, store);
     } catch (error) {
-      log.error('failed to load the module for tellModelAtPercent: budget notes will not be sent to models', { error });
+      log.error('failed to load the module for tellModelAtPercent: budget notes will not be sent to models', {
+        error,
+      });
     }
     isLoading = false;
   };

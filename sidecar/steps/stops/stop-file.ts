@@ -78,7 +78,8 @@ export class StopFile {
         version = now;
         isFailing = false;
       } catch (error) {
-        if (!isFailing) log.warn('failed to read stops: the current stops remain active', { file: this.path, error });
+        if (!isFailing)
+          log.warn('failed to read stops: the current stops remain active', { file: this.path, error });
         isFailing = true;
       }
       setTimeout(poll, POLL_MS).unref();

@@ -77,7 +77,9 @@ export class StopSources {
     else
       new StopFile(recordFolder)
         .append(action)
-        .catch((error) => log.warn('failed to store a quarantine: it remains active until it expires', { error }));
+        .catch((error) =>
+          log.warn('failed to store a quarantine: it remains active until it expires', { error }),
+        );
     return action;
   }
 
@@ -126,7 +128,10 @@ export class StopSources {
   async actConfirmed(action: StopAction): Promise<void> {
     const { stopFolder, recordFolder } = this.#parts;
     if (stopFolder === undefined)
-      throw new Problem('UNAVAILABLE', 'No state folder is available to store stops: set HOME or XDG_STATE_HOME.');
+      throw new Problem(
+        'UNAVAILABLE',
+        'No state folder is available to store stops: set HOME or XDG_STATE_HOME.',
+      );
     const file = new StopFile(stopFolder);
     if (recordFolder === undefined) this.#applyUnsaved(action);
     if (

@@ -112,7 +112,8 @@ export class AwsSigner {
 
   async #keysForEdit(parts: SignedParts, signature: ClientSignature): Promise<AwsKeys> {
     const keys = await this.#chooseKeys(parts, signature);
-    if (typeof keys === 'string') throw new UnsentError(`A limit or rule modified this call, so it must be signed again. ${keys}`);
+    if (typeof keys === 'string')
+      throw new UnsentError(`A limit or rule modified this call, so it must be signed again. ${keys}`);
     return keys();
   }
 
@@ -185,7 +186,8 @@ type Signing = {
   readonly signed?: SignedParts | undefined;
 };
 
-const LOST_KEYS = "Failed to refresh the sidecar's AWS credentials: log in again, or check the sidecar's role.";
+const LOST_KEYS =
+  "Failed to refresh the sidecar's AWS credentials: log in again, or check the sidecar's role.";
 
 /** A dispatcher that signs requests. A body that the sidecar has not read must already have arrived completely. */
 class SigningDispatcher implements Dispatcher {

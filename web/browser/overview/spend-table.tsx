@@ -68,9 +68,7 @@ export function SpendTable({
     </tr>
   );
   if (reply.count === 0)
-    return (
-      <p class="nothing">{asked.has('q') ? `No ${by} matches your search.` : `No ${by} this month.`}</p>
-    );
+    return <p class="nothing">{asked.has('q') ? `No ${by} matches your search.` : `No ${by} this month.`}</p>;
   return (
     <table>
       <caption class="sr">Spend by {by}</caption>

@@ -59,9 +59,7 @@ export function ActivityView() {
       <Note text={value ? '' : problem} />
       {value && pages.skipped === 0 && <DeniedCalls activity={value} />}
       {value && <h2>Action history</h2>}
-      {value && actions.length === 0 && (
-        <p class="nothing">No approvals, stops or changes yet.</p>
-      )}
+      {value && actions.length === 0 && <p class="nothing">No approvals, stops or changes yet.</p>}
       {actions.length > 0 && <Table rows={actions} columns={COLUMNS} />}
       <Pager pages={pages} rows={actions.length} />
     </section>

@@ -154,7 +154,12 @@ function Lists({ agent }: { readonly agent: AgentReply }) {
         columns={ACTS}
         none="No stops or top-ups for this agent."
       />
-      <List title="Denied and held calls" rows={agent.decisions} columns={DECISIONS} none="No recent denied or held calls." />
+      <List
+        title="Denied and held calls"
+        rows={agent.decisions}
+        columns={DECISIONS}
+        none="No recent denied or held calls."
+      />
     </>
   );
 }

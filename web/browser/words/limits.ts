@@ -30,7 +30,9 @@ export function spanWords({ period, windowSeconds }: LimitRow): string {
   if (period === 'Day') return 'today';
   if (period === 'Total') return 'in total';
   if (period !== null) return `this ${period.toLowerCase()}`;
-  return windowSeconds === 0 ? 'at a time' : `per ${WINDOWS[windowSeconds] ?? duration(1_000 * windowSeconds)}`;
+  return windowSeconds === 0
+    ? 'at a time'
+    : `per ${WINDOWS[windowSeconds] ?? duration(1_000 * windowSeconds)}`;
 }
 
 /** Formats a quota, such as `$25.00` or `2M tokens`. */

@@ -42,7 +42,8 @@ export function expectation(month: Month, forecast: Forecast): { figure: string;
   const [low, high] = [endOf(forecast.low), endOf(forecast.high)];
   const free = range(aboutUsd(low), aboutUsd(high));
   if (budget === null || high <= budget) {
-    const caption = 'There is an 80% chance that the month ends in this range, if spending continues as in the last two weeks.';
+    const caption =
+      'There is an 80% chance that the month ends in this range, if spending continues as in the last two weeks.';
     return { figure: free, caption };
   }
   if (low <= budget) {

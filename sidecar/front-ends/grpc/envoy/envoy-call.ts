@@ -195,7 +195,8 @@ function addNames(names: DescribedCall['names'], { entries }: RateLimitDescripto
     // Tag names are caller input, which error messages never quote.
     const field = key.startsWith(TAG) ? 'a tag' : NAME_KEYS.find((each) => each === key);
     if (field === undefined || value === '') continue;
-    if ((names[key] ?? value) !== value) problems.add(field, 'has conflicting values; a request must describe a single call');
+    if ((names[key] ?? value) !== value)
+      problems.add(field, 'has conflicting values; a request must describe a single call');
     names[key] = value;
   }
 }

@@ -52,7 +52,9 @@ export class RealtimeSession implements Session {
     const socket = this.#socket;
     const event = EventFields.of(message.data);
     if (event === undefined) {
-      const denial = socket.record(malformed('An event must be a single JSON object without duplicate fields.'));
+      const denial = socket.record(
+        malformed('An event must be a single JSON object without duplicate fields.'),
+      );
       socket.reply(Buffer.from(toRealtimeError(denial)));
     } else if (event.text('type') === 'response.create') this.#create(message, event.text('event_id'));
     else socket.toUpstream(message);

@@ -83,7 +83,8 @@ export class ResponsesSession implements Session {
   fromAgent(message: Message): void {
     const event = EventFields.of(message.data);
     const type = event?.text('type') ?? '';
-    if (event === undefined) this.#refuse('', 'An event must be a single JSON object without duplicate fields.');
+    if (event === undefined)
+      this.#refuse('', 'An event must be a single JSON object without duplicate fields.');
     else if (type === 'response.create') this.#enqueue(event);
     else if (type === 'response.steer') this.#socket.reply(Buffer.from(toSteerFailure(event)));
     else if (CONTROLS.has(type)) {
