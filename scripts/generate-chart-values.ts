@@ -107,7 +107,7 @@ function typeOf(marker: string | undefined, value: unknown): { words: string; sc
     const words = marker.split('|').map((word) => (typeof value === 'number' ? Number(word) : word));
     return { words: words.join(' or '), schema: oneOf(...words) };
   }
-  if (marker === undefined && typeof value === 'string') return { words: 'text', schema: TEXT };
+  if (marker === undefined && typeof value === 'string') return { words: 'string', schema: TEXT };
   if (marker === undefined && typeof value === 'boolean')
     return { words: 'true or false', schema: { type: 'boolean' } };
   throw new Error(`values.yaml: no type can be seen for ${JSON.stringify(value)} [${marker}]`);

@@ -93,7 +93,7 @@ export function toDeniedSentence(
   context: SentenceContext,
 ): string {
   const { reason, untilMs, detail } = denial;
-  const { it, its, goes } = wordsFor(context);
+  const { it, its, verb } = wordsFor(context);
   const failure = reason && FAILURES[reason];
   if (failure)
     return `${capital(its)} limit ${failure}, so ${its} calls are denied. Flyball retries automatically.`;
@@ -113,7 +113,7 @@ function toLimitSentence(
   at: string | undefined,
   context: SentenceContext,
 ): string {
-  const { it, its, goes } = wordsFor(context);
+  const { it, its, verb } = wordsFor(context);
   if (reason === 'BUDGET_EXHAUSTED')
     return `${toUsedUp(limit, context)} ${it} ${verb} ${at ? `at ${at}, or immediately ` : ''}if you top up the budget.`;
   const next = at === undefined ? '' : ` The next call can be allowed at ${at}.`;
@@ -155,7 +155,7 @@ export function toStoppedSentence(
   context: SentenceContext,
 ): string {
   const { by, untilMs, target, reason, atMs } = stop;
-  const { it, them, goes } = isWhole ? wordsFor(context) : { ...wordsFor({}), them: describeTarget(target) };
+  const { it, them, verb } = isWhole ? wordsFor(context) : { ...wordsFor({}), them: describeTarget(target) };
   const at = Number.isFinite(untilMs) ? describeTime(untilMs, context) : undefined;
   const why = reason === '' ? '' : `: ${reason.replace(/\.$/, '')}`;
   if (typeof by !== 'string')
@@ -213,8 +213,8 @@ export function describeAllowance({ unit, quota, period, windowSeconds }: Allowa
 
 function wordsFor({ isMany }: Pick<SentenceContext, 'isMany'>) {
   return isMany
-    ? { it: 'They', its: 'their', them: 'them', goes: 'continue' }
-    : { it: 'It', its: 'its', them: 'it', goes: 'continues' };
+    ? { it: 'They', its: 'their', them: 'them', verb: 'continue' }
+    : { it: 'It', its: 'its', them: 'it', verb: 'continues' };
 }
 
 function capital(word: string): string {
