@@ -89,7 +89,7 @@ describe('the chart', () => {
     expect(await flyball.kubectl('get', policy, '-o', path)).toBe('');
     const run = ['run', 'one', '-n', 'agents', '--image=example.com/agent:1', '--dry-run=server'];
     await expect(flyball.kubectl(...run, '--labels=flyball.dev/inject=disabled')).rejects.toThrow(
-      /only pods with the sidecar/,
+      /only pods with the Flyball sidecar/,
     );
     expect(await flyball.kubectl(...run)).toContain('created');
   });

@@ -244,9 +244,9 @@ describe('the doctor', { timeout: 600_000 }, () => {
     const { printed, message } = (await plugin('doctor').catch((failure) => failure)) as ProgramFailure;
     expect(printed).toMatch(/^error etcd-unwell: .* Fix: kubectl scale statefulset/);
     expect(printed).not.toMatch(new RegExp(effects.join('|')));
-    expect(message).toContain('left out, because they follow from these');
+    expect(message).toContain('findings omitted because they are caused by those above');
     await doctor.fix('operator-not-ready', {
-      reads: { cause: /etcd does not answer/, mend: () => doctor.fix('etcd-unwell') },
+      reads: { cause: /etcd is unavailable/, mend: () => doctor.fix('etcd-unwell') },
     });
     await doctor.gone('webhook-unreachable');
   });

@@ -124,7 +124,7 @@ describe('a cluster user', () => {
     await asMaria('stop --tool pay');
     await asMaria('resume --tool pay');
     await flyball.kubectl('flyball', 'stop', '--tool', 'pay', '-n', 'agents');
-    await expect(asMaria('resume --tool pay')).rejects.toThrow('Only cluster-wide rights');
+    await expect(asMaria('resume --tool pay')).rejects.toThrow('requires cluster-wide permissions');
     await flyball.kubectl('flyball', 'resume', '--tool', 'pay', '-n', 'agents');
     await expect
       .poll(() => flyball.kubectl('events', '-n', 'agents'), { timeout: 30_000 })
@@ -171,6 +171,6 @@ describe('a cluster user', () => {
       .poll(() => flyball.kubectl('get', pod, '-n', 'agents', '-o', path), { timeout: 60_000 })
       .toBe('1 true');
     const ask = 'fetch("http://127.0.0.1:15582/readyz").then((answer) => answer.text()).then(console.log)';
-    expect(await flyball.kubectl(...inSidecar, ask)).toContain('kept from an earlier start are active');
+    expect(await flyball.kubectl(...inSidecar, ask)).toContain('using the policies saved by a previous run');
   }, 120_000);
 });

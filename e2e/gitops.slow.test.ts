@@ -153,7 +153,9 @@ describe('an installation from rendered manifests', () => {
 
   it('rolls back a sidecar whose new image cannot be pulled', async () => {
     await expect(flyball.kubectl('flyball', 'upgrade', '-n', 'agents')).rejects.toThrow(
-      new RegExp(`127.0.0.1:1/flyball:next cannot be pulled .* runs ${IMAGE} again`),
+      new RegExp(
+        `127.0.0.1:1/flyball:next could not be pulled .* was rolled back to ${IMAGE}(?! but is not ready)`,
+      ),
     );
     const listed = await flyball.kubectl('get', 'pods', '-n', 'agents', '-o', 'json');
     const { items } = JSON.parse(listed) as { readonly items: readonly PodResource[] };

@@ -243,7 +243,7 @@ describe('a private CA', () => {
     'causes a 502 that suggests a working fix when the sidecar cannot read the CA file',
     async () => {
       expect(await call(await reviewer(), 'openai')).toMatch(
-        /502 The certificate .* flyball\.dev\/upstream-ca/,
+        /502 The upstream's certificate .* flyball\.dev\/upstream-ca/,
       );
       await flyball.follow('docs/kubernetes/install.md#private-cas', { CA_FILE: at('ca.crt') });
       expect(await call(await reviewer(), 'openai')).toBe('served');

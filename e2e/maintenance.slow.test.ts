@@ -57,13 +57,13 @@ describe('scheduled backups', { timeout: 600_000 }, () => {
       .poll(() => inFlyball('get', 'cronjob', 'flyball-backup', '-o', 'jsonpath={.status.active}'), PATIENCE)
       .toBe('');
     const log = await runBackup('third', 'Complete');
-    expect(log).toMatch(/^saved \d+ keys in \S+\ndeleted \S+\n$/);
+    expect(log).toMatch(/^saved \d+ keys to \S+\ndeleted \S+\n$/);
     newest = log;
   });
 
   it('fail once etcd has been emptied', async () => {
     await flyball.follow('docs/kubernetes/production.md#begin-with-an-empty-etcd', { MEMBERS: '1' });
-    expect(await runBackup('empty', 'Failed')).toMatch(/no data of Flyball|before it was emptied/);
+    expect(await runBackup('empty', 'Failed')).toMatch(/no Flyball data found|before it was emptied/);
   });
 
   it('can be fetched and restored, and resume after the restore', async () => {

@@ -68,7 +68,7 @@ describe("under OpenShift's assigned user ids", { timeout: 600_000 }, () => {
     await expectSharedLimit();
     expect(await trySidecar()).toBe(1_000_659_998);
     await expect(trySidecar({ securityContext: { runAsUser: 1_000_659_998 } })).rejects.toThrow(
-      'the user id 1000659998 is reserved',
+      'user id 1000659998 is reserved',
     );
     await expect(trySidecar({ securityContext: { runAsUser: 15_580 } })).rejects.toThrow(
       'must be in the range',
@@ -209,7 +209,7 @@ describe('with an API server that cannot reach pod addresses', { timeout: 600_00
       `type filter hook output priority 10;
       tcp dport 15594 fib daddr type != local reject with tcp reset`,
     );
-    await expect(trySidecar()).rejects.toThrow('accepts only pods with the sidecar');
+    await expect(trySidecar()).rejects.toThrow('accepts only pods with the Flyball sidecar');
 
     // This cluster may have only one node.
     await flyball.install('etcd.replicas=3', 'hostNetwork=true', 'replicas=1');

@@ -68,7 +68,7 @@ describe('a cluster with agents, a database and other services', () => {
     await expect
       .poll(() => flyball.kubectl('describe', 'cfrlp'), SOON)
       .toMatch(
-        /5\/5 sidecars at revision \d+; no pod has a sidecar in the namespace models; left out: 1 pod that opted out \(mixed\/web\), databases/,
+        /5\/5 sidecars at revision \d+; no pod has a sidecar in the namespace models; excluded: 1 pod that opted out \(mixed\/web\), databases/,
       );
     expect(await shell('kubectl flyball doctor || true')).not.toMatch(/pod\/(?:db|web)|restart/);
   }, 400_000);
@@ -150,8 +150,8 @@ describe('a cluster with agents, a database and other services', () => {
   }, 400_000);
 
   it('treats a second uninstall as a no-op, with or without policies', async () => {
-    expect(await flyball.kubectl('flyball', 'uninstall')).toContain('Nothing is left to do');
+    expect(await flyball.kubectl('flyball', 'uninstall')).toContain('Nothing left to do');
     await flyball.follow('docs/kubernetes/install.md#remove-policies-and-volumes');
-    expect(await flyball.kubectl('flyball', 'uninstall')).toContain('Nothing is left to do');
+    expect(await flyball.kubectl('flyball', 'uninstall')).toContain('Nothing left to do');
   }, 200_000);
 });

@@ -61,7 +61,7 @@ export function describeBypasses(installation: () => Installation): void {
     await expect
       .poll(() => flyball.follow('docs/kubernetes/security.md#find-the-pods'), PATIENCE)
       .toMatch(
-        /Warning +CallsPastSidecar .*agents\/code-review-.*openai at .*flyball\.dev\/capture[\s\S]*calls go past the sidecar/,
+        /Warning +CallsPastSidecar .*agents\/code-review-.*openai at .*flyball\.dev\/capture[\s\S]*calls are bypassing the sidecar/,
       );
   });
 
@@ -95,6 +95,6 @@ export function describeBypasses(installation: () => Installation): void {
     await flyball.follow('docs/kubernetes/security.md#fix-a-bypass');
     await expect.poll(examine, PATIENCE).toEqual(['calls-may-go-past pod/reader in agents']);
     expect(await flyball.conditionOf('Enforced')).toMatchObject({ status: 'True' });
-    expect(await inAgents('logs', 'meshed', '-c', 'flyball')).not.toContain('past the sidecar');
+    expect(await inAgents('logs', 'meshed', '-c', 'flyball')).not.toContain('bypassing the sidecar');
   });
 }

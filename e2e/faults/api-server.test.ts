@@ -37,11 +37,11 @@ it('replicas become unready in a long API server outage while agents continue wi
     try {
       await expect
         .poll(readiness, { timeout: 330_000, interval: 5_000 })
-        .toEqual(each('nothing for minutes'));
+        .toEqual(each('no updates from the API server for several minutes'));
     } finally {
       await signalApiServer('CONT');
     }
-    await expect.poll(readiness, { timeout: 60_000, interval: 500 }).toEqual(each('policies are known'));
+    await expect.poll(readiness, { timeout: 60_000, interval: 500 }).toEqual(each('policies are synced'));
   });
   expect(seen.over).toBe(0);
   // If agents had stalled during the API server outage, they would have used at most 25 %.

@@ -154,7 +154,7 @@ describe('budget accounting under faults', { timeout: 600_000 }, () => {
     });
     expect(writtenOffOf(large)).toBeLessThanOrEqual((BUDGETS.large * SPENT_PERCENT) / 100 + MAX_ROUTINE_COST);
     expect(await flyball.kubectl('flyball', 'stops', '--history')).toMatch(/stop \(recovered .*incident 42/);
-    expect(await flyball.kubectl('flyball', 'resume', ...stop)).toContain('is lifted');
+    expect(await flyball.kubectl('flyball', 'resume', ...stop)).toContain('lifted the stop on');
   });
 
   it('the small budget is exhausted without being exceeded', async () => {

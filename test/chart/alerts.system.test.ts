@@ -16,7 +16,7 @@ const FAILED = 'flyball_notices_total{receiver="slack",outcome="failed"}';
 const BEHIND = 'flyball_control_sidecars{policies="older"}';
 const SCRAPED = 'flyball_control_replicas{state="connected"}';
 const FAILED_OPEN = 'apiserver_admission_webhook_fail_open_count{name="namespaces.flyball.dev"}';
-const ADMISSION = { FlyballAdmissionFailing: ['The admission webhook of Flyball fails'] } as const;
+const ADMISSION = { FlyballAdmissionFailing: ['The Flyball admission webhook is failing'] } as const;
 const UNSAVED = 'flyball_control_use_writes_total{outcome="failed"}';
 const ETCD = 'etcd_mvcc_db_total_size_in_bytes{pod="flyball-etcd-0"}';
 const HUB_OUTAGE = 'flyball_control_hub_outage_seconds';
@@ -79,8 +79,8 @@ const CASES: readonly (readonly [name: string, series: Record<string, string>, f
     'everything is gone',
     Object.fromEntries(Object.keys(WELL).map((name) => [name, GONE])),
     {
-      FlyballShardsWithoutOwner: ['64 of 64 shards of the shared limits have no owner'],
-      FlyballWithoutPublisher: ['No replica publishes policies'],
+      FlyballShardsWithoutOwner: ['64 of the 64 shared limit shards have no owner'],
+      FlyballWithoutPublisher: ['No replica is publishing policies'],
     },
   ],
   [
@@ -92,21 +92,21 @@ const CASES: readonly (readonly [name: string, series: Record<string, string>, f
       'flyball_control_publisher{control_plane="hub"}': '1x40',
     },
     {
-      FlyballShardsWithoutOwner: ['64 of 64 shards of the shared limits have no owner'],
-      FlyballWithoutPublisher: ['No replica publishes policies'],
+      FlyballShardsWithoutOwner: ['64 of the 64 shared limit shards have no owner'],
+      FlyballWithoutPublisher: ['No replica is publishing policies'],
     },
   ],
   [
     'the link to the hub is cut',
     { [HUB_OUTAGE]: '0+60x40' },
-    { FlyballHubUnreachable: ['This cluster cannot draw budgets from its hub'] },
+    { FlyballHubUnreachable: ['This cluster cannot lease budgets from its hub'] },
   ],
   [
     'an operator has not renewed its certificate',
     certificate('server', 7, 1.5),
     {
       FlyballCertificateExpiring: [
-        'The certificate server of Flyball expires in 1d 12h 0m 0s',
+        'The Flyball certificate server expires in 1d 12h 0m 0s',
         { certificate: 'server' },
       ],
     },
@@ -116,7 +116,7 @@ const CASES: readonly (readonly [name: string, series: Record<string, string>, f
     certificate('hub-client', 365, 29),
     {
       FlyballCertificateExpiring: [
-        'The certificate hub-client of Flyball expires in 29d 0h 0m 0s',
+        'The Flyball certificate hub-client expires in 29d 0h 0m 0s',
         { certificate: 'hub-client' },
       ],
     },
@@ -124,7 +124,7 @@ const CASES: readonly (readonly [name: string, series: Record<string, string>, f
   [
     'etcd is away',
     { [SILENCE]: '0+60x40' },
-    { FlyballWithoutEtcd: ['The control plane of Flyball cannot reach etcd'] },
+    { FlyballWithoutEtcd: ['The Flyball control plane cannot reach etcd'] },
   ],
   [
     'a sidecar is cut off',
@@ -136,7 +136,7 @@ const CASES: readonly (readonly [name: string, series: Record<string, string>, f
     { [DENIED]: '0+1x40' },
     {
       FlyballAgentsDenied: [
-        'Agents in team are denied because their limits cannot be checked',
+        'Calls from agents in team are being denied because their limits cannot be checked',
         { namespace: 'team' },
       ],
     },
@@ -157,7 +157,7 @@ const CASES: readonly (readonly [name: string, series: Record<string, string>, f
     { [PAST]: '_x20 1x9 stale' },
     {
       FlyballCallsPastSidecar: [
-        '1 pods in team call openai past their sidecar',
+        '1 pods in team bypass their sidecar to call openai',
         { namespace: 'team', upstream: 'openai' },
       ],
     },
@@ -180,7 +180,7 @@ const CASES: readonly (readonly [name: string, series: Record<string, string>, f
   [
     'sidecars are behind',
     { [BEHIND]: '3x40', [BEHIND.replace('}', ',pod="second"}')]: '3x40' },
-    { FlyballSidecarsBehind: ['3 sidecars do not enforce the newest policies'] },
+    { FlyballSidecarsBehind: ['3 sidecars are not enforcing the latest policies'] },
   ],
   ['the API server reaches no operator', { [FAILED_OPEN]: '0+1x40' }, ADMISSION],
   ['one pod starts without being looked at', { [FAILED_OPEN]: '_x20 1x20' }, ADMISSION],
@@ -200,15 +200,15 @@ const CASES: readonly (readonly [name: string, series: Record<string, string>, f
   [
     'the series of all sidecars are gone',
     { [SCRAPED]: GONE },
-    { FlyballSidecarsNotScraped: ['Sidecars are running, but Prometheus scrapes none of them'] },
+    { FlyballSidecarsNotScraped: ['Sidecars are running, but Prometheus is not scraping any of them'] },
   ],
-  ['writes fail', { [UNSAVED]: '0+1x40' }, { FlyballUseNotSaved: ['The usage of budgets cannot be saved'] }],
+  ['writes fail', { [UNSAVED]: '0+1x40' }, { FlyballUseNotSaved: ['Flyball cannot save budget usage'] }],
   [
     'etcd fills up',
     { [ETCD]: '81x40' },
     {
       FlyballEtcdNearlyFull: [
-        'The etcd flyball-etcd-0 has used 81% of its storage quota',
+        'The etcd member flyball-etcd-0 has used 81% of its storage quota',
         { pod: 'flyball-etcd-0' },
       ],
     },

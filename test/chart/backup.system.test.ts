@@ -11,7 +11,7 @@ function podOf(...values: readonly string[]) {
 
 it('no CronJob is rendered by default, and a backup schedule requires a PersistentVolumeClaim', () => {
   expect(render().map(({ kind }) => kind)).not.toContain('CronJob');
-  expect(() => render('backup.schedule=@hourly')).toThrow('needs backup.claim');
+  expect(() => render('backup.schedule=@hourly')).toThrow('requires backup.claim');
   expect(() => render(...BACKUP, 'backup.keep=0')).toThrow('/backup/keep');
 });
 

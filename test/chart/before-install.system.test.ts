@@ -139,7 +139,7 @@ describe('the doctor, before installation,', { timeout: 600_000 }, () => {
       { problem: expect.stringContaining('disks') },
     ]);
     expect(await shell('kubectl flyball doctor --before-install 2>&1')).toMatch(
-      /^\d+ checks found no error\n$/,
+      /^\d+ checks found no errors\n$/,
     );
   });
 
@@ -162,7 +162,7 @@ describe('the doctor, before installation,', { timeout: 600_000 }, () => {
       kubectl create rolebinding bob -n default --role=all --user=bob`);
     const denied = await shell(doctor);
     expect(denied).toMatch(
-      /permission denied: .* may not list namespaces, pods, .* kubectl flyball top -n NAMESPACE/,
+      /permission denied: .* cluster-wide permission to list namespaces, pods, .* kubectl flyball top -n NAMESPACE/,
     );
     expect(denied).not.toMatch(/Forbidden|lease/);
     expect(denied).toContain('exit 125');
@@ -173,8 +173,10 @@ describe('the doctor, before installation,', { timeout: 600_000 }, () => {
       kubectl create clusterrolebinding reader --clusterrole=reader --user=bob`);
     await expect.poll(() => shell(doctor), { timeout: 60_000 }).toContain('error not-installed');
     const partial = await shell(doctor);
-    expect(partial).toContain("skipped the checks of the nodes' clocks: you may not list leases");
-    expect(partial).toContain('skipped the checks of quotas: you may not list resourcequotas, limitranges');
+    expect(partial).toContain("skipped the checks of the nodes' clocks: missing permission to list leases");
+    expect(partial).toContain(
+      'skipped the checks of quotas: missing permission to list resourcequotas, limitranges',
+    );
     expect(partial).not.toContain('Forbidden');
   });
 
@@ -265,7 +267,7 @@ describe('the doctor, before installation,', { timeout: 600_000 }, () => {
   it('accepts -n only with --before-install', async () => {
     await expect(shell('kubectl flyball doctor -n agents')).rejects.toMatchObject({
       code: 2,
-      stderr: expect.stringContaining('is for --before-install'),
+      stderr: expect.stringContaining('requires --before-install'),
     });
   });
 });

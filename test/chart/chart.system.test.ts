@@ -63,7 +63,7 @@ describe('the chart', () => {
     const { egress, ingress } = find(manifests, 'NetworkPolicy', 'limits').spec;
     expect(egress).toContainEqual({ ports: [{ port: 8443 }] });
     expect(ingress).toContainEqual({ ports: [{ port: 'approvals' }] });
-    expect(() => render(url)).toThrow('needs approvals.keySecret');
+    expect(() => render(url)).toThrow('requires approvals.keySecret');
   });
 
   it("mounts the hub certificate and allows operator egress to the hub's port", () => {
@@ -403,7 +403,7 @@ describe('the chart', () => {
   it.each([
     ['image.tagg=1', "at '/image': additional properties 'tagg' not allowed"],
     ['replicas=0', "at '/replicas': minimum"],
-    ['webhook.port=15590', 'webhook.port: the control plane uses 15590 for something else'],
+    ['webhook.port=15590', 'webhook.port: 15590 is already used by the control plane'],
     ['etcd.replicas=2', "at '/etcd/replicas': value must be one of"],
     ['sidecar.memory=128MB', "at '/sidecar/memory'"],
     ['sidecar.cpuLimit=1core', "at '/sidecar/cpuLimit'"],

@@ -105,9 +105,9 @@ describe('a member of a three-node etcd cluster', { timeout: 240_000 }, () => {
         () => warnings.join(),
         (all) => all.includes(words),
       );
-    await logged('waits until the others answer');
+    await logged('waiting for the other members to respond');
     started.push(start(0));
-    await logged('waits for a majority');
+    await logged('waiting for a quorum');
     await Promise.all([...started, start(2)]);
     // Quorum now depends on the replaced member.
     await kill(0);

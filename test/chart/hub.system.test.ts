@@ -76,10 +76,10 @@ it("a hub ignores hostNetwork, which would open its etcd's NetworkPolicy to ever
 });
 
 it.each([
-  ['hub.tlsSecret=', 'needs hub.tlsSecret'],
-  ['hub.policies=', 'needs hub.policies'],
+  ['hub.tlsSecret=', 'requires hub.tlsSecret'],
+  ['hub.policies=', 'requires hub.policies'],
   ['hub.url=https://hub:1', 'cannot be combined with hub.url'],
-  ['etcd.persistence.enabled=false', 'needs etcd.persistence.enabled'],
+  ['etcd.persistence.enabled=false', 'requires etcd.persistence.enabled'],
 ])('rejects %s', (value, message) => {
   expect(() => render(...HUB, value)).toThrow(message);
 });

@@ -152,7 +152,7 @@ it('publishing is idempotent and never moves a tag or pushes a modified file', a
 
   const otherFlyball = await buildRelease(address, { flyball: 'other', etcd: 'etcd' });
   await expect(shell(otherFlyball.publish)).rejects.toThrow(
-    'exists with other content: give this release a new version',
+    'exists with different content: give this release a new version',
   );
   // A pre-existing etcd image that the release keeps must not get our signature.
   const otherEtcd = await buildRelease(address, { flyball: 'flyball', etcd: 'other' });
@@ -161,7 +161,9 @@ it('publishing is idempotent and never moves a tag or pushes a modified file', a
 
   writeFileSync(`${out}/etcd-image.tar`, 'changed');
   await expect(shell(publish)).rejects.toThrow('the files have changed since they were built');
-  await expect(shell('scripts/publish-release /nowhere')).rejects.toThrow('has no release: run make release');
+  await expect(shell('scripts/publish-release /nowhere')).rejects.toThrow(
+    'no release found in "/nowhere": run make release',
+  );
 });
 
 /**

@@ -164,7 +164,7 @@ describe('an enforcing namespace', () => {
       injected(podOf(), { image: 'flyball.dev/flyball@sha256:12' }),
       undefined,
     ],
-    ['rejects a pod without a sidecar', podOf(), 'accepts only pods with the sidecar of Flyball'],
+    ['rejects a pod without a sidecar', podOf(), 'accepts only pods with the Flyball sidecar'],
     [
       'rejects a container that is only named like the sidecar',
       podOf({ name: 'flyball' }),
@@ -271,17 +271,17 @@ describe('an enforcing namespace', () => {
     [
       "rejects a container that uses the sidecar's user id",
       injected(podOf(other)),
-      `the user id ${UID} is reserved for the sidecar`,
+      `user id ${UID} is reserved for the Flyball sidecar`,
     ],
     [
       'rejects a pod that shares its process namespace',
       injected(podOf({}, { shareProcessNamespace: true })),
-      'leave shareProcessNamespace and hostPID out',
+      'shareProcessNamespace and hostPID may not be enabled',
     ],
     [
       "rejects a pod that uses the sidecar's user id",
       injected(podOf({}, other)),
-      `the user id ${UID} is reserved for the sidecar`,
+      `user id ${UID} is reserved for the Flyball sidecar`,
     ],
   ])('%s', async (_, pod, problem) => {
     const { status, body } = await create(pod);

@@ -35,7 +35,7 @@ it('a new user gets from init to a first denial', async () => {
     /valid\n.*1 200 ok\n2 200 ok\n3 200 ok\n4 429 [^\n]* again in .*daily-budget +all +\$0\.000/s,
   );
   expect(stderr).toMatch(/^hello +openai/m);
-  expect(stderr.match(/checks found no error/g)).toHaveLength(4);
+  expect(stderr.match(/checks found no errors/g)).toHaveLength(4);
 });
 
 it("LiteLLM's prices are imported into a price table that flyball can read", async () => {

@@ -34,6 +34,8 @@ it('each team has its own amount and its own spend, and can be topped up and sto
   expect(stdout).toMatch(/teams +research +\$0\.00\d+ +\$2,000\.00 /);
   expect(stdout).toMatch(/teams +sales +\$0\.00\d+ +\$500\.00 /);
   expect(stdout).toMatch(/^research +4 .*\nsales +4 .*\ntotal +8 /m);
-  expect(stdout).toMatch(/--key 'label:team=sales' has 100\.00 more\nUSD: limit 500\.00, extra 100\.00/);
+  expect(stdout).toMatch(
+    /--key 'label:team=sales' was increased by 100\.00\nUSD: limit 500\.00, extra 100\.00/,
+  );
   expect(stdout).toMatch(/label:team=sales is stopped/);
 });

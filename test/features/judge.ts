@@ -382,7 +382,12 @@ function* leftovers(story: Story): Generator<Violation> {
   for (const name of OPEN.filter((each) => (metrics[`flyball_${each}`] ?? 0) > (allowed[each] ?? 0)))
     yield found('left-open', undefined, name);
   for (const { message, at } of story.all('logged'))
-    if (!(/no owner|not connected/.test(message) && story.has(['control-lost'], 0, at)))
+    if (
+      !(
+        /owners of shared limits are unavailable|not connected/.test(message) &&
+        story.has(['control-lost'], 0, at)
+      )
+    )
       yield found('error-logged', undefined, message);
 }
 

@@ -46,7 +46,7 @@ it("a sidecar loads readable policies and keeps an unreadable one's last good ve
     (denied) => denied === 'ab',
   );
   expect((await readiness(first)).details['newest policies']).toMatch(
-    /active without.*RateLimitPolicy\/default\/a/,
+    /active except for.*RateLimitPolicy\/default\/a/,
   );
   await first.close();
   expect(await deniedOf(await startControlled([control.address], options))).toBe('ab');
@@ -58,7 +58,7 @@ it('a sidecar denies calls under the last good version of a limit that its owner
   await control.publish(documentOf('a', budget('new')), [documentOf('a', LATER), denying('b')]);
   await until(
     () => readiness(sidecar),
-    ({ details }) => details['newest policies']?.includes('active without') === true,
+    ({ details }) => details['newest policies']?.includes('active except for') === true,
   );
   control.advance(1_500);
   expect((await call(sidecar)).headers.get('flyball-reason')).toBe('OWNER_MISSING');

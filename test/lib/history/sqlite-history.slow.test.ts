@@ -174,12 +174,12 @@ it('after one lock timeout, does not wait for the database lock again until a wr
 
 it.each([
   [
-    'is damaged: move it away',
+    'is corrupt: move the file aside',
     (file: string) => writeFileSync(file, 'no database, and long enough. '.repeat(20)),
   ],
-  ['is of another program', (file: string) => run(file, 'CREATE TABLE theirs (a)')],
+  ['belongs to another program', (file: string) => run(file, 'CREATE TABLE theirs (a)')],
   [
-    'has format 5, and this flyball reads 4',
+    'has format 5, but this version of flyball reads format 4',
     (file: string) =>
       run(file, 'CREATE TABLE t (a); PRAGMA application_id = 0x466c7968; PRAGMA user_version = 5'),
   ],
@@ -199,7 +199,9 @@ it('stops writing to an open file that a later version has migrated', async () =
   const history = open(file);
   await history.add([sumOf()]);
   run(file, 'PRAGMA user_version = 5');
-  await expect(history.add([sumOf()])).rejects.toThrow('has format 5, and this flyball reads 4: upgrade it');
+  await expect(history.add([sumOf()])).rejects.toThrow(
+    'has format 5, but this version of flyball reads format 4: upgrade flyball',
+  );
 });
 
 function run(file: string, sql: string): void {

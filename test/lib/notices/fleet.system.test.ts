@@ -68,7 +68,7 @@ it('50 sidecars and 2 replicas send each notice once, even after a takeover', as
   // On a slow machine, a call that timed out can refund its unit after the last denial, so keep calling.
   await until(
     () => callAll('BUDGET_EXHAUSTED'),
-    () => slack.texts.some((text) => text.includes('is used up:')),
+    () => slack.texts.some((text) => text.includes('is exhausted:')),
   );
   await act(replicas[0].healthPort, 'stop');
   await slack.shown('Stopped by ben');
@@ -82,11 +82,11 @@ it('50 sidecars and 2 replicas send each notice once, even after a takeover', as
   );
   await until(scrape, (text) => /receiver="alertmanager",outcome="delivered"} [1-9]/.test(text));
   await act(heir.healthPort, 'resume');
-  await slack.shown('is over');
+  await slack.shown('has ended');
   await alertmanager.firing('FlyballBudgetUsedUp');
   await heir.close();
-  expect(slack.texts.map((text) => /reached|used up:|Stopped|is over/.exec(text)?.[0])).toEqual([
-    ...['reached', 'used up:', 'Stopped', 'is over'],
+  expect(slack.texts.map((text) => /reached|exhausted:|Stopped|has ended/.exec(text)?.[0])).toEqual([
+    ...['reached', 'exhausted:', 'Stopped', 'has ended'],
   ]);
 });
 

@@ -64,7 +64,7 @@ it('budget and stop notices reach Slack and Alertmanager without leaking request
   await slack.shown('Stopped by ben');
   await new StopFile(stopFolder).append({ ...stop, kind: 'resume' });
   const [alert] = await alertmanager.firing('FlyballBudgetUsedUp');
-  await slack.shown('The stop of agent coder is over.');
+  await slack.shown('The stop on agent coder has ended.');
 
   expect(alert?.labels).toEqual({
     alertname: 'FlyballBudgetUsedUp',
@@ -76,7 +76,7 @@ it('budget and stop notices reach Slack and Alertmanager without leaking request
     user: '<!channel>',
   });
   expect(alert?.annotations).toMatchObject({
-    summary: 'The budget test/all of user <!channel> is used up: 1 request of 1 request in total.',
+    summary: 'The budget test/all for user <!channel> is exhausted: 1 request of 1 request in total.',
     runbook_url: 'https://wiki.example.com/flyball#flyballbudgetusedup',
   });
   expect(slack.attempts.map(({ id }) => id)).toContain(alert?.annotations.notice_id);
@@ -160,6 +160,6 @@ it('flyball run reads receivers from the environment and hides them from its com
   const [good, bad] = [run(slack.url.href), run('hooks.example.com/canary')];
   await slack.shown('Stopped by ben').finally(() => folder.write('done', 'yes'));
   expect((await good).out).toContain('OPENAI_BASE_URL');
-  expect((await bad).err).toMatch(/FLYBALL_NOTICE_SLACK.* is no URL/);
+  expect((await bad).err).toMatch(/FLYBALL_NOTICE_SLACK.* is not a valid URL/);
   expect(JSON.stringify([await good, await bad])).not.toContain('canary');
 });

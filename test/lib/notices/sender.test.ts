@@ -144,14 +144,14 @@ it('sends one notice per period for each threshold and for budget exhaustion', a
   turn();
   spend('ann', 60);
   await pass(2);
-  expect(causes().map((cause) => cause?.replace('The budget test/day of user ann ', ''))).toEqual([
+  expect(causes().map((cause) => cause?.replace('The budget test/day for user ann ', ''))).toEqual([
     'has reached 50 %: 50 tokens of 100 tokens for today.',
     'has reached 80 %: 90 tokens of 100 tokens for today.',
-    'is used up: 90 tokens of 100 tokens for today.',
+    'is exhausted: 90 tokens of 100 tokens for today.',
     'has reached 50 %: 60 tokens of 100 tokens for today.',
   ]);
   expect(slack.texts[2]?.split('\n').slice(1)).toEqual([
-    'Calls are denied. They go on at 2027-03-11T00:00:00Z, or now if you allow more: `flyball budget add`.',
+    'Calls are denied. They are allowed again at 2027-03-11T00:00:00Z, or immediately if you top up the budget: `flyball budget add`.',
     'Runbook: https://wiki.example.com/flyball#flyballbudgetusedup',
   ]);
 });
@@ -178,7 +178,7 @@ it('10,000 users exhausting their budgets trigger 14 notices', async () => {
   }
   expect(causes()).toHaveLength(14);
   expect(causes().at(-1)).toBe(
-    '10,000 users have used up the budget test/day (each has 100 tokens for today): user u0; user u1; user u2 and 9,997 more.',
+    '10,000 users have exhausted the budget test/day (limit for each: 100 tokens for today): user u0; user u1; user u2 and 9,997 more.',
   );
 });
 
@@ -213,7 +213,7 @@ it('a failed read is logged and does not stop the sender', async () => {
   await pass(1);
   state.stops = [stopOf('coder')];
   await pass(1);
-  expect(state.log).toContain('notices cannot be read');
+  expect(state.log).toContain('failed to read notices');
   expect(causes()).toHaveLength(1);
 });
 
@@ -232,7 +232,7 @@ it('sends at most one notice an hour per runaway, and groups many runaways into 
   expect(causes()).toEqual([
     'coder loops.',
     'coder loops.',
-    '500 runaways were noticed in team. One of them: a0 loops.',
+    '500 runaways were detected in team. For example: a0 loops.',
   ]);
 });
 
@@ -250,12 +250,12 @@ it("resolves a stop's alert when the stop is lifted or expires, but not when it 
   expect(causes()).toEqual([
     'Stopped by ben: agent coder.',
     'Stopped by ben: agent coder. Reason: costs.',
-    'The stop of agent coder is over.',
+    'The stop on agent coder has ended.',
     'Stopped by the policy p: runaway 0. Reason: It loops.',
-    '11 runaways are stopped. One of them: Stopped by the policy p: runaway 0. Reason: It loops.',
+    '11 runaways were stopped. For example: Stopped by the policy p: runaway 0. Reason: It loops.',
   ]);
   expect(slack.texts[1]).toContain(
-    'It goes on at 2027-03-10T12:00:05Z, or now if you resume it: `flyball resume --agent coder`.',
+    'The stop expires at 2027-03-10T12:00:05Z. To resume now, run `flyball resume --agent coder`.',
   );
 });
 
@@ -290,7 +290,7 @@ it('retries a signed notice with the same id, with backoff, and honours Retry-Af
     ),
   );
   expect(await scrape()).toContain('flyball_notices_total{receiver="slack",outcome="failed"} 4\n');
-  expect(state.log.match(/was not delivered/g)).toHaveLength(1);
+  expect(state.log.match(/failed to deliver/g)).toHaveLength(1);
   expect(state.log + (await scrape())).not.toContain('canary');
 });
 
@@ -330,7 +330,7 @@ it.each(
   await pass(1);
   state.stops = [];
   await pass(3);
-  expect(causes()).toEqual(['Stopped by ben: agent coder.', 'The stop of agent coder is over.']);
+  expect(causes()).toEqual(['Stopped by ben: agent coder.', 'The stop on agent coder has ended.']);
 });
 
 it.each(
@@ -389,7 +389,7 @@ it('flushes on exit and waits only briefly for a hanging receiver', async () => 
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   onTestFinished(() => void vi.useRealTimers());
   const closed = sender.close();
-  await Promise.all([hanging.call(), slack.shown('is used up')]);
+  await Promise.all([hanging.call(), slack.shown('is exhausted')]);
   vi.advanceTimersByTime(CLOSE_MS);
   await closed;
   expect(causes()).toHaveLength(2);

@@ -26,7 +26,7 @@ it('logs each clock jump once, and ignores small corrections', () => {
   }
   end();
   expect(lines).toEqual([
-    `info the clock jumped ahead, or the machine slept ${DAY_MS}`,
+    `info the clock jumped forward, or the machine was suspended ${DAY_MS}`,
     `warn the clock was set back ${DAY_MS}`,
   ]);
 });
@@ -35,5 +35,5 @@ it('reports usage with a future timestamp as a clock problem', () => {
   const { lines, log } = createLines();
   warnOfLaterUse([{ wallMs: 0 }, { wallMs: DAY_MS + 5_000 }], DAY_MS, log);
   warnOfLaterUse([{ wallMs: 0 }, { wallMs: 3 * DAY_MS }], DAY_MS, log);
-  expect(lines).toEqual([`warn the clock is behind the one that saved the usage ${2 * DAY_MS}`]);
+  expect(lines).toEqual([`warn the clock is earlier than the timestamp of the saved usage ${2 * DAY_MS}`]);
 });

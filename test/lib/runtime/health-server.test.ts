@@ -143,7 +143,10 @@ describe('the health port', () => {
     const failure = new Error('broken gauge');
     scrape = () => Promise.reject(failure);
     const answer = await get('/metrics');
-    expect([answer.status, await answer.text()]).toEqual([500, 'this could not be read; the log says why\n']);
+    expect([answer.status, await answer.text()]).toEqual([
+      500,
+      'failed to read the requested data; see the log for details\n',
+    ]);
     expect(errors).toEqual([failure]);
     scrape = () => Promise.resolve('');
     expect((await get('/metrics')).status).toBe(200);

@@ -118,8 +118,6 @@ describe('shutdown', () => {
   it('rejects a component that starts too late', async () => {
     const lifecycle = createLifecycle(clock);
     await lifecycle.stop(1_000);
-    expect(() => lifecycle.onStop('late', () => {}, 1_000)).toThrow(
-      'late was started while the process stops',
-    );
+    expect(() => lifecycle.onStop('late', () => {}, 1_000)).toThrow('late was started during shutdown');
   });
 });

@@ -61,7 +61,7 @@ describe('the line writer', () => {
 
   it('names the file in the error if it is not writable', () => {
     expect(() => createLineWriter({ to: folder.pathOf('no/file'), bufferBytes: 0, flushMs: 1 })).toThrow(
-      expect.objectContaining({ code: 'INVALID', message: expect.stringContaining('cannot write to') }),
+      expect.objectContaining({ code: 'INVALID', message: expect.stringContaining('failed to write to') }),
     );
   });
 

@@ -75,7 +75,7 @@ describe('a setting parser', () => {
   it.each(INVALID)('rejects invalid input ($parser.form): "$text"', ({ parser, text }) => {
     const parsed = parser.parse(text);
     expect(parsed.kind).toBe('invalid');
-    if (parsed.kind === 'invalid') expect(parsed.problem).toMatch(/^(is|has|carries) /);
+    if (parsed.kind === 'invalid') expect(parsed.problem).toMatch(/^(is|must be|contains) /);
   });
 
   it('never throws on any input', () => {
@@ -91,7 +91,7 @@ describe('a setting parser', () => {
   it('reports the bounds of a bounded duration', () => {
     expect(parsers.duration(1_000, 60_000).parse('2m')).toEqual({
       kind: 'invalid',
-      problem: 'is outside 1000ms to 60000ms',
+      problem: 'must be from 1000ms to 60000ms',
     });
   });
 });

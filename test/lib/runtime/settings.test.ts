@@ -62,7 +62,9 @@ describe('reading settings', () => {
     const table = { file: { env: 'FLYBALL_KEY', parser: string('FILE'), doc: 'A key.' } };
     expect(readSettings(table, given({}, { FLYBALL_KEY: text }))).toEqual({
       kind: 'invalid',
-      problems: ['FLYBALL_KEY: the value is the content of a file: save it in one, and give its path'],
+      problems: [
+        'FLYBALL_KEY: expected a path, but got the contents of a file: save them to a file and pass its path',
+      ],
     });
     expect(readSettings(table, given({}, { FLYBALL_KEY: 'eyJ.alice.token' })).kind).toBe('valid');
   });
@@ -83,10 +85,10 @@ describe('reading settings', () => {
     expect(read).toEqual({
       kind: 'invalid',
       problems: [
-        '--port: the value "99999" is not a port; write a whole number from 0 to 65535',
-        'FLYBALL_HOLD_MAX: the value "2" is not a duration; write a number with its unit (ms, s, m, h), such as 250ms or 1h30m',
-        'FLYBALL_BODY_MAX: the value "1 MB" is not a size; write a whole number with its unit (B, KiB, MiB, GiB), such as 32MiB',
-        '--log-level: the value "loud" is unknown; write one of debug, info',
+        '--port: the value "99999" is not a valid port; expected an integer from 0 to 65535',
+        'FLYBALL_HOLD_MAX: the value "2" is not a valid duration; expected a number with a unit (ms, s, m, h), such as 250ms or 1h30m',
+        'FLYBALL_BODY_MAX: the value "1 MB" is not a valid size; expected an integer with a unit (B, KiB, MiB, GiB), such as 32MiB',
+        '--log-level: the value "loud" must be one of debug, info',
       ],
     });
   });
@@ -119,7 +121,7 @@ describe('reading settings', () => {
 
   it('throws on a default that does not parse', () => {
     const table = { port: { flag: '--port', parser: port(), default: 'http', doc: 'x' } } as const;
-    expect(() => readSettings(table, given({}))).toThrow('the default of setting port is not a port');
+    expect(() => readSettings(table, given({}))).toThrow('the default of setting port is not a valid port');
   });
 });
 
@@ -155,7 +157,7 @@ describe('settings help', () => {
     expect(page).toContain('| `--port` | `FLYBALL_PORT` | `PORT` | `15580` | Port for calls. |');
     expect(page).toContain('| - | `FLYBALL_BODY_MAX` | `BYTES` | `32MiB` | Largest body \\| cap. |');
     expect(page).toContain('| - | `FLYBALL_TOKEN` | `TEXT` (secret) | - | Token of the gateway. |');
-    expect(page).toContain('- `DURATION`: a number with its unit (ms, s, m, h)');
+    expect(page).toContain('- `DURATION`: a number with a unit (ms, s, m, h)');
     for (const row of page.split('\n').filter((line) => line.startsWith('|'))) {
       expect(row.match(/(?<!\\)\|/g)).toHaveLength(6);
     }

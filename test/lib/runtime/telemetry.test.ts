@@ -176,7 +176,7 @@ describe('metric instruments', () => {
     expect(() => telemetry.counter(PLAIN)).toThrow('metric failures_total is defined twice');
     const gauge = telemetry.gauge(OPEN);
     gauge.observe(() => {});
-    expect(() => gauge.observe(() => {})).toThrow('gauge open has a reader already');
+    expect(() => gauge.observe(() => {})).toThrow('gauge open already has a reader');
   });
 
   it.each([Number.NaN, Number.POSITIVE_INFINITY, -1])('a counter ignores the value %d', (amount) => {

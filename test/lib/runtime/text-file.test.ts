@@ -102,7 +102,7 @@ describe('an unparsable file', () => {
     ],
     ['user keys', readUserKeys, KEY_SET.replace('  ', '\u2003'), /line 2 has .* U\+2003/],
     ['a comma', readPrices, PRICES.replace('}}', '},}'), /line 3 has a comma before/],
-    ['a missing comma', readPrices, PRICES.replace(',\n', '\n'), /the error is in line 3/],
+    ['a missing comma', readPrices, PRICES.replace(',\n', '\n'), /the error is on line 3/],
     ['a webhook key', sign, `\u200b${WEBHOOK_KEY}`, /line 1 has .* U\+200B/],
     ['a token', connect, `${TOKEN.trim()}\u2060`, /^(?!.*aaaa).*line 1 has .* U\+2060/],
   ])('is reported with the cause: %s', async (_what, read, content, message) => {

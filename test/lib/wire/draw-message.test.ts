@@ -6,5 +6,7 @@ import { DrawResponseSchema } from '../../../proto/gen/flyball/v1/control_servic
 it('rejects a reply whose returned amount exceeds the leased amount', () => {
   const name = { ruleId: 'rule', kind: 'key' };
   const chunks = [{ name, holder: 'first', leasedTotal: 1, returned: 2 }];
-  expect(() => readDrawReply(create(DrawResponseSchema, { chunks }))).toThrow('chunks.returned is above');
+  expect(() => readDrawReply(create(DrawResponseSchema, { chunks }))).toThrow(
+    'chunks.returned must not exceed',
+  );
 });

@@ -13,5 +13,5 @@ it("a replica stores a sidecar's traffic report as one short line", () => {
 
 it('rejects an invalid timestamp and names the field', () => {
   const message = create(PodTrafficSchema, { changedAtMs: -1n });
-  expect(() => readTraffic(message)).toThrow('pod_traffic.changed_at_ms is no whole number');
+  expect(() => readTraffic(message)).toThrow('pod_traffic.changed_at_ms must be an integer');
 });

@@ -42,7 +42,9 @@ describe('a report', () => {
       overWire({ ...sample, asks: [{ ...ask, rules: ['r'], sums: undefined, call: { ...ask.call, keys } }] });
     const keys = { 'label:example.com/team': 'research', 'tag:project': 'p' };
     expect(withKeys(keys).asks[0]?.call.keys).toEqual(keys);
-    expect(() => withKeys({ 'tag:project': 'a\nb' })).toThrow('asks.keys is empty, has control characters');
+    expect(() => withKeys({ 'tag:project': 'a\nb' })).toThrow(
+      'asks.keys must be 1 to 256 characters long, without control characters',
+    );
     const many = Object.fromEntries(Array.from({ length: 9 }, (_, at) => [`tag:t${at}`, 'v']));
     expect(() => withKeys(many)).toThrow('asks.keys has 9 entries');
   });
@@ -170,7 +172,7 @@ describe('a report', () => {
       inner === 0
         ? Buffer.alloc(200_000, Buffer.from([(outer << 3) | 2, 0]))
         : Buffer.from([(outer << 3) | 2, ...size, ...parts]);
-    expect(() => checkFields(bytes)).toThrow(/more entries/);
+    expect(() => checkFields(bytes)).toThrow(/too many entries/);
   });
 
   const { $typeName: _, ...good } = toReportMessage(sample);

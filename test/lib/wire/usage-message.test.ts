@@ -80,16 +80,16 @@ describe('a usage report', () => {
   });
 
   it.each([
-    [{}, 'usage.sums is no list'],
-    [[null], 'the hour is no whole number'],
-    [[ROW.with(1, 1)], 'agent is no text'],
-    [[ROW.with(13, -1)], 'spendMicros is no whole number'],
-    [[ROW.slice(0, -2)], 'spendMicros is no whole number'],
-    [[ROW.with(14, -1)], 'guessedMicros is no whole number'],
-    [[[...ROW, '', '', '', 4, -1, 2]], 'cacheUnknownTokens is no whole number'],
-    [[ROW.with(7, '1')], 'calls is no whole number'],
+    [{}, 'usage.sums must be a JSON array'],
+    [[null], 'the hour must be an integer'],
+    [[ROW.with(1, 1)], 'agent must be a string'],
+    [[ROW.with(13, -1)], 'spendMicros must be an integer'],
+    [[ROW.slice(0, -2)], 'spendMicros must be an integer'],
+    [[ROW.with(14, -1)], 'guessedMicros must be an integer'],
+    [[[...ROW, '', '', '', 4, -1, 2]], 'cacheUnknownTokens must be an integer'],
+    [[ROW.with(7, '1')], 'calls must be an integer'],
     [Array(1_001).fill(ROW), 'send at most 1000'],
-    [[ROW.with(1, 'x'.repeat(2 ** 18))], 'send less'],
+    [[ROW.with(1, 'x'.repeat(2 ** 18))], 'send smaller messages'],
   ])('is rejected with the name of the invalid field (%#)', (rows, problem) => {
     expect(() => read(rows)).toThrow(problem);
   });

@@ -62,7 +62,7 @@ export async function tryNotes({ command, resume, run }: NotedAgent) {
       ...(runs.every(({ exitCode, text }) => exitCode === 0 && text.includes(DONE))
         ? []
         : ['did not finish']),
-      ...(runs.every(({ err }) => err.includes('was told that the budget'))
+      ...(runs.every(({ err }) => err.includes('was notified that the budget'))
         ? []
         : ['run did not report the note']),
     ];

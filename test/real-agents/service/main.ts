@@ -65,5 +65,8 @@ const { stdout } = await runOnLaptop(
     seconds: 200,
   },
 );
-assert.match(stdout, new RegExp(`${ANSWER}.*is stopped.*is lifted.*${ANSWER}.*\\nopenclaw +\\$0\\.`, 's'));
+assert.match(
+  stdout,
+  new RegExp(`${ANSWER}.*is stopped.*lifted the stop on.*${ANSWER}.*\\nopenclaw +\\$0\\.`, 's'),
+);
 process.stdout.write('OpenClaw (service): as written\n');

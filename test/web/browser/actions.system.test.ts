@@ -30,7 +30,7 @@ describe('using only the keyboard', () => {
     await page.keyboard.press('Tab');
     expect(await focused(page)).toBe('Undo');
     await page.keyboard.press('Enter');
-    await said(stage, 'Took back $5.00');
+    await said(stage, 'Reverted $5.00 of the top-up');
     expect(extras(stage)).toEqual([5_000_000, 0]);
 
     await pressByKeys(page, 'Resume test-fixer');
@@ -56,7 +56,7 @@ describe('using only the keyboard', () => {
     await pressByKeys(page, 'Stop… support-triage');
     await until(
       () => focused(page),
-      (name) => name === 'somebody resumes it',
+      (name) => name === 'resumed manually',
     );
     await page.keyboard.press('ArrowDown');
     await page.keyboard.press('Tab');
@@ -77,7 +77,7 @@ describe('using only the keyboard', () => {
     await pressByKeys(page, 'Activity');
     await shows(
       page.locator('.list > table tbody'),
-      /lead stopped support-triage until 15:32 “too dear” this page.*lead denied researcher/,
+      /lead stopped support-triage until 15:32 “too dear” this page.*lead denied more budget for researcher/,
     );
   });
 
@@ -89,10 +89,10 @@ describe('using only the keyboard', () => {
     const field = page.getByLabel('More dollars today');
     await field.fill('7,50');
     await page.keyboard.press('Enter');
-    await shows(page.getByRole('alert'), 'Write an amount above 0, such as 5.00.');
+    await shows(page.getByRole('alert'), 'Enter an amount greater than 0, such as 5.00.');
     await field.fill('7.50');
     await page.keyboard.press('Enter');
-    await said(stage, 'code-review $7.50 more');
+    await said(stage, '$7.50 more for code-review');
     expect(extras(stage)).toEqual([7_500_000]);
   });
 
@@ -128,7 +128,7 @@ it('the second of two approvers sees who decided first', async () => {
     await route.continue();
   });
   await page.getByRole('button', { name: ALLOW }).click();
-  await said(stage, 'sre was first');
+  await said(stage, 'sre already');
   expect(extras(stage)).toEqual([]);
 });
 
@@ -160,7 +160,7 @@ it('on a laptop, each action requires the confirmation code, and a wrong code ha
   await said(stage, 'researcher');
   await page.getByRole('button', { name: 'Undo' }).click();
   await enter(CODE);
-  await said(stage, 'Took back');
+  await said(stage, 'Reverted');
   expect(extras(stage)).toEqual([5_000_000, 0]);
 });
 
@@ -191,7 +191,7 @@ describe('signing in', () => {
     await shows(page.getByRole('alert'), 'That token has expired.');
     await page.getByLabel('Token or link').fill(`${stage.url}#link=${TOKEN}`);
     await page.keyboard.press('Enter');
-    await shows(page.locator('h1'), 'waits for your answer');
+    await shows(page.locator('h1'), 'waiting for your approval');
 
     await page.context().clearCookies();
     await stage.pass(2_000);
@@ -202,9 +202,9 @@ describe('signing in', () => {
     const stage = await open(busyScene(), { access: ACCESS.signInToAnswer });
     const { page } = stage;
     await stage.visit();
-    await shows(page.locator('h1'), 'waits for an answer');
+    await shows(page.locator('h1'), 'waiting for approval');
     expect(await page.locator('.blocked button').count()).toBe(0);
-    await page.getByRole('button', { name: 'Sign in to answer' }).click();
+    await page.getByRole('button', { name: 'Sign in to take action' }).click();
     await page.getByLabel('Token or link').fill(TOKEN);
     await page.keyboard.press('Enter');
     await page.getByRole('button', { name: ALLOW }).click();

@@ -15,7 +15,7 @@ it('shows arguments next to each Allow button, with truncation marked and markup
   const shown = showCall('POST /pay', args) ?? '';
   const { page, visit } = await open(paymentScene(shown), { access: ACCESS.code, viewport: PHONE });
   const expectShownIn = async (selector: string): Promise<void> => {
-    await shows(page.locator(selector), 'also covers what is marked [CUT] or [ROUNDED]');
+    await shows(page.locator(selector), 'also covers the values marked [CUT] or [ROUNDED]');
     expect(await page.locator(`${selector} .arguments`).innerText()).toBe(shown);
     expect(await flawsOf(page)).toEqual([]);
   };

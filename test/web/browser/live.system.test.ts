@@ -20,15 +20,15 @@ it('the first screen shows blocked agents with cause and end time, the monthly f
   await stage.visit();
   await shows(
     page.locator('h1'),
-    /^4 agents are blocked, 1 of them waits for your answer\. December will cost about \$2,\d[05]0; its budget is \$3,500\.$/,
+    /^4 agents are blocked, 1 of them waiting for your approval\. December will cost about \$2,\d[05]0; its budget is \$3,500\.$/,
   );
   await shows(
     page.locator('.blocked li', { hasText: 'code-review' }),
-    /Denied The next call does not fit the \$0\.04 that is left of \$25\.00 for today\..* Until 00:00 in 9 h 28 min/,
+    /Denied The next call would exceed the remaining \$0\.04 of \$25\.00 for today\..* Until 00:00 in 9 h 28 min/,
   );
   await shows(
     row(stage, 'researcher'),
-    /^researcher Asks \$24\.87 .* \$24\.87 of \$25\.00 today, blocks calls$/,
+    /^researcher Asks \$24\.87 .* \$24\.87 of \$25\.00 today, blocking calls$/,
   );
   for (const part of ['.blocked li:last-child', '.month figcaption', '.spend tbody tr:nth-child(3)']) {
     const { y = Number.NaN, height = 0 } = (await page.locator(part).boundingBox()) ?? {};
@@ -88,7 +88,7 @@ it('unchanged responses are not resent, and a hidden tab sends no requests', asy
   const stage = await open(oneAgentScene());
   const { page, requests } = stage;
   await stage.visit();
-  await shows(page.locator('h1'), 'Today cost $0.0042 so far.');
+  await shows(page.locator('h1'), 'Spent $0.0042 so far today.');
   await row(stage, 'All 2').waitFor();
   const unchanged = page.waitForResponse(
     (response) => response.url().includes('/rows?') && response.status() === 304,
@@ -111,7 +111,7 @@ it('unchanged responses are not resent, and a hidden tab sends no requests', asy
   await stage.pass(60_000);
   expect(await mark()).toBe(hiddenAt + 1);
   await setHidden(false);
-  await shows(page.locator('h1'), 'Today cost $1.00 so far.');
+  await shows(page.locator('h1'), 'Spent $1.00 so far today.');
 });
 
 it('keeps showing figures that cannot be refreshed, marked as stale', async () => {

@@ -57,7 +57,7 @@ describe('no axe violations or horizontal scrolling', () => {
     const { page } = stage;
     await stage.visit();
     await shows(page.locator('.spend'), 'researcher');
-    await shows(page.locator('.asks .when'), 'Answer by 00:00 then it expires');
+    await shows(page.locator('.asks .when'), 'Respond by 00:00 then it expires');
     await picture(page, 'page-overview');
     // The phone layout hides some columns.
     await page.emulateMedia({ colorScheme: 'dark' });
@@ -66,7 +66,7 @@ describe('no axe violations or horizontal scrolling', () => {
 
     await page.locator('.blocked').getByRole('link', { name: 'code-review' }).click();
     await shows(page.getByRole('dialog'), 'Denied and held calls');
-    await shows(page.getByRole('dialog'), /monthly-spend for everybody .* of \$3,500\.00 this month/);
+    await shows(page.getByRole('dialog'), /monthly-spend for everyone .* of \$3,500\.00 this month/);
     await picture(page, 'page-agent');
     await expectFlawless(page);
     await page.getByRole('button', { name: 'Stop…' }).click();
@@ -78,7 +78,10 @@ describe('no axe violations or horizontal scrolling', () => {
 
     for (const [view, text] of [
       ['Limits', 'Revision 14'],
-      ['Activity', /Denied calls .* code-review It did not fit .* 3 times lately .* stopped code-review/],
+      [
+        'Activity',
+        /Denied calls .* code-review The call would have exceeded .* 3 times recently .* stopped code-review/,
+      ],
     ] as const) {
       await page.getByRole('link', { name: view, exact: true }).click();
       await shows(page.locator('.list'), text);
@@ -91,7 +94,7 @@ describe('no axe violations or horizontal scrolling', () => {
       'before the first call',
       emptyScene,
       ACCESS.readOnly,
-      /No agent has called.* run --join URL .* 0 sidecars are connected/,
+      /No agent has made a call.* run --join URL .* 0 sidecars are connected/,
     ],
     ['for one agent', oneAgentScene, ACCESS.code, /Now coder Running .* Stop… Today .*claude/],
     ['for a signed-out user', emptyScene, ACCESS.signInToRead, /Token or link/],
@@ -152,7 +155,7 @@ it("on a phone, the UI follows the system's dark mode and remembers the user's c
   await shows(page.locator('.spend thead'), /^Agent Today December ↓$/);
   await picture(page, 'page-phone');
   expect(await background()).toBe('rgb(17, 18, 20)');
-  await page.getByRole('button', { name: 'Dark or light' }).click();
+  await page.getByRole('button', { name: 'Toggle dark mode' }).click();
   await page.reload();
   expect(await background()).toBe('rgb(255, 255, 255)');
 });
@@ -173,7 +176,7 @@ it('on a laptop, limit names match `budget add`, and unused limits and denied to
   scene.limits.push({ ...dayBudget(coder), limit: 'idle', key: {}, per: ['agent'] });
   const { page, visit } = await open(scene);
   await visit('?view=limits&agent=coder&agentNamespace=default');
-  await shows(page.locator('.list'), /This once agents\/daily-spend agent coder .* agents\/idle each agent /);
+  await shows(page.locator('.list'), /Top-up agents\/daily-spend agent coder .* agents\/idle each agent /);
   await shows(page.getByRole('dialog'), 'Tools today Name Calls Cached input Spent wipe 1,200 denied');
   await expectFlawless(page);
 });
@@ -187,5 +190,5 @@ it('the saved usage view shows no live agent state or remaining budget', async (
   await expectFlawless(page);
   await visit('?view=limits');
   await shows(page.locator('.list'), 'Only saved budgets are listed');
-  expect(await page.locator('.list').innerText()).not.toMatch(/has room|Revision/);
+  expect(await page.locator('.list').innerText()).not.toMatch(/within limit|Policy revision/);
 });

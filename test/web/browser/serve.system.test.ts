@@ -36,7 +36,7 @@ async function startAll() {
     await Promise.all([serve.finished, browser.close(), provider.close()]);
     folder.remove();
   });
-  const screen = await serve.printed('Point an agent');
+  const screen = await serve.printed('To connect an agent');
   const printed = (pattern: RegExp): string => pattern.exec(screen)?.[1] ?? '';
   const call = async (agent: Agent): Promise<number> => {
     const response = await fetch(`${agentUrl(printed(/listening on (\S+),/), agent)}/anthropic/v1/messages`, {
@@ -59,7 +59,7 @@ async function startAll() {
     ...(await openTab(browser, { timezoneId: middayZone() })),
     meter: provider.meter,
     call,
-    url: printed(/The page is at (\S+)/),
+    url: printed(/The web UI is at (\S+)/),
     code: printed(/the code (\w{5}-\w{5})/),
   };
 }
@@ -87,7 +87,7 @@ it("displayed figures match the provider's, and the confirmation code authorizes
     );
 
   await page.goto(url);
-  await shows(page.locator('h1'), /^1 agent is blocked\. Today cost \$0\.00\d*[1-9] so far\.$/);
+  await shows(page.locator('h1'), /^1 agent is blocked\. Spent \$0\.00\d*[1-9] so far today\.$/);
   for (const agent of ['coder', 'writer'])
     await agrees(agent, meter.total({ account: `${CANARY}-${agent}` }));
   for (const by of ['Agent', 'Model', 'User', 'Session', 'Tool']) {
@@ -102,7 +102,7 @@ it("displayed figures match the provider's, and the confirmation code authorizes
     await shows(page.getByRole('status'), message);
   };
   await page.getByRole('button', { name: 'Allow more… for writer' }).click();
-  await confirm('Allowed writer 1');
+  await confirm('Allowed 1 request more for writer');
   expect([await call('writer'), await call('writer')]).toEqual([200, 429]);
 
   await page.goto(`${url}?agent=coder&agentNamespace=default`);

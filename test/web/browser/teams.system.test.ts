@@ -26,14 +26,14 @@ it("a key part's tab shows each value as text, with its amount", async () => {
     serve.process.kill();
     await Promise.all([serve.finished, browser.close(), provider.close()]);
   });
-  const said = await serve.said('Point an agent');
+  const said = await serve.said('To connect an agent');
   const openaiBaseUrl = `${/listening on (\S+),/.exec(said)?.[1]}/openai/v1`;
   for (const team of ['research', 'research', MARKUP])
     await askChat({ openaiBaseUrl }, chatBody({}), { 'flyball-tag-team': team });
   await askChat({ openaiBaseUrl }, chatBody({}));
 
   const { page, errors } = await openTab(browser, {});
-  await page.goto(/The page is at (\S+)/.exec(said)?.[1] ?? '');
+  await page.goto(/The web UI is at (\S+)/.exec(said)?.[1] ?? '');
   await page.getByLabel('Group by').getByRole('button', { name: 'tag:team' }).click();
   await page.reload();
   const rowOf = (hasText: string) => page.locator('.spend tbody tr', { hasText });

@@ -106,21 +106,21 @@ describe('the monthly forecast', () => {
   });
 
   it.each([
-    [null, 'December will cost about $2,600.', '$2,400 – 2,850', '8 in 10 months'],
-    [3_010, 'December will cost about $2,600; its budget is $3,010.', '$2,400 – 2,850', '8 in 10 months'],
+    [null, 'December will cost about $2,600.', '$2,400 – 2,850', 'an 80% chance'],
+    [3_010, 'December will cost about $2,600; its budget is $3,010.', '$2,400 – 2,850', 'an 80% chance'],
     [
       2_700,
       'December will cost about $2,600; its budget is $2,700.',
       '$2,400 – 2,700',
-      'may be spent from 31 December on',
+      'may run out as early as 31 December',
     ],
     [
       2_250,
-      'December’s budget of $2,250 will be spent around 30 December.',
+      'December’s budget of $2,250 will run out around 30 December.',
       '$2,250',
-      'around 30 December; from then on calls are denied. Without it December would cost $2,400 – 2,850.',
+      'around 30 December; calls will then be denied. Without the budget, December would cost $2,400 – 2,850.',
     ],
-    [1_900, 'December’s budget of $1,900 is spent.', '$1,900', 'is spent, so calls are denied'],
+    [1_900, 'December’s budget of $1,900 is used up.', '$1,900', 'is used up, so calls are denied'],
   ])('is capped at the budget (%s)', (budget, sentence, figure, caption) => {
     expect(monthSentence(monthWith(budget))).toBe(sentence);
     expect(expectation(monthWith(budget), forecast)).toEqual({

@@ -122,7 +122,7 @@ it("totals match the provider's in every grouping; no prompt, key or non-approva
     'paid',
   ]);
   expect(await own.activity()).toEqual([
-    expect.stringMatching(/^ann allowed coder a call of .*make_payment.*, page$/),
+    expect.stringMatching(/^ann approved a call to .*make_payment.* for coder, page$/),
   ]);
   await page.send('limits');
   expect(JSON.stringify([await page.overview(), await page.send('activity')])).not.toContain('ACME');
@@ -163,19 +163,21 @@ it('a top-up ends a denial, and undoing it revokes the unspent amount', async ()
   const { page, call, line, activity, change } = await startOwn(budget('Deny'));
   expect([await call(), await call()]).toEqual(['ok', 'BUDGET_EXHAUSTED']);
   const { limit, sentence } = await line('denied');
-  expect(sentence).toBe('It used its 1 request for today. It goes on at 00:00, or now if you allow more.');
+  expect(sentence).toBe(
+    'The agent has used its 1 request for today. It continues at 00:00, or immediately if you top up the budget.',
+  );
   const given = await page.post('extras', { limit: limit?.id, amount: 3 });
   expect([(await page.overview()).blocked, await call()]).toEqual([[], 'ok']);
   expect([(await page.undo(given)).message, await call()]).toEqual([
-    'Took back 2 requests.',
+    'Reverted 2 requests of the top-up.',
     'BUDGET_EXHAUSTED',
   ]);
   expect((await page.undo(given)).status).toBe(409);
   change(budget('Deny', 5));
   expect(await until(activity, ({ length }) => length === 3)).toEqual([
-    'ann allowed coder 3 requests more, page',
-    'ann took back 2 requests from coder, page',
-    'Somebody changed a policy (revision 2), policy',
+    'ann added 3 requests to the budget for coder, page',
+    'ann removed 2 requests from the budget for coder, page',
+    'Unknown user changed a policy (revision 2), policy',
   ]);
 });
 
@@ -184,7 +186,10 @@ it('a run continues after an approval and is denied after a rejection', async ()
   await call();
   const first = call();
   const allowed = await page.post(`answers/${(await line('asks')).id}`, { allow: true, amount: 2 });
-  expect([await first, (await page.undo(allowed)).message]).toEqual(['ok', 'Took back 1 request.']);
+  expect([await first, (await page.undo(allowed)).message]).toEqual([
+    'ok',
+    'Reverted 1 request of the top-up.',
+  ]);
   await call('writer');
   const second = call('writer');
   await page.post(`answers/${(await line('asks')).id}`, { allow: false });

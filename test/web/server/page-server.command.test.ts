@@ -93,7 +93,9 @@ describe('totals', () => {
 it('an agent whose calls are all denied is not shown as making no calls', async () => {
   const decisions = [denialOf({ reason: 'TOOL_RESTRICTED' })];
   const { root } = await startPage({ agents: [agentOf('x', { lastAllowedMs: 0, decisions })] });
-  expect((await root.send<AgentReply>('agents/x')).sentence).toMatch(/^No call of it was allowed here/);
+  expect((await root.send<AgentReply>('agents/x')).sentence).toMatch(
+    /^The agent is not blocked, but has had no allowed calls here/,
+  );
 });
 
 it('computes totals every ten seconds for more than 1,000 agents', async () => {
@@ -294,7 +296,7 @@ describe('actions', () => {
     const replies = await Promise.all(
       [root, as('ann')].map((page) => page.post('answers/r-x', { allow: false })),
     );
-    const detail = `${acts.answers[0]?.by.replace(' (page)', '')} was first, and denied it at 14:30.`;
+    const detail = `${acts.answers[0]?.by.replace(' (page)', '')} already denied it at 14:30.`;
     expect(replies.sort((a, b) => a.status - b.status)).toMatchObject([
       { status: 200 },
       { status: 409, detail },
@@ -345,12 +347,12 @@ describe('actions', () => {
     const first = await as('ann').stop('a', 'x');
     expect(await root.stop('a', 'x')).toEqual({
       status: 409,
-      detail: 'ann was first, and stopped it at 14:30.',
+      detail: 'ann already stopped it at 14:30.',
     });
     const id = (await root.overview()).blocked[0]?.id;
     clock.advance(MINUTE);
     const resumed = await as('ann').resume(id);
-    expect((await root.resume(id)).detail).toBe('ann was first, and resumed it at 14:31.');
+    expect((await root.resume(id)).detail).toBe('ann already resumed it at 14:31.');
     await as('ann').undo(resumed);
     expect((await root.undo(first)).status).toBe(409);
     expect(world.state.stops).toMatchObject([{ by: 'ann (page)', reason: 'it loops' }]);
@@ -433,7 +435,7 @@ describe('requests', () => {
       ['overview?timeZone=Mars', undefined, 400, '"timeZone"'],
       ['agents/%', undefined, 400, '%25'],
       ['agents/nobody', undefined, 404, 'No agent'],
-      ['stops', undefined, 404, 'no such route'],
+      ['stops', undefined, 404, 'Route not found'],
       ['stops', [], 400, 'JSON object'],
       ['stops', { on: { ...on, agent: '*' } }, 400, '"on"'],
       ['stops', { on, until: '2020-01-01T00:00:00Z' }, 400, '"until"'],
@@ -441,7 +443,7 @@ describe('requests', () => {
       ['stops', { on, reason: 'x'.repeat(70_000) }, 413, 'at most'],
       ['answers/r-x', { allow: 'yes' }, 400, '"allow"'],
       ['answers/r-x', { allow: true, amount: 0.5 }, 400, '"amount"'],
-      ['extras', { limit: 'x', amount: 1 }, 404, 'no such limit'],
+      ['extras', { limit: 'x', amount: 1 }, 404, 'limit no longer exists'],
       ['undo', { undo: 'x' }, 400, '"undo"'],
     ];
     for (const [path, body, status, words] of cases)

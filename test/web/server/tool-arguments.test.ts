@@ -25,7 +25,7 @@ it('shows the arguments to exactly those who may read the namespace, like the ap
 it('shows the tool and the user, and escapes invisible characters that the sidecar did not escape', async () => {
   const { root } = await startPage({ approvals: [paymentIn('a', '{"to":"\u202eEMCA\n"}')] });
   expect((await root.send<AgentReply>('agents/payer-a')).blocked).toMatchObject({
-    sentence: 'It wants to call pay at bank for user ann. Its run waits for an answer.',
+    sentence: 'The agent wants to call pay at bank for user ann. Its run is waiting for approval.',
     toolArguments: '{"to":"\\u{202e}EMCA\\u{a}"}',
   });
 });
