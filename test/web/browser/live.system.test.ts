@@ -121,7 +121,7 @@ it('keeps showing figures that cannot be refreshed, marked as stale', async () =
   await row(stage, 'researcher').waitFor();
   await page.context().setOffline(true);
   await stage.pass(2_000);
-  await shows(page.getByRole('alert'), 'Flyball does not answer.');
+  await shows(page.getByRole('alert'), 'Flyball is not responding.');
   await stage.pass(38_000);
   await shows(page.locator('.live'), /^Not updated for (38|40) s$/);
   await shows(row(stage, 'researcher'), '$24.87');

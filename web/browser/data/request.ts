@@ -3,7 +3,7 @@
 import type { ProblemReply } from '../../../core/page/page-api.ts';
 
 const TIMEOUT_MS = 30_000;
-const NO_ANSWER = 'Flyball does not answer. Check that it still runs.';
+const NO_ANSWER = 'Flyball is not responding. Check that it is still running.';
 
 /** `status` is 0 if no response was received. `detail` is a sentence for the user. */
 export type FetchFailure = { readonly kind: 'failed' } & ProblemReply;
