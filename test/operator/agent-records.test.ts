@@ -123,7 +123,7 @@ it('lists every agent, even between runs, and marks those that no policy selects
     a/stray    1                      statefulset/stray                 NONE                           -
     b/review   1                      statefulset/review                /free                          -
 
-    No policy selects 2 of 5 agents. The chart value sidecar.withoutPolicy=deny denies their calls."
+    2 of 5 agents are not selected by any policy. To deny their calls, set the chart value sidecar.withoutPolicy=deny."
   `);
 });
 

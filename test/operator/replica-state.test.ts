@@ -20,14 +20,14 @@ it.each([
   [
     'etcd is unavailable',
     { store: { kind: 'silent', sinceMs: 0 }, isMember: false },
-    'without etcd the others do not see it',
+    'not visible to the other replicas while etcd is unavailable',
   ],
   [
     'its name is taken',
     { isMember: false },
-    'it is not listed in etcd: if that lasts, is another one called a?',
+    'not registered in etcd: if this persists, check whether another replica is named a',
   ],
-  ['the replica is healthy', {}, 'the others see it'],
+  ['the replica is healthy', {}, 'visible to the other replicas'],
 ] as const)('/readyz reports when %s', (_case, given, detail) => {
   const checks = toReadiness({ ...STATE, ...given });
   expect(checks.find(({ name }) => name === 'replica')?.detail).toBe(detail);
@@ -36,8 +36,8 @@ it.each([
     name: 'etcd',
     ok: !isAway,
     detail: isAway
-      ? 'it has not answered for 12 s: sidecars use their fallback allowances until it does'
-      : 'it answers',
+      ? 'etcd has been unavailable for 12 s: sidecars use their fallback allowances until it recovers'
+      : 'etcd is available',
   });
 });
 
@@ -49,7 +49,7 @@ it.each([
   const cluster = { revision: 1, members: new Map(), holders };
   const state: ReplicaState = { ...STATE, cluster, shards: new Map([[7, 'serving']]), ...given };
   expect(toReadiness(state).find(({ name }) => name === 'shards')?.detail).toBe(
-    `${kept} of 64 shards of shared limits are kept here`,
+    `this replica owns ${kept} of 64 shards of shared limits`,
   );
   const { shards, storeSilentMs } = toControlView(state);
   expect([shards.map((shard) => shard.state), storeSilentMs]).toEqual([states, silentMs]);

@@ -149,10 +149,10 @@ it('a budget approval applies once to all calls, with no new request while the t
 });
 
 it.each([
-  [CALL, true, '5', 'only with a yes for a budget'],
-  [budgetUntil(9), false, '5', 'only with a yes for a budget'],
-  [budgetUntil(9), true, '0', 'above 0'],
-  [budgetUntil(9), true, '-1', 'dollars'],
+  [CALL, true, '5', 'may only be set when approving a budget request'],
+  [budgetUntil(9), false, '5', 'may only be set when approving a budget request'],
+  [budgetUntil(9), true, '0', 'greater than 0'],
+  [budgetUntil(9), true, '-1', 'a dollar amount'],
 ])('an invalid amount leaves the request undecided: %#', (question, isYes, amount, problem) => {
   const keeper = new Keeper();
   keeper.consult('a', question);

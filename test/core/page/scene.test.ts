@@ -80,69 +80,72 @@ const LOOP = 'x learned nothing new in 61 calls';
 it.each<[Partial<PageState>, string]>([
   [
     denied({ waitMs: 574 * MINUTE }, [budgetOf('x', '0')]),
-    'It has spent its $25.00 for today. It goes on at 00:00, or now if you allow more.',
+    'The agent has spent its $25.00 for today. It continues at 00:00, or immediately if you top up the budget.',
   ],
   [
     denied({ violation: { ...VIOLATION, per: ['user'] } }),
-    'The next call does not fit the $0.10 that is left of $25.00 for today, for each user. It goes on at 00:00, or now if you allow more.',
+    'The next call would exceed the remaining $0.10 of $25.00 for today, for each user. It continues at 00:00, or immediately if you top up the budget.',
   ],
   [
     denied({ waitMs: 0, violation: { ...VIOLATION, period: 'Total', per: ['user'] } }, [budgetOf('x', '0')]),
-    'The limit of $25.00 in total, for each user, is used up. It goes on if you allow more.',
+    'The limit of $25.00 in total, for each user, is exhausted. It continues if you top up the budget.',
   ],
   [
     denied({ reason: 'TOKEN_RATE_EXCEEDED', waitMs: 21 * MINUTE, violation: RATE }, []),
-    'It used its 2M tokens per hour. The next call fits at 14:50.',
+    'The agent has used its 2M tokens per hour. The next call can be allowed at 14:50.',
   ],
-  [deniedByRate({}), 'It used its 2M tokens per hour. The next call fits at 14:39.'],
-  [deniedByRate({ strict: true }), 'It used its 2M tokens per hour. The next call fits at 15:24.'],
+  [deniedByRate({}), 'The agent has used its 2M tokens per hour. The next call can be allowed at 14:39.'],
+  [
+    deniedByRate({ strict: true }),
+    'The agent has used its 2M tokens per hour. The next call can be allowed at 15:24.',
+  ],
   [
     denied({ violation: { ...VIOLATION, remaining: 12 * USD, requested: 13 * USD } }, [
       budgetOf('x', '12.00'),
     ]),
-    'The next call does not fit the $12.00 that is left of $25.00 for today. It goes on at 00:00, or now if you allow more.',
+    'The next call would exceed the remaining $12.00 of $25.00 for today. It continues at 00:00, or immediately if you top up the budget.',
   ],
   [
     { approvals: [requestOf('x', { askedMs: NOW - 11 * MINUTE })], limits: [budgetOf('x', '0')] },
-    'It has spent its $25.00 for today. Its run may have given up waiting; its next call passes if you allow more.',
+    'The agent has spent its $25.00 for today. Its run may have timed out; its next call will be allowed if you top up the budget.',
   ],
   [
     denied({ reason: 'PACE_EXCEEDED', waitMs: 21 * MINUTE }),
-    'Its calls are ahead of the pace of $25.00 for today. The next call fits at 14:50.',
+    'Its spending is ahead of the pace for a budget of $25.00 for today. The next call can be allowed at 14:50.',
   ],
   [
     denied({ reason: 'OWNER_MISSING' }),
-    'Its limit cannot be checked at the moment, so its calls are denied. Flyball retries by itself.',
+    'Its limit cannot be checked right now, so its calls are denied. Flyball retries automatically.',
   ],
   [
     denied({ reason: 'APPROVAL_UNAVAILABLE', waitMs: 2 * MINUTE }),
-    'A person must allow its calls, and cannot be asked at the moment. Its next call tries again.',
+    'Its calls require approval, but approvals are currently unavailable. Its next call will request approval again.',
   ],
   [
     denied({ reason: 'LIMIT_IS_ZERO', waitMs: 0 }, [budgetOf('x', '0', { quota: '0', burst: '0' })]),
-    'Its limit is 0. It goes on if the policy changes.',
+    'Its limit is 0. It continues only if the policy changes.',
   ],
   [
     { approvals: [requestOf('x')], limits: [budgetOf('x', '0.10')] },
-    'The next call does not fit the $0.10 that is left of $25.00 for today. Its run waits, and goes on where it was if you allow more.',
+    'The next call would exceed the remaining $0.10 of $25.00 for today. Its run is waiting, and will continue where it left off if you top up the budget.',
   ],
   [
     { stops: [stopOf({ namespace: 'a', agent: 'x' }, { by: 'Ben (page)' })] },
-    'Ben stopped it at 13:40 and set no end. It goes on when somebody resumes it.',
+    'Ben stopped it at 13:40 with no end time. It continues when a user resumes it.',
   ],
   [
     {
       agents: [agentOf('x')],
       stops: [{ target: {}, untilMs: Number.POSITIVE_INFINITY, reason: 'audit', by: POLICY }],
     },
-    'The policy team stops it: audit. It goes on when the policy changes.',
+    'The policy team has stopped it: audit. It continues when the policy changes.',
   ],
   [
     {
       ...denied({ reason: 'STOPPED', detail: `Stopped by the policy team: ${LOOP}` }),
       stops: [stopOf({ runaway: '0a' }, { by: 'the policy team', reason: LOOP, untilMs: NOW + 35 * MINUTE })],
     },
-    `${LOOP}. It goes on at 15:05, or now if you resume it.`,
+    `${LOOP}. It continues at 15:05, or immediately if you resume it.`,
   ],
 ])('each message states what happened and then how to resolve it (%#)', (state, sentence) => {
   expect(look(state).blocked).toMatchObject([{ sentence, count: 1, agents: [{ name: 'x' }] }]);
@@ -218,7 +221,7 @@ it('groups agents by cause, counts each once, and sorts approvals first, then by
       state: 'denied',
       count: 4,
       mayAct: false,
-      sentence: expect.stringMatching(/does not fit what is left/),
+      sentence: expect.stringMatching(/would exceed the remainder/),
     },
     { state: 'stopped', count: 1, by: { person: 'Ben' }, until: null },
   ]);

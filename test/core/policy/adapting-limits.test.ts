@@ -25,7 +25,7 @@ describe('an adaptive target', () => {
   ])("triggers a warning if the policy's only limit references %s", (_, changes) => {
     expect(warningsOf('db', changes)).toEqual([
       expect.stringContaining(
-        'spec.adaptive.targets[0].upstreams has "db", which no limit of this policy names',
+        'spec.adaptive.targets[0].upstreams contains "db", which no limit in this policy references',
       ),
     ]);
   });

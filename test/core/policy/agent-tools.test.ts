@@ -46,7 +46,7 @@ describe("an agent's built-in tool", () => {
   ])('is governed by an all-tools rule only with governAgentTools: All, and triggers a warning if that is unset: %j', (spec) => {
     expect([holds(spec), holds({ ...spec, governAgentTools: 'All' })]).toEqual([false, true]);
     expect(warnAboutTools(policyWith(spec))).toEqual([
-      expect.stringContaining('with governAgentTools: All it would'),
+      expect.stringContaining('set governAgentTools: All to'),
     ]);
     expect(warnAboutTools(policyWith({ ...spec, governAgentTools: 'Named' }))).toEqual([]);
   });
@@ -57,7 +57,7 @@ describe("an agent's built-in tool", () => {
 
   it('triggers a warning that a concurrency limit cannot govern it', () => {
     expect(warnAboutTools(policyWith(AT_ONCE))).toEqual([
-      expect.stringMatching(/Concurrency cannot see.*match\.upstreams/),
+      expect.stringMatching(/Concurrency cannot measure.*match\.upstreams/),
     ]);
     const meant = none({ unit: 'Concurrency', rates: undefined, max: 0, match: AT_MAIL });
     expect(warnAboutTools(policyWith(meant))).toEqual([]);
@@ -70,7 +70,7 @@ describe("an agent's built-in tool", () => {
   ])('triggers a warning that %s alone cannot govern it', (when) => {
     const spec = { ...none({ match: { when } }), governAgentTools: 'All' };
     expect(allowsUnder(spec)(fromModel('Bash', { to: 'a' }))).toBe(true);
-    expect(warnAboutTools(policyWith(spec))).toEqual([expect.stringContaining('name them in match.tools')]);
+    expect(warnAboutTools(policyWith(spec))).toEqual([expect.stringContaining('list them in match.tools')]);
     expect(warnAboutTools(policyWith({ ...spec, governAgentTools: 'Named' }))).toEqual([]);
   });
 
@@ -104,8 +104,8 @@ describe('a glob written in another pattern syntax', () => {
     ['longRunning[0].tools', { longRunning: [{ tools: ['build.*'] }] }, '"build*"'],
   ])('triggers a warning with a fix in %s', (field, spec, meant) => {
     const warnings = warnAboutTools(policyWith({ ...spec, governAgentTools: 'Named' }));
-    expect(warnings).toEqual([expect.stringContaining(`spec.${field} has`)]);
-    expect(warnings[0]).toContain(`write ${meant}`);
+    expect(warnings).toEqual([expect.stringContaining(`spec.${field} contains`)]);
+    expect(warnings[0]).toContain(`use ${meant}`);
   });
 
   it('triggers no warning for a literal dot', () => {

@@ -101,9 +101,9 @@ describe('an override', () => {
     [{ 'label:team': 'a', 'claim:team': 'b' }, 6, undefined],
   ])('with key %j and limit %i (base 5), warns about the key part: %s', (key, limit, part) => {
     const { warnings } = parse(withLimit({ per: Object.keys(key), overrides: [{ key, limit }] }));
-    expect(warnings.flatMap((each) => /overrides\[0\] gives more by (\S+),/.exec(each)?.[1] ?? [])).toEqual(
-      part === undefined ? [] : [part],
-    );
+    expect(
+      warnings.flatMap((each) => /overrides\[0\] raises the limit based on (\S+),/.exec(each)?.[1] ?? []),
+    ).toEqual(part === undefined ? [] : [part]);
   });
 });
 
@@ -129,7 +129,7 @@ describe('a per-tag limit', () => {
   ])('%s', (_, own, other, warns) => {
     const limits = [writtenLimit({ per: ['tag:job'], ...own }), writtenLimit({ name: 'other', ...other })];
     const { warnings } = parse(withSpec({ limits }));
-    expect(warnings.some((each) => each.includes('counts each tag:job apart'))).toBe(warns);
+    expect(warnings.some((each) => each.includes('counts each tag:job separately'))).toBe(warns);
   });
 });
 

@@ -3,7 +3,7 @@ import { parsePolicy } from '../../../core/policy/parse.ts';
 import { placesOf, problemsOf, withDollars, withLimit, withRate, withSpec } from './policies.ts';
 
 const fixesOf = (document: unknown) =>
-  problemsOf(parsePolicy(document)).map(({ message }) => message.split('; here write ')[1]);
+  problemsOf(parsePolicy(document)).map(({ message }) => /; did you mean (.*)\?$/.exec(message)?.[1]);
 
 describe('a value in the wrong format is rejected with a suggested spelling', () => {
   it.each([
@@ -60,7 +60,7 @@ describe('a value in the wrong format is rejected with a suggested spelling', ()
 it('parses "10.000" as ten dollars, with a warning', () => {
   expect(parsePolicy(withDollars('10.000'))).toMatchObject({
     policy: { limits: [{ bound: { rates: [{ limit: 10_000_000 }] } }] },
-    warnings: [expect.stringMatching(/counts as "10.00".*or "10000.00"/)],
+    warnings: [expect.stringMatching(/is interpreted as "10.00".*or "10000.00"/)],
   });
 });
 

@@ -15,7 +15,9 @@ function isExplained({ path, value, message }: PolicyProblem): boolean {
   return (
     value.length <= 80 &&
     !path.includes('undefined') &&
-    /^(must|is|has|needs|goes|does)/.test(message) &&
+    /^(must|may not|cannot|is|has|requires|does|duplicates|matches|contains|references|sets|exceeds|would)/.test(
+      message,
+    ) &&
     // Errors in an expression use the expression language's own wording.
     (path.endsWith('.when') || !/Invalid|Too |Unrecognized|expected|undefined|\[object/.test(message))
   );

@@ -37,7 +37,7 @@ describe('parsePolicy validation', () => {
   it('rejects a limit with more than one of rates, budget and max', () => {
     const parsed = parsePolicy(withLimit({ max: 5, budget: { limit: 5, period: 'Day' } }));
     expect(placesOf(parsed)).toEqual(['spec.limits[0]', 'spec.limits[0].max']);
-    expect(problemsOf(parsed)[0]?.message).toContain('has rates and budget and max: keep exactly one');
+    expect(problemsOf(parsed)[0]?.message).toContain('sets rates and budget and max: specify exactly one');
   });
 
   it('rejects invalid nested fields', () => {
@@ -78,7 +78,7 @@ describe('parsePolicy validation', () => {
     const stored = parsePolicy(document, 'stored');
     expect(stored).toMatchObject({
       warnings: [
-        expect.stringMatching(/^spec\.limits\[0\]\.budget\.timeZone = "[A-Z]+": .*; until then UTC counts$/),
+        expect.stringMatching(/^spec\.limits\[0\]\.budget\.timeZone = "[A-Z]+": .*; until then UTC is used$/),
       ],
       policy: { limits: [{ bound: { calendar: { period: 'Day', timeZone: 'UTC' } } }] },
     });
@@ -87,7 +87,7 @@ describe('parsePolicy validation', () => {
   it('rejects a ClusterRateLimitPolicy with a namespace', () => {
     const parsed = parsePolicy(withTop({ kind: 'ClusterRateLimitPolicy' }));
     expect(placesOf(parsed)).toEqual(['metadata.namespace']);
-    expect(problemsOf(parsed)[0]?.message).toContain('a field of RateLimitPolicy only');
+    expect(problemsOf(parsed)[0]?.message).toContain('only valid in a RateLimitPolicy');
   });
 });
 
@@ -142,7 +142,7 @@ describe('parsePolicy reports every problem at once', () => {
     expect(problems).toHaveLength(101);
     expect(problems[99]).toMatchObject({
       path: 'spec.field99',
-      message: expect.stringContaining('the fields are selector, mode'),
+      message: expect.stringContaining('valid fields are selector, mode'),
     });
     expect(problems[100]).toEqual({
       path: '',
@@ -373,7 +373,7 @@ describe('parsePolicy warns', () => {
   it('about a limit that callers can multiply by inventing keys, unless another limit bounds it', () => {
     const perUser = writtenLimit({ name: 'users', per: ['user'] });
     expect(warningsOf(withSpec({ limits: [perUser] }))).toEqual([
-      expect.stringContaining('spec.limits[0].per counts each user apart'),
+      expect.stringContaining('spec.limits[0].per counts each user separately'),
     ]);
     const perAgent = writtenLimit({ name: 'agents', per: ['agent'] });
     expect(warningsOf(withSpec({ limits: [perUser, perAgent] }))).toEqual([]);
@@ -397,7 +397,7 @@ describe('parsePolicies', () => {
         {
           path: 'metadata.name',
           value: '"a"',
-          message: expect.stringContaining('is the name of document 1 of this set too'),
+          message: expect.stringContaining('duplicates the name of document 1 of this set'),
         },
       ],
     });

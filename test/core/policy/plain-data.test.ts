@@ -80,7 +80,9 @@ describe('reports an error instead of throwing for a document', () => {
   it('that contains itself', () => {
     const cyclic: Record<string, unknown> = { kind: 'RateLimitPolicy' };
     cyclic.spec = cyclic;
-    expect(problemsIn(cyclic).at(-1)?.message).toContain(`is nested deeper than ${MAX_DEPTH} levels`);
+    expect(problemsIn(cyclic).at(-1)?.message).toContain(
+      `exceeds the maximum nesting depth of ${MAX_DEPTH} levels`,
+    );
   });
 
   it('that contains itself many times', () => {
@@ -91,7 +93,7 @@ describe('reports an error instead of throwing for a document', () => {
 
   it('that is 10,000 levels deep', () => {
     expect(problemsIn(withSpec({ adaptive: nested(10_000) })).at(-1)?.message).toContain(
-      'is nested deeper than',
+      'exceeds the maximum nesting depth of',
     );
   });
 
@@ -157,7 +159,7 @@ describe('reports an error instead of throwing for a document', () => {
       expect(problemsIn(document)).toEqual([
         expect.objectContaining({
           path: '',
-          message: expect.stringContaining('cannot be read: give plain data'),
+          message: expect.stringContaining('cannot be read: must be plain data'),
         }),
       ]);
     }

@@ -183,18 +183,18 @@ describe('validation of an invalid price table', () => {
   test('reports every problem at once, with its value and a fix', () => {
     const parsed = parsePriceTable({ date: 'today', models: { a: { inputPerMTok: 1 }, b: good } });
     expect(parsed.kind === 'invalid' && parsed.problems).toEqual([
-      { path: 'date', value: '"today"', message: 'must be the day of the prices, like "2025-11-30"' },
+      { path: 'date', value: '"today"', message: 'must be the date of the prices, such as "2025-11-30"' },
       {
         path: 'models["a"].inputPerMTok',
         value: '1',
         message:
-          'must be USD per million tokens, below a million, as a string with at most six decimals, like "2.50"; here write "1.00"',
+          'must be a price in USD per million tokens, less than 1 million, as a string with at most six decimal places, such as "2.50"; did you mean "1.00"?',
       },
       {
         path: 'models["a"].outputPerMTok',
         value: '',
         message:
-          'must be USD per million tokens, below a million, as a string with at most six decimals, like "2.50"',
+          'must be a price in USD per million tokens, less than 1 million, as a string with at most six decimal places, such as "2.50"',
       },
     ]);
   });

@@ -105,38 +105,46 @@ describe('a model keeps its price, with a warning,', () => {
 
   test.each<[string, object | undefined, string]>([
     ['if it is removed', undefined, 'no longer listed'],
-    ['if its price falls below a tenth', { prices: costing(0.29) }, 'or lower (published: $0.29 / $15)'],
-    ['if its price rises more than tenfold', { prices: costing(31) }, 'price of input'],
-    ['if a future price falls below a tenth', { prices: later(costing(0.01)) }, 'price of input'],
-    ['if a future price is zero', { prices: later({}) }, 'price of input'],
-    ['if it is free now but not later', { prices: [{ prices: {} }, later(costing(3))[1]] }, 'price of input'],
-    ['if it loses its search price', { prices: { input_mtok: 3, output_mtok: 15 } }, 'price of searches'],
+    [
+      'if its price falls below a tenth',
+      { prices: costing(0.29) },
+      'or lower than the known price (published: $0.29 / $15)',
+    ],
+    ['if its price rises more than tenfold', { prices: costing(31) }, 'price for input'],
+    ['if a future price falls below a tenth', { prices: later(costing(0.01)) }, 'price for input'],
+    ['if a future price is zero', { prices: later({}) }, 'price for input'],
+    [
+      'if it is free now but not later',
+      { prices: [{ prices: {} }, later(costing(3))[1]] },
+      'price for input',
+    ],
+    ['if it loses its search price', { prices: { input_mtok: 3, output_mtok: 15 } }, 'price for searches'],
     ['if cache writes become free', { prices: { ...costing(3), cache_write_mtok: 0 } }, 'cache writes'],
-    ['if its match rule covers every dated name', { match: { contains: '-2025' } }, 'any name'],
-    ['if it loses its output price', { prices: { input_mtok: 3 } }, 'price of output'],
+    ['if its match rule covers every dated name', { match: { contains: '-2025' } }, 'every model name'],
+    ['if it loses its output price', { prices: { input_mtok: 3 } }, 'price for output'],
     [
       'if a long-context price falls below a tenth',
       { prices: { ...costing(3), input_mtok: { base: 3, tiers: [{ start: 9, price: 0 }] } } },
-      'price of input',
+      'price for input',
     ],
     [
       'if a tier price falls below a tenth',
       { price_variants: [{ when: { service_tier: 'flex' }, prices: costing(0) }] },
-      'price of input',
+      'price for input',
     ],
     [
       'if it has an unknown price field',
       { prices: { ...costing(4), thinking_mtok: 9 } },
-      'thinking_mtok is unknown',
+      'thinking_mtok is not supported',
     ],
     [
       'if it has an unknown condition',
       { prices: [{ constraint: { weekday: 1 }, prices: costing(4) }] },
-      'condition',
+      'unsupported constraint',
     ],
     ['if its pattern could be slow', { match: { regex: '^(a+)+$' }, prices: costing(4) }, 'could be slow'],
-    ['if its pattern is invalid', { match: { regex: '(' }, prices: costing(4) }, 'not valid'],
-    ['if its rule matches any name', { match: { regex: '.' }, prices: costing(4) }, 'any name'],
+    ['if its pattern is invalid', { match: { regex: '(' }, prices: costing(4) }, 'pattern is invalid'],
+    ['if its rule matches any name', { match: { regex: '.' }, prices: costing(4) }, 'every model name'],
   ])('%s', (_rule, fields, why) => {
     const { changes, dollars } = revise(fileWith(fields));
     expect(changes).toEqual([
@@ -186,10 +194,18 @@ test.each([
 });
 
 test.each<[string, unknown, string]>([
-  ['is not a list', { models: {} }, 'no list of providers'],
-  ['is empty', [], 'none of the providers'],
-  ['has a negative price', fileWith({ prices: costing(-1) }), `anthropic/${SONNET}: input_mtok is no amount`],
-  ['has a price given as a string', fileWith({ prices: { input_mtok: '3' } }), 'input_mtok is no amount'],
+  ['is not a list', { models: {} }, 'expected a list of providers'],
+  ['is empty', [], 'none of the expected providers'],
+  [
+    'has a negative price',
+    fileWith({ prices: costing(-1) }),
+    `anthropic/${SONNET}: input_mtok must be an amount`,
+  ],
+  [
+    'has a price given as a string',
+    fileWith({ prices: { input_mtok: '3' } }),
+    'input_mtok must be an amount',
+  ],
   ['has a model without prices', fileWith({ prices: undefined }), 'prices must be an object'],
   [
     'has an invalid date',
@@ -212,7 +228,7 @@ test.each<[string, unknown, string]>([
   [
     'is older than the current prices',
     publishedFile('openai', (models) => models.map((model) => ({ ...model, price_variants: [] }))),
-    'older than the prices in use',
+    'older than the active prices',
   ],
 ])('a file that %s is rejected entirely', (_what, file, problem) => {
   expect(run(file)).toEqual({ kind: 'refused', problem: expect.stringContaining(problem) });

@@ -123,11 +123,11 @@ describe('stops defined in a policy', () => {
   });
 
   it.each([
-    [{ stops: [{ reason: 'x' }] }, 'spec.stops[0]', 'names nothing to stop'],
-    [{ stops: [{ allCalls: false }] }, 'spec.stops[0]', 'names nothing to stop'],
+    [{ stops: [{ reason: 'x' }] }, 'spec.stops[0]', 'has no target'],
+    [{ stops: [{ allCalls: false }] }, 'spec.stops[0]', 'has no target'],
     [{ stops: [{ allCalls: true, agent: 'a' }] }, 'spec.stops[0].allCalls', 'remove it'],
-    [{ stops: [{ agent: 'a', until: '2027-02-30T00:00:00Z' }] }, 'spec.stops[0].until', 'with its zone'],
-    [{ stops: [{ agent: 'a', until: '2027-01-31T18:00:00' }] }, 'spec.stops[0].until', 'with its zone'],
+    [{ stops: [{ agent: 'a', until: '2027-02-30T00:00:00Z' }] }, 'spec.stops[0].until', 'with a time zone'],
+    [{ stops: [{ agent: 'a', until: '2027-01-31T18:00:00' }] }, 'spec.stops[0].until', 'with a time zone'],
     [{ stops: [{ agent: 'a' }], mode: 'Shadow' }, 'spec.stops', 'mode Enforce'],
   ])('are rejected when written as %j', (spec, path, says) => {
     expect(problemsOf(parsePolicy(withSpec(spec)))).toMatchObject([

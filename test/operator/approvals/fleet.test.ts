@@ -120,7 +120,7 @@ it('a sidecar can request approval only in its own namespace and cannot rename a
     },
   });
   expect(await problemOf(budgetOf('a'))).toContain('another namespace');
-  expect(await problemOf({ ...QUESTION, shown: 7 })).toContain('no question');
+  expect(await problemOf({ ...QUESTION, shown: 7 })).toContain('question is malformed');
   expect([await problemOf({ ...QUESTION, state: 'approved' }), await problemOf(budgetOf('b'))]).toEqual([
     '',
     '',
@@ -146,7 +146,7 @@ it.each([
   [
     "a unit that differs from its rule's",
     { rule: 'RateLimitPolicy/a/p/day/Requests/agent/Day' },
-    'no question',
+    'unknown rule kind or mismatched unit',
   ],
   ['an unknown rule kind', { rule: 'Other/b/p/day/USD/agent/Day' }, 'another namespace'],
   [

@@ -81,6 +81,6 @@ it('a replica does not start without keys for its webhook', async () => {
   const approvalListen = { host: '127.0.0.1', port: 0 };
   const start = (settings: object) =>
     new ControlWorld().start(payments(), { settings: { approvalListen, ...settings } });
-  await expect(start({})).rejects.toThrow('--approval-key-file goes with');
+  await expect(start({})).rejects.toThrow('--approval-key-file must be used together with');
   await expect(start({ approvalKeyFile: keyFile('') })).rejects.toThrow('openssl rand');
 });

@@ -80,9 +80,13 @@ describe('a backup', () => {
   });
 
   it.each([
-    ['truncated', (text: string) => text.slice(0, text.trimEnd().lastIndexOf('\n')), 'cut off or changed'],
-    ['edited', (text: string) => text.replace('1000', '9000'), 'cut off or changed'],
-    ['not a backup file', () => 'hello', 'is no backup'],
+    [
+      'truncated',
+      (text: string) => text.slice(0, text.trimEnd().lastIndexOf('\n')),
+      'truncated or was modified',
+    ],
+    ['edited', (text: string) => text.replace('1000', '9000'), 'truncated or was modified'],
+    ['not a backup file', () => 'hello', 'is not a backup'],
   ])('is rejected when it is %s', async (_, damage, problem) => {
     const text = damage(formatBackup(await save()));
     expect(() => parseBackup(text, 'file')).toThrow(problem);
@@ -93,7 +97,7 @@ describe('a restore', () => {
   it("changes nothing while a replica is running or if the backup's audit log is corrupt", async () => {
     const good = await save();
     await put(lost, auditKey(1), '{}');
-    await expect(restoreFrom(await save())).rejects.toThrow('is damaged');
+    await expect(restoreFrom(await save())).rejects.toThrow('is corrupt');
     await put(store, memberKey('a'), '{"address":"a:1"}');
     await expect(restoreFrom(good)).rejects.toThrow('stop it first');
     expect((await store.read(KEY_PREFIX)).entries).toHaveLength(1);

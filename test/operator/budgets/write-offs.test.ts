@@ -150,7 +150,7 @@ it('many lost sidecars produce one notice, which resolves after 15 minutes', () 
   const shares = Array.from({ length: 30 }, (_, at) => lostShare('USD/agent', 'coder', { holder: `${at}` }));
   for (const loss of record(shares).losses) notices.add(loss);
   expect(notices.at(clock.wallMs()).map(({ cause }) => cause)).toEqual([
-    expect.stringContaining('30 amounts of budgets were written off in team'),
+    expect.stringContaining('30 budget write-offs occurred in team'),
   ]);
   expect(notices.at(clock.wallMs() + 900_000)).toEqual([]);
 });

@@ -84,9 +84,9 @@ it("follows a hub replica's redirect to the shard's owner", async () => {
 
 it('a budget that is unknown to the hub is logged once', async () => {
   const { draw, warnings, expectWarning } = await openLink('eu', hub);
-  await expectWarning('the hub has no such budget', { chunks: [REPORT] });
+  await expectWarning('budget not found on the hub', { chunks: [REPORT] });
   await draw({ chunks: [REPORT] });
-  expect(warnings.filter((text) => text.includes('no such budget'))).toHaveLength(1);
+  expect(warnings.filter((text) => text.includes('budget not found'))).toHaveLength(1);
 });
 
 it('serves a maximum-size lease request with long names', async () => {
@@ -96,9 +96,9 @@ it('serves a maximum-size lease request with long names', async () => {
 });
 
 it.each([
-  ['chunks.wanted is no whole number', { wanted: 0.5 }],
-  ['chunks.returned is above', { returned: 1 }],
-  ['chunks.name names no bucket', { name: { ...REPORT.name, payer: 'x'.repeat(20_000) } }],
+  ['chunks.wanted must be an integer', { wanted: 0.5 }],
+  ['chunks.returned must not exceed', { returned: 1 }],
+  ['chunks.name is not a valid bucket name', { name: { ...REPORT.name, payer: 'x'.repeat(20_000) } }],
 ])('rejects an invalid lease request: %s', async (text, change) => {
   await (await openLink('eu', hub)).expectWarning(text, { chunks: [{ ...REPORT, ...change }] });
 });
@@ -107,7 +107,7 @@ it("a certificate from another CA is rejected, even if it has a known cluster's 
   const other = await createAuthority();
   onTestFinished(() => other.remove());
   const { draw, expectWarning } = await openLink('eu', hub, other);
-  await expectWarning('each side trusts the CA');
+  await expectWarning("each side trusts the other's CA");
   expect(await draw()).toBeUndefined();
 });
 
@@ -127,10 +127,13 @@ it('reports when the control plane is not a hub', async () => {
 });
 
 it.each([
-  ['--clusters needs --tls-ca', { clusters: ['eu'] }],
-  ['give both --hub', { hubUrl: new URL('https://127.0.0.1:1') }],
+  ['--clusters requires --tls-ca', { clusters: ['eu'] }],
+  [
+    '--hub (as https://HOST:PORT) and --hub-tls must be used together',
+    { hubUrl: new URL('https://127.0.0.1:1') },
+  ],
   ['as https://', { hubUrl: new URL('http://127.0.0.1:1'), hubTls: folder.path }],
-  ['cannot be read', { hubUrl: new URL('https://127.0.0.1:1'), hubTls: folder.pathOf('none') }],
+  ['failed to read', { hubUrl: new URL('https://127.0.0.1:1'), hubTls: folder.pathOf('none') }],
 ])('a replica does not start with invalid settings: %s', async (text, settings) => {
   await expect(new ControlWorld().start(POLICY, { settings })).rejects.toThrow(text);
 });

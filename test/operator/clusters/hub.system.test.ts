@@ -151,7 +151,7 @@ it('a restored hub resumes leasing once a lost cluster is removed from --cluster
   us.link.mend();
   await expect.poll(() => spend(eu.sidecar), PATIENCE).toContain('BUDGET_EXHAUSTED');
   expect(await spend(us.sidecar)).toContain('OWNER_MISSING');
-  await us.control.said(`add that to the hub's --clusters`);
+  await us.control.said(`add it to the hub's --clusters`);
   expect(meterOf(eu.sidecar)).toBeGreaterThan(before);
   expect(meterOf(eu.sidecar) + meterOf(us.sidecar)).toBeLessThanOrEqual(LIMIT);
 });

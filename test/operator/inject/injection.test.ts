@@ -145,7 +145,7 @@ function decide({ label, annotation, namespace, spec, annotations }: Asked): str
   return `${injection.kind}: ${injection.kind === 'refused' ? injection.problem : injection.reason}`;
 }
 
-const NOT_ASKED = 'skipped: no label or annotation asks for it';
+const NOT_ASKED = 'skipped: no label or annotation requests a sidecar';
 
 describe('pod selection for injection', () => {
   it.each<[Asked, string]>([
@@ -159,17 +159,14 @@ describe('pod selection for injection', () => {
     [{ namespace: 'enabled', annotation: 'false' }, NOT_ASKED],
     [{ label: 'enabled', annotation: 'false' }, NOT_ASKED],
     [{ label: 'disabled', annotation: 'true' }, NOT_ASKED],
-    [
-      { label: 'yes' },
-      'refused: the label flyball.dev/inject: the value "yes" is unknown; write one of enabled, disabled',
-    ],
+    [{ label: 'yes' }, 'refused: label flyball.dev/inject: the value "yes" must be one of enabled, disabled'],
     [
       { namespace: 'true' },
-      'refused: the namespace agents: the label flyball.dev/inject: the value "true" is unknown; write one of enabled, disabled',
+      'refused: namespace agents: label flyball.dev/inject: the value "true" must be one of enabled, disabled',
     ],
     [
       { annotation: 'enabled' },
-      'refused: the annotation flyball.dev/inject: the value "enabled" is not a boolean; write true or false',
+      'refused: annotation flyball.dev/inject: the value "enabled" must be true or false',
     ],
   ])('%j: %s', (asked, decided) => {
     expect(decide(asked)).toBe(decided);
@@ -181,29 +178,29 @@ describe('a pod that requests a sidecar', () => {
     [
       'gets an error for invalid annotations',
       { annotations: { 'flyball.dev/agent': 'a/b', 'flyball.dev/upstreams': 'mail' } },
-      'refused: the annotation flyball.dev/agent: the value "a/b" is not a name; use letters, digits, ".", "_" and "-", at most 63; ' +
-        'the annotation flyball.dev/upstreams: the value "mail" is not of the form NAME=URL; write for example mail=http://127.0.0.1:9000',
+      'refused: annotation flyball.dev/agent: the value "a/b" is not a valid name; use up to 63 letters, digits, ".", "_" and "-"; ' +
+        'annotation flyball.dev/upstreams: the value "mail" must have the form NAME=URL, such as mail=http://127.0.0.1:9000',
     ],
     [
       'gets a message about an unknown annotation',
       { annotations: { 'flyball.dev/upstream': 'mail=http://mail' } },
-      'injected: the annotation flyball.dev/upstream means nothing; did you mean flyball.dev/upstreams?',
+      'injected: unknown annotation flyball.dev/upstream; did you mean flyball.dev/upstreams?',
     ],
     [
       'gets a message about an upstream that would prevent its sidecar from starting',
       { annotations: { 'flyball.dev/upstreams': 'oai=https://api.openai.com/v1' } },
-      'refused: the annotation flyball.dev/upstreams: the value "oai=https://api.openai.com/v1" cannot be used: ' +
-        'the upstream oai is api.openai.com: name it openai, so that its tokens are counted',
+      'refused: annotation flyball.dev/upstreams: invalid value "oai=https://api.openai.com/v1": ' +
+        'upstream oai points to api.openai.com: name it openai so that its tokens are counted',
     ],
     [
       'gets a message about a CPU limit that Kubernetes would reject',
       { annotations: { 'flyball.dev/sidecar-cpu-limit': 'half' } },
-      'refused: the annotation flyball.dev/sidecar-cpu-limit: the value "half" is not an amount; write an amount of Kubernetes, such as 50m or 256Mi',
+      'refused: annotation flyball.dev/sidecar-cpu-limit: the value "half" must be a Kubernetes quantity, such as 50m or 256Mi',
     ],
     [
       'gets a message about unquoted values',
       { annotations: { 'flyball.dev/inject': true as unknown as string } },
-      'refused: the annotation flyball.dev/inject: the value true is no text; write it in quotes',
+      'refused: annotation flyball.dev/inject: the value true must be a string; put it in quotes',
     ],
     [
       'keeps its proxy setting if the value cannot be determined',
@@ -217,27 +214,27 @@ describe('a pod that requests a sidecar', () => {
     [
       "is warned that its containers can read the sidecar's token",
       { spec: { shareProcessNamespace: true } },
-      'injected: containers that see the processes of the sidecar can read its token and stop it; leave shareProcessNamespace and hostPID out',
+      "injected: containers that share the sidecar's process namespace can read its token and stop it; remove shareProcessNamespace and hostPID",
     ],
     [
       'gets no sidecar with hostNetwork',
       { spec: { hostNetwork: true } },
-      'skipped: with hostNetwork its ports would be those of the node; leave hostNetwork out',
+      "skipped: with hostNetwork, the sidecar would listen on the node's ports; remove hostNetwork",
     ],
     [
       'gets no sidecar on Windows',
       { spec: { os: { name: 'windows' } } },
-      'skipped: there is none for Windows',
+      'skipped: Windows pods are not supported',
     ],
     [
       'gets no sidecar if it mirrors a static pod',
       { annotations: { 'kubernetes.io/config.mirror': 'x' } },
-      'skipped: a static pod is made by its node, and only shown here',
+      'skipped: this is the mirror of a static pod, which is managed by its node',
     ],
     [
       "must not use the sidecar's name for another container",
       { spec: { containers: [{ name: 'flyball' }] } },
-      'refused: a container is called flyball, as the sidecar is: rename it',
+      'refused: the container name flyball is reserved for the sidecar: rename the container',
     ],
   ])('%s', (_rule, asked, decided) => {
     expect(decide({ ...asked, namespace: 'enabled' })).toBe(decided);

@@ -139,7 +139,7 @@ describe('a provider API key', () => {
     const containers = [{}, env({ OPENAI_BASE_URL: 'https://other.example/v1', OPENAI_API_KEY: 'own' })];
     const { told, agents, warnings } = inject(keys('openai=llm/token'), containers);
     expect([told.FLYBALL_PROVIDER_KEYS, agents[1]?.OPENAI_API_KEY]).toEqual(['', 'own']);
-    expect(warnings).toEqual([expect.stringContaining('name its base URL in flyball.dev/upstreams')]);
+    expect(warnings).toEqual([expect.stringContaining('set its base URL in flyball.dev/upstreams')]);
     const named = { ...keys('openai=llm/token'), 'flyball.dev/upstreams': 'openai=http://gateway/v1' };
     expect(inject(named, containers)).toMatchObject({
       told: { FLYBALL_PROVIDER_KEYS: 'openai=/var/run/flyball-keys/llm/token' },
@@ -151,7 +151,7 @@ describe('a provider API key', () => {
     [
       { volumeMounts: [{ name: 'files', mountPath: '/keys' }] },
       { name: 'files', secret: { secretName: 'llm' } },
-      'in the volume files; leave the Secret llm out of it',
+      'in the volume files; remove the Secret llm from that volume',
     ],
     [
       { volumeMounts: [{ name: 'files', mountPath: '/keys' }] },
@@ -159,14 +159,14 @@ describe('a provider API key', () => {
         name: 'files',
         projected: { sources: [{ secret: { name: 'llm', items: [{ key: 'token', path: 'token' }] } }] },
       },
-      'in the volume files; leave the Secret llm out of it',
+      'in the volume files; remove the Secret llm from that volume',
     ],
     [
       {
         env: [{ name: 'OPENAI_BASE_URL', value: 'http://$(HOST)/v1' }, fromSecret('OPENAI_API_KEY', 'token')],
       },
       { name: 'files', secret: { secretName: 'llm' } },
-      'because its calls there do not go through the sidecar',
+      'because its calls to that provider do not go through the sidecar',
     ],
   ])('triggers a warning if a container can still read it: %j', (container, volume, why) => {
     const { warnings } = inject(keys('openai=llm/token'), [container], [volume]);
@@ -179,7 +179,7 @@ describe('a provider API key', () => {
     ['openai=sk-proj-PASTED', 'must name one Secret for each provider'],
     ['sk-PASTED', 'must name one Secret for each provider'],
     ['openai=llm/../PASTED', 'must name one Secret for each provider'],
-    ['sk-PASTED=llm', 'names an unknown provider; write openai, anthropic or another name'],
+    ['sk-PASTED=llm', 'names an unknown provider; use openai, anthropic or another name'],
   ])('is rejected without being printed: %s', (value, problem) => {
     const { injection } = decide(keys(value), [{}]);
     expect(injection).toEqual({ kind: 'refused', problem: expect.stringContaining(problem) });

@@ -117,7 +117,7 @@ describe('a sidecar', () => {
     expect(inject(agent('- -', '- 100Mi'), [{ type, max: { memory } }])).toEqual({
       kind: 'refused',
       problem:
-        `the LimitRange sizes allows a ${type.toLowerCase()} ${memory} of memory, which leaves too little for the sidecar: ` +
+        `the LimitRange sizes caps memory at ${memory} per ${type.toLowerCase()}, which leaves too little for the sidecar: ` +
         `kubectl patch limitrange sizes -n agents --type json -p '[{"op":"replace","path":"/spec/limits/0/max/memory","value":"${enough}"}]'`,
     });
   });

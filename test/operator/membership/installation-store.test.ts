@@ -43,7 +43,7 @@ describe('a store that belongs to one installation', () => {
     peer.watch(KEY, () => seen.push('peer'));
     await put(first, '1');
     for (const call of [put(other, '2'), other.read(KEY), other.lease(5_000, () => undefined)])
-      await expect(call).rejects.toThrow('another installation (a): give this one its own --etcd-prefix');
+      await expect(call).rejects.toThrow('another installation (a): use a separate --etcd-prefix');
     await wait();
     expect([stored(KEY), new Set(seen), logged.length]).toEqual(['1', new Set(['peer']), 1]);
     expect([peer.health.kind, other.health.kind]).toEqual(['well', 'foreign']);

@@ -69,7 +69,9 @@ describe('the agents tracked by a replica', () => {
     const decisions = [denial(4, 'other/day'), denial(3, '/cluster'), denial(-2), denial(1, '')];
     board.post({ instance: '1', namespace: 'team' }, STREAM, textOf({ decisions }));
     expect(board.agents[0]?.decisions.map(({ atMs }) => atMs)).toEqual([3, 1]);
-    expect(() => board.post({ instance: '1', namespace: 'team' }, STREAM, '[1]')).toThrow('no agent');
+    expect(() => board.post({ instance: '1', namespace: 'team' }, STREAM, '[1]')).toThrow(
+      'agents has an invalid entry',
+    );
   });
 
   it('use bounded memory, of which one namespace gets at most half', () => {

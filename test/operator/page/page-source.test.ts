@@ -116,7 +116,7 @@ describe('the web UI history', () => {
       client.say({ case: 'usage', value: atOnce(toUsageMessageInSteps(1, [sumOf()], START_MS)) });
       await client.hear('usageStored');
       client.say({ case: 'usage', value: { seq: 2n, sums: '[[1]]' } });
-      expect((await client.ended).details).toBe('usage.sums: agent is no text');
+      expect((await client.ended).details).toBe('usage.sums: agent must be a string');
     }
     for (const { pageSource } of replicas)
       expect(await pageSource.history.query({ ...EVER, by: ['namespace'] })).toMatchObject([

@@ -56,13 +56,13 @@ describe('the daily price fetch', () => {
   });
 
   it.each([
-    ['an error', 503, 'its status is 503'],
-    ['a truncated file', miniAt(2).slice(0, 9_000), 'cut off'],
+    ['an error', 503, 'HTTP status 503'],
+    ['a truncated file', miniAt(2).slice(0, 9_000), 'truncated'],
     ['an endless file', ' '.repeat(2 ** 24 + 1), 'larger than 16 MiB'],
   ])('changes nothing after %s, logs the cause without the query string, and retries in an hour', async (_what, body, why) => {
     const { server, priceAfter, logged } = await startFetching(body);
     expect(await priceAfter(0)).toBeUndefined();
-    expect(logged).toEqual([expect.stringMatching(new RegExp(`/latest [^?]*${why}`))]);
+    expect(logged).toEqual([expect.stringMatching(new RegExp(`/latest: [^?]*${why}`))]);
     server.body = miniAt(2);
     expect([await priceAfter(0), await priceAfter(1)]).toEqual([undefined, 2]);
   });

@@ -54,12 +54,12 @@ describe('the registry audit log', () => {
     [
       'an entry was edited',
       record.with(at(2), (record[at(2)] ?? '').replace('alice', 'mallory')),
-      'entry 3 does not follow from entry 2',
+      'entry 3 does not link to entry 2',
     ],
     [
       'the newest entry was edited',
       record.with(at(4), (record[at(4)] ?? '').replace('alice', 'mallory')),
-      'entry 4 was changed',
+      'entry 4 was modified',
     ],
     ['an entry was deleted', record.toSpliced(at(2), 1), 'entry 2 is missing'],
     ['the newest entry was deleted', record.toSpliced(at(4), 1), 'entry 4 is missing'],
@@ -67,23 +67,23 @@ describe('the registry audit log', () => {
     [
       'two entries were swapped',
       record.with(at(2), record[at(3)] ?? '').with(at(3), record[at(2)] ?? ''),
-      'entry 2 is not in its place: entry 3 is',
+      'out of order: expected entry 2, found entry 3',
     ],
-    ['the head was deleted', record.slice(0, -1), 'the head is missing'],
+    ['the head was deleted', record.slice(0, -1), 'the head, which points to the newest entry, is missing'],
     [
       'the head was rolled back',
       record.with(-1, (record.at(-1) ?? '').replace('"revision":4', '"revision":3')),
-      'the head names entry 3, and entry 4 is newer',
+      'the head points to entry 3, but entry 4 is newer',
     ],
     [
       'a policy was edited',
       record.map((line) => line.replace('"limit":2', '"limit":9')),
-      'the text of RateLimitPolicy/default/a as of entry 2',
+      'the document of RateLimitPolicy/default/a at entry 2',
     ],
     [
       'an active policy was replaced',
       record.with(-1, (record.at(-1) ?? '').replace('default/b', 'default/c')),
-      'the head was changed',
+      'the head was modified',
     ],
   ])('fails verification when %s', (_, lines, problem) => {
     expect(problemOf(lines)).toContain(problem);

@@ -23,9 +23,9 @@ it.each([
   [
     'too large for sidecars to receive in one message',
     documentsOf(17, 2 ** 20),
-    '17 policies have 17825928 bytes',
+    '17 policies total 17825928 bytes',
   ],
-  ['too many for the registry', documentsOf(20_000), '20000 policies are more than the registry takes'],
+  ['too many for the registry', documentsOf(20_000), '20000 policies exceed the capacity of the registry'],
 ])('policies that are %s do not become active', (_what, documents, problem) => {
   expect(() => planPublication(undefined, documents, publisher)).toThrow(problem);
 });

@@ -49,7 +49,7 @@ describe('policies loaded from a folder', () => {
     const second = await world.start(allow(2));
     await become(second, 'differs', 1);
     const ready = await fetch(`http://127.0.0.1:${second.healthPort}/readyz`);
-    expect(await ready.text()).toContain('the policies of the source are NOT active');
+    expect(await ready.text()).toContain("this replica's policy source is NOT active");
     // A crash does not activate them either.
     await first.close();
     await until(second.view, ({ publisher }) => publisher === second.name);

@@ -189,7 +189,7 @@ describe.each([
     const publish = async (documents: readonly string[]) => registry.publish(by(documents));
     await expect(publish([documentOf('a'), JSON.stringify(tooLarge)])).rejects.toMatchObject({
       code: 'TOO_LARGE',
-      message: expect.stringMatching(/^RateLimitPolicy\/default\/large has 10\d{5} bytes, .* 1048576/),
+      message: expect.stringMatching(/^RateLimitPolicy\/default\/large is 10\d{5} bytes, .* 1048576/),
     });
     for (const wrong of ['{', '{}', documentOf('A b')]) {
       await expect(publish([documentOf('a'), wrong])).rejects.toMatchObject({
@@ -204,19 +204,19 @@ describe.each([
   describe('fails verification and keeps the active policies when', () => {
     const first = [documentOf('a')];
     const cases: readonly (readonly [string, string, () => Promise<void>])[] = [
-      ['it was emptied', 'is empty, and was at revision 2', () => restore([])],
+      ['it was emptied', 'is empty, but was at revision 2', () => restore([])],
       [
         'it was recreated from scratch',
-        'is another one',
+        'was replaced by a different registry',
         async () => {
           await restore([]);
           for (const name of ['x', 'y', 'z']) await open().publish(by([documentOf(name)]));
         },
       ],
-      ['an older copy was restored', 'went back from revision 2 to 1', () => restore(older)],
+      ['an older copy was restored', 'was rolled back from revision 2 to 1', () => restore(older)],
       [
         'an older copy was restored and then extended',
-        'has another audit entry 2',
+        'has a missing or modified audit entry 2',
         async () => {
           await restore(older);
           for (const name of ['x', 'y', 'z']) await open().publish(by([documentOf(name)]));
@@ -243,7 +243,7 @@ describe.each([
       ],
       [
         'an entry was deleted',
-        'has another audit entry 2',
+        'has a missing or modified audit entry 2',
         async () => {
           await store.write([], [{ kind: 'delete', key: auditKey(2) }]);
         },
@@ -302,7 +302,10 @@ describe.each([
       (state) => state !== undefined,
     );
     expect(states).toEqual([
-      { kind: 'doubtful', problem: expect.stringContaining('another text of RateLimitPolicy/default/a') },
+      {
+        kind: 'doubtful',
+        problem: expect.stringContaining('missing or modified document for RateLimitPolicy/default/a'),
+      },
     ]);
   });
 });

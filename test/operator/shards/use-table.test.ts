@@ -74,7 +74,7 @@ describe("a shard's saved usage", () => {
   it('is not handed over by a former owner', async () => {
     const former = own();
     own();
-    await expect(former.handOver([])).rejects.toThrow(/another replica writes/);
+    await expect(former.handOver([])).rejects.toThrow(/another replica has taken over writing/);
     expect((await own().load(9)).handedOver).toBeUndefined();
   });
 
@@ -108,7 +108,7 @@ describe("a shard's saved usage", () => {
     const former = own();
     await own().save({ forgotten: [], records: [recordOf('ann', 3)] });
     await expect(former.save({ forgotten: [], records: [recordOf('ann', 1)] })).rejects.toThrow(
-      /another replica writes/,
+      /another replica has taken over writing/,
     );
     expect(byUser((await own().load(9)).saved)).toEqual({ ann: 3 });
   });
@@ -173,6 +173,8 @@ describe("a shard's saved usage", () => {
     '{"ruleId":"r","kind":"key","key":["a"],"payer":"","used":-1,"wallMs":1,"mostAllowed":1}',
   ])('is rejected if another writer stored %j in it', async (value) => {
     keys.write([], [{ kind: 'put', key: '/flyball/v1/use/07/buckets/x', value }]);
-    await expect(own().load(9)).rejects.toThrow(/07\/buckets\/x in etcd is not what flyball wrote/);
+    await expect(own().load(9)).rejects.toThrow(
+      /07\/buckets\/x in etcd has a value that flyball did not write/,
+    );
   });
 });

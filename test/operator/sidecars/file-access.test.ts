@@ -75,13 +75,16 @@ describe('a replica with a client CA for sidecars', () => {
     ['URI:spiffe://example.com/ns/default/pod/pod-1', undefined],
     ['URI:spiffe://example.com/ns/default/sa/agents', undefined],
     ['DNS:agents.example.com,URI:https://example.com/ns/other', undefined],
-    ['URI:spiffe://example.com/ns/default/pod/pod-2', 'pod-2, and the sidecar says it is default/pod-1'],
+    ['URI:spiffe://example.com/ns/default/pod/pod-2', 'pod-2, but the sidecar claims to be default/pod-1'],
     [
       'URI:spiffe://example.com/ns/other/pod/pod-1',
-      'other/pod/pod-1, and the sidecar says it is default/pod-1',
+      'other/pod/pod-1, but the sidecar claims to be default/pod-1',
     ],
-    ['URI:spiffe://example.com/ns/other', 'ns/other, and the sidecar says it is default/pod-1'],
-    ['URI:spiffe://a/ns/default/pod/pod-1,URI:spiffe://a/ns/other/pod/pod-2', 'must have one SPIFFE ID'],
+    ['URI:spiffe://example.com/ns/other', 'ns/other, but the sidecar claims to be default/pod-1'],
+    [
+      'URI:spiffe://a/ns/default/pod/pod-1,URI:spiffe://a/ns/other/pod/pod-2',
+      'must have exactly one valid SPIFFE ID',
+    ],
   ])("checks a sidecar's claimed identity against %s", async (subject, problem) => {
     const { address } = await world.start(POLICY, { settings: { ...tls(), tlsCa: authority.certFile } });
     const client = connect(address, filesOf(await authority.issue('sidecar', subject)));
@@ -123,17 +126,21 @@ describe('replica access control', () => {
     [
       'a public address without authentication',
       () => ({ listen: { host: '::', port: 0 }, ...tls() }),
-      /anybody.*--tls-ca or --token-file/,
+      /without authentication.*--tls-ca or --token-file/,
     ],
     [
       'an externally reachable host name without protection',
       () => ({ listen: { host: 'control.example', port: 0 } }),
       /other machines/,
     ],
-    ['a certificate without its key', () => ({ tlsCert: server.certFile }), /belong together/],
-    ['a client CA without a server certificate', () => ({ tlsCa: authority.certFile }), /--tls-ca needs/],
-    ['a key that does not match the certificate', () => ({ ...tls(), tlsKey: stranger.keyFile }), /fit/],
-    ['a missing file', () => ({ tokenFile: folder.pathOf('missing') }), /cannot be read/],
+    ['a certificate without its key', () => ({ tlsCert: server.certFile }), /must be used together/],
+    ['a client CA without a server certificate', () => ({ tlsCa: authority.certFile }), /--tls-ca requires/],
+    [
+      'a key that does not match the certificate',
+      () => ({ ...tls(), tlsKey: stranger.keyFile }),
+      /matching key/,
+    ],
+    ['a missing file', () => ({ tokenFile: folder.pathOf('missing') }), /failed to read/],
     ['a guessable token', () => ({ tokenFile: folder.pathOf('short') }), /at least 16/],
     ['a file without tokens', () => ({ tokenFile: folder.pathOf('empty') }), /at least 16/],
   ])('rejects %s', async (_what, settings, message) => {

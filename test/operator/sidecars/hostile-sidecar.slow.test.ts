@@ -105,7 +105,7 @@ describe('a sidecar that violates the protocol receives an error and has its str
     [
       'sends a report before its hello',
       (client) => client.say({ case: 'report', value: {} }),
-      'hello must come first',
+      'hello must be the first message',
     ],
     ['sends a hello without a name', (client) => client.hello({ name: '' }), 'hello.name'],
     ['sends a hello with a line break', (client) => client.hello({ agent: 'a\nb' }), 'hello.agent'],
@@ -120,14 +120,14 @@ describe('a sidecar that violates the protocol receives an error and has its str
   });
 
   it.each<[string, (client: ControlClient) => void, string]>([
-    ['sends two hellos', (client) => client.hello(), 'hello came twice'],
+    ['sends two hellos', (client) => client.hello(), 'received a duplicate hello'],
     [
       'reports too many ended calls',
       (client) => {
         const ends = Array(10_000).fill(create(AskEndSchema, { id: 1n }));
         client.say({ case: 'report', value: create(ShardReportSchema, { seq: 1n, ends }) });
       },
-      'more entries than one may have',
+      'report has too many entries',
     ],
     [
       'sends an oversized report',
@@ -179,7 +179,7 @@ describe('a sidecar cannot impersonate another', () => {
     });
     expect(await client.ended).toMatchObject({
       code: status.PERMISSION_DENIED,
-      details: `a call is of ${call.tenant}/${call.pod}, and the sidecar is default/thief`,
+      details: `sidecar default/thief reported a call that belongs to ${call.tenant}/${call.pod}`,
     });
   });
 
@@ -203,7 +203,7 @@ describe('a sidecar cannot impersonate another', () => {
     client.say({ case: 'report', value: toReportMessage(said) });
     expect(await client.ended).toMatchObject({
       code: status.PERMISSION_DENIED,
-      details: 'a limit is of the namespace other, and the sidecar is default/thief',
+      details: 'sidecar default/thief reported a limit that belongs to namespace other',
     });
   });
 

@@ -90,7 +90,7 @@ it('after restoring a backup that lacks the signing key, the log warns that stop
   const log = { ...SILENT, warn: (message: string) => void warnings.push(message) };
   const replica = await world.start(POLICY, { store: await restoreToNewEtcd({ ...backup, entries }), log });
   await startControlled([replica.address], options);
-  await expect.poll(() => warnings.join()).toContain('repeat every stop that is newer than the backup');
+  await expect.poll(() => warnings.join()).toContain('reissue every stop that is newer than the backup');
   expect(await replica.admin.stops()).toEqual([]);
 });
 

@@ -168,7 +168,9 @@ it("a namespace admin can lift a quarantine stored by an older version, but cann
   const register = createRegister(keys);
   const rights = 'namespace';
   for (const change of [{ kind: 'resume' }, { untilMs: 2_000 }] as const)
-    await expect(register.act(actionOf(agent, { ...change, rights }))).rejects.toThrow('Only cluster-wide');
+    await expect(register.act(actionOf(agent, { ...change, rights }))).rejects.toThrow(
+      'requires cluster-wide',
+    );
   expect(await register.act(actionOf(runaway, { kind: 'resume', rights }))).toBe('done');
   expect(await register.stops()).toMatchObject([{ by: 'root' }]);
 });
@@ -181,7 +183,7 @@ it("a cluster admin's stop replaces a namespace's stop, even while etcd is full"
   store.write = () => Promise.reject(new Problem('EXHAUSTED', 'etcd is full'));
   expect(await admin.stop(actionOf(own.target, { by: 'root' }))).toEqual({ outcome: 'done', unsaved: true });
   for (const kind of ['stop', 'resume'] as const)
-    await expect(admin.stop({ ...own, kind })).rejects.toThrow('this stop of root');
+    await expect(admin.stop({ ...own, kind })).rejects.toThrow('this stop by root');
 });
 
 it('a sidecar keeps its stops when etcd is emptied, and applies the next action', async () => {

@@ -72,7 +72,7 @@ describe('an etcd that requires client certificates', () => {
     const none = byFiles({ etcd, etcdCa: right.certFile, etcdCert: '/none', etcdKey: own.keyFile });
     await expect(open(none).read('/')).rejects.toMatchObject({
       code: 'INVALID',
-      message: expect.stringContaining('cannot read /none'),
+      message: expect.stringContaining('failed to read /none'),
     });
   });
 });
@@ -142,7 +142,7 @@ describe('an etcd that requires a password', () => {
   it('accepts the correct password, including for streams and leases', async () => {
     const etcd = await startWithUsers();
     const urls = [etcd.url];
-    const unknown = { code: 'UNAUTHENTICATED', message: expect.stringContaining('check user, password') };
+    const unknown = { code: 'UNAUTHENTICATED', message: expect.stringContaining('check the user, password') };
     await expect(open({ urls: [etcd.url] }).read(KEY_PREFIX)).rejects.toMatchObject(unknown);
     const stranger = open({ urls, user: { name: 'flyball', password: new Secret('wrong') } });
     await expect(stranger.read(KEY_PREFIX)).rejects.toMatchObject(unknown);

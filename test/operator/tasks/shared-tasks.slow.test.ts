@@ -123,15 +123,15 @@ test('during a control plane outage, the sidecar that ran a tool reports that it
   );
   expect((await get(task.links.self)).task).toMatchObject({
     status: 'running',
-    statusMessage: expect.stringMatching(/^The tool has answered.*when the store .*is back/),
+    statusMessage: expect.stringMatching(/^The tool has responded.*once the task store is available again/),
   });
   expect(await get(task.links.result)).toMatchObject({
     status: 404,
-    detail: expect.stringMatching(/^the tool has answered.*when the store .*is back/),
+    detail: expect.stringMatching(/^the tool has responded.*once the task store is available again/),
   });
   expect(await get('/v1/tasks')).toMatchObject({
     status: 503,
-    detail: expect.stringMatching(/^the control plane is away/),
+    detail: expect.stringMatching(/^the control plane, which stores tasks, is unavailable/),
   });
 });
 
@@ -176,7 +176,7 @@ test("a sidecar can access only its namespace's tasks and can store only tasks",
   expect((await ask('tea', { case: 'remove', value: { key, revision } })).revision).toBe(0n);
   expect((await ask('team', { case: 'get', value: key })).tasks).toHaveLength(1);
   expect((await ask('team', { case: 'list', value: '' })).problem).toContain('caller');
-  expect((await put({ tool: 'x'.repeat(5_000) })).problem).toContain('no task');
+  expect((await put({ tool: 'x'.repeat(5_000) })).problem).toContain('not a valid task');
   expect((await put({ leaseEndMs: 8e15 })).problem).toContain('clock');
   expect((await put({ caller: 'b'.repeat(32) }, Buffer.alloc(300_000))).exhausted).toBe(true);
 });

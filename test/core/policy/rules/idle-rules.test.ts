@@ -25,7 +25,7 @@ it.each([
 it.each([
   [{ resetAfterIdle: '59s' }, 'from 1m to 744h'],
   [{ resetAfterIdle: '745h' }, 'from 1m to 744h'],
-  [{ resetAfterIdle: '1h', period: 'Day' }, 'only with period Total'],
+  [{ resetAfterIdle: '1h', period: 'Day' }, 'requires period Total'],
 ])('%o is rejected', (budget, message) => {
   expect(JSON.stringify(parse(budget))).toContain(message);
 });

@@ -19,32 +19,44 @@ function warningsOf(document: unknown, age: 'new' | 'stored') {
 
 describe('a pattern that can never match is an error with a fix in a new policy, and a warning in a stored one', () => {
   it.each([
-    ['typographic quotes', tool('“delete_*”'), 'write "delete_*"'],
-    ['German quotes', tool('„delete_*“'), 'write "delete_*"'],
-    ['nested quotes', tool("'delete_*'"), 'write "delete_*"'],
-    ['a typographic dash', tool('delete–file'), '(U+2013), which a name would need too: write "delete-file"'],
-    ['a zero-width space', tool('delete\u200b_*'), '(U+200B), which a name would need too: write "delete_*"'],
-    ['a Cyrillic letter', tool('d\u0435lete_*'), '(U+0435), which a name would need too: write "delete_*"'],
-    ['a full-width asterisk', tool('delete_＊'), 'write "delete_*"'],
-    ['a ligature', tool('delete_ﬁle'), 'write "delete_file"'],
+    ['typographic quotes', tool('“delete_*”'), 'use "delete_*"'],
+    ['German quotes', tool('„delete_*“'), 'use "delete_*"'],
+    ['nested quotes', tool("'delete_*'"), 'use "delete_*"'],
+    [
+      'a typographic dash',
+      tool('delete–file'),
+      '(U+2013), which must also appear in a name for it to match: use "delete-file"',
+    ],
+    [
+      'a zero-width space',
+      tool('delete\u200b_*'),
+      '(U+200B), which must also appear in a name for it to match: use "delete_*"',
+    ],
+    [
+      'a Cyrillic letter',
+      tool('d\u0435lete_*'),
+      '(U+0435), which must also appear in a name for it to match: use "delete_*"',
+    ],
+    ['a full-width asterisk', tool('delete_＊'), 'use "delete_*"'],
+    ['a ligature', tool('delete_ﬁle'), 'use "delete_file"'],
     [
       'a combining accent',
       tool('lo\u0308schen'),
-      '(U+0308), which a name would need too: write "l\u00f6schen"',
+      '(U+0308), which must also appear in a name for it to match: use "l\u00f6schen"',
     ],
-    ['in an approval rule', withSpec({ requireApproval: [{ tools: ['‘pay’'] }] }), 'write "pay"'],
-    ['in a stop', withSpec({ stops: [{ agent: 'code‑review' }] }), 'write "code-review"'],
-    ['in a model name', withLimit({ match: { models: ['gpt–4o'] } }), 'write "gpt-4o"'],
-    ['an upper-case upstream', withLimit({ match: { upstreams: ['OpenAI'] } }), 'write "openai"'],
+    ['in an approval rule', withSpec({ requireApproval: [{ tools: ['‘pay’'] }] }), 'use "pay"'],
+    ['in a stop', withSpec({ stops: [{ agent: 'code‑review' }] }), 'use "code-review"'],
+    ['in a model name', withLimit({ match: { models: ['gpt–4o'] } }), 'use "gpt-4o"'],
+    ['an upper-case upstream', withLimit({ match: { upstreams: ['OpenAI'] } }), 'use "openai"'],
     ['a wrong call kind', when('call.kind == "llm"'), 'did you mean LLM?'],
     [
       'a wrong call kind in a list',
       when('call.user == "a" && call.kind in ["LLM", "tool"]'),
       'did you mean Tool?',
     ],
-    ['a wrong method', when('"post" != call.method'), 'write "POST"'],
-    ['an upstream in an expression', when('call.upstream == "Anthropic"'), 'write "anthropic"'],
-    ['a dash in an expression', when('call.model.startsWith("gpt–4")'), 'write "gpt-4"'],
+    ['a wrong method', when('"post" != call.method'), 'use "POST"'],
+    ['an upstream in an expression', when('call.upstream == "Anthropic"'), 'use "anthropic"'],
+    ['a dash in an expression', when('call.model.startsWith("gpt–4")'), 'use "gpt-4"'],
     ['PST', zone('PST'), 'such as America/Los_Angeles'],
     ['BST', zone('BST'), 'such as Europe/London'],
   ])('%s', (_, document, fix) => {
@@ -63,10 +75,10 @@ it('a stored glob keeps its meaning', () => {
 });
 
 it.each([
-  [tool('“delete *”'), 'write "delete *"'],
-  [withLimit({ name: 'per–user' }), 'write "per-user"'],
-  [withLimit({ match: { agents: ['“coder”'] } }), 'write "coder"'],
-  [when('call.user == “ci”'), 'write call.user == "ci"'],
+  [tool('“delete *”'), 'use "delete *"'],
+  [withLimit({ name: 'per–user' }), 'use "per-user"'],
+  [withLimit({ match: { agents: ['“coder”'] } }), 'use "coder"'],
+  [when('call.user == “ci”'), 'use call.user == "ci"'],
   [zone('CEST'), 'such as Europe/Berlin'],
 ])('a pattern that no version accepted is rejected with a fix, even when stored (case %#)', (document, fix) => {
   expect(problemsOf(parsePolicy(document, 'stored')).map(describeProblem)).toEqual([
@@ -75,12 +87,12 @@ it.each([
 });
 
 it.each([
-  [withLimit({ match: { models: ['GPT-4o-mini'] } }), 'write "gpt-4o-mini"'],
+  [withLimit({ match: { models: ['GPT-4o-mini'] } }), 'use "gpt-4o-mini"'],
   [
     withSpec({ restrictedCalls: [{ tools: ['say'], when: 'call.args.text.contains("don’t")' }] }),
-    `write "don't"`,
+    `use "don't"`,
   ],
-  [withSpec({ stops: [{ user: 'O’Brien' }] }), `write "O'Brien"`],
+  [withSpec({ stops: [{ user: 'O’Brien' }] }), `use "O'Brien"`],
   [zone('EST'), 'such as America/New_York'],
 ])('a suspicious but possibly intentional pattern only triggers a warning (case %#)', (document, fix) => {
   expect(warningsOf(document, 'new')).toEqual([expect.stringContaining(fix)]);

@@ -39,7 +39,7 @@ describe('policy expressions', () => {
         path: 'spec.limits[0].match.when',
         value: '"call.usr == \\"ci\\""',
         message: expect.stringMatching(
-          /^is wrong at character 6: No such key: usr: call has kind, namespace, /,
+          /^is invalid at character 6: No such key: usr: the attributes of call are kind, namespace, /,
         ),
       },
     ]);
@@ -53,7 +53,7 @@ describe('policy expressions', () => {
     expect(placesOf(parsePolicy(document))).toEqual(['spec.limits[0].match.when']);
     expect(parsePolicy(document, 'stored')).toMatchObject({
       kind: 'valid',
-      warnings: expect.arrayContaining([expect.stringMatching(/until then it holds for every call$/)]),
+      warnings: expect.arrayContaining([expect.stringMatching(/until then it matches every call$/)]),
     });
     expect(compileWhen(when)(createCall())).toBe(true);
   });
@@ -66,6 +66,6 @@ describe('policy expressions', () => {
     );
     expect(others).toEqual([]);
     expect(problem?.path).toBe('spec.limits[3].match.when');
-    expect(problem?.message).toContain(`may have ${MAX_POLICY_PARTS} parts together`);
+    expect(problem?.message).toContain(`may have at most ${MAX_POLICY_PARTS} syntax nodes in total`);
   });
 });

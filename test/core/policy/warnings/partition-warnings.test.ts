@@ -204,11 +204,11 @@ describe('limits keyed by caller-supplied values', () => {
 
   it('are each reported with the unbounded key part and a fix', () => {
     expect(warningsOf([limit(['user', 'session']), limit(['session'], { unit: 'USD' })])).toEqual([
-      'spec.limits[0].per counts each user apart, and no limit here bounds the same Requests of all of them together: ' +
-        'an agent that names N of them can spend N times this limit; add a limit with the same unit and match whose ' +
-        'per has no user, session or tag',
+      'spec.limits[0].per counts each user separately, and no limit in this policy caps their combined Requests: ' +
+        'an agent that supplies N different names can spend N times this limit; add a limit with the same unit and match, ' +
+        'and without user, session or tag in per',
       expect.stringContaining(
-        'spec.limits[1].per counts each session apart, and no limit here bounds the same USD',
+        'spec.limits[1].per counts each session separately, and no limit in this policy caps their combined USD',
       ),
     ]);
   });

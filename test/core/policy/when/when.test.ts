@@ -191,36 +191,81 @@ describe('expression semantics', () => {
 
 describe('an expression is rejected, with its position, when it', () => {
   it.each([
-    ['mistypes an attribute', 'call.usr == "x"', 6, 'No such key: usr: call has kind, namespace,'],
-    ['omits the `call.` prefix', 'user == "x"', 1, 'Unknown variable: user: attributes begin with call.'],
-    ['is not a boolean', 'call.user', 1, 'it is of type string: compare it'],
-    ['has an unknown type', 'call.args.force', 1, 'it is of type dyn: compare it'],
-    ['does not depend on the call', '1 < 2', 1, 'it is the same for every call'],
+    [
+      'mistypes an attribute',
+      'call.usr == "x"',
+      6,
+      'No such key: usr: the attributes of call are kind, namespace,',
+    ],
+    [
+      'omits the `call.` prefix',
+      'user == "x"',
+      1,
+      'Unknown variable: user: attributes must start with "call."',
+    ],
+    ['is not a boolean', 'call.user', 1, 'must be of type bool, not string: add a comparison'],
+    ['has an unknown type', 'call.args.force', 1, 'must be of type bool, not dyn: add a comparison'],
+    ['does not depend on the call', '1 < 2', 1, 'expression has the same result for every call'],
     ['mixes types', 'call.tool == "x" && call.user == 1', 21, 'no such overload: string == int'],
-    ['uses `and` instead of &&', 'call.user == "a" and call.tool == "b"', 18, 'write ==, &&, || and !'],
-    ['compares a number with a string', 'call.inputTokens > "8"', 1, 'compare texts with texts and numbers'],
-    ['has an incomplete comparison', 'call.user && call.tool == "x"', 1, 'compare each side with something'],
+    [
+      'uses `and` instead of &&',
+      'call.user == "a" and call.tool == "b"',
+      18,
+      'use the operators ==, &&, || and !',
+    ],
+    [
+      'compares a number with a string',
+      'call.inputTokens > "8"',
+      1,
+      'compare strings with strings and numbers',
+    ],
+    [
+      'has an incomplete comparison',
+      'call.user && call.tool == "x"',
+      1,
+      'each operand must be a boolean, such as a comparison',
+    ],
     ['is truncated', 'call.user ==', 13, 'Unexpected token: EOF: a value is missing here'],
     ['calls a string method as a function', 'endsWith(call.path, "x")', 1, 'call.path.startsWith("/a")'],
     ['uses has() on a field after an index', 'has(call.args.a[0].id)', 5, '"id" in call.args.a[0]'],
     ['has an unclosed bracket', 'call.path.endsWith("x"', 23, 'close every bracket'],
-    ['uses matches()', 'call.user.matches("a+")', 1, 'there is no matches(), only has, size,'],
-    ['uses cel.bind()', 'cel.bind(x, call.user, x == "a")', 1, 'there is no bind()'],
-    ['has a map literal', '{"a": 1}.a == 1', 2, 'without maps'],
-    ['has an empty map', 'call.user == {}.a', 14, 'has nothing in it: remove it'],
-    ['has an empty list', 'call.inputTokens in []', 21, 'has nothing in it: remove it'],
-    ['iterates over an empty list', '[].all(x, x > 1) && call.user == ""', 1, 'has nothing in it: remove it'],
+    [
+      'uses matches()',
+      'call.user.matches("a+")',
+      1,
+      'unsupported function matches(): must be one of has, size,',
+    ],
+    ['uses cel.bind()', 'cel.bind(x, call.user, x == "a")', 1, 'unsupported function bind()'],
+    ['has a map literal', '{"a": 1}.a == 1', 2, 'without map literals'],
+    [
+      'has an empty map',
+      'call.user == {}.a',
+      14,
+      'map literals and empty lists are not supported: remove the literal',
+    ],
+    [
+      'has an empty list',
+      'call.inputTokens in []',
+      21,
+      'map literals and empty lists are not supported: remove the literal',
+    ],
+    [
+      'iterates over an empty list',
+      '[].all(x, x > 1) && call.user == ""',
+      1,
+      'map literals and empty lists are not supported: remove the literal',
+    ],
     [
       'is nested too deeply',
       `${'('.repeat(40)}call.user == ""${')'.repeat(40)}`,
       33,
-      'write a shorter expression',
+      'use a shorter expression',
     ],
-    ['is too long', `call.user == "${'x'.repeat(1_100)}"`, 1, 'more than 1024 characters'],
+    ['is too long', `call.user == "${'x'.repeat(1_100)}"`, 1, 'longer than 1024 characters'],
   ])('%s', (_what, source, character, fragment) => {
     const read = readWhen(source);
     if (read.kind === 'valid') throw new Error('it is accepted');
-    expect(read.message).toMatch(`is wrong at character ${character}: `);
+    expect(read.message).toMatch(`is invalid at character ${character}: `);
     expect(read.message).toContain(fragment);
   });
 });

@@ -1,5 +1,5 @@
 # DaemonSet node-agent: skipped
-#   no sidecar: with hostNetwork its ports would be those of the node; leave hostNetwork out
+#   no sidecar: with hostNetwork, the sidecar would listen on the node's ports; remove hostNetwork
 apiVersion: apps/v1
 kind: DaemonSet
 metadata: {name: node-agent}

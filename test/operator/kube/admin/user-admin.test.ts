@@ -64,14 +64,14 @@ it("returns only the usage and agents of the user's namespace, regardless of the
   expect(await ann.agents(undefined)).toMatchObject([{ namespace: 'a' }]);
   expect(await ann.agents('secret')).toEqual([]);
   for (const namespace of [['a', 'secret'], []])
-    await expect(ann.usage({ ...query, where: { namespace } })).rejects.toThrow('may not read');
+    await expect(ann.usage({ ...query, where: { namespace } })).rejects.toThrow('may not view');
 });
 
 it('lets a user find and change only their own budgets, and records changes under their own name and action ids', async () => {
   await untilDone(whole, topUp('secret', 'ticket-1'));
-  await expect(ann.changeBudget(topUp('secret', 'other'))).rejects.toThrow('may not act');
+  await expect(ann.changeBudget(topUp('secret', 'other'))).rejects.toThrow('may not make changes');
   for (const id of ['ticket-1', 'approval-0123456789'])
-    await expect(ann.changeBudget(topUp('a', id))).rejects.toThrow('is taken');
+    await expect(ann.changeBudget(topUp('a', id))).rejects.toThrow('is already in use');
   await untilDone(ann, topUp('a', 'ticket-2'));
   expect(await ann.budgetHistory()).toMatchObject([{ act: { id: 'ticket-2', by: 'ann' } }]);
   const found = await ann.findBudgets({ limit: 'team/all', key: {} });
@@ -98,7 +98,7 @@ it("shows a multi-namespace stop only if it covers the user's namespace and name
 
 it("limits stops to the user's namespace and bounds the length of their text", async () => {
   for (const target of [{}, { namespace: '*' }, { namespace: '?' }, { namespace: 'secret' }])
-    await expect(ann.stop(actionOf(target))).rejects.toThrow('may not act');
+    await expect(ann.stop(actionOf(target))).rejects.toThrow('may not make changes');
   await expect(ann.stop(actionOf({ namespace: 'a', tool: 'x'.repeat(257) }))).rejects.toThrow('at most 256');
   await expect(ann.stop(actionOf({ namespace: 'a' }, { reason: 'a\nb' }))).rejects.toThrow('one line');
 });

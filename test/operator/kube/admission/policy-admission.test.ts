@@ -124,7 +124,7 @@ describe('a policy', () => {
     expect((await admit({ operation: 'CREATE', object: outdated })).problem).toContain('timeZone = "PST"');
     expect(readPolicyResource('RateLimitPolicy', outdated).parsed).toMatchObject({
       kind: 'valid',
-      warnings: [expect.stringContaining('until then UTC counts')],
+      warnings: [expect.stringContaining('until then UTC is used')],
     });
   });
 
@@ -148,7 +148,7 @@ describe('a policy', () => {
   };
 
   it("is admitted with the parser's warnings when its spec is written", async () => {
-    const expected = [expect.stringMatching(/^spec\.limits\[0\]\.per counts each user apart/)];
+    const expected = [expect.stringMatching(/^spec\.limits\[0\]\.per counts each user separately/)];
     expect((await admit({ object: perUser(1), oldObject: policy(1) })).warnings).toEqual(expected);
     expect((await admit({ object: perUser(1), oldObject: perUser(1) })).warnings).toBeUndefined();
   });
@@ -156,11 +156,11 @@ describe('a policy', () => {
   it('has its error messages truncated to fit the API server and a terminal, with a count of those omitted', async () => {
     const { warnings = [] } = await admit({ object: perUser(32) });
     expect(warnings.join('').length).toBeLessThan(4_096);
-    expect(warnings.at(-1)).toBe(`and ${33 - warnings.length} more: flyball check shows them`);
+    expect(warnings.at(-1)).toBe(`and ${33 - warnings.length} more: run flyball check to see them all`);
     const tools = Array.from({ length: 99 }, () => '{}');
     const { problem = '' } = await admit({ object: { ...policy(1), spec: { restrictedTools: tools } } });
     expect(problem.length).toBeLessThan(4_096);
-    expect(problem).toMatch(/\n- and \d+ more: flyball check shows them$/);
+    expect(problem).toMatch(/\n- and \d+ more: run flyball check to see them all$/);
   });
 });
 

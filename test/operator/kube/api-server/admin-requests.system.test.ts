@@ -207,7 +207,7 @@ describe('a namespace admin', () => {
     ['certificate', 'maria'],
   ])('can stop and resume an agent after signing in by %s, and both actions emit events', async (user, name) => {
     await outputOf(user, `stop --agent ${user} --user ann --reason loops`);
-    expect(await outputOf(user, `resume --agent ${user} --user ann`)).toContain('is lifted');
+    expect(await outputOf(user, `resume --agent ${user} --user ann`)).toContain('lifted the stop on');
     const target = `namespace team-a, agent ${user}, user (hidden)`;
     await untilEvent('team-a', `Stopped: ${name} stopped ${target}: loops`);
     await untilEvent('team-a', `Resumed: ${name} resumed ${target}`);
@@ -217,7 +217,7 @@ describe('a namespace admin', () => {
     await outputOf('certificate', 'stop --key label:team=research');
     await outputOf('certificate', 'stop --key claim:email=ann@example.com');
     for (const key of ['label:team=research', 'claim:email=ann@example.com'])
-      expect(await outputOf('certificate', `resume --key ${key}`)).toContain('is lifted');
+      expect(await outputOf('certificate', `resume --key ${key}`)).toContain('lifted the stop on');
     await untilEvent('team-a', 'Resumed: maria resumed namespace team-a, key label:team=research');
     await untilEvent('team-a', 'Resumed: maria resumed namespace team-a, key (hidden)');
   });
@@ -226,7 +226,7 @@ describe('a namespace admin', () => {
     const refusal = 'maria may not list ratelimitpolicies in the namespace "team-b"';
     for (const words of ['stops', 'usage', 'agents', 'resume --agent agent-of-b'])
       await expectRefusal('certificate', `${words} -n team-b`, refusal);
-    await expectRefusal('certificate', 'stop --everything', 'may not act on what concerns all namespaces');
+    await expectRefusal('certificate', 'stop --everything', 'may not make changes across all namespaces');
     expect(await outputOf('certificate', 'stops -A --history')).not.toContain('team-b');
     expect(await outputOf('certificate', 'usage --csv')).toMatch(/^agent,calls/);
   });
@@ -237,9 +237,9 @@ describe('a namespace admin', () => {
   ])('cannot lift or shorten a stop issued by %s, although its author can', async (user) => {
     const target = `--agent of-${user} -n team-a`;
     await outputOf(user, `stop ${target}`);
-    await expectRefusal('certificate', `resume ${target}`, 'Only cluster-wide rights lift');
-    await expectRefusal('certificate', `stop ${target} --for 1s`, 'Only cluster-wide rights lift');
-    expect(await outputOf(user, `resume ${target}`)).toContain('is lifted');
+    await expectRefusal('certificate', `resume ${target}`, 'requires cluster-wide permissions');
+    await expectRefusal('certificate', `stop ${target} --for 1s`, 'requires cluster-wide permissions');
+    expect(await outputOf(user, `resume ${target}`)).toContain('lifted the stop on');
   });
 
   it("can decide the namespace's approval requests unless they are already decided", async () => {
@@ -276,12 +276,12 @@ describe('a namespace admin', () => {
       expect((await outputOf(user, words)).match(/^\w{10}\b/gm)).toEqual([own, denied]);
     expect(await plugin('certificate', `approve ${other}`)).toMatchObject({ code: 1 });
     await outputOf('forwarding', `deny ${denied}`);
-    await expectRefusal('certificate', `approve ${denied}`, 'ann has answered first');
+    await expectRefusal('certificate', `approve ${denied}`, 'ann has already given a verdict');
     await outputOf('certificate', `approve ${own} -n team-a`);
     await untilEvent('team-a', `ApprovalDenied: ann denied request ${denied}`);
     const events = await untilEvent(
       'team-a',
-      `ApprovalGranted: maria approved request ${own} of agent coder`,
+      `ApprovalGranted: maria approved request ${own} from agent coder`,
     );
     expect(events).not.toMatch(/secret|team-b/);
   });
@@ -301,9 +301,9 @@ describe('a namespace admin', () => {
 
 describe('an admin request', () => {
   it.each([
-    ['viewer', 'You may not act in this namespace'],
+    ['viewer', 'you may not make changes in this namespace'],
     ['nobody', 'may not list ratelimitpolicies'],
-    ['pod', 'the token of a pod cannot'],
+    ['pod', 'cannot be sent with a pod token'],
   ])('from the unauthorized user "%s" is rejected and stops nothing', (user, message) =>
     expectRefusal(user, 'stop --agent coder', message));
 
@@ -337,7 +337,7 @@ describe('an admin request', () => {
     const request = requestOf(`stops-${'2'.repeat(32)}`);
     const body = { ...request, metadata: { ...request.metadata, finalizers: ['example.com/keep'] } };
     const reply = await server.call({ method: 'POST', path: `${REQUESTS}?dryRun=All`, body });
-    expect(reply.body.message).toContain('no finalizers');
+    expect(reply.body.message).toContain('may not have finalizers');
   });
 
   it('cannot be listed by users, and is deleted after a minute', async () => {

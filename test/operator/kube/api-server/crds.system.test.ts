@@ -69,8 +69,16 @@ describe('an API server', () => {
     ['a pattern', withLimit({ name: 'Calls' }), 'spec.limits[0].name in body should match'],
     ['a range', withLimit({ warnAt: [0] }), 'spec.limits[0].warnAt[0] in body should be greater than'],
     ['mutually exclusive fields', withLimit({ max: 1 }), 'must validate one and only one schema (oneOf)'],
-    ['a unit', withLimit({ rates: undefined, max: 1 }), 'max goes with unit Concurrency'],
-    ['a wait', withLimit({ onLimit: { action: 'Deny', maxWait: '1s' } }), 'maxWait goes with action Hold'],
+    [
+      'a unit',
+      withLimit({ rates: undefined, max: 1 }),
+      'max is required with unit Concurrency, and may not be set with any other unit',
+    ],
+    [
+      'a wait',
+      withLimit({ onLimit: { action: 'Deny', maxWait: '1s' } }),
+      'maxWait may only be set with action Hold',
+    ],
     [
       'a period',
       withLimit({ rates: undefined, budget: { limit: 5, period: 'Total', timeZone: 'UTC' } }),
@@ -79,7 +87,7 @@ describe('an API server', () => {
     [
       'a selector',
       withSpec({ selector: { matchExpressions: [{ key: 'app', operator: 'In', values: [] }] } }),
-      'values go with operators In and NotIn',
+      'values must be non-empty with operator In or NotIn',
     ],
     ['a label', withSpec({ selector: { matchLabels: { 'a b': 'x' } } }), 'each key must be a label key'],
     ['a key part', withLimit({ per: ['team'] }), 'spec.limits[0].per[0] in body should match'],
@@ -153,7 +161,7 @@ describe('an API server', () => {
       const { status, warnings } = await submit(withSpec({ limits }));
       expect(status).toBe(201);
       expect(warnings).toMatch(
-        /spec\.limits\[0\]\.per counts each user apart.* more: flyball check shows them"$/,
+        /spec\.limits\[0\]\.per counts each user separately.* more: run flyball check to see them all"$/,
       );
     });
 

@@ -134,15 +134,15 @@ describe('an operator with a kubeconfig', () => {
   });
 
   it.each<[string, () => Parameters<typeof open>, RegExp]>([
-    ['a missing file', () => [folder.pathOf('none')], /none cannot be read: correct --kubeconfig/],
-    ['a file that is not a kubeconfig', () => [write({}, { clusters: [{}] })], /is no kubeconfig/],
+    ['a missing file', () => [folder.pathOf('none')], /failed to read \S*none: check --kubeconfig/],
+    ['a file that is not a kubeconfig', () => [write({}, { clusters: [{}] })], /is not a valid kubeconfig/],
     [
       'an unknown context',
       () => [write({}), 'other'],
-      /no context "other": give --kube-context, one of \[mine, admin]/,
+      /no context "other": set --kube-context to one of \[mine, admin]/,
     ],
-    ['an unknown user', () => [write({}, { users: [] })], /lacks the user "mine"/],
-    ['a failing credential plugin', () => [write(plugin)], /the login of the user "mine" failed/],
+    ['an unknown user', () => [write({}, { users: [] })], /user "mine" of context .* not found/],
+    ['a failing credential plugin', () => [write(plugin)], /failed to log in as user "mine"/],
   ])('suggests a fix for %s', async (_what, given, message) => {
     await expect(open(...given())).rejects.toThrow(message);
   });

@@ -28,12 +28,12 @@ const forbidding = (match: object) => ({
 
 /** Each outdated spec, with a substring of its expected message. */
 const OUTDATED: Readonly<Record<string, readonly [spec: object, fix: string]>> = {
-  quotes: [{ restrictedTools: ['“delete_*”'] }, 'write "delete_*"'],
-  dash: [{ restrictedTools: ['delete–file'] }, 'write "delete-file"'],
+  quotes: [{ restrictedTools: ['“delete_*”'] }, 'use "delete_*"'],
+  dash: [{ restrictedTools: ['delete–file'] }, 'use "delete-file"'],
   invisible: [{ restrictedTools: ['delete\u200b_*'] }, 'U+200B'],
   'look-alike': [{ restrictedTools: ['d\u0435lete_*'] }, 'U+0435'],
   accent: [{ restrictedTools: ['lo\u0308schen'] }, 'U+0308'],
-  upstream: [forbidding({ upstreams: ['OpenAI'] }), 'write "openai"'],
+  upstream: [forbidding({ upstreams: ['OpenAI'] }), 'use "openai"'],
   kind: [forbidding({ when: 'call.kind == "http"' }), 'did you mean HTTP?'],
   zone: [
     {

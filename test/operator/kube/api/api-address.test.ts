@@ -24,8 +24,8 @@ describe('an operator', () => {
   });
 
   it.each([
-    [{ '--kubeconfig': 'a', '--kube-ca': 'b' }, /--kubeconfig and --kube-ca .* give one/],
-    [{ '--kube-context': 'a' }, /needs a kubeconfig/],
+    [{ '--kubeconfig': 'a', '--kube-ca': 'b' }, /--kubeconfig cannot be combined with --kube-ca/],
+    [{ '--kube-context': 'a' }, /requires --kubeconfig/],
   ])('does not start with %j', (texts, message) => {
     expect(() => addressOf(texts)).toThrow(message);
   });

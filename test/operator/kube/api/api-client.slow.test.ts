@@ -82,7 +82,7 @@ describe('a request', () => {
       response.writeHead(status).end(JSON.stringify({ kind: 'Status', message: 'its words' }));
     });
     const sent = client.send({ method: 'GET', path: '/api/v1/pods' });
-    await expect(sent).rejects.toMatchObject({ code, message: 'the API server says: its words' });
+    await expect(sent).rejects.toMatchObject({ code, message: 'API server error: its words' });
   });
 
   it('uses the new token as soon as the old one is rejected', async () => {

@@ -161,7 +161,10 @@ describe('a replica', () => {
       throw new Problem('UNAVAILABLE', 'the API server does not answer', new Error('ECONNREFUSED'));
     };
     const check = () => checkCluster([watcher]);
-    await until(check, ({ ok, detail }) => !ok && detail.includes('nothing for minutes'));
+    await until(
+      check,
+      ({ ok, detail }) => !ok && detail.includes('no updates from the API server for several minutes'),
+    );
     // With uncapped exponential backoff, the fortieth pause would be an hour.
     await until(
       () => listsOf(api),

@@ -59,9 +59,9 @@ describe("a replica's trust material", () => {
     expect(MADE.map(authorityIn)).toEqual(before);
     expect(MADE.map(ownersOf)).toEqual([[uid], [uid], [uid]]);
     expect(warnings.toSorted()).toEqual([
-      'agents: a CA bundle was deleted, and was made again',
-      'flyball-authority: a Secret was deleted or damaged, and was made again with the same CA',
-      'flyball-etcd: a Secret was deleted or damaged, and was made again with the same CA',
+      'agents: recreated a deleted CA bundle',
+      'flyball-authority: recreated a deleted or corrupt Secret with the same CA',
+      'flyball-etcd: recreated a deleted or corrupt Secret with the same CA',
       'flyball: the ClusterRole was replaced: Secrets and CA bundles now belong to the new one',
     ]);
   });

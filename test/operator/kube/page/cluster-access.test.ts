@@ -132,7 +132,7 @@ describe('a user with a token', () => {
   });
 
   it.each([
-    [new Problem('UNAVAILABLE', 'silent'), 'does not say'],
+    [new Problem('UNAVAILABLE', 'silent'), 'Failed to check your permissions'],
     [new Problem('FORBIDDEN', 'no'), 'upgrade the chart'],
   ])('sees nothing while the API server is unresponsive: %s', async (problem, words) => {
     const link = await makeLink();
@@ -143,7 +143,7 @@ describe('a user with a token', () => {
     expect(await see(link)).toEqual({ status: 503, detail: expect.stringContaining(words) });
     failure = undefined;
     expect(await see('token-of-ann')).toEqual(ANN);
-    expect(logged).toContain('sign-in to the page is unavailable');
+    expect(logged).toContain('sign-in to the web UI is unavailable');
     for (const secret of ['token-of-ann', link.slice(0, 30)]) expect(logged).not.toContain(secret);
   });
 });
@@ -234,7 +234,7 @@ describe('a cookie', () => {
     grants.clear();
     expect(await signIn('token-of-ann')).toEqual({
       status: 403,
-      detail: expect.stringContaining('role view'),
+      detail: expect.stringContaining('view role'),
     });
   });
 
@@ -263,7 +263,7 @@ describe('a link', () => {
     const link = await makeLink({ namespaces: ['b'], mayAct: true });
     expect(await see(link)).toMatchObject({ reads: new Set(['b']), acts: new Set(['b']) });
     expect(await askForLink({ namespaces: ['typo'] })).toMatchObject({
-      detail: 'there is no namespace "typo"',
+      detail: 'namespace "typo" not found',
     });
   });
 
@@ -271,8 +271,8 @@ describe('a link', () => {
     [{ namespaces: ['a', 'c'] }, 'ann may not list ratelimitpolicies in the namespace "c"'],
     [{ namespaces: ['b'], mayAct: true }, 'ann may not update ratelimitpolicies in the namespace "b"'],
     [{ maker: { username: 'bob' } }, 'bob may not list ratelimitpolicies in any namespace'],
-    [{ maker: {} }, 'who makes the link'],
-    [{ lastsMs: MAX_LINK_MS + 1 }, '7 days at most'],
+    [{ maker: {} }, 'the creator of the link'],
+    [{ lastsMs: MAX_LINK_MS + 1 }, 'at most 7 days'],
   ])('cannot be created beyond the allowed bounds: %o', async (more, words) => {
     expect(await askForLink(more)).toEqual({ kind: 'denied', detail: expect.stringContaining(words) });
   });
@@ -281,7 +281,10 @@ describe('a link', () => {
     const link = await makeLink();
     grants.clear();
     timeMs += 30_000;
-    expect(await see(link)).toEqual({ status: 403, detail: expect.stringContaining('who made this link') });
+    expect(await see(link)).toEqual({
+      status: 403,
+      detail: expect.stringContaining('who created this link'),
+    });
   });
 
   it('expires, and so does its cookie', async () => {

@@ -85,7 +85,7 @@ it('CallsPastSidecar survives a publisher failover and clears automatically', as
   const { settings, age } = createPodState();
   const sidecar = await startControlled([first.address], { settings, workload });
   const said =
-    /^False CallsPastSidecar: 1 of 1 pods call past their sidecar.*agents\/a.*anthropic at 160.79.104.10:443/;
+    /^False CallsPastSidecar: 1 of 1 pods make calls that bypass their sidecar.*agents\/a.*anthropic at 160.79.104.10:443/;
   await expect.poll(watchCondition(world, first), PATIENCE).toMatch(said);
   // A new pod of the same name, as in a StatefulSet.
   await expect.poll(watchCondition(world, first, 'another'), PATIENCE).toMatch(/^True/);

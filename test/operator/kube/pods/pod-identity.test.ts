@@ -95,7 +95,7 @@ describe('a replica on a cluster', () => {
     await connect('pod-1', 'pod-1').hear('welcome');
     expect(await connect('pod-1', 'pod-2').ended).toMatchObject({
       code: status.PERMISSION_DENIED,
-      details: 'agents/pod-1 says that it is agents/pod-2: it may speak for itself alone',
+      details: 'agents/pod-1 claims to be agents/pod-2: a sidecar may only use its own identity',
     });
     for (const token of [undefined, '', 'nobody', 'anywhere'])
       expect((await connect(token, 'anywhere').ended).code).toBe(status.UNAUTHENTICATED);

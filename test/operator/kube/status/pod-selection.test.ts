@@ -72,7 +72,7 @@ it.each([
   ['with', TEAM],
 ])('a policy %s a selector reports that no pod in its namespace has a sidecar, and does not list database pods', (_, policy) => {
   expect(enforcedOf(policy, [pod('agents/coder'), pod('agents/db', POSTGRES)])).toBe(
-    'False 1 of 1 pods have no sidecar: agents/coder; no pod has a sidecar in the namespace agents; left out: databases',
+    'False 1 of 1 pods have no sidecar: agents/coder; no pod has a sidecar in the namespace agents; excluded: databases',
   );
 });
 
@@ -82,7 +82,7 @@ it('the cluster-wide example is enforced alongside non-agent pods and reports wh
     ...[pod('flyball/operator', {}, OWN), pod('kube-system/dns')],
   ];
   expect(enforcedOf(EXAMPLE, [GOVERNED, ...others], 'enabled')).toBe(
-    'True 1/1 sidecars at revision 7; no pod has a sidecar in the namespace shop; left out: 1 pod that opted out (agents/web), databases, pods that ask for no sidecar',
+    'True 1/1 sidecars at revision 7; no pod has a sidecar in the namespace shop; excluded: 1 pod that opted out (agents/web), databases, pods that do not request a sidecar',
   );
 });
 
@@ -136,7 +136,7 @@ describe.each<[string, Resource, string]>([
 
   it('leaves Enforced=True if it does not appear to be an agent, and is counted and listed', () => {
     expect(enforcedOf(TEAM, [GOVERNED, pod('agents/x', {}, metadata)], wish)).toBe(
-      'True 1/1 sidecars at revision 7; left out: 1 pod that opted out (agents/x)',
+      'True 1/1 sidecars at revision 7; excluded: 1 pod that opted out (agents/x)',
     );
   });
 });

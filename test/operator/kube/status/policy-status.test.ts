@@ -86,7 +86,7 @@ const CASES: readonly (readonly [string, Resource, ClusterView, Told])[] = [
     cutOff(SHARD),
     {
       conditions: ['True Valid', 'True Published', 'False HubUnreachable', 'False HubUnreachable'],
-      message: /hub https:\/\/hub:15590: no response within 2 s.*spent its chunk/,
+      message: /hub https:\/\/hub:15590: no response within 2 s.*spent the amount that it has leased/,
     },
   ],
   ['only another shard cannot lease from the hub', COMPANY_WIDE, cutOff(SHARD + 1), ENFORCED],
@@ -187,16 +187,16 @@ const CASES: readonly (readonly [string, Resource, ClusterView, Told])[] = [
     viewOf(...TWO),
     {
       conditions: ['True Valid', 'True Published', 'False Shadow', 'True Shadow'],
-      message: /denies nothing$/,
+      message: /records denials but does not enforce them$/,
     },
   ],
   [
-    'it is not published yet',
+    'the policy has not been published yet',
     allow(1),
     unpublished,
     {
       conditions: ['True Valid', 'False Pending', 'Unknown NotPublished', 'False Pending'],
-      message: /not published/,
+      message: /not been published/,
     },
   ],
   [
@@ -210,7 +210,7 @@ const CASES: readonly (readonly [string, Resource, ClusterView, Told])[] = [
         'False NotAccepted',
         'False InvalidExpression',
       ],
-      message: /^spec\.limits\[0\]\.match\.when = "user == 5": is wrong/,
+      message: /^spec\.limits\[0\]\.match\.when = "user == 5": is invalid/,
     },
   ],
   [

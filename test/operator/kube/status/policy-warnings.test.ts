@@ -51,7 +51,7 @@ describe('a name that matches nothing in the cluster', () => {
   it.each<[object, RegExp]>([
     [
       { match: { models: ['gtp-4o*'] } },
-      /^spec\.limits\[0\]\.match\.models has "gtp-4o\*".*did you mean "gpt-4o\*"/,
+      /^spec\.limits\[0\]\.match\.models contains "gtp-4o\*".*did you mean "gpt-4o\*"/,
     ],
     [{ match: { models: ['*opsu*'] } }, /did you mean "\*opus\*"/],
     [{ match: { models: ['opus'], when: 'call.model == "opus"' } }, /did you mean "\*opus\*"/],
@@ -65,7 +65,7 @@ describe('a name that matches nothing in the cluster', () => {
     [{ match: { agents: ['bot', 'boat'] } }, /"boat", which matches no agent .*did you mean "bot"/],
     [
       { per: ['agent'], overrides: [{ key: { agent: 'nihgt*' }, limit: '1.00' }] },
-      /overrides\[0\]\.key has "nihgt\*"/,
+      /overrides\[0\]\.key contains "nihgt\*"/,
     ],
     [{ per: ['label:taem'] }, /per uses the label "taem".*did you mean "team"/],
     [{ match: { keys: { 'label:team': ['slaes'] } } }, /value of the label "team".*did you mean "sales"/],
