@@ -19,7 +19,7 @@ import { type Governed, policyOf } from './governed.ts';
 import { until } from './until.ts';
 
 const NEW = 'gpt-99';
-const FIX = 'run flyball prices update, or give the price in a price file';
+const FIX = 'run flyball prices update, or add the price to a price file';
 const budget = (unit: string, limit: string, rest = ''): string =>
   policyOf([`{name: b, unit: ${unit}, budget: {limit: "${limit}", period: Total}${rest}}`]);
 const AMPLE = budget('USD', '100');
@@ -77,7 +77,7 @@ describe('after calls to a model with a listed price and to an unknown model', (
       query: async () => [sumOf({ guessedMicros: 1 })],
     });
     const text = withSpentToday(page, today).join('\n');
-    expect(text).toMatch(/^Spent today: ~\$[\d.]+; most by coder ~\$/m);
+    expect(text).toMatch(/^Spent today: ~\$[\d.]+; top spenders: coder ~\$/m);
     expect(text).toMatch(/^agent .* ~[\d.]+$/m);
     expect(text).toContain(`${note}: ${FIX}`);
   });

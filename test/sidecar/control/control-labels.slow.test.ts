@@ -166,6 +166,6 @@ describe('a sidecar that restarts', () => {
     const warnings: string[] = [];
     const log = { ...SILENT, warn: (message: string) => void warnings.push(message) };
     expect(await reasonOf(await startControlled([control.address], { settings, log }))).toBeNull();
-    expect(warnings).toContain('kept labels cannot be used and are ignored');
+    expect(warnings).toContain('failed to load saved labels: ignoring them');
   });
 });

@@ -46,7 +46,9 @@ describe.each(LOSSES)('while the owner %s', (_loss, lose) => {
     expect(await ownerless(sidecar)).toEqual([['all', 'refused', 1]]);
     expect(await readiness(sidecar)).toMatchObject({
       status: 200,
-      details: { 'shared limits': 'No owner answers for test/all: calls under them are denied.' },
+      details: {
+        'shared limits': 'No owner is available for test/all: calls under these limits are denied.',
+      },
     });
   });
 
@@ -60,7 +62,7 @@ describe.each(LOSSES)('while the owner %s', (_loss, lose) => {
     expect(await readiness(sidecar)).toMatchObject({
       status: 200,
       details: {
-        'shared limits': 'No owner answers for test/all: this sidecar enforces them alone.',
+        'shared limits': 'No owner is available for test/all: this sidecar enforces these limits locally.',
       },
     });
   });
@@ -92,7 +94,8 @@ describe('without an owner', () => {
     await until(
       () => readiness(sidecar),
       ({ status, details }) =>
-        status === 200 && details.control === 'No control replica is connected: policies stay as they are.',
+        status === 200 &&
+        details.control === 'No control replica is connected: the current policies remain active.',
     );
   });
 
@@ -119,7 +122,8 @@ describe('an owner that recovers', () => {
     await until(
       () => readiness(sidecar),
       ({ details }) =>
-        details['shared limits']?.startsWith('No shared limit is known to lack an owner') === true,
+        details['shared limits']?.startsWith('No owner of a shared limit is known to be unavailable') ===
+        true,
     );
     expect(await callMany(sidecar, 2)).toEqual([200, 429]);
   });

@@ -75,7 +75,8 @@ it('allows calls in an outage, and the next owner reserves the slots of unreacha
   await until(
     () => readiness(busy),
     ({ details }) =>
-      details['shared limits'] === 'No owner answers for test/at-owner: calls under them are denied.',
+      details['shared limits'] ===
+      'No owner is available for test/at-owner: calls under these limits are denied.',
   );
   const statuses = [(await call(rare)).status];
   for (let round = 0; round < 90; round++) statuses.push(...(await callMany(busy, 3)));

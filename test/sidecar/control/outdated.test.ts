@@ -40,7 +40,7 @@ it.each([
   const refused = await call(sidecar);
   expect([refused.status, refused.headers.get('flyball-reason')]).toEqual([503, 'OWNER_MISSING']);
   const { details } = await readiness(sidecar);
-  expect(details['newest policies']).toMatch(/^Revision 2 is not active here.*document 1/);
+  expect(details['newest policies']).toMatch(/^Revision 2 is not active in this sidecar.*document 1/);
 });
 
 it('a limit in Shadow denies nothing at a sidecar that cannot apply the policies', async () => {

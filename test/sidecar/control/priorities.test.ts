@@ -59,6 +59,6 @@ it('the priority appears in the log, a metric and the explanation of a denial', 
   while (answer.status !== 429) answer = await call(fraud);
   const entry = fraud.sidecar.decision(answer.headers.get('flyball-decision') ?? '');
   expect(entry && describeDecision(entry)).toContain(
-    'priority Critical: weight 16 when a shared limit is full, against 4 of Normal; under limits of the cluster Normal, weight 4',
+    'priority Critical: weight 16 when a shared limit is full, compared with 4 for Normal; under cluster limits, priority Normal with weight 4',
   );
 });

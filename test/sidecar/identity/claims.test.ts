@@ -83,9 +83,9 @@ describe('a sidecar', () => {
     expect(await statusesOf(sidecar, ...tokens)).toEqual([200, 200, 200, 429, 429]);
     await statusesOf(sidecar, { sub: 'bob' }, { hasgroups: true }, { ...unreadable, sub: 'bob' });
     expect(lines).toEqual([
-      ['info', expect.stringContaining('lacks a claim')],
-      ['warn', expect.stringContaining('left a claim out')],
-      ['warn', expect.stringContaining('cannot be read')],
+      ['info', expect.stringContaining('is missing a claim')],
+      ['warn', expect.stringContaining('omitted a claim')],
+      ['warn', expect.stringContaining('is unreadable')],
     ]);
     expect(JSON.stringify(lines)).not.toContain('secret');
   });

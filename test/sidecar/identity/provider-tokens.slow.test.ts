@@ -83,12 +83,12 @@ it('a withdrawn key invalidates its tokens after five minutes, including cached 
 });
 
 it.each<[string, Answer]>([
-  ['its status is 503', (response) => response.writeHead(503).end()],
-  ['its status is 302', (response) => response.writeHead(302, { location: '/keys' }).end()],
+  ['unexpected HTTP status 503', (response) => response.writeHead(503).end()],
+  ['unexpected HTTP status 302', (response) => response.writeHead(302, { location: '/keys' }).end()],
   ['larger than 1 MiB', (response) => response.end(' '.repeat(2 ** 20 + 1))],
   ['0 PEM blocks', (response) => response.end('<html>')],
-  ['a list of 1 to 100 keys', publishing()],
-  ['give the URL in its "jwks_uri"', (response) => response.end('{"jwks_uri": "https://id.example/keys"}')],
+  ['a "keys" list with 1 to 100 keys', publishing()],
+  ['use the URL in its "jwks_uri"', (response) => response.end('{"jwks_uri": "https://id.example/keys"}')],
   ['shared secret', publishing({ kty: 'oct', k: 'c2VjcmV0' })],
 ])('keeps the previous keys and warns once if a refresh fails: "%s"', async (problem, answer) => {
   const { provider, clock, warnings, tokens, accepts } = await start(publishing(first.jwk));
@@ -105,7 +105,7 @@ it.each<[string, Answer]>([
 it('rejects tokens until the provider responds, and ignores unsupported keys in its key set', async () => {
   const { provider, clock, tokens, accepts } = await start((response) => response.destroy());
   expect(await tokens.check(await first.sign())).toMatchObject({
-    detail: expect.stringContaining('could not be fetched'),
+    detail: expect.stringContaining('have not been fetched'),
   });
   provider.answer = publishing(generateKeyPairSync('x25519').publicKey.export({ format: 'jwk' }), first.jwk);
   clock.advance(30_000);
@@ -114,9 +114,9 @@ it('rejects tokens until the provider responds, and ignores unsupported keys in 
 });
 
 it.each([
-  ['http://id.example/keys', 'agents', 'write an https URL'],
-  ['https://', 'agents', 'write an https URL'],
-  ['https://id.example/keys', undefined, 'give --user-audience'],
+  ['http://id.example/keys', 'agents', 'must be an https URL'],
+  ['https://', 'agents', 'must be an https URL'],
+  ['https://id.example/keys', undefined, 'requires --user-audience'],
 ])('rejects --user-keys %s with the audience %s', (userKeys, userAudience, fix) => {
   expect(() => ownKeysUrl({ userKeys, userAudience })).toThrow(fix);
 });

@@ -74,31 +74,39 @@ describe('a user token', () => {
   });
 
   it.each<[string, () => string | Promise<string>, string]>([
-    ['is not a JWT', () => 'abc', 'is no JSON Web Token that can be read.'],
-    ['is empty', () => '', 'is no JSON Web Token that can be read.'],
+    ['is not a JWT', () => 'abc', 'is not a valid JSON Web Token.'],
+    ['is empty', () => '', 'is not a valid JSON Web Token.'],
     [
       'is encrypted or truncated',
       async () => (await issuer.sign()).split('.').slice(0, 2).join('.'),
-      'is no JSON Web Token',
+      'is not a valid JSON Web Token',
     ],
     ['is too long', () => issuer.sign({ pad: 'x'.repeat(37_000) }), 'is longer than 49152 characters.'],
     ['has expired', () => issuer.sign({ exp: inSeconds(-31) }), 'has expired.'],
     ['is not valid yet', () => issuer.sign({ nbf: inSeconds(60) }), 'is not valid yet.'],
-    ['has no expiry', () => issuer.sign({ exp: undefined }), 'has no claim exp.'],
-    ['has an invalid expiry', () => issuer.sign({ exp: 'soon' }), 'has a claim exp that cannot be read.'],
-    ['has no user', () => issuer.sign({ sub: undefined }), 'has no claim sub.'],
+    ['has no expiry', () => issuer.sign({ exp: undefined }), 'is missing the claim exp.'],
+    ['has an invalid expiry', () => issuer.sign({ exp: 'soon' }), 'has an invalid exp claim.'],
+    ['has no user', () => issuer.sign({ sub: undefined }), 'is missing the claim sub.'],
     [
       'has an empty user',
       () => issuer.sign({ sub: '' }),
-      'must have in its claim sub a text of 1 to 256 characters.',
+      'must have a string of 1 to 256 characters in the claim sub.',
     ],
     [
       'has a user that would be truncated',
       () => issuer.sign({ sub: 'x'.repeat(257) }),
-      'must have in its claim sub',
+      'must have a string of 1 to 256 characters in the claim sub',
     ],
-    ['has a user that would be sanitized', () => issuer.sign({ sub: 'a\nb' }), 'must have in its claim sub'],
-    ['has a number as its user', () => issuer.sign({ sub: 5 }), 'must have in its claim sub'],
+    [
+      'has a user that would be sanitized',
+      () => issuer.sign({ sub: 'a\nb' }),
+      'must have a string of 1 to 256 characters in the claim sub',
+    ],
+    [
+      'has a number as its user',
+      () => issuer.sign({ sub: 5 }),
+      'must have a string of 1 to 256 characters in the claim sub',
+    ],
     [
       'is signed with an unknown key',
       () => issuer.sign({}, { kid: 'three' }),
@@ -107,18 +115,14 @@ describe('a user token', () => {
     [
       'is signed with an unknown key that has a known key id',
       () => stranger.sign(),
-      'has a signature that is not of the user keys.',
+      'has an invalid signature.',
     ],
-    ['is not signed', unsigned, 'is signed with an algorithm that is not accepted.'],
-    [
-      'is signed with a public key as a secret',
-      confused,
-      'is signed with an algorithm that is not accepted.',
-    ],
+    ['is not signed', unsigned, 'is signed with an unsupported algorithm.'],
+    ['is signed with a public key as a secret', confused, 'is signed with an unsupported algorithm.'],
     [
       'was tampered with',
       async () => (await issuer.sign()).replace(/\.[^.]+\./, `.${encode({ ...CLAIMS, sub: 'bob' })}.`),
-      'has a signature that is not of the user keys.',
+      'has an invalid signature.',
     ],
   ])('is rejected with the reason if it %s', async (_, token, reason) => {
     const { check } = await open();
@@ -152,7 +156,12 @@ describe('a user token', () => {
       { kind: 'verified' },
     ],
     ['issuer', { userIssuer: 'https://id.example' }, { iss: 'id.example' }, { kind: 'refused' }],
-    ['issuer', { userIssuer: 'us' }, {}, { kind: 'refused', detail: 'The user token has no claim iss.' }],
+    [
+      'issuer',
+      { userIssuer: 'us' },
+      {},
+      { kind: 'refused', detail: 'The user token is missing the claim iss.' },
+    ],
     ['audience', { userAudience: 'us' }, { aud: 'us' }, { kind: 'verified', user: 'alice' }],
     [
       'audience',
@@ -160,7 +169,12 @@ describe('a user token', () => {
       { aud: 'them' },
       { kind: 'refused', detail: 'The user token is for another audience. Expected aud "us".' },
     ],
-    ['audience', { userAudience: 'us' }, {}, { kind: 'refused', detail: 'The user token has no claim aud.' }],
+    [
+      'audience',
+      { userAudience: 'us' },
+      {},
+      { kind: 'refused', detail: 'The user token is missing the claim aud.' },
+    ],
     ['audience', { userAudience: 'us' }, { aud: ['them', 'us'] }, { kind: 'verified' }],
     ['audience', { userAudience: 'us' }, { client_id: 'us' }, { kind: 'verified' }],
     ['audience', { userAudience: 'us' }, { client_id: 'them' }, { kind: 'refused' }],
@@ -169,7 +183,12 @@ describe('a user token', () => {
     ['claim', { userClaim: 'act.sub' }, { act: { sub: 'bob' } }, { kind: 'verified', user: 'bob' }],
     ['claim', { userClaim: 'emails' }, { emails: ['a', 'b'] }, { kind: 'refused' }],
     ['claim', { userClaim: 'email' }, { email: 'a@b.c' }, { kind: 'verified', user: 'a@b.c' }],
-    ['claim', { userClaim: 'email' }, {}, { kind: 'refused', detail: 'The user token has no claim email.' }],
+    [
+      'claim',
+      { userClaim: 'email' },
+      {},
+      { kind: 'refused', detail: 'The user token is missing the claim email.' },
+    ],
   ])('is checked against the required %s', async (_, settings, claims, expected) => {
     const { check } = await open(settingsFor(SET, settings));
     expect(await check(await issuer.sign(claims))).toMatchObject(expected);
@@ -183,7 +202,7 @@ describe('a user token', () => {
     expect(await check(await signer.sign())).toMatchObject({ kind: 'verified', user: 'alice' });
     const wrong = signer === issuer ? other : issuer;
     expect(await check(await wrong.sign())).toMatchObject({
-      detail: expect.stringContaining('algorithm that is not accepted'),
+      detail: expect.stringContaining('unsupported algorithm'),
     });
     expect(await check(confused())).toMatchObject({ kind: 'refused' });
   });
@@ -199,7 +218,7 @@ describe('a user token', () => {
     const { check } = await open(settingsFor({ keys: twins.map(({ jwk }) => jwk) }));
     const nameless = { kid: undefined };
     expect(await check(await (twins[0] as typeof issuer).sign({}, nameless))).toMatchObject({
-      detail: 'The user token must say in kid which of the user keys it is signed with.',
+      detail: 'The user token must have a kid header that identifies its signing key.',
     });
   });
 
@@ -211,7 +230,7 @@ describe('a user token', () => {
       { kind: 'verified' },
       { kind: 'verified' },
       { detail: 'The user token has expired.' },
-      { detail: 'The user token has a signature that is not of the user keys.', lacksKey: true },
+      { detail: 'The user token has an invalid signature.', lacksKey: true },
     ]);
   });
 
@@ -220,15 +239,15 @@ describe('a user token', () => {
     ['hd=a.example, hd = b.example', { hd: 'b.example' }],
     ['email=*@a.example,email_verified=true', { email: 'x@a.example', email_verified: true }],
     ['org.groups=CN=Data Science?OU=x', { org: { groups: [{}, 'all', 'CN=Data Science,OU=x'] } }],
-    ['hd=*', {}, 'has no claim hd.'],
-    ['hd=unknown', { hd: [] }, 'has no claim hd.'],
-    ['hd=a.example', { hd: 'a.example.org' }, 'does not have a required value in its claim hd.'],
-    ['tid=1,acct=0', { tid: 1, acct: 1 }, 'does not have a required value in its claim acct.'],
-    ['org=*', { org: { id: 1 } }, 'has a required claim org that cannot be read.'],
+    ['hd=*', {}, 'is missing the claim hd.'],
+    ['hd=unknown', { hd: [] }, 'is missing the claim hd.'],
+    ['hd=a.example', { hd: 'a.example.org' }, 'does not have an allowed value in the claim hd.'],
+    ['tid=1,acct=0', { tid: 1, acct: 1 }, 'does not have an allowed value in the claim acct.'],
+    ['org=*', { org: { id: 1 } }, 'has an unreadable value in the required claim org.'],
     [
       'groups=*',
       { hasgroups: true },
-      'lacks the required claim groups, which the identity provider left out.',
+      'is missing the required claim groups, which the identity provider omitted.',
     ],
   ])('is checked against the required claims %s: %j', async (text, claims, problem) => {
     const parsed = requiredClaims().parse(text);
@@ -276,7 +295,7 @@ describe('a user token', () => {
     expect(await check(await issuer.sign())).toEqual({
       kind: 'refused',
       detail:
-        'User tokens cannot be verified here: set --user-keys. In a cluster that is the value sidecar.userKeys of the chart.',
+        'This sidecar has no keys to verify user tokens: set --user-keys, or the chart value sidecar.userKeys in a cluster.',
     });
   });
 });
@@ -298,47 +317,51 @@ describe('a user keys file', () => {
   const strange = generateKeyPairSync('x25519').publicKey;
 
   it.each<[string, object | string, string]>([
-    ['is empty', '', 'has 0 PEM blocks'],
+    ['is empty', '', 'contains 0 PEM blocks'],
     ['is invalid JSON', '{', 'is not valid JSON'],
-    ['has no key list', {}, 'must have in "keys" a list of 1 to 100 keys'],
-    ['has no key', { keys: [] }, 'a list of 1 to 100 keys'],
-    ['has too many keys', { keys: Array(101).fill(issuer.jwk) }, 'a list of 1 to 100 keys'],
-    ['has an entry that is not a key', { keys: ['x'] }, 'has no key in keys[0]'],
+    ['has no key list', {}, 'must have a "keys" list with 1 to 100 keys'],
+    ['has no key', { keys: [] }, 'a "keys" list with 1 to 100 keys'],
+    ['has too many keys', { keys: Array(101).fill(issuer.jwk) }, 'a "keys" list with 1 to 100 keys'],
+    ['has an entry that is not a key', { keys: ['x'] }, 'has an invalid key in keys[0]'],
     [
       'has a shared secret',
       { keys: [issuer.jwk, { kty: 'oct', k: 'c2VjcmV0' }] },
       'has a shared secret in keys[1]',
     ],
-    ['has a private key', { keys: [privateKey.export({ format: 'jwk' })] }, 'in keys[0] holds a private key'],
+    [
+      'has a private key',
+      { keys: [privateKey.export({ format: 'jwk' })] },
+      'in keys[0] contains a private key',
+    ],
     [
       'has a malformed key',
       { keys: [{ kty: 'EC', crv: 'P-256', x: 'a', y: 'b' }] },
-      'has no public key in keys[0] that can be read',
+      'has an invalid public key in keys[0]',
     ],
     [
       'has a weak key',
       { keys: [weak.export({ format: 'jwk' })] },
-      'is an RSA key of 1024 bits: use at least 2048',
+      'is a 1024-bit RSA key: use at least 2048 bits',
     ],
     [
       'has a key that cannot sign',
       strange.export({ type: 'spki', format: 'pem' }).toString(),
-      'is a key of type x25519',
+      'has the unsupported key type x25519',
     ],
     [
       'is a private key',
       privateKey.export({ type: 'pkcs8', format: 'pem' }).toString(),
-      'holds a private key',
+      'contains a private key',
     ],
     [
       'has two keys in PEM',
       issuer.publicKey.export({ type: 'spki', format: 'pem' }).toString().repeat(2),
-      'has 2 PEM blocks',
+      'contains 2 PEM blocks',
     ],
     [
       'has malformed PEM',
       '-----BEGIN PUBLIC KEY-----\nabc\n-----END PUBLIC KEY-----\n',
-      'is no public key in PEM',
+      'is neither a PEM public key',
     ],
   ])('fails startup with the cause if it %s', async (_, keys, reason) => {
     await expect(open(settingsFor(keys))).rejects.toMatchObject({
@@ -349,13 +372,13 @@ describe('a user keys file', () => {
 
   it('fails startup if it is missing', async () => {
     await expect(open({ ...defaultSettings(), userKeys: folder.pathOf('none') })).rejects.toMatchObject({
-      message: expect.stringContaining('cannot be read'),
+      message: expect.stringContaining('failed to read'),
     });
   });
 
   it('is required if token requirements are set', async () => {
     await expect(open({ ...defaultSettings(), userIssuer: 'us' })).rejects.toMatchObject({
-      message: '--user-issuer and --user-audience have no effect without --user-keys',
+      message: '--user-issuer and --user-audience require --user-keys',
     });
   });
 });

@@ -50,7 +50,7 @@ describe('an encoded request body', () => {
   ])('is rejected with a list of supported encodings if its encoding is %s', async (header) => {
     expect(await decodeRequestBody(gzipSync(BODY), header, MIB)).toEqual({
       kind: 'invalid',
-      problem: expect.stringContaining('gzip, deflate, br and zstd'),
+      problem: expect.stringContaining('gzip, deflate, br or zstd'),
     });
   });
 

@@ -170,7 +170,7 @@ it('an ambiguous address triggers a warning but does not fail the run', () => {
 });
 
 it('a plain upstream named like a provider triggers a hint', () => {
-  expect(describeUnclearProviders({}, namedOf('groq=https://gw.test'))).toContain('write groq=groq+URL');
+  expect(describeUnclearProviders({}, namedOf('groq=https://gw.test'))).toContain('use groq=groq+URL');
   expect(describeUnclearProviders({}, namedOf('groq=groq+https://gw.test'))).toBe('');
 });
 

@@ -106,7 +106,7 @@ describe('a session id in the base URL', () => {
     const answer = await post({ url: `${url}/run/$(POD)/@a` }, PLAIN.anthropic);
     expect([answer.status, await answer.json()]).toMatchObject([
       400,
-      { type: 'error', error: { message: expect.stringContaining('The id behind /run/') } },
+      { type: 'error', error: { message: expect.stringContaining('Invalid run id after /run/') } },
     ]);
   });
 });

@@ -165,17 +165,17 @@ it('settings do not flap while replicas differ, and invalid ones are logged once
 });
 
 it.each([
-  [{ prices: 'prices.json' }, 'the price table in sidecar.prices cannot be read as JSON'],
+  [{ prices: 'prices.json' }, 'the price table in sidecar.prices is not valid JSON'],
   [{ prices: '{"models": 1}' }, 'the price table in sidecar.prices is not valid'],
-  [{ userKeys: '{"keys": []}' }, 'the user keys in sidecar.userKeys must have in "keys" a list'],
-  [{ userIssuer: 'us' }, 'sidecar.userIssuer: users are verified only with sidecar.userKeys'],
+  [{ userKeys: '{"keys": []}' }, 'the user key source in sidecar.userKeys must have a "keys" list'],
+  [{ userIssuer: 'us' }, 'sidecar.userIssuer requires sidecar.userKeys to verify users'],
   [
     { userTokenHeader: 'authorization' },
-    'sidecar.userTokenHeader: the value "authorization" is a header that',
+    'sidecar.userTokenHeader: the value "authorization" is a reserved header',
   ],
-  [{ userKeysUrl: 'https://id.example/keys' }, 'give sidecar.userAudience'],
+  [{ userKeysUrl: 'https://id.example/keys' }, 'requires sidecar.userAudience'],
   [{ withoutPolicy: 'block' }, 'sidecar.withoutPolicy: the value "block"'],
-  [{ prices: 1 }, 'not a JSON object of strings'],
+  [{ prices: 1 }, 'must be a JSON object with string values'],
 ])('rejects %j and names the invalid value', (given, problem) => {
   expect(() => parseClusterSettings(JSON.stringify(given))).toThrow(problem);
 });

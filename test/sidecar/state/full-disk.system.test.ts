@@ -63,12 +63,14 @@ describe('with a full disk, the sidecar', () => {
     expect(JSON.parse(answer.text)).toMatchObject({
       flyball: { class: 'UNAVAILABLE', reason: 'STATE_NOT_SAVED', executed: false },
     });
-    expect(await sidecar.readiness()).toContain('Usage cannot be saved: budgets deny calls.');
+    expect(await sidecar.readiness()).toContain(
+      'Failed to save usage: calls that spend from a budget are denied.',
+    );
     expect(await sidecar.metrics()).toMatch(/flyball_state_write_failures_total [1-9]/);
     for (let i = 0; i < 20; i++) expect((await call('free')).status).toBe(200);
 
     await rm(fillerPath());
     expect((await call('paid')).status).toBe(200);
-    expect(await sidecar.readiness()).toContain('Usage is saved.');
+    expect(await sidecar.readiness()).toContain('Usage is being saved.');
   });
 });

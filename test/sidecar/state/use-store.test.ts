@@ -123,9 +123,9 @@ describe('the SQLite usage store', () => {
     store.save({ forgotten: [], records: [RECORD] });
     renameSync(folder.pathOf('state/use.db'), folder.pathOf('state/moved.db'));
     const save = () => store.save({ forgotten: [], records: [{ ...RECORD, used: 7 }] });
-    expect(save).toThrow(/was moved away or deleted while it was in use; put it back, or restart flyball/);
+    expect(save).toThrow(/was moved or deleted while in use; restore it, or restart flyball/);
     folder.write('state/use.db', '');
-    expect(save).toThrow(/was moved away or deleted/);
+    expect(save).toThrow(/was moved or deleted/);
     renameSync(folder.pathOf('state/moved.db'), folder.pathOf('state/use.db'));
     save();
     expect(reopened().load()).toEqual([{ ...RECORD, used: 7 }]);
@@ -144,7 +144,7 @@ describe('the SQLite usage store', () => {
   it('can be opened by only one process at a time', () => {
     openStore();
     expect(() => openSqliteUseStore(folder.pathOf('state'))).toThrow(
-      /in use by another flyball; give each its own --state DIR/,
+      /in use by another flyball process; use a separate --state DIR for each process/,
     );
   });
 });
@@ -154,7 +154,7 @@ const DAMAGES: readonly (readonly [string, (file: string) => void, RegExp])[] = 
   [
     'text',
     (file) => folder.write('state/use.db', `not a database ${file.length}`),
-    /is damaged; put back a copy/,
+    /is corrupt; restore it from a backup/,
   ],
   [
     'a corrupt page in the middle',
@@ -163,22 +163,22 @@ const DAMAGES: readonly (readonly [string, (file: string) => void, RegExp])[] = 
       writeSync(handle, Buffer.alloc(2_000, 0x5a), 0, 2_000, PAGE_BYTES);
       closeSync(handle);
     },
-    /is damaged; put back a copy, or move the file away/,
+    /is corrupt; restore it from a backup, or move the file aside/,
   ],
   [
     "another program's database",
     (file) => edit(file, 'PRAGMA application_id = 7'),
-    /is not a state file of flyball; put back a copy, or move the file away/,
+    /is not a flyball state file; restore it from a backup, or move the file aside/,
   ],
   [
     'a newer version',
     (file) => edit(file, 'PRAGMA user_version = 2'),
-    /was written by a newer flyball \(format 2, this one reads 1\); run that version/,
+    /was written by a newer flyball \(format 2, expected 1\); run that version/,
   ],
   [
     'an older version',
     (file) => edit(file, 'PRAGMA user_version = 0'),
-    /was written by an older flyball \(format 0, this one reads 1\)/,
+    /was written by an older flyball \(format 0, expected 1\)/,
   ],
   [
     'a key that is not a list',
@@ -205,14 +205,14 @@ describe('a state file', () => {
 
   it('is rejected with the reason and an alternative if it cannot be opened', () => {
     mkdirSync(folder.pathOf('state/use.db'), { recursive: true });
-    expect(() => openStore()).toThrow(/use\.db cannot be used: .+; give as --state DIR a directory that/);
+    expect(() => openStore()).toThrow(/use\.db cannot be used: .+; set --state DIR to a folder that/);
   });
 
   it('is rejected with the reason if its path is invalid', () => {
     folder.write('file', '');
     for (const place of ['file', 'file/state'])
       expect(() => openSqliteUseStore(folder.pathOf(place))).toThrow(
-        `the state directory ${folder.pathOf(place)} or one of its parents is not a directory; give another --state DIR`,
+        `the state folder ${folder.pathOf(place)} or one of its parents is not a folder; use a different --state DIR`,
       );
   });
 });

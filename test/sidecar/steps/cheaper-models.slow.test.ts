@@ -172,7 +172,7 @@ describe('a call under a budget with cheaper models', () => {
     const record = await readRecord(governed, answer);
     expect(parseLogLine(JSON.stringify(record.decision))).toEqual(record.decision);
     expect(describeDecision(record)).toContain(
-      `the call gets ${SONNET} in place of ${OPUS}: 35 % of the budget test/all is spent (cheaperModels, from 30 %)`,
+      `the call uses ${SONNET} instead of ${OPUS}: 35 % of the budget test/all is spent (cheaperModels, from 30 %)`,
     );
     const labels = { from: OPUS, to: SONNET, limit: 'all', mode: 'Enforce' };
     expect(await firstCount(governed, 'flyball_model_changes_total', labels)).toBe(1);
@@ -187,7 +187,7 @@ describe('a call under a budget with cheaper models', () => {
       null,
     ]);
     expect(describeDecision(await readRecord(governed, answer))).toContain(
-      `without Shadow would get ${SONNET}`,
+      `would, outside Shadow mode, use ${SONNET}`,
     );
     expect(await firstCount(governed, 'flyball_model_changes_total', { mode: 'Shadow' })).toBe(1);
   });
@@ -260,7 +260,7 @@ it("a call ahead of the budget's pace is switched to a model that fits, or denie
   const answer = await ask(governed, SONNET, { max_tokens: 64_000 });
   expect([answer.status, answer.headers.get('flyball-reason')]).toEqual([429, 'PACE_EXCEEDED']);
   expect(await answer.text()).toContain('That is the pace of the limit');
-  expect(describeDecision(await readRecord(governed, answer))).toContain('the budget is not used up');
+  expect(describeDecision(await readRecord(governed, answer))).toContain('the budget is not exhausted');
 });
 
 describe('a call', () => {

@@ -116,7 +116,7 @@ describe('MCP revision 2025-11-25', () => {
     const { submit, tasks } = await connect();
     expect(await tasks.getTaskResult(await submit('report_asking'), CallToolResultSchema)).toMatchObject({
       isError: true,
-      content: [{ text: expect.stringContaining('runs as a task') }],
+      content: [{ text: expect.stringContaining('is running as a task') }],
     });
   });
 

@@ -59,7 +59,7 @@ it.each([
 ])('a CA in %s is trusted only while its file exists', async (_what, path) => {
   const { folder, logged, ask } = await start(path);
   expect(await ask()).toEqual(UNTRUSTED);
-  expect(logged).toContainEqual(expect.stringContaining('no CA certificate can be read'));
+  expect(logged).toContainEqual(expect.stringContaining('failed to read any CA certificate'));
   copyFileSync(authority.certFile, folder.pathOf('ca.pem'));
   expect(await ask()).toBe('200 private');
   rmSync(folder.pathOf('ca.pem'));

@@ -120,9 +120,9 @@ it('the key is masked in a provider error that quotes it', async () => {
 });
 
 it.each([
-  [undefined, 'create the Secret llm with the entry openai in the namespace of the pod'],
-  ['', 'the entry openai of the Secret llm must hold the key alone'],
-  ['sk-one\r\nx-other: sk-two', 'the entry openai of the Secret llm must hold the key alone'],
+  [undefined, "create the Secret llm with the entry openai in the pod's namespace"],
+  ['', 'the entry openai of the Secret llm must contain only the key'],
+  ['sk-one\r\nx-other: sk-two', 'the entry openai of the Secret llm must contain only the key'],
 ])('with a missing or invalid Secret entry (%j), nothing is sent or charged, and the agent and the log get a hint', async (text, fix) => {
   const { governed, chat, folder, accounts, logged } = await start();
   if (text === undefined) rmSync(folder.pathOf('llm/openai'));

@@ -84,9 +84,9 @@ describe('an upstream', () => {
   });
 
   it.each([
-    ['https://far.example', 407, '(407): write them into HTTPS_PROXY'],
-    ['http://far.example', 407, '(407): write them into HTTPS_PROXY'],
-    ['https://far.example', 403, 'denies connections to the upstream (403): ask its owner'],
+    ['https://far.example', 407, '(407): set HTTPS_PROXY'],
+    ['http://far.example', 407, '(407): set HTTPS_PROXY'],
+    ['https://far.example', 403, 'denied the connection to the upstream (403): ask its administrator'],
   ])('fails with a hint if its proxy refuses the request (%s, status %i)', async (address, status, fix) => {
     const proxy = createProxy((_request, response) => response.writeHead(status).end());
     proxy.on('connect', (_request, socket) => socket.end(`HTTP/1.1 ${status} No\r\n\r\n`));

@@ -40,8 +40,8 @@ it('reports the status of shared limits as unknown until it has reached a replic
   expect(await readiness(sidecar)).toMatchObject({
     status: 503,
     details: {
-      control: 'No control replica is connected: the log says why.',
-      'shared limits': 'They are not known before a control replica has sent policies.',
+      control: 'No control replica is connected: see the log for the cause.',
+      'shared limits': 'Shared limits are unknown until a control replica sends policies.',
     },
   });
 });
@@ -89,9 +89,9 @@ describe('--control', () => {
   });
 
   it.each([
-    ['a.example:15590', 'is not a URL'],
-    ['https://a.example:15590/v1', 'has a path'],
-    ['http://10.0.0.1:15590', 'is not on this machine; write https://'],
+    ['a.example:15590', 'is not a valid URL'],
+    ['https://a.example:15590/v1', 'must not have a path'],
+    ['http://10.0.0.1:15590', 'is not on this machine; use https://'],
     ['http://127.0.0.1.example:15590', 'is not on this machine'],
     ['http://127.0.0.1:15590,https://a.example:15590', 'mixes http:// and https://'],
   ])('rejects %s: %s', (text, problem) => {

@@ -15,5 +15,5 @@ it("connecting to a replica's health port fails with a hint about the right addr
     const listener = { welcomed: ignore, received: ignore, drained: ignore, ended };
     new ReplicaStream(`127.0.0.1:${healthPort}`, access, {}, listener);
   });
-  expect(message).toContain('--listen (port 15590 by default), not that of its --health');
+  expect(message).toContain('--listen address (port 15590 by default), not its --health address');
 });

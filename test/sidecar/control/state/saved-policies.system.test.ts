@@ -66,13 +66,12 @@ describe('a restarted sidecar', () => {
       status: 200,
       details: {
         policies: 'Revision 1 is active.',
-        control:
-          'No control replica is connected: the policies that were kept from an earlier start are active.',
+        control: 'No control replica is connected: using the policies saved by a previous run.',
       },
     });
     await until(
       () => warnings,
-      (said) => said.includes('no control replica can be reached: kept policies are active'),
+      (said) => said.includes('no control replica is reachable: using the saved policies'),
     );
   });
 
@@ -186,7 +185,7 @@ describe('an unusable saved policies file', () => {
     const { log, warnings } = listen();
     const sidecar = await startControlled([control.address], { settings: { state: folder.path }, log });
     expect((await call(sidecar)).status).toBe(200);
-    expect(warnings).toEqual(['kept policies cannot be used and are ignored']);
+    expect(warnings).toEqual(['failed to load saved policies: ignoring them']);
     expect(control.hellos.map(({ revision }) => Number(revision))).toEqual([0]);
     await until(
       () => savedRevision(folder.pathOf(FILE)),
@@ -207,5 +206,5 @@ it('an unwritable state folder is logged once and has no other effect', async ()
     ({ status }) => status !== 200,
   );
   await sidecar.close();
-  expect(warnings).toEqual(['policies cannot be kept for the next start']);
+  expect(warnings).toEqual(['failed to save policies for the next start']);
 });

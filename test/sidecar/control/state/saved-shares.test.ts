@@ -56,7 +56,7 @@ it.each([
   folder.write('control-parts.json', text);
   expect(open().read().size).toBe(0);
   expect(said).toEqual([
-    [expect.stringContaining('are ignored'), { file: `${folder.path}/control-parts.json` }],
+    [expect.stringContaining('ignoring them'), { file: `${folder.path}/control-parts.json` }],
   ]);
 });
 

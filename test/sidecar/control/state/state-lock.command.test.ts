@@ -12,7 +12,9 @@ it('rejects a second sidecar on the same --state folder until the first is kille
   const first = await startServe(words, {});
   onTestFinished(() => void first.process.kill('SIGKILL'));
   const second = await flyball(['run', ...words, '--port', '0', '--health-port', '0', '--', 'true']);
-  expect(second.err).toContain(`${folder.path} is in use by another flyball; give each its own --state DIR`);
+  expect(second.err).toContain(
+    `${folder.path} is in use by another flyball process; use a separate --state DIR for each process`,
+  );
   expect(second.code).toBe(125);
   first.process.kill('SIGKILL');
   await first.finished;

@@ -141,7 +141,7 @@ it("in mode `all`, agents trust the public roots, the sidecar's CA, and pod CAs 
 
 it('a sidecar fails to start if it cannot write the hooks or if its proxy setting points at itself', async () => {
   const { start, hookFolder } = createPod();
-  await expect(start({ proxy: 'http://127.0.0.1:0' })).rejects.toThrow('names this sidecar');
+  await expect(start({ proxy: 'http://127.0.0.1:0' })).rejects.toThrow('points to this sidecar');
   rmSync(hookFolder, { recursive: true });
-  await expect(start()).rejects.toThrow('the hooks cannot be written');
+  await expect(start()).rejects.toThrow('failed to write the capture hooks');
 });

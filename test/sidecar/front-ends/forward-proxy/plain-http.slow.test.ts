@@ -185,7 +185,7 @@ describe('the forward proxy', () => {
     onTestFinished(() => void vi.unstubAllEnvs());
     const settings = { forwardProxy: true, port: sidecar.port };
     await expect(startGoverned({ policies: policyOf([OPEN]), settings })).rejects.toThrow(
-      /names this sidecar|EADDRINUSE/,
+      /points to this sidecar|EADDRINUSE/,
     );
   });
 });

@@ -47,13 +47,13 @@ describe('a Unix socket', () => {
     {
       what: 'a socket that is in use',
       path: 'answered',
-      problem: /another process listens on .*--grpc-socket/,
+      problem: /another process is listening on .*--grpc-socket/,
     },
     { what: 'a regular file', path: 'file', problem: /is not a socket: choose another path/ },
     {
       what: 'a path that is too long',
       path: 'p'.repeat(110),
-      problem: /bytes, and the system takes 103: .*--grpc-socket/,
+      problem: /bytes long, but the system maximum is 103: .*--grpc-socket/,
     },
     {
       what: 'a missing folder',

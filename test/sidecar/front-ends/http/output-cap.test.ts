@@ -70,7 +70,7 @@ describe('a call whose output cap does not fit', () => {
     );
     expect(entry).toMatchObject({ decision: { outputCap: 1_000 }, settle: { cut: true } });
     expect(await readMetric(governed, 'flyball_cut_answers_total')).toBe(1);
-    expect(describeDecision(entry)).toMatch(/at most 1000 output tokens .*cut at that cap/s);
+    expect(describeDecision(entry)).toMatch(/output was capped at 1000 tokens, .*truncated at that cap/s);
   });
 
   it('is not marked truncated if its response is shorter, and refunds the rest', async () => {

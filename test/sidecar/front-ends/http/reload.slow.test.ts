@@ -174,7 +174,7 @@ describe('a broken policy file', () => {
   it.each([
     ['invalid YAML', 'spec: [', 'is not valid YAML'],
     ['a mistyped field', limitOf(9, ', wndow: 1h'), 'wndow'],
-    ['a limit that would be ignored', limitOf(9, ', match: {when: "true"}'), 'same for every call'],
+    ['a limit that would be ignored', limitOf(9, ', match: {when: "true"}'), 'same result for every call'],
     ['not a policy', 'hello: world', 'apiVersion'],
     [
       'a YAML alias bomb',

@@ -56,10 +56,10 @@ it('arguments that look like an MCP message do not change the tool', async () =>
 });
 
 it.each([
-  ['POST', '/v1/reservations', 400, 'The name of the tool is missing'],
+  ['POST', '/v1/reservations', 400, 'The tool name is missing'],
   ['POST', '/v1/reservations?tool=work&costUsd=-1', 400, 'costUsd must be'],
-  ['GET', '/v1/reservations?tool=work', 400, 'takes only POST'],
-  ['POST', '/@other/v1/reservations?tool=work', 401, 'not governed here'],
+  ['GET', '/v1/reservations?tool=work', 400, 'accepts only POST'],
+  ['POST', '/@other/v1/reservations?tool=work', 401, 'does not govern this agent'],
 ])('rejects an invalid request: %s %s returns %i', async (method, path, status, text) => {
   const { url } = await start({ workload: { agents: new Set(['agent']) } });
   const response = await fetch(url + path, { method });

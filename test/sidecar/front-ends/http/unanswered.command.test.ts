@@ -61,7 +61,7 @@ describe('a held call whose caller disconnects', () => {
     const { id } = JSON.parse(aborted ?? '{}') as LogEntry['decision']; // The sidecar wrote this line.
     expect(JSON.parse(aborted ?? '{}')).toMatchObject({ class: '', reason: '', upstream: 'raw', limits: [] });
     const explained = await flyball(['explain', id, '--from', decisionLog]);
-    expect(explained.out).toContain('HTTP call to raw x: held until its caller left\n');
+    expect(explained.out).toContain('HTTP call to raw x: held until the caller disconnected\n');
     expect(explained.out).toContain('not executed, and not charged to any limit\n');
     folder.remove();
   });

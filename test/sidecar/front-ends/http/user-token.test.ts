@@ -79,16 +79,12 @@ describe('a verified user', () => {
 
 describe('a user token', () => {
   it.each<[string, () => Promise<Record<string, string>>, string]>([
-    [
-      'is malformed',
-      async () => ({ 'flyball-user-token': 'not-ours' }),
-      'is no JSON Web Token that can be read.',
-    ],
+    ['is malformed', async () => ({ 'flyball-user-token': 'not-ours' }), 'is not a valid JSON Web Token.'],
     ['has expired', async () => ({ 'flyball-user-token': await issuer.sign({ exp: 1 }) }), 'has expired.'],
     [
       'contradicts the Flyball-User header',
       async () => ({ 'flyball-user-token': await issuer.sign(), 'flyball-user': 'bob' }),
-      'names another user than the user token.',
+      'does not match the user in the user token.',
     ],
   ])('causes a 401 and is never forwarded if it %s', async (_, headers, reason) => {
     await start();
@@ -104,7 +100,7 @@ describe('a user token', () => {
     governed = await startGoverned({ policies: policyOf([PER_USER]) });
     const answer = await ask({ 'flyball-user-token': await issuer.sign() });
     expect(answer.status).toBe(401);
-    expect(answer.text).toContain('User tokens cannot be verified here: set --user-keys.');
+    expect(answer.text).toContain('This sidecar has no keys to verify user tokens: set --user-keys,');
   });
 
   it.each(['flyball-user-token', 'x-user-jwt'])('is not forwarded from the %s header', async (header) => {

@@ -50,10 +50,12 @@ it('the client and the team server both print where prompts are sent, and the ru
   const { code, err } = await flyball([...joined(), '--', ...nodeCommand(call)], { env: team.env });
   const { host } = new URL(team.provider.url);
   expect(err).toContain(
-    `prompts, answers and API keys pass through ${team.url.origin}, and go on to ${host}\n`,
+    `prompts, responses and API keys pass through ${team.url.origin}, which forwards calls to ${host}\n`,
   );
   expect([code, err]).toEqual([0, expect.stringMatching(/gpt-5-mini +1 /)]);
-  expect(await team.server.said('and go on to:')).toContain(`openai: ${team.provider.openaiBaseUrl}`);
+  expect(await team.server.said('which forwards calls to:')).toContain(
+    `openai: ${team.provider.openaiBaseUrl}`,
+  );
 });
 
 it('flyball mcp in a joined run is governed by the server', async () => {
@@ -79,7 +81,7 @@ it("calls to the client's loopback address are not sent to the server's loopback
   const server = new URL('https://team.example');
   expect(await join(new URL(origin), 'coder', { env: team.env, version, server })).toMatchObject({
     problems: expect.arrayContaining([
-      expect.stringContaining('on this machine and would go to team.example'),
+      expect.stringContaining('on this machine, but would be sent to team.example'),
     ]),
   });
 });

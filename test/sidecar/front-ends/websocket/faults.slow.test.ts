@@ -25,12 +25,18 @@ async function ask(path: string, answer: (socket: WebSocket) => void, settings =
 describe.each([RESPONSES, REALTIME])('a WebSocket at %s', (path) => {
   it('closes with the cause if its upstream disconnects before starting the response', async () => {
     const { agent } = await ask(path, (socket) => socket.terminate());
-    expect(await agent.closed).toEqual([1011, expect.stringContaining('broke off')]);
+    expect(await agent.closed).toEqual([
+      1011,
+      expect.stringContaining('connection to the upstream was lost'),
+    ]);
   });
 
   it('closes with the cause and charges the call if its upstream disconnects mid-response', async () => {
     const { world, agent } = await ask(path, (socket) => socket.send(CREATED, () => socket.terminate()));
-    expect(await agent.closed).toEqual([1011, expect.stringContaining('broke off')]);
+    expect(await agent.closed).toEqual([
+      1011,
+      expect.stringContaining('connection to the upstream was lost'),
+    ]);
     await untilNothingOpen(world);
     expect((await readUsed(world)).tokens).toBeGreaterThan(0);
   });
@@ -97,7 +103,7 @@ it('the error for one event reaches the agent even if the next event in the same
   agent.send({ ...CREATE, input: 'a'.repeat(2_000) });
   wire.uncork();
   expect(await agent.closed).toEqual([1009, expect.stringContaining('--max-body')]);
-  expect(agent.texts).toEqual([expect.stringContaining('type of the event is not known')]);
+  expect(agent.texts).toEqual([expect.stringContaining('event type is unknown')]);
 });
 
 it('a slow agent still receives the last event after the upstream closes the socket', async () => {

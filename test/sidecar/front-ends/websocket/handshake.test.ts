@@ -23,7 +23,7 @@ describe('a Responses WebSocket handshake', () => {
     for (let count = 0; count < 3; count++)
       expect(await refusalOf(governed)).toMatchObject({
         ...USE_HTTP,
-        body: expect.stringContaining('with 404'),
+        body: expect.stringContaining('with status 404'),
       });
     expect(governed.provider.meter.total().calls).toBe(1);
   });

@@ -120,7 +120,7 @@ describe('the stdio relay', () => {
     const { client, server } = await start(MAIL_POLICY);
     const hidden = `{"method":"ping","params":\r${toolCall('delete_file')}\r}`;
     client.say(toolCall('delete_file').replace('"params"', '"method":"ping","params"'), hidden);
-    await client.until('cannot be read');
+    await client.until('cannot be parsed');
     expect(await server.until('ping')).toBe(`${hidden.replaceAll('\r', ' ')}\n`);
   });
 

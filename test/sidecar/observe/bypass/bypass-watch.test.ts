@@ -79,7 +79,7 @@ it('a detected bypass is logged once, and clears ten minutes after its last conn
   pod.atMs += 1;
   expect(await scan()).toEqual({ changedAtMs: pod.atMs, unusedSinceMs: 1_000 });
   expect(await metrics()).not.toMatch(/^flyball_past_sidecar\{.* 1$/m);
-  expect(pod.warnings).toEqual([expect.stringMatching(/^calls go past the sidecar/)]);
+  expect(pod.warnings).toEqual([expect.stringMatching(/^calls are bypassing the sidecar/)]);
 });
 
 it('detected bypasses and the first call persist across restarts of the sidecar', async () => {
@@ -121,7 +121,7 @@ it.each([
   const { scan, metrics } = await pod.startSidecar();
   await scan();
   expect((await scan())?.past).toBeUndefined();
-  expect(pod.warnings).toEqual([expect.stringMatching(/cannot be seen/)]);
+  expect(pod.warnings).toEqual([expect.stringMatching(/failed to list the pod's connections/)]);
   expect(await metrics()).toMatch(/^flyball_pod_sockets_visible 0$/m);
 });
 

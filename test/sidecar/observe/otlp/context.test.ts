@@ -98,8 +98,8 @@ it("accepts a ratio from 0 to 1, including Helm's and JavaScript's notation for 
 });
 
 it.each([
-  ['localhost:4318', 'is not a URL'],
-  ['http://localhost:4318/v1/traces', 'leave out /v1/traces'],
+  ['localhost:4318', 'is not a valid URL'],
+  ['http://localhost:4318/v1/traces', 'omit /v1/traces'],
   ['http://localhost:4318/?key=a', 'OTEL_EXPORTER_OTLP_HEADERS'],
 ])('rejects the endpoint %s with a fix', (text, fix) => {
   const read = readSettings(SIDECAR_SETTINGS, { flag: new Map([['--otlp-endpoint', text]]), env: new Map() });

@@ -151,7 +151,7 @@ it('reads headers, certificates and the export interval from the standard OTEL_ 
   expect(receiver.headers[0]).toMatchObject({ 'x-team': 'a b', 'content-type': 'application/x-protobuf' });
   await expect(
     startTraced(options, { OTEL_EXPORTER_OTLP_CLIENT_KEY: folder.pathOf('none') }),
-  ).rejects.toThrow(/OTEL_EXPORTER_OTLP_CLIENT_KEY: .* cannot be read/);
+  ).rejects.toThrow(/OTEL_EXPORTER_OTLP_CLIENT_KEY: failed to read .*/);
 });
 
 it('client-supplied model names share one series beyond the cardinality limit', () => {

@@ -15,7 +15,7 @@ const decision = parseLogLine(line) as DecisionLine;
 
 describe("a tool call in a model's response", () => {
   it('is explained as requested by the model, and logged without its arguments', () => {
-    expect(describeDecision({ decision, settle: undefined })).toContain('tool Bash, asked for by openai m');
+    expect(describeDecision({ decision, settle: undefined })).toContain('tool Bash, requested by openai m');
     expect(line).not.toContain('secret');
   });
 
@@ -33,7 +33,7 @@ describe("a tool call in a model's response", () => {
     const totals = new UsageTotals();
     for (const each of [CALL, call, call]) totals.decided(each, undefined, 0);
     expect(renderUsageTable(totals.rows())).toMatch(
-      /Bash \(asked by model\) +2 .*\ntotal +1 .*total of calls leaves out/s,
+      /Bash \(requested by model\) +2 .*\ntotal +1 .*call total excludes/s,
     );
   });
 });

@@ -66,8 +66,8 @@ describe('a decision log', () => {
   });
 
   it.each([
-    [gzipSync(LOG).subarray(0, 500), /compressed with gzip, and damaged or cut off/],
-    [Buffer.from('fd377a585a00', 'hex'), /compressed with xz: unpack it/],
+    [gzipSync(LOG).subarray(0, 500), /compressed with gzip, but is corrupt or truncated/],
+    [Buffer.from('fd377a585a00', 'hex'), /compressed with xz: decompress it/],
   ])('is not silently skipped if it cannot be decompressed', async (content, message) => {
     await expect(read(LOG, content)).rejects.toThrow(message);
   });
@@ -80,7 +80,7 @@ it('flyball suggest warns about lines that another tool has corrupted', async ()
   );
   expect((await flyball(['suggest', fileOf(inSeconds)])).err).toContain('ts must be in milliseconds');
   const renamed = fileOf(LOG.replaceAll('"decision"', '"DECISION"'));
-  expect((await flyball(['suggest', renamed])).err).toContain('600 lines are left out');
+  expect((await flyball(['suggest', renamed])).err).toContain('skipped 600 lines');
 });
 
 describe('reading a rotated log', () => {

@@ -369,7 +369,7 @@ describe('a batch whose cost is unknown', () => {
     world.provider.finish(id);
     expect((await world.anthropic.messages.batches.retrieve(id)).results_url).toContain(world.provider.url);
     await world.createMessages([HAIKU]);
-    expect(world.warnings).toEqual([expect.stringContaining('the cost of a batch is not recorded')]);
+    expect(world.warnings).toEqual([expect.stringContaining('batch costs are recorded only under a limit')]);
   });
 });
 

@@ -77,7 +77,7 @@ describe('flyball run', () => {
   const CALL = [process.execPath, '-e', 'fetch(process.env.FLYBALL_URL + "/upstream/s3/a")'];
   const NO_AWS = Object.fromEntries(Object.keys(awsEnvironment()).map((name) => [name, undefined]));
   const HINT =
-    'flyball: if it makes calls to Amazon Bedrock, say where they go with --upstream bedrock=bedrock+';
+    'flyball: if the command calls Amazon Bedrock, specify the endpoint with --upstream bedrock=bedrock+';
 
   it.each([
     ['suggested with keys and a region', { env: awsEnvironment(), url: ENDPOINT }],

@@ -154,7 +154,7 @@ describe('a stream under tool rules', () => {
       fc.property(streams, damages, offsets, ({ endpoint, bytes }, changes, cuts) => {
         const wrong = damaged(bytes, changes);
         const { output, failures } = filter(endpoint, cutAt(wrong, cuts), 'none');
-        expect(failures).not.toContain('it has an unexpected form');
+        expect(failures).not.toContain('it has an unexpected format');
         // Corruption can detach a fragment from its tool call, in which case the fragment is withheld.
         if (failures.length === 0 && output.length >= wrong.length) expect(output.equals(wrong)).toBe(true);
         expect(filter(endpoint, cutAt(wrong, cuts), 'none', true).output.equals(wrong)).toBe(true);

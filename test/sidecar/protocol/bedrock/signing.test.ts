@@ -66,7 +66,7 @@ describe('by default, a call is re-signed only with the keys that originally sig
     [
       'the right key id but a wrong secret',
       { credentials: { ...AGENT_KEYS, secretAccessKey: 'another' } },
-      'is wrong',
+      'is incorrect',
     ],
     ['an old signature', { systemClockOffset: -20 * 60_000, maxAttempts: 1 }, 'older than 15 minutes'],
   ])('denies a call signed with %s, and explains why', async (_, config, words) => {
@@ -86,7 +86,7 @@ describe('by default, a call is re-signed only with the keys that originally sig
       },
       { step: 'deserialize' },
     );
-    await expect(converse(changing, HELLO, false)).rejects.toMatchObject(refusal('is wrong'));
+    await expect(converse(changing, HELLO, false)).rejects.toMatchObject(refusal('is incorrect'));
     expect(mock.calls).toEqual([]);
   });
 });
@@ -129,7 +129,7 @@ it('a call that is signed for another region is not sent', async () => {
   const url = Object.assign(new URL('http://bedrock-runtime.us-east-1.localhost:1'), { api: 'bedrock' });
   const { client } = await governBedrock({ settings: { upstreams: new Map([['bedrock', url]]) } });
   await expect(converse(client(), HELLO, false)).rejects.toMatchObject(
-    refusal('another region than us-east-1'),
+    refusal('a region other than us-east-1'),
   );
 });
 
@@ -139,7 +139,7 @@ it('a bidirectional stream is denied immediately, with the reason', async () => 
     yield { chunk: { bytes: Buffer.from('{}') } };
   })();
   const command = new InvokeModelWithBidirectionalStreamCommand({ modelId: 'amazon.nova-sonic-v1:0', body });
-  await expect(client().send(command)).rejects.toThrow('the endpoint of Bedrock itself');
+  await expect(client().send(command)).rejects.toThrow('use the Bedrock endpoint directly');
 });
 
 it("replaces the placeholder with the sidecar's API key", async () => {

@@ -121,7 +121,7 @@ describe('cached byte ranges', () => {
     expect(read(known, { messages: [many, many] }).parsed.kind).toBe('parsed');
     const { foundBytes, parsed } = read(known, { messages: [many, many, many] });
     expect(foundBytes).toBeGreaterThan(0);
-    expect(parsed).toEqual({ kind: 'invalid', problem: 'the body must not hold more than 250000 values' });
+    expect(parsed).toEqual({ kind: 'invalid', problem: 'the body must not contain more than 250000 values' });
   });
 
   it('evict the least recently used conversation', () => {

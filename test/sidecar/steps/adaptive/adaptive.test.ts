@@ -54,7 +54,7 @@ describe('a provider that sends Retry-After', () => {
     expect(metrics).toContain(`flyball_adaptive_limit_ratio{${NAMES},mode="Enforce"} 0`);
     expect(metrics).toContain(`flyball_adaptations_total{${NAMES},cause="paused"} 1`);
     const names = { policy: 'default/test', limit: 'calls', upstream: 'openai' };
-    expect(governed.lines).toEqual([['a limit shrinks', { ...names, reason: 'paused' }]]);
+    expect(governed.lines).toEqual([['adaptive limit reduced', { ...names, reason: 'paused' }]]);
     const entry = governed.sidecar.decision(headers.get('flyball-decision') ?? '');
     expect(entry && describeDecision(entry)).toMatch(
       /calls:paused: calls to the upstream are paused\nopenai was unhealthy/,
@@ -67,7 +67,7 @@ describe('a provider that sends Retry-After', () => {
     const { headers } = await call(governed);
     expect(governed.provider.meter.total().calls).toBe(2);
     expect(governed.sidecar.decision(headers.get('flyball-decision') ?? '')?.decision.outcome).toBe('shadow');
-    expect(governed.lines.map(([message]) => message)).toEqual(['a limit would shrink']);
+    expect(governed.lines.map(([message]) => message)).toEqual(['adaptive limit would be reduced']);
   });
 
   it('receives every call once `adaptive` is removed from the policy', async () => {

@@ -125,7 +125,7 @@ it.each([
   },
 ])('a $dialect.name response fails with more than $most unfinished calls', ({ dialect, most, start }) => {
   const starts = Array.from({ length: most + 1 }, (_, at) => start(at));
-  expect(filter(dialect, starts).failures).toEqual([`it has more than ${most} of them unfinished`]);
+  expect(filter(dialect, starts).failures).toEqual([`it has more than ${most} unfinished tool calls`]);
 });
 
 describe('a call that Vertex AI streams in pieces', () => {

@@ -69,7 +69,9 @@ it.each(APIS)('reports the loss as the extra cost compared with cache hits (%s)'
   const broken = await converse(governed, { api });
   expect(Math.abs(lostOf(governed) - (broken - healthy))).toBeLessThan(CALLS);
   expect(governed.runaways).toEqual([
-    expect.stringMatching(/missed the prompt cache of \S+ in 3 calls of one conversation, and lost /),
+    expect.stringMatching(
+      /missed the prompt cache of \S+ in 3 calls of one conversation, at an extra cost of /,
+    ),
   ]);
   expect(await governed.metrics()).toMatch(
     new RegExp(`^flyball_cache_lost_micros_total\\{.*\\} ${lostOf(governed)}$`, 'm'),
@@ -93,7 +95,7 @@ it.each<[string, Conversation]>([
   const governed = await start({ policies: watching('Quarantine') });
   await converse(governed, conversation);
   expect(governed.runaways).toEqual([
-    expect.stringMatching(/and lost about \$0\.0\d\. .* No call was changed\.$/),
+    expect.stringMatching(/at an extra cost of about \$0\.0\d\. .* No calls were affected\.$/),
   ]);
   expect(governed.sidecar.usage()).toMatchObject([{ admitted: CALLS, held: 0, refused: 0 }]);
 });

@@ -36,7 +36,7 @@ it.each([
   governed.sidecar.usage();
   expect([...statuses]).toEqual([200]);
   const sentences =
-    /^Many callers together made 1\d\d calls of the tool search at crm within a day, where 0 are usual. The 4 heaviest/;
+    /^Many callers made a total of 1\d\d calls to the tool search at crm within a day, compared with the usual 0. The 4 heaviest/;
   expect(governed.runaways).toEqual(Array(times).fill(expect.stringMatching(sentences)));
   expect(
     (await governed.metrics()).match(/^flyball_creeps_total\{.*upstream="crm".* 1$/gm) ?? [],

@@ -93,7 +93,7 @@ describe('a loop', () => {
     expect([await counted(throttled), await counted(alerted)]).toEqual(Array(2).fill({ note: 4, hold: 12 }));
     expect([throttled.sent.length, alerted.sent.length]).toEqual([20, 20]);
     expect(alerted.sent.filter(({ body }) => body.includes('Flyball'))).toEqual([]);
-    expect(await explain(alerted, answers[19]?.headers)).toContain('allowed at once');
+    expect(await explain(alerted, answers[19]?.headers)).toContain('allowed immediately');
     expect(alerted.runaways).toEqual([
       'coder learned nothing new in 8 calls. With Throttle each further one would wait a minute.',
     ]);
@@ -171,7 +171,7 @@ describe('a call that is held as a runaway', () => {
     await loop(governed, 9);
     // Use a shorter hold than the first call's, because that call's timer may have fired early.
     const again = await poll(governed, 9, { headers: { 'x-stainless-timeout': '0.012' } });
-    expect(await explain(governed, again.headers)).toContain('allowed at once');
+    expect(await explain(governed, again.headers)).toContain('allowed immediately');
   });
 
   it('is denied when the sidecar shuts down', async () => {

@@ -127,6 +127,8 @@ describe('an invalid proxy URL', () => {
     'user:secret@two words',
     'ftp://user:secret@localhost',
   ])('is reported at startup without being quoted: %s', (proxy) => {
-    expect(() => throughProxy(new URL('http://localhost'), proxy)).toThrow(/^HTTPS_PROXY[^@\d]*$/);
+    expect(() => throughProxy(new URL('http://localhost'), proxy)).toThrow(
+      /^invalid proxy URL in HTTPS_PROXY[^@\d]*$/,
+    );
   });
 });

@@ -150,10 +150,10 @@ describe('ShouldRateLimit', () => {
   });
 
   it.each<[string, Descriptor[], string]>([
-    ['no descriptor', [], 'descriptors is empty'],
-    ['two users', [[{ user: 'ann' }], [{ user: 'bob' }]], 'user has two values'],
-    ['an unknown unit', [[{ unit: 'tokens' }]], 'unit is unknown; send one of requests'],
-    ['too many hits', [[{ user: 'ann' }, 2e15]], 'hits_addend is outside'],
+    ['no descriptor', [], 'descriptors must not be empty'],
+    ['two users', [[{ user: 'ann' }], [{ user: 'bob' }]], 'user has conflicting values'],
+    ['an unknown unit', [[{ unit: 'tokens' }]], 'unit must be one of requests'],
+    ['too many hits', [[{ user: 'ann' }, 2e15]], 'hits_addend must be from 0 to'],
   ])('returns OVER_LIMIT with the cause for %s', async (_, descriptors, cause) => {
     const world = await startWorld(policyOf([budget('all', 'Requests', 1)]));
     const { overallCode, rawBody } = await send(world, descriptors).response;

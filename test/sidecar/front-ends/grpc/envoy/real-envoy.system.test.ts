@@ -106,7 +106,7 @@ describe('a real Envoy', () => {
     expect((await ask(envoy, { 'x-agent': 'coder' })).status).toBe(200);
     expect(await ask(envoy, { 'x-agent': 'no name' })).toMatchObject({
       status: 429,
-      body: expect.stringContaining('agent is not a name'),
+      body: expect.stringContaining('agent must consist of at most 63 letters'),
     });
     expect(remaining('calls')).toBe(9);
   });

@@ -86,13 +86,17 @@ describe('a messages request', () => {
   it.each([
     ['truncated', '{"model":"m","messages":[', 'JSON object'],
     ['nested too deeply', `{"system":${'['.repeat(100_000)}`, 'levels'],
-    ['sent with two models', '{"model":"a","model":"b"}', 'model is given twice'],
+    ['sent with two models', '{"model":"a","model":"b"}', 'model is specified more than once'],
     [
       'sent with two caps, one of them escaped',
       '{"max_tokens":1,"max_\\u0074okens":9}',
-      'max_tokens is given twice',
+      'max_tokens is specified more than once',
     ],
-    ['sent with two users', '{"metadata":{"user_id":"a","user_id":"b"}}', 'user_id is given twice'],
+    [
+      'sent with two users',
+      '{"metadata":{"user_id":"a","user_id":"b"}}',
+      'user_id is specified more than once',
+    ],
     ['sent with a look-alike of a known field', '{"model":"a","Model":"b"}', 'lower case'],
   ])('is invalid when it is %s', (_name, body, problem) => {
     expect(problemOf(body)).toContain(problem);

@@ -68,8 +68,8 @@ describe('a generateContent request', () => {
 
   it.each([
     ['not JSON', '{"contents":', 'JSON object'],
-    ['sent with duplicate contents', '{"contents":[],"contents":[]}', 'contents is given twice'],
-    ['sent with a look-alike of a known field', '{"generationconfig":{}}', 'as the API has them'],
+    ['sent with duplicate contents', '{"contents":[],"contents":[]}', 'contents is specified more than once'],
+    ['sent with a look-alike of a known field', '{"generationconfig":{}}', 'as defined by the API'],
   ])('is invalid when it is %s', (_name, body, problem) => {
     const parsed = generate('m', false).parseRequest(Buffer.from(body));
     expect(parsed.kind === 'invalid' && parsed.problem).toContain(problem);

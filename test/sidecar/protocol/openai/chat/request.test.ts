@@ -197,9 +197,9 @@ describe('a chat completions request', () => {
   });
 
   it('reports which field is duplicated', () => {
-    expect(problemOf('{"model":"cheap","model":"dear"}')).toBe('model is given twice');
+    expect(problemOf('{"model":"cheap","model":"dear"}')).toBe('model is specified more than once');
     expect(problemOf('{"stream_options":{"include_usage":true,"include_usage":false}}')).toBe(
-      'include_usage is given twice',
+      'include_usage is specified more than once',
     );
   });
 

@@ -57,7 +57,7 @@ describe('an embeddings request', () => {
     ['sent with malformed tokens', '{"input":[1,2,', 'JSON object'],
     ['sent with an invalid number', '{"input":[1,-]}', 'JSON object'],
     ['sent with an extra comma', '{"input":[1,]}', 'JSON object'],
-    ['sent with duplicate input', '{"input":"a","input":"b"}', 'input is given twice'],
+    ['sent with duplicate input', '{"input":"a","input":"b"}', 'input is specified more than once'],
     [
       'sent with more tokens than the scan limit',
       `{"input":[${'1,'.repeat(2_000_000)}1]}`,
