@@ -94,12 +94,12 @@ export function parseUpstreamUrl(
 ): { kind: 'valid'; url: URL } | { kind: 'invalid'; problem: string } {
   const url = URL.parse(text);
   if (url === null)
-    return { kind: 'invalid', problem: 'is not a URL: write for example https://tools.example.com/api' };
+    return { kind: 'invalid', problem: 'is not a URL; expected for example https://tools.example.com/api' };
   if (url.protocol !== 'http:' && url.protocol !== 'https:')
     return { kind: 'invalid', problem: 'must begin with http:// or https://' };
   if (url.username !== '' || url.password !== '')
-    return { kind: 'invalid', problem: 'must not hold a user name or password' };
+    return { kind: 'invalid', problem: 'must not contain a user name or password' };
   if (url.search !== '' || url.hash !== '')
-    return { kind: 'invalid', problem: 'must not hold a query or a fragment' };
+    return { kind: 'invalid', problem: 'must not contain a query or a fragment' };
   return { kind: 'valid', url };
 }

@@ -75,7 +75,7 @@ export function nativeVariables(
     findProxyProblem(container, governed) ??
     (caProblem && `${caProblem}; name a ConfigMap with its CAs in the annotation ${POD_KEYS.upstreamCa.key}`);
   if (problem !== undefined) {
-    const warning = `in the container ${container.name} only calls of Node and Python are captured, because ${problem}`;
+    const warning = `in the container ${container.name} only calls from Node and Python are captured, because ${problem}`;
     return { variables: new Map(), warnings: [warning] };
   }
   const variables = new Map([
@@ -89,7 +89,7 @@ export function nativeVariables(
   if (javaProblem !== undefined)
     return {
       variables,
-      warnings: [`in the container ${container.name} calls of Java are not captured, because ${javaProblem}`],
+      warnings: [`in the container ${container.name} calls from Java are not captured, because ${javaProblem}`],
     };
   const options = `${namedVariables(container).JDK_JAVA_OPTIONS ?? ''} ${javaOptions(POD_HOOK_FOLDER, CAPTURE_PORT)}`;
   return { variables: variables.set('JDK_JAVA_OPTIONS', options.trim()), warnings: [] };
@@ -98,7 +98,7 @@ export function nativeVariables(
 /** Why Java cannot get the sidecar's proxy and trust store, and the fix; undefined if it can. */
 function findJavaProblem({ env, command, args }: Container): string | undefined {
   if (env?.some(({ name, valueFrom }) => name === 'JDK_JAVA_OPTIONS' && valueFrom != null))
-    return 'JDK_JAVA_OPTIONS cannot be extended; give it as a value';
+    return 'JDK_JAVA_OPTIONS cannot be extended; set it to a literal value';
   const texts = [...(env ?? []).map(({ value = '' }) => value), ...(command ?? []), ...(args ?? [])];
   return texts.some((text) => OWN_JAVA_OPTION.test(text) && !text.includes(POD_HOOK_FOLDER))
     ? `it has a proxy or a trust store of its own; use HTTPS_PROXY and the annotation ${POD_KEYS.upstreamCa.key} instead`

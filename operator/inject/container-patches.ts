@@ -192,7 +192,7 @@ function routeProviders(
     return {
       addresses: {},
       routes: {},
-      warnings: [`${notGoverned(container)} ${proxy.problem}; take it whole from a Secret`],
+      warnings: [`${notGoverned(container)} ${proxy.problem}; read the entire value from a Secret`],
     };
   const providers = known.map((provider) => {
     const isAnnotated = upstreams?.has(provider.name) === true;
@@ -216,7 +216,7 @@ function routeProviders(
       addresses[provider] = routes[provider].address;
     } else if (own.problem === undefined) routes[provider] = usual;
     else {
-      const fix = `say where they go in the annotation ${POD_KEYS.upstreams.key} of the pod: ${provider}=${api}URL`;
+      const fix = `set their destination in the annotation ${POD_KEYS.upstreams.key} of the pod: ${provider}=${api}URL`;
       warnings.push(`${notGoverned(container, provider)} ${own.problem}; ${fix}`);
     }
   }
@@ -232,7 +232,7 @@ function mayCallAws(used: readonly ProviderAddress[], capture: CapturePlan | und
 }
 
 function notGoverned({ name }: Container, target = 'any provider'): string {
-  return `calls of the container ${name} to ${target} are not governed, because`;
+  return `calls from the container ${name} to ${target} are not governed, because`;
 }
 
 /** The original variables of containers, renamed for the sidecar. Containers with equal variables share a number. */

@@ -22,7 +22,7 @@ const API_SERVER = [
 export function forwardProxyVariables(container: Container, governed: Environment['variables']): Environment {
   const problem = findProxyProblem(container, governed);
   if (problem !== undefined) {
-    const warning = `calls of the container ${container.name} to other hosts are not governed, because ${problem}`;
+    const warning = `calls from the container ${container.name} to other hosts are not governed, because ${problem}`;
     return { variables: new Map(), warnings: [warning] };
   }
   const variables = [...Object.entries(proxyVariables(SIDECAR_ORIGIN)), ...directHostVariables(governed)];
@@ -43,8 +43,8 @@ export function findProxyProblem(
   governed: Environment['variables'],
 ): string | undefined {
   const own = ownProxy(container);
-  if (own.kind === 'unknown') return `${own.problem}; take it whole from a Secret`;
-  if (!governed.has('NO_PROXY')) return 'NO_PROXY cannot be extended; give it as a value';
+  if (own.kind === 'unknown') return `${own.problem}; read the entire value from a Secret`;
+  if (!governed.has('NO_PROXY')) return 'NO_PROXY cannot be extended; set it to a literal value';
   const hasAllProxy = container.env?.some(({ name }) => name.toUpperCase() === 'ALL_PROXY');
   return hasAllProxy ? 'it has ALL_PROXY; use HTTP_PROXY and HTTPS_PROXY' : undefined;
 }

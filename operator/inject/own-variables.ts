@@ -154,5 +154,5 @@ const COPIED = ['configMapKeyRef', 'secretKeyRef', 'fieldRef'];
 function referenceProblem({ value, valueFrom }: Definition): string | undefined {
   if (value === undefined)
     return COPIED.some((kind) => Object.hasOwn(valueFrom ?? {}, kind)) ? undefined : 'comes from a file';
-  return value.includes('$(') ? 'is made of other variables' : undefined;
+  return value.includes('$(') ? 'references other variables' : undefined;
 }

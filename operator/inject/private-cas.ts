@@ -105,12 +105,12 @@ function placesOf(
   { value = '', valueFrom }: EnvVariable,
   mounts: readonly VolumeMount[],
 ): CaPlace[] | string {
-  if (valueFrom != null || value.includes('$(')) return 'is not written out in env';
+  if (valueFrom != null || value.includes('$(')) return 'is not a literal value in env';
   // Split the value, because SSL_CERT_DIR is a colon-separated list.
   const paths = value.split(':').filter((path) => path !== '');
-  if (!paths.every((path) => posix.isAbsolute(path))) return 'is no absolute path';
+  if (!paths.every((path) => posix.isAbsolute(path))) return 'is not an absolute path';
   const places = paths.flatMap((path) => [...mountedAbove(path, mounts), ...mountedBelow(path, mounts)]);
-  return places.length === 0 && paths.length > 0 ? 'names no file of a volume' : places;
+  return places.length === 0 && paths.length > 0 ? 'does not refer to a file in a volume' : places;
 }
 
 /** Resolves a container path to a location in the volume that contains it. */

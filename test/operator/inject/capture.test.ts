@@ -127,7 +127,7 @@ it.each([
     HTTPS_PROXY: CORPORATE.value,
     [variable.name]: variable.value,
   });
-  expect(annotations?.[UNGOVERNED]).toMatch(new RegExp(`only calls of Node and Python.*${variable.name}`));
+  expect(annotations?.[UNGOVERNED]).toMatch(new RegExp(`only calls from Node and Python.*${variable.name}`));
 });
 
 it("the private CA annotation substitutes for the image's CAs", () => {
@@ -156,7 +156,7 @@ it('in mode `all`, Java gets the proxy and a trust store, and keeps its own opti
 it('skips a JVM with its own trust store and reports that in the status', () => {
   const { agent, annotations } = inject(podOf('all', { args: ['-Djavax.net.ssl.trustStore=/own.jks'] }));
   expect(agent?.env).not.toHaveProperty('JDK_JAVA_OPTIONS');
-  expect(annotations?.[UNGOVERNED]).toContain('calls of Java are not captured');
+  expect(annotations?.[UNGOVERNED]).toContain('calls from Java are not captured');
 });
 
 function keeping(container: Partial<Container> = {}, annotations = {}): Pod {

@@ -229,10 +229,10 @@ describe('private CAs', () => {
   });
 
   it.each<[Fields, string]>([
-    [env({ SSL_CERT_FILE: '/opt/../app/ca.pem' }), 'names no file of a volume'],
-    [env({ SSL_CERT_FILE: 'ca.pem' }), 'is no absolute path'],
-    [env({ SSL_CERT_FILE: '$(HOME)/ca.pem' }), 'is not written out in env'],
-    [{ env: [fromSecret('SSL_CERT_FILE', 'path')] }, 'is not written out in env'],
+    [env({ SSL_CERT_FILE: '/opt/../app/ca.pem' }), 'does not refer to a file in a volume'],
+    [env({ SSL_CERT_FILE: 'ca.pem' }), 'is not an absolute path'],
+    [env({ SSL_CERT_FILE: '$(HOME)/ca.pem' }), 'is not a literal value in env'],
+    [{ env: [fromSecret('SSL_CERT_FILE', 'path')] }, 'is not a literal value in env'],
   ])('trigger a warning that names the annotation to set when they cannot be inherited: %j', (fields, why) => {
     const container = { ...fields, volumeMounts };
     expect(inject({}, [container]).warnings).toEqual([

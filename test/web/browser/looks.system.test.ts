@@ -111,7 +111,7 @@ describe('no axe violations or horizontal scrolling', () => {
     await shows(stage.page.locator('.spend'), 'plain');
     await stage.page.context().setOffline(true);
     await stage.pass(2_000);
-    await shows(stage.page.getByRole('alert'), 'does not answer');
+    await shows(stage.page.getByRole('alert'), 'is not responding');
     await stage.pass(38_000);
     await shows(stage.page.locator('.live'), 'Not updated');
     await expectFlawless(stage.page);

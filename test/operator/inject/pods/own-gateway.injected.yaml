@@ -1,5 +1,5 @@
 # Pod reviewer: injected
-#   calls of the container other to openai are not governed, because OPENAI_BASE_URL is made of other variables; say where they go in the annotation flyball.dev/upstreams of the pod: openai=URL
+#   calls from the container other to openai are not governed, because OPENAI_BASE_URL references other variables; set their destination in the annotation flyball.dev/upstreams of the pod: openai=URL
 apiVersion: v1
 kind: Pod
 metadata:
@@ -8,7 +8,7 @@ metadata:
   annotations:
     flyball.dev/agent: code-review
     flyball.dev/upstreams: mail=http://mail.tools:9000
-    flyball.dev/ungoverned: "calls of the container other to openai are not governed, because OPENAI_BASE_URL is made of other variables; say where they go in the annotation flyball.dev/upstreams of the pod: openai=URL"
+    flyball.dev/ungoverned: "calls from the container other to openai are not governed, because OPENAI_BASE_URL references other variables; set their destination in the annotation flyball.dev/upstreams of the pod: openai=URL"
     cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: flyball-state
 spec:
   containers:
