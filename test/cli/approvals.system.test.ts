@@ -32,7 +32,9 @@ it('run prints how to approve a request, and approving requires its confirmation
   ]);
   expect(listed.out).toContain('{"amount":500,"to":"secret"}');
   expect([unconfirmed.code, bank.calls.length]).toEqual([125, 0]);
-  expect((await flyball(['approve', id], { env, input: `${code}\n` })).out).toContain(`has approved ${id}`);
+  expect((await flyball(['approve', id], { env, input: `${code}\n` })).out).toContain(
+    `approved request ${id}`,
+  );
   const { out } = await running.finished;
   const history = await flyball(['approvals', '--history'], { env });
   expect([history.out, bank.calls.length]).toEqual([expect.stringContaining(`${id}  approved`), 1]);
@@ -55,7 +57,7 @@ it('an approval request rings the terminal bell but prints nothing while a full-
   onTestFinished(() => void running.process.kill());
   const screen = await running.printed('\x07\x07');
   expect(screen.split('drawing')[1]?.trim()).toBe(
-    '\x1b]9;flyball: a call waits for you. In another terminal: flyball approvals\x07\x07',
+    '\x1b]9;flyball: a call is waiting for your approval. In another terminal, run: flyball approvals\x07\x07',
   );
 });
 
@@ -73,7 +75,7 @@ it('flyball --control and kubectl flyball can decide approval requests on a cont
     flyball(['deny', 'other', ...control]),
   ]);
   expect([wrong.err, unknown.code]).toEqual([
-    expect.stringContaining('--amount goes only with a yes for a budget'),
+    expect.stringContaining('--amount may only be set when approving a budget request'),
     1,
   ]);
   const denied = await flyball(['deny', id], {

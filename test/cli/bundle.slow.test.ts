@@ -159,7 +159,9 @@ describe('a sidecar whose installation changes while it runs', () => {
     const { copy, running } = await startCopy();
     change(copy.pathOf('dist/bundle'));
     copy.write('policy.yaml', limitOf('models: [b]'));
-    expect(await running.said('revision 1 stays')).toMatch(/^flyball: .* process started: restart it$/m);
+    expect(await running.said('revision 1 remains')).toMatch(
+      /^flyball: .* process started: restart the process$/m,
+    );
   });
 
   it('falls back to HTTP for its first WebSocket and keeps running when the installation is replaced', async () => {
@@ -167,7 +169,7 @@ describe('a sidecar whose installation changes while it runs', () => {
     copy.write(join('dist/bundle', BUILD_ID_FILE), 'other');
     expect(await refusalOf({ url })).toMatchObject({
       status: 426,
-      body: expect.stringContaining('restart it'),
+      body: expect.stringContaining('restart the process'),
     });
     expect((await fetch(`${url}/v1/limits`)).status).toBe(200);
   });

@@ -26,7 +26,7 @@ it('prompts on a terminal for values not set by flags, and again after invalid i
   const path = temporaryFolder();
   const words = ['-qec', `'${FLYBALL}' init '${path}' --calls-per-minute 7`, '/dev/null'];
   const { out } = await flyball(words, { file: 'script', input: 'lots\n$2.50\nno, delete_*\n' });
-  expect(out.match(/Dollars a day/g)).toHaveLength(2);
+  expect(out.match(/Dollars per day/g)).toHaveLength(2);
   expect(out).not.toContain('Model calls');
   expect(await readPolicyFiles(path)).toMatchObject(policyWith(2.5e6, 7, ['no', 'delete_*']));
 });

@@ -122,9 +122,9 @@ describe('kubectl flyball', () => {
     [['explain'], 2, 'missing argument POD'],
     [['audit', 'show'], 2, 'audit list or audit verify'],
     [['doctor', 'agents'], 2, 'unexpected argument "agents"'],
-    [['usage', '-A', '-n', 'x'], 2, '-n does not go with -A'],
-    [['audit', 'list', '-n', 'x'], 2, 'concerns the whole installation'],
-    [['explain', 'pod', '-A'], 2, 'works on one namespace'],
+    [['usage', '-A', '-n', 'x'], 2, '-n cannot be combined with -A'],
+    [['audit', 'list', '-n', 'x'], 2, 'applies to the whole installation'],
+    [['explain', 'pod', '-A'], 2, 'applies to one namespace'],
     [['docter'], 2, 'did you mean doctor?'],
     [['upgrade', '--namspace', 'x'], 2, 'did you mean --namespace?'],
   ])('reports an error for %j', async (words, code, said) => {

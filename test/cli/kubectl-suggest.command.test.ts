@@ -39,16 +39,13 @@ it('produces the same output as flyball suggest on the logs of all pods, and lis
   const fromFiles = await flyball(['suggest', folder.pathOf('a.log'), folder.pathOf('b.log')]);
   expect(out).toContain('from 200 calls');
   expect([code, out]).toEqual([0, fromFiles.out]);
-  expect(err).toContain('1 of 4 pods log no decisions');
-  expect(err).toContain('the pod gone is left out: kubectl: ');
+  expect(err).toContain('1 of 4 pods that do not log decisions');
+  expect(err).toContain('skipping pod gone: kubectl: ');
 });
 
 it.each([
-  [
-    { a: false },
-    'no pods of agents log their decisions; give their template the annotation flyball.dev/decision-log',
-  ],
-  [{ a: true }, 'the pods of agents have logged no allowed call'],
+  [{ a: false }, 'no pods in agents log their decisions; add the annotation flyball.dev/decision-log'],
+  [{ a: true }, 'the pods in agents have logged no allowed calls'],
 ])('explains why there is nothing to suggest for pods %j', async (pods, sentence) => {
   const { code, out, err } = await suggest(pods, { 'a.log': 'listening\n' });
   expect([err, out]).toEqual([expect.stringContaining(`kubectl flyball suggest: ${sentence}`), '']);

@@ -34,7 +34,9 @@ esac`,
   const [own, empty, other] = await Promise.all([top('agents'), top('empty'), top('shop')]);
   expect(own).toMatchObject({
     code: 0,
-    out: expect.stringMatching(/namespace agents.*\n1 of 1 sidecars read\n.*\ntest\/calls .* 25 %/s),
+    out: expect.stringMatching(
+      /namespace agents.*\nshowing data from 1 of 1 sidecars\n.*\ntest\/calls .* 25 %/s,
+    ),
   });
   expect(empty.err).toContain('no pod in the namespace "empty" has a running sidecar');
   expect(other.err).toContain('Forbidden');

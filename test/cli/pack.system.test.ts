@@ -67,7 +67,7 @@ describe.each([
   it('downloads Node at most once and reports it only on standard error', async () => {
     const check = () => flyball(['check', project.pathOf('policy.yaml')], { file: bin('flyball') });
     const [first, second] = [await check(), await check()];
-    expect(first.err.includes('installing its own Node')).toBe(install === fromFile);
+    expect(first.err.includes('installing the Node runtime')).toBe(install === fromFile);
     expect(second).toEqual({ code: 0, out: first.out, err: '' });
   });
 

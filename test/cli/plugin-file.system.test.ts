@@ -50,7 +50,7 @@ describe('the kubectl plugin file', { timeout: 600_000 }, () => {
     await expect(run('kubectl', ['flyball', 'doctor'], { cwd: folder.path, env })).rejects.toMatchObject({
       code: 1,
       stdout: expect.stringMatching(/^error not-installed: [^\n]* Fix: helm install [^\n]*\n$/),
-      stderr: expect.stringContaining('follow from these: 2 more'),
+      stderr: expect.stringContaining('caused by those above: 2'),
     });
   });
 });

@@ -32,7 +32,7 @@ it("a top-up requires the running process's confirmation code and persists after
     OPENAI_BASE_URL: provider.openaiBaseUrl,
   });
   onTestFinished(() => void serving.process.kill('SIGKILL'));
-  const screen = await serving.printed('Point an agent');
+  const screen = await serving.printed('To connect an agent');
   const [code, url] = [/the code (\S+)/, /listening on (\S+),/].map((pattern) => pattern.exec(screen)?.[1]);
   const isAllowed = async (agent: string) => (await fetch(`${url}/@${agent}/openai/v1/models`)).ok;
   expect([await isAllowed('a'), await isAllowed('b')]).toEqual([true, true]);
@@ -42,11 +42,11 @@ it("a top-up requires the running process's confirmation code and persists after
   expect(unsure).toMatchObject({ code: 2, err: expect.stringContaining('test/all --agent b') });
   expect([unconfirmed.code, await isAllowed('a')]).toEqual([125, false]);
   expect((await type(add, `${code}\n`)).out).toBe(
-    'test/all --agent a has 5 more\nRequests: limit 1, extra 5, spent 1, left 5\n' +
-      'To take back what is unspent: flyball budget undo test/all --agent a gift\n',
+    'test/all --agent a was increased by 5\nRequests: limit 1, extra 5, spent 1, left 5\n' +
+      'To revert the unspent amount: flyball budget undo test/all --agent a gift\n',
   );
   expect([await isAllowed('a'), await isAllowed('b')]).toEqual([true, false]);
-  await serving.printed('test/all --agent a has 5 more; Requests: limit 1');
+  await serving.printed('test/all --agent a was increased by 5; Requests: limit 1');
 
   process.kill(Number(readdirSync(folder.pathOf('flyball/running'))[0]?.split('-')[0]), 'SIGTERM');
   await serving.finished;
@@ -101,7 +101,7 @@ it('a control plane tops up the specified key and records the user and the amoun
     ),
   );
   expect(history?.out).toMatch(/add +\/test\/all --agent \S+ +2000 Requests +gift +demo\n.* ann +undo gift/);
-  expect(unknown?.err).toContain('known are: /test/all');
-  expect(unused?.err).toContain('no call has used such a key');
-  expect(wrong).toMatchObject({ code: 2, err: expect.stringContaining('must be a whole number') });
+  expect(unknown?.err).toContain('available budgets: /test/all');
+  expect(unused?.err).toContain('no usage found for this key');
+  expect(wrong).toMatchObject({ code: 2, err: expect.stringContaining('must be an integer') });
 });

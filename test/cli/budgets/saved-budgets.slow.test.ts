@@ -127,7 +127,7 @@ describe('a budget of flyball run', () => {
     const seen = await flyball(['usage'], { env });
     expect(seen.out).toMatch(/^test\/day +coder +20 +20 +Requests +forever$/m);
     const reset = await flyball(['usage', '--reset', 'default/test/day'], { env });
-    expect([reset.code, reset.out]).toEqual([0, expect.stringContaining('No saved budget has any usage')]);
+    expect([reset.code, reset.out]).toEqual([0, expect.stringContaining('No saved budget usage found')]);
     first.process.kill('SIGUSR2');
     expect((await first.finished).out).toContain(`again ${LIMIT}`);
   });
@@ -148,7 +148,7 @@ describe('a budget of flyball run', () => {
     [
       'an unwritable home folder',
       [],
-      /warning: budgets are reset at each run: .*is not a directory.*--state DIR/,
+      /warning: budgets are reset at each run: .*is not a folder.*--state DIR/,
     ],
   ])('is reset at each start with %s', async (_, flags, warning) => {
     folder = createFolder({ file: '' });
@@ -166,7 +166,9 @@ describe('a budget of flyball run', () => {
     const env = { XDG_STATE_HOME: '', HOME: '' };
     const end = await start(BUDGET, spend(1), [], env).finished;
     expect(allowed(end)).toBe(1);
-    expect(end.err).toContain('warning: budgets are reset at each run: neither HOME nor XDG_STATE_HOME says');
+    expect(end.err).toContain(
+      'warning: budgets are reset at each run: no state folder, because neither HOME nor XDG_STATE_HOME is set',
+    );
   });
 });
 
@@ -180,7 +182,7 @@ it.each([
   running.push(serving);
   serving.process.kill('SIGTERM');
   const { err } = await serving.finished;
-  expect(err.match(/warning: budgets are reset at each start: give --state DIR/g) ?? []).toHaveLength(times);
+  expect(err.match(/warning: budgets are reset at each start: use --state DIR/g) ?? []).toHaveLength(times);
 });
 
 it('persists only the usage history for policies without budgets', async () => {
@@ -195,5 +197,5 @@ it('does not start the command if a state file is unreadable', async () => {
   folder.write('home/flyball/use.db', 'no database');
   const end = await start(BUDGET, spend(1)).finished;
   expect([end.code, end.out]).toEqual([125, '']);
-  expect(end.err).toContain('is damaged; put back a copy, or move the file away');
+  expect(end.err).toContain('is corrupt; restore it from a backup, or move the file aside');
 });

@@ -86,14 +86,14 @@ it("a lost sidecar's write-off appears in the log, a notice and the usage histor
     (out) => out !== '',
   );
   expect(history).toMatch(new RegExp(`write-off +test/all +${toUsd(share)} USD .* default/lost is lost`));
-  const command = /no call has spent it: (flyball .*)/.exec(history)?.[1] ?? 'no command';
+  const command = /no call actually spent it: (flyball .*)/.exec(history)?.[1] ?? 'no command';
   await control.said(
     `"command":"${command}","limit":"default/test/all","name":"default/lost","reason":"sidecar-lost","value":${share}`,
   );
   await slack.shown(command);
   const giveBack = async () => (await flyball(command.split(' ').slice(1))).out;
   expect(await giveBack()).toContain(`has ${toUsd(share)} more`);
-  expect(await giveBack()).toContain('was done before');
+  expect(await giveBack()).toContain('was already applied');
 
   // The other sidecar never contacts the next owner.
   await end(control, 'SIGTERM');

@@ -161,12 +161,12 @@ it('the official MCP client signs in at a hosted server, and its tool calls are 
 it('a program that escapes the hooks is reported while it runs', async () => {
   const connect =
     'import socket, sys; s = socket.create_connection(("api.openai.com", 443)); sys.stdin.read()';
-  const untilNamed = 'until grep -q "past every limit" "$SAID"; do sleep 0.1; done';
+  const untilNamed = 'until grep -q "bypassing all limits" "$SAID"; do sleep 0.1; done';
   const { err, bypasses } = await run(
     ['sh', '-c', `(${untilNamed}) | "$0" -I -c '${connect}'`, PYTHON[0] ?? ''],
     {},
   );
-  expect(err).toMatch(/"name":"python","upstream":"openai".*past every limit.*--capture all/);
+  expect(err).toMatch(/"name":"python","upstream":"openai".*bypassing all limits.*--capture all/);
   expect(bypasses).toMatchObject([{ host: PUBLIC_ADDRESS, upstream: 'openai', program: 'python' }]);
 });
 

@@ -86,9 +86,9 @@ it("a captured call is denied in its API's error format, even with a disguised h
   );
   expect(results).toEqual([
     expect.stringMatching(/^403 \{"error":.*test\/none/),
-    expect.stringMatching(/^400 .*names no host that this sidecar captures/),
-    expect.stringMatching(/^400 .*several ways/),
-    expect.stringMatching(/^502 .*another host name/),
+    expect.stringMatching(/^400 .*does not match any host that this sidecar captures/),
+    expect.stringMatching(/^400 .*path is ambiguous/),
+    expect.stringMatching(/^502 .*does not match its host name/),
   ]);
   expect(seen.filter((line) => !line.startsWith('CONNECT'))).toEqual([]);
 });
@@ -173,7 +173,7 @@ it('stores the hooks in a private subfolder of a shared temporary folder', async
   expect([dirname(parent), statSync(parent).mode & 0o777]).toEqual([shared.path, 0o711]);
   expect([none?.out, none?.err]).toEqual([
     '\n',
-    expect.stringMatching(/not governed.*others can write.*set TMPDIR/),
+    expect.stringMatching(/not governed.*writable by other users.*set TMPDIR/),
   ]);
 });
 
@@ -270,7 +270,7 @@ it('suggests --capture all for Claude Code on Bedrock or Foundry without a base 
     }),
     print('', { AWS_BEARER_TOKEN_BEDROCK: 'key' }),
   ]);
-  expect(claude.err.match(/\w+(?= are not governed: give --capture all)/g)).toEqual(['Bedrock', 'Foundry']);
+  expect(claude.err.match(/\w+(?= are not governed: use --capture all)/g)).toEqual(['Bedrock', 'Foundry']);
   expect(signed.err).not.toContain('warning');
 });
 

@@ -58,7 +58,9 @@ describe('help', () => {
     ]);
     expect(asked.out).toBe(named.out);
     expect(asked.out).toContain('\n  127  COMMAND was not found\n');
-    expect(asked.out).toMatch(/\n {2}--grace DURATION\n {6}Time for [^[]*\[default 10s, FLYBALL_GRACE]\n/);
+    expect(asked.out).toMatch(
+      /\n {2}--grace DURATION\n {6}Grace period for [^[]*\[default 10s, FLYBALL_GRACE]\n/,
+    );
   });
 
   it('wraps a long example so that a shell still reads it as one command', async () => {

@@ -73,6 +73,6 @@ it('an unsupported shell is a usage error', async () => {
   expect(await flyball(['completion', 'csh'])).toEqual({
     code: 2,
     out: '',
-    err: 'flyball completion: give one shell: bash, zsh or fish\n',
+    err: 'flyball completion: specify one shell: bash, zsh or fish\n',
   });
 });

@@ -31,7 +31,7 @@ async function serveOnTerminal() {
     running.process.kill('SIGTERM');
     await running.finished;
   });
-  const screen = await running.printed('Point an agent');
+  const screen = await running.printed('To connect an agent');
   const url = /listening on (\S+),/.exec(screen)?.[1];
   return {
     code: CODE.exec(screen)?.[1],
@@ -44,7 +44,7 @@ it('each process lifts a stop only with its own confirmation code', async () => 
   await flyball(['stop', '--everything'], { env });
   expect(await resume('00000-00000\n')).toMatchObject({
     code: 125,
-    err: expect.stringContaining('not the code'),
+    err: expect.stringContaining('incorrect confirmation code'),
   });
   expect([await first.status(), await second.status()]).toEqual([403, 403]);
   expect((await flyball(['stops'], { env })).out).toContain('everything');
@@ -74,7 +74,7 @@ it('an agent cannot lift its stop or find the code in any variable, file or resp
     each.isFile(),
   );
   const texts = files.map(({ parentPath, name }) => readFileSync(join(parentPath, name), 'latin1')).join();
-  expect(texts).toContain('keeps the later end');
+  expect(texts).toContain('already has this stop with a later expiry');
   expect(texts).not.toContain(CODE.exec(out)?.[1]?.slice(0, 5).concat('-'));
   expect(readdirSync(folder.pathOf('flyball/running'))).toEqual([]);
 });

@@ -58,26 +58,26 @@ describe('flyball audit', () => {
     const sound = await atEtcd('verify');
     expect(sound).toMatchObject({
       code: 0,
-      out: expect.stringMatching(/^unbroken: 2 entries; the digest of the newest is [0-9a-f]{64}\n$/),
+      out: expect.stringMatching(/^unbroken: 2 entries; the latest digest is [0-9a-f]{64}\n$/),
     });
     const [entry] = (await store.read(auditKey(1))).entries;
     const value = (entry?.value ?? '').replace('alice', 'mallory');
     await store.write([], [{ kind: 'put', key: auditKey(1), value }]);
     expect(await atEtcd('verify')).toMatchObject({
       code: 1,
-      out: 'broken: entry 2 does not follow from entry 1: one of them was changed\n',
+      out: 'broken: entry 2 does not link to entry 1: one of them was modified\n',
     });
     expect(await audit('verify', '--from', folder.pathOf('audit.jsonl'))).toEqual(sound);
     expect((await audit('list', '--from', folder.pathOf('audit.jsonl'))).out).toContain('alice');
   });
 
   it.each([
-    [['list'], 2, 'give --etcd URL, or --from FILE'],
-    [['show'], 2, 'write audit list or audit verify'],
+    [['list'], 2, 'pass --etcd URL, or --from FILE'],
+    [['show'], 2, 'use audit list or audit verify'],
     [['verify', '--from', '/none'], 2, 'cannot read /none'],
-    [['verify', '--etcd', 'http://127.0.0.1:1'], 125, 'etcd does not answer'],
+    [['verify', '--etcd', 'http://127.0.0.1:1'], 125, 'etcd is unavailable'],
     [['verify', '--etcd', 'http://a:1,https://b:1'], 2, 'mixes http and https'],
-    [['verify', '--etcd', 'https://a:1', '--etcd-cert', 'cert.pem'], 2, 'belong together'],
+    [['verify', '--etcd', 'https://a:1', '--etcd-cert', 'cert.pem'], 2, 'must be specified together'],
   ])('reports an error for %j', async (words, code, said) => {
     const { err, ...finished } = await audit(...words);
     expect([finished.code, err]).toEqual([code, expect.stringContaining(said)]);

@@ -45,7 +45,7 @@ it('backups of an emptied etcd never replace older ones, even if the newest is c
   folder.write(nameOf(4), 'damaged');
   const before = readdirSync(folder.path);
   await expect(saveInFolder(await createStore('second'), folder.path, 1)).rejects.toThrow(
-    `${nameOf(3)} is the backup of another etcd`,
+    `${nameOf(3)} is a backup of a different etcd`,
   );
   expect(readdirSync(folder.path)).toEqual(before);
 });
@@ -54,12 +54,14 @@ it('a future-dated file does not cause the new backup to be deleted', async () =
   const store = await createStore('first');
   const folder = await createBackups(store);
   renameSync(folder.pathOf(nameOf(3)), folder.pathOf(nameOf(3).replace('2020', '2999')));
-  const [, saved = ''] = /keys in (.+)\n/.exec(await saveInFolder(store, folder.path, 1)) ?? [];
+  const [, saved = ''] = /keys to (.+)\n/.exec(await saveInFolder(store, folder.path, 1)) ?? [];
   expect((await readBackup(saved)).entries).toHaveLength(1);
 });
 
 it('--keep requires a folder', async () => {
   const store = await createStore('first');
   const folder = await createBackups(store);
-  await expect(saveInFolder(store, folder.pathOf(nameOf(1)), 1)).rejects.toThrow('give an existing folder');
+  await expect(saveInFolder(store, folder.pathOf(nameOf(1)), 1)).rejects.toThrow(
+    'requires an existing folder',
+  );
 });

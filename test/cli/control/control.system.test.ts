@@ -143,7 +143,7 @@ describe('control plane replicas', () => {
 });
 
 describe('the web UI of flyball control', () => {
-  const addressIn = (said: string): string => /the page is at (\S+)/.exec(said)?.[1] ?? '';
+  const addressIn = (said: string): string => /the web UI is at (\S+)/.exec(said)?.[1] ?? '';
 
   const stop = async (page: string, code: string): Promise<number> => {
     const body = JSON.stringify({ on: { namespace: 'default', agent: 'looper' }, until: null, reason: '' });
@@ -159,7 +159,7 @@ describe('the web UI of flyball control', () => {
         () => seen.printed('the code '),
         (text) => /the code \S+\s/.test(text),
       );
-      const [page, other] = [addressIn(screen), addressIn(await unseen.said('the page is at'))];
+      const [page, other] = [addressIn(screen), addressIn(await unseen.said('the web UI is at'))];
       expect(page).not.toBe(other);
       expect((await fetch(`${other}v1/page/overview`)).status).toBe(200);
       const rebound = get(`${page}v1/page/overview`, { headers: { host: 'other.example' }, agent: false });
@@ -190,23 +190,23 @@ it.each([
   // The web UI starts listening last, so the replica may already have logged its peers.
   expect([code, err.replace(/^\{.*\n/gm, '')]).toEqual([
     125,
-    `flyball control: port ${port} is taken; choose others with --listen, --health and --page-port\n`,
+    `flyball control: port ${port} is already in use; choose other ports with --listen, --health and --page-port\n`,
   ]);
 });
 
 it.each([
   [['control'], 'missing policies'],
-  [['control', '--policies', 'x'], 'missing address of etcd'],
+  [['control', '--policies', 'x'], 'missing etcd address'],
   [
     ['control', '--policies', '.', '--policies', 'a,b', '--etcd', 'http://127.0.0.1:1'],
-    '--policies a,b cannot be read',
+    'cannot read --policies a,b',
   ],
-  [['control', '--etcd-prefix', '/flyball/staging/'], 'is not a prefix'],
+  [['control', '--etcd-prefix', '/flyball/staging/'], 'is not a valid prefix'],
   [['control', 'policies/'], 'unexpected argument "policies/"'],
   [['control', '--policies', '.', '--etcd', 'http://127.0.0.1:1', '--listen', '0.0.0.0:0'], '--tls-cert'],
   [
     ['control', '--policies', 'no-folder', '--etcd', 'http://127.0.0.1:1'],
-    '--policies no-folder cannot be read',
+    'cannot read --policies no-folder',
   ],
 ])('flyball %j reports the missing setting', async (given, text) => {
   const { code, err } = await flyball(given);

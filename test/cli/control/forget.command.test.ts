@@ -37,10 +37,10 @@ describe('flyball forget', () => {
     const client = await connect('worker', 'run-1');
     const refused = await until(
       () => forget('default/worker'),
-      ({ err }) => !err.includes('no replica knows'),
+      ({ err }) => !err.includes('not found on any replica'),
     );
     expect([refused.code, refused.out]).toEqual([1, '']);
-    expect(refused.err).toContain('default/worker is connected to replica-1, so it lives');
+    expect(refused.err).toContain('default/worker is still connected to replica-1, so nothing was released');
     await disconnect(client, 'worker');
     const { code, out, err } = await until(
       () => forget('default/worker'),
@@ -48,9 +48,11 @@ describe('flyball forget', () => {
     );
     expect(code).toBe(0);
     expect(out).toMatch(
-      /^default\/worker is forgotten: .* shares of budgets count as spent.* budget history/s,
+      /^Forgot default\/worker and released .* budget shares count as spent.* budget history/s,
     );
-    expect(err).toContain('if it still runs and is only disconnected, it can go on with what it held');
+    expect(err).toContain(
+      'if the sidecar is only disconnected, stop it: it can continue to use its allowances and slots',
+    );
     expect((await replica.view()).missing).toEqual([]);
   });
 
@@ -62,11 +64,11 @@ describe('flyball forget', () => {
       () => forget('default/twin', '--instance', 'run-4'),
       (end) => end.out.includes(' ago') && end.out.includes('run-3'),
     );
-    expect(unknown.err).toContain('has the instance run-4');
+    expect(unknown.err).toContain('instance run-4 of sidecar default/twin not found');
     const { code, out, err } = await forget('default/twin');
     expect([code, err]).toEqual([
       1,
-      'flyball forget: 2 sidecars have the name default/twin. Choose one with --instance ID\n',
+      'flyball forget: 2 sidecars are named default/twin. Choose one with --instance ID\n',
     ]);
     expect(out).toMatch(/^instance +agent +last seen +boot id and network\n/);
     expect(out).toMatch(/^run-2 +coder +\d+ s ago +boot-7 net:\[1\]$/m);
@@ -77,13 +79,17 @@ describe('flyball forget', () => {
   it('reports an error for a sidecar that is unknown to every replica', async () => {
     const { code, out, err } = await forget('default/nobody');
     expect([code, out]).toEqual([1, '']);
-    expect(err).toContain('no replica knows a sidecar default/nobody');
+    expect(err).toContain('sidecar default/nobody not found on any replica');
   });
 
   it.each([
-    [['worker', '--control', 'http://127.0.0.1:1'], 2, 'missing argument NAMESPACE/NAME: name the sidecar'],
+    [
+      ['worker', '--control', 'http://127.0.0.1:1'],
+      2,
+      'missing argument NAMESPACE/NAME: specify the sidecar',
+    ],
     [['default/a', 'default/b', '--control', 'http://127.0.0.1:1'], 2, 'unexpected argument "default/b"'],
-    [['default/a'], 2, 'give --control URL, such as http://127.0.0.1:15592'],
+    [['default/a'], 2, 'pass --control URL, such as http://127.0.0.1:15592'],
   ])('reports an error for %j', async (words, code, sentence) => {
     const end = await flyball(['forget', ...words]);
     expect([end.code, end.out]).toEqual([code, '']);
@@ -94,7 +100,7 @@ describe('flyball forget', () => {
     const { code, err } = await flyball(['forget', 'default/a', '--control', `http://${replica.address}`]);
     expect(code).toBe(125);
     expect(err).toContain(
-      `answers at http://${replica.address}; is it running? Give the address of its --health`,
+      `responded at http://${replica.address}; check that it is running, and use its --health address`,
     );
   });
 });

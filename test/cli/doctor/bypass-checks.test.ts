@@ -22,16 +22,16 @@ it.each([
     /^calls-past-sidecar deployment\/review in agents: .*openai at 10.96.0.7:80.*OPENAI_BASE_URL/,
   ],
   [{ past: { ...OPENAI, upstream: 'mail' } }, /FLYBALL_URL, followed by \/upstream\/mail/],
-  [{ mayGoPast: OPENAI }, /^calls-may-go-past .*may go past.*if it is openai/],
-  [UNUSED, /^sidecar-never-called .*1 pod never called through the sidecar, in 10 min/],
+  [{ mayGoPast: OPENAI }, /^calls-may-go-past .*may bypass the sidecar.*if the calls go to openai/],
+  [UNUSED, /^sidecar-never-called .*1 pod made no calls through the sidecar in 10 min/],
   [{ past: OPENAI, mayGoPast: OPENAI, ...UNUSED }, /^calls-past-sidecar/],
 ])('the doctor has one finding for a pod that reports %j', (report, line) => {
   expect(lines(report)).toEqual([expect.stringMatching(line)]);
 });
 
 it.each([
-  [undefined, /flyball.dev\/capture of its pods to hooks .* or all/],
-  ['hooks', /flyball.dev\/capture of its pods to all/],
+  [undefined, /pod annotation flyball.dev\/capture to hooks .* or all/],
+  ['hooks', /pod annotation flyball.dev\/capture to all/],
   ['all', /OPENAI_BASE_URL: docs/],
 ])('the fix for a pod with capture mode %s suggests only stronger modes', (value, fix) => {
   const pod = agentPod();

@@ -87,9 +87,13 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<ClusterSnapsh
       ]),
       pods: [OPERATOR, ETCD, AGENT, { ...OPERATOR, metadata: { ...OPERATOR.metadata, namespace: 'other' } }],
     },
-    /other\/flyball.*beside flyball\/flyball/,
+    /other\/flyball.*in addition to flyball\/flyball/,
   ],
-  ['hub-not-ready', { deployments: [...HEALTHY.deployments, hubOf(0)] }, /flyball-hub\/hub: it has no pod/],
+  [
+    'hub-not-ready',
+    { deployments: [...HEALTHY.deployments, hubOf(0)] },
+    /flyball-hub\/hub: the deployment has no pods/,
+  ],
   [
     'hub-unreachable',
     {
@@ -100,7 +104,7 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<ClusterSnapsh
         }),
       ],
     },
-    /hub https:\/\/hub:1: flyball\/flyball-operator failed to draw from it for 15.?s: no response/,
+    /hub https:\/\/hub:1: flyball\/flyball-operator failed to lease from the hub for 15.?s: no response/,
   ],
   [
     'hub-missing',
@@ -113,7 +117,7 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<ClusterSnapsh
     ),
     /hub\.url is not set/,
   ],
-  ['operator-not-ready', { pods: [ownPod('operator', false), ETCD, AGENT] }, /none of its 1 pods is ready/],
+  ['operator-not-ready', { pods: [ownPod('operator', false), ETCD, AGENT] }, /0 of 1 pods are ready/],
   [
     'operator-not-ready',
     {
@@ -125,19 +129,19 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<ClusterSnapsh
         },
       ],
     },
-    /it has no pod: exceeded quota.*kubectl get events -n flyball/,
+    /the deployment has no pods: exceeded quota.*kubectl get events -n flyball/,
   ],
   ['one-replica', { deployments: [operatorOf('flyball', 1)] }, /--set replicas=2/],
   ['etcd-unwell', { replicas: [replicaOf({ store: 'full' })] }, /NOSPACE.*alarm disarm/],
   [
     'etcd-unwell',
     { replicas: [replicaOf({ store: 'silent' })] },
-    /does not answer flyball\/flyball-operator/,
+    /is not responding to flyball\/flyball-operator/,
   ],
   [
     'etcd-unwell',
     { pods: [OPERATOR, unscheduled(ETCD, 'pod has unbound PersistentVolumeClaims'), AGENT] },
-    /pod flyball\/flyball-etcd: it does not start: pod has unbound.*kubectl patch pvc data-flyball-etcd -n flyball/,
+    /pod flyball\/flyball-etcd: the pod cannot be scheduled: pod has unbound.*kubectl patch pvc data-flyball-etcd -n flyball/,
   ],
   [
     'etcd-foreign',
@@ -166,15 +170,11 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<ClusterSnapsh
         },
       ],
     },
-    /node node0: its clock is 300 s ahead/,
+    /node node0: the node's clock is 300 s ahead/,
   ],
   ['crd-missing', { definitions: HEALTHY.definitions.slice(0, 1) }, /clusterratelimitpolicies\.flyball\.dev/],
-  ['crd-old', { definitions: OLD_DEFINITIONS }, /does not know spec\.failureMode/],
-  [
-    'crd-old',
-    { definitions: definitionsWithout('lastConfirmedTime') },
-    /does not know status\.lastConfirmedTime/,
-  ],
+  ['crd-old', { definitions: OLD_DEFINITIONS }, /lacks spec\.failureMode/],
+  ['crd-old', { definitions: definitionsWithout('lastConfirmedTime') }, /lacks status\.lastConfirmedTime/],
   [
     'field-dropped',
     policies(
@@ -195,10 +195,14 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<ClusterSnapsh
         },
       ),
     ),
-    /spec\.limits\[0\]\.rates\[0\]\.windoww.*write window/,
+    /spec\.limits\[0\]\.rates\[0\]\.windoww.*rename the field to window/,
   ],
-  ['webhook-missing', { webhookConfigurations: [] }, /no pod gets a sidecar/],
-  ['webhook-unreachable', { endpointSlices: [] }, /flyball\/flyball that it calls has no ready endpoint/],
+  ['webhook-missing', { webhookConfigurations: [] }, /new pods get no sidecar/],
+  [
+    'webhook-unreachable',
+    { endpointSlices: [] },
+    /webhook's Service flyball\/flyball has no ready endpoints/,
+  ],
   [
     'webhook-distrusted',
     { replicas: [replicaOf({ store: 'well', distrust: 'SELF_SIGNED_CERT_IN_CHAIN' })] },
@@ -217,22 +221,22 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<ClusterSnapsh
   [
     'pods-skipped',
     { pods: [OPERATOR, ETCD, barePod({ hostNetwork: true })] },
-    /1 pod can have no sidecar: with hostNetwork/,
+    /cannot inject a sidecar into 1 pod: with hostNetwork/,
   ],
   [
     'agents-opted-out',
     { pods: [OPERATOR, ETCD, optedOut({ env: [{ name: 'OPENAI_API_KEY' }] })] },
-    /deployment\/review in agents: .*1 pod with a provider's variable.*kubectl patch deployment\/review.*"enabled"/,
+    /deployment\/review in agents: .*1 pod with a provider's environment variable.*kubectl patch deployment\/review.*"enabled"/,
   ],
   [
     'pods-opted-out',
     { pods: [OPERATOR, ETCD, optedOut({ envFrom: [{ secretRef: { name: 'keys' } }] })] },
-    /deployment\/review in agents: .*1 pod whose envFrom may hold/,
+    /deployment\/review in agents: .*1 pod whose envFrom may contain/,
   ],
   [
     'status-unconfirmed',
     policies(confirmed('2025-12-31T23:58:59Z'), confirmed('2025-12-31T23:55:00Z')),
-    /last confirmed 5 ?m.* ago, and that of 1 more.*kubectl logs/,
+    /last confirmed 5 ?m.* ago, and confirmation is overdue for 1 more.*kubectl logs/,
   ],
   [
     'calls-ungoverned',
@@ -245,12 +249,12 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<ClusterSnapsh
         },
       ],
     },
-    /calls of 1 pod go past the sidecar: a proxy is unknown.*kubectl edit deployment\/review/,
+    /calls from 1 pod bypass the sidecar: a proxy is unknown.*kubectl edit deployment\/review/,
   ],
   [
     'quota-without-room',
     { resourceQuotas: [{ metadata: BOUNDS, spec: { hard: { memory: '64Mi' } } }], deployments: WITH_PLANNED },
-    /resourcequota agents\/bounds: with their sidecars its pods need 256Mi of memory, and it allows 64Mi/,
+    /resourcequota agents\/bounds: including sidecars, the pods need 256Mi of memory, but the quota allows 64Mi/,
   ],
   [
     'limit-range-without-room',
@@ -270,7 +274,7 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<ClusterSnapsh
         }),
       ],
     },
-    /cannot get the image x:2 \(ImagePullBackOff\)/,
+    /cannot pull the image x:2 \(ImagePullBackOff\)/,
   ],
   [
     'image-not-pulled',
@@ -282,7 +286,7 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<ClusterSnapsh
         }),
       ],
     },
-    /cannot get the image x:2 \(RegistryUnavailable\)/,
+    /cannot pull the image x:2 \(RegistryUnavailable\)/,
   ],
   [
     'sidecar-out-of-memory',
@@ -308,12 +312,12 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<ClusterSnapsh
   [
     'sidecar-not-connected',
     { pods: [OPERATOR, ETCD, AGENT, { ...AGENT, metadata: { ...AGENT.metadata, name: 'review-5d8f-y' } }] },
-    /deployment\/review in agents: the sidecars of 1 pod are connected to no operator.*kubectl logs review-5d8f-y/,
+    /deployment\/review in agents: the sidecars of 1 pod are not connected to an operator.*kubectl logs review-5d8f-y/,
   ],
   [
     'sidecar-missing',
     { replicas: [missing(3_600_000), missing(600_000)] },
-    /sidecar agents\/lost: it was last seen 10 min ago.*kubectl flyball forget agents\/lost$/,
+    /sidecar agents\/lost: the sidecar was last seen 10 min ago.*kubectl flyball forget agents\/lost$/,
   ],
   [
     'sidecar-outdated',
@@ -370,17 +374,17 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<ClusterSnapsh
   [
     'limit-per-caller-only',
     policies(policyOf('review', { selector: SELECTOR, limits: [limitOf('calls', 600, { per: ['user'] })] })),
-    /N users or sessions/,
+    /N user or session names/,
   ],
   [
     'tools-not-covered',
     policies(policyOf('review', { selector: SELECTOR, allowedTools: ['search'] })),
-    /agents\/review: spec\.allowedTools leaves out tools inside the agent.*governAgentTools: All it would deny.*docs\/guides\/tools-and-approvals\.md/,
+    /agents\/review: spec\.allowedTools does not apply to tools inside the agent.*governAgentTools: All to deny.*docs\/guides\/tools-and-approvals\.md/,
   ],
   [
     'tools-not-covered',
     policies(policyOf('review', { selector: SELECTOR, longRunning: [{ tools: ['report'] }] })),
-    /spec\.longRunning applies to nothing here: none.*flyball\.dev\/upstreams/,
+    /spec\.longRunning has no effect: none.*flyball\.dev\/upstreams/,
   ],
   [
     'tools-not-covered',
@@ -390,7 +394,7 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<ClusterSnapsh
         limits: [limitOf('calls', 600, { match: { upstreams: ['opneai'] } })],
       }),
     ),
-    /match\.upstreams has "opneai".*did you mean "openai"/,
+    /match\.upstreams contains "opneai".*did you mean "openai"/,
   ],
   [
     'tools-not-covered',
@@ -407,7 +411,7 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<ClusterSnapsh
         },
       ],
     },
-    /spec\.longRunning applies to nothing here/,
+    /spec\.longRunning has no effect/,
   ],
 ];
 
@@ -452,7 +456,9 @@ describe('the doctor', () => {
     expect(lines({ ...HEALTHY, networkPolicies })).toEqual([]);
     expect(lines({ ...HEALTHY, ...change }).join()).not.toContain('NetworkPolicy');
     expect(lines({ ...HEALTHY, ...change, networkPolicies })).toEqual([
-      expect.stringMatching(new RegExp(`^${check} .*a NetworkPolicy in ${namespace} may block it: docs`)),
+      expect.stringMatching(
+        new RegExp(`^${check} .*a NetworkPolicy in ${namespace} may be blocking traffic: docs`),
+      ),
     ]);
   });
 

@@ -35,7 +35,7 @@ describe('flyball explain', () => {
     const end = await flyball(['explain', ids.admitted, '--url', governed.url]);
     const { inputTokens, outputTokens } = governed.provider.meter.total();
     expect(end.code).toBe(0);
-    expect(end.out).toContain('LLM call to openai gpt-5-mini: allowed at once\n');
+    expect(end.out).toContain('LLM call to openai gpt-5-mini: allowed immediately\n');
     expect(end.out).toContain(
       'limit test/calls: 1 Requests per 3600 s (per agent), left 0 Requests, requested 1 Requests\n',
     );
@@ -88,8 +88,8 @@ describe('flyball explain', () => {
     const refused = await askChat(spent, chatBody({}));
     const end = await flyball(['explain', refused.headers.get('flyball-decision') ?? '', '--url', spent.url]);
     await spent.close();
-    expect(end.out).toContain('limit test/month: 1 Requests per month (one bucket for all), left 0');
-    expect(end.out).toContain('limit test/ever: 1 Requests in total (one bucket for all), left 0');
+    expect(end.out).toContain('limit test/month: 1 Requests per month (one bucket for all calls), left 0');
+    expect(end.out).toContain('limit test/ever: 1 Requests in total (one bucket for all calls), left 0');
   });
 
   it('explains a denied call and states that it was not executed', async () => {
@@ -107,7 +107,7 @@ describe('flyball explain', () => {
     const end = await flyball(['explain', denied.headers.get('flyball-decision') ?? '', '--url', paid.url]);
     await paid.close();
     expect(end.out).toContain('MODEL_WITHOUT_PRICE');
-    expect(end.out).toMatch(/^limit test\/money: .* USD per 3600 s \(one bucket for all\)$/m);
+    expect(end.out).toMatch(/^limit test\/money: .* USD per 3600 s \(one bucket for all calls\)$/m);
   });
 
   it('reads the decision log after the sidecar has exited', async () => {
@@ -115,7 +115,7 @@ describe('flyball explain', () => {
     const end = await flyball(['explain', ids.refused, '--from', folder.pathOf('decisions.jsonl')]);
     expect([end.code, end.out.includes('denied (DEFERRED')]).toEqual([0, true]);
     const gone = await flyball(['explain', ids.refused, '--url', 'http://127.0.0.1:1']);
-    expect([gone.code, gone.err.includes('no sidecar answers')]).toEqual([125, true]);
+    expect([gone.code, gone.err.includes('failed to reach a sidecar')]).toEqual([125, true]);
   });
 
   it('reports an unknown decision', async () => {
@@ -125,6 +125,6 @@ describe('flyball explain', () => {
       '--from',
       folder.pathOf('decisions.jsonl'),
     ]);
-    expect([end.code, end.err.includes('no decision')]).toEqual([1, true]);
+    expect([end.code, /decision \S+ not found/.test(end.err)]).toEqual([1, true]);
   });
 });

@@ -57,5 +57,7 @@ it('explain shows the custom key values and the override amount', async () => {
 it('budget --key accepts a value that contains a comma, and prints it shell-quoted', async () => {
   const words = ['budget', 'add', 'test/jobs', '1', '--key', 'tag:job=a,b=c'];
   const { out, err } = await flyball(words, { env: { XDG_STATE_HOME: folder.path } });
-  expect(out + err).toContain("--key 'label:example.com/Team=sales' --key 'tag:job=a,b=c' has 1 more");
+  expect(out + err).toContain(
+    "--key 'label:example.com/Team=sales' --key 'tag:job=a,b=c' was increased by 1",
+  );
 });

@@ -46,8 +46,8 @@ it('accepts a response from an earlier version that omits guessed spend and cach
 });
 
 it('a query for too many rows fails with a hint to narrow it', async () => {
-  const url = await serve(() => Promise.reject(new Problem('TOO_LARGE', 'group by less')));
-  await expect(controlHistory(url).query(QUERY)).rejects.toThrow(/group by less/);
+  const url = await serve(() => Promise.reject(new Problem('TOO_LARGE', 'group by fewer fields')));
+  await expect(controlHistory(url).query(QUERY)).rejects.toThrow(/group by fewer fields/);
 });
 
 it.each([
@@ -55,7 +55,9 @@ it.each([
   sidecarHistory,
 ])('a slow response is not reported as an unreachable process', async (at) => {
   const url = await serve(() => new Promise(() => undefined));
-  await expect(at(url, 20).query(QUERY)).rejects.toThrow(/has not answered within 0.02 s: group by less/);
+  await expect(at(url, 20).query(QUERY)).rejects.toThrow(
+    /did not respond within 0.02 s: group by fewer fields/,
+  );
 });
 
 it('against an older version without custom key parts, FOCUS export works and other queries report the version', async () => {
@@ -82,5 +84,5 @@ it('against an older version without custom key parts, FOCUS export works and ot
     { ...request, form: 'csv', groups: ['label:team'] },
     terminal,
   );
-  await expect(byTeam).rejects.toThrow('keeps no usage by label, claim or tag: upgrade it');
+  await expect(byTeam).rejects.toThrow('does not record usage by label, claim or tag: upgrade it');
 });

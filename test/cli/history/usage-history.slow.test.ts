@@ -169,7 +169,7 @@ describe('flyball serve', () => {
     const { total } = JSON.parse((await usage(`--state ${state} --json`)).out);
     expect(total.calls).toBe(1);
     const { out } = await flyball(['top', '--url', second.url, '--once'], { env: { TZ } });
-    expect(out.split('\n')[1]).toBe(`Spent today: $${total.usd}; most by coder $${total.usd}`);
+    expect(out.split('\n')[1]).toBe(`Spent today: $${total.usd}; top spenders: coder $${total.usd}`);
   });
 
   it('reports usage since startup when it has no state folder', async () => {
@@ -186,26 +186,29 @@ it('a corrupt history blocks no calls and is reported by run and usage', async (
   folder.write('broken/flyball/usage.db', 'no database, and long enough. '.repeat(20));
   const { code, out, err } = await run('coder', ['lead'], folder.pathOf('broken'));
   expect([code, out]).toEqual([0, '200\n']);
-  expect(err).toMatch(/is damaged: move it away.*usage is not saved/);
+  expect(err).toMatch(/is corrupt: move the file aside.*usage is not saved/);
   const read = await usage('--since 7d', { XDG_STATE_HOME: folder.pathOf('broken') });
-  expect([read.code, read.err]).toEqual([125, expect.stringContaining('usage.db is damaged: move it away')]);
+  expect([read.code, read.err]).toEqual([
+    125,
+    expect.stringContaining('usage.db is corrupt: move the file aside'),
+  ]);
 });
 
 it('reports an empty history with a hint and creates no file', async () => {
   const { code, out } = await usage('--period 2025-12', { XDG_STATE_HOME: folder.pathOf('new') });
   expect([code, out]).toEqual([
     0,
-    expect.stringMatching(/^No call is recorded in .* from 2025-12-01 through 2025-12-31.*--url URL/s),
+    expect.stringMatching(/^No calls recorded in .* from 2025-12-01 through 2025-12-31.*--url URL/s),
   ]);
   expect(existsSync(folder.pathOf('new'))).toBe(false);
 });
 
 it.each([
-  ['--since lately', '--since "lately" is not a time: write 24h, 7d'],
-  ['--period 2999', '--period 2999 has not begun yet'],
-  ['--by agent,team', 'is unknown; write some of namespace, agent'],
-  ['--csv --json', '--json does not go with --csv'],
-  ['--since 7d --reset all', '--reset is for budgets'],
+  ['--since lately', 'invalid --since "lately": must be a time such as 24h, 7d'],
+  ['--period 2999', '--period 2999 is in the future'],
+  ['--by agent,team', 'is invalid; must be some of namespace, agent'],
+  ['--csv --json', '--json cannot be combined with --csv'],
+  ['--since 7d --reset all', '--reset applies to budgets'],
 ])('suggests a fix for %s', async (words, sentence) => {
   const { code, err } = await usage(words);
   expect([code, err]).toEqual([2, expect.stringContaining(sentence)]);

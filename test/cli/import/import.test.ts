@@ -124,8 +124,8 @@ it('imports limits from every section of a LiteLLM config', async () => {
 
 it('warns that a rate too small to be strict is not a hard cap', async () => {
   const tiny = await imported('model_list: [{model_name: a, litellm_params: {model: openai/gpt-5, tpm: 1}}]');
-  expect(tiny.out).toContain('# This is no hard cap');
-  expect((await imported(LITELLM)).out).not.toContain('no hard cap');
+  expect(tiny.out).toContain('# This is not a hard cap');
+  expect((await imported(LITELLM)).out).not.toContain('not a hard cap');
 });
 
 it('every imported rate is a hard cap, and hourly and daily limits become budgets', async () => {
@@ -182,7 +182,7 @@ it('reports skipped JSON5 settings by line, and other settings by name', async (
     '22: tools.byProvider',
     '24: channels.$include',
   ]);
-  expect(err).toContain('other settings that are not read: gateway');
+  expect(err).toContain('other ignored settings: gateway');
   expect(out + err).not.toContain('SECRET');
 });
 
@@ -200,7 +200,7 @@ it('trims session names and reports any other renaming', async () => {
   const sessions = [' main ', 'my bot'].map((name) => ({ name, tools_per_day: 1 }));
   const { out } = await imported(JSON.stringify({ rate_limits: { sessions } }));
   expect(out).toContain('agents: [main]');
-  expect(out).toContain('is the agent my-bot here');
+  expect(out).toContain('becomes the agent my-bot');
 });
 
 it.each([
@@ -208,7 +208,7 @@ it.each([
   [
     '{general_settings: {max_budget: 5, budget_duration: 1d}, litellm_settings: {max_budget: 7}}',
     7e6,
-    /general_settings.max_budget is not imported/,
+    /general_settings.max_budget was not imported/,
   ],
 ])('imports the global max_budget in %j as a single budget', async (text, limit, said) => {
   expect(await policiesOf(text)).toMatchObject([
@@ -235,27 +235,36 @@ it('LiteLLM prices are written to a new price file that extends the built-in tab
   expect(mapOf(JSON.parse(text)).models).toEqual({ house, llama: house, prod: 'gpt-4o', vectors });
   expect(() => parsePrices(text, path)).not.toThrow();
   const again = await imported(PRICED.replace('6e-06', '7e-06'), ['--write-prices', path]);
-  expect(again).toMatchObject({ code: 1, out: '', err: expect.stringContaining('it exists') });
+  expect(again).toMatchObject({ code: 1, out: '', err: expect.stringContaining('file already exists') });
   expect(readFileSync(path, 'utf8')).toBe(text);
 });
 
 it('suggests the flag that writes a price file when none is specified', async () => {
   const { code, err } = await imported(PRICED);
   expect(code).toBe(0);
-  expect(err.match(/\w+(?= is not imported: .*--write-prices)/g)).toHaveLength(5);
+  expect(err.match(/\w+(?= was not imported: .*--write-prices)/g)).toHaveLength(5);
 });
 
 const FREE = 'input_cost_per_token: 0, output_cost_per_token: 0';
 
 it.each([
-  [`{model_name: a, ${FREE}}, {model_name: a}`, /deployments of a differ in price/],
-  [`{model_name: "gpt-*", ${FREE}}, {model_name: gpt-4o}`, /wildcard would set the price of other models/],
-  [`{model_name: a b, ${FREE}}`, /name "a b", a price table has no names with a space/],
-  ['{model_name: a, input_cost_per_token: 0.000001}', /needs numbers for .*output_cost_per_token/],
-  ['{model_name: a, input_cost_per_token: 3, output_cost_per_token: 15}', /below a million/],
-  ['{model_name: a, input_cost_per_token: os.environ/IN, output_cost_per_token: 0}', /from the environment/],
+  [`{model_name: a, ${FREE}}, {model_name: a}`, /deployments of a have different prices/],
+  [
+    `{model_name: "gpt-*", ${FREE}}, {model_name: gpt-4o}`,
+    /wildcard would also set the price of other models/,
+  ],
+  [`{model_name: a b, ${FREE}}`, /for model "a b", names in a price table must not contain spaces/],
+  [
+    '{model_name: a, input_cost_per_token: 0.000001}',
+    /output_cost_per_token are required, and all price fields must be numbers/,
+  ],
+  ['{model_name: a, input_cost_per_token: 3, output_cost_per_token: 15}', /less than 1 million/],
+  [
+    '{model_name: a, input_cost_per_token: os.environ/IN, output_cost_per_token: 0}',
+    /from an environment variable/,
+  ],
   ['{model_name: a, base_model: azure/nothing}', /no price for nothing/],
-  ['{model_name: a, input_cost_per_token_above_200k_tokens: 1}', /_above_200k_tokens is not imported/],
+  ['{model_name: a, input_cost_per_token_above_200k_tokens: 1}', /_above_200k_tokens was not imported/],
 ])('reports why the prices in %s cannot be imported, and writes no table', async (models, cause) => {
   const path = folderOf().pathOf('prices.json');
   expect((await imported(`model_list: [${models}]`, ['--write-prices', path])).err).toMatch(cause);
@@ -268,7 +277,7 @@ it('each unsupported setting is reported with its line number, and no API key is
   expect(err.match(/(?<=^config.yaml:)\d+/gm)).toEqual(['12', '18', '30', '38', '39', '40', '42']);
   expect(out + err).not.toContain('SECRET');
   expect((await imported(OPENCLAW)).err).toMatch(
-    /^config.yaml:18: \S+max_database_queries_per_minute is not imported/,
+    /^config.yaml:18: \S+max_database_queries_per_minute was not imported/,
   );
 });
 
@@ -276,22 +285,22 @@ it.each([
   ['model_list: [\napi_key: "sk-SECRET', /line 2 is not valid YAML or JSON/],
   ['model_list: *sk-SECRET', /an alias/],
   ["{ // mine\n tools: {deny: ['a']}\n token: 'sk-SECRET' }", /line 3 is not valid JSON5/],
-  ['{tools: {deny: ["a"]},\n tools: {}}', /line 2 repeats a key/],
+  ['{tools: {deny: ["a"]},\n tools: {}}', /line 2 has a duplicate key/],
   [
     '{agents: {defaults: {subagents: {maxConcurrent: 2}}}}',
-    /needs a number for agents.defaults.maxConcurrent/,
+    /agents.defaults.maxConcurrent .* must be numbers/,
   ],
-  ['{tools: {deny: ["$SECRET"]}}', /from the environment/],
+  ['{tools: {deny: ["$SECRET"]}}', /from an environment variable/],
   ['kind: RateLimitPolicy', /has neither/],
   ['', /has neither/],
-  ['litellm_settings: {max_budget: 0}', /0 means that there is no budget/],
-  ['litellm_settings: {max_budget: 5, budget_duration: 60d}', /needs a duration/],
-  ['rate_limits: {global: {tokens_per_minute: 10.000}}', /no whole number.*here write 10000 or 10$/m],
-  ['rate_limits: {global: {tokens_per_minute: "40,000"}}', /here write 40000$/m],
-  ['litellm_settings: {max_budget: $5.50}', /here write 5.5$/m],
-  ['```yaml\nmodel_list: []\n```\n', /line 1 has a code fence/],
-  ['rate_limits: {global: {tokens_per_minute: -1}}', /no whole number/],
-  ['rate_limits: &a {global: *a}', /no limit that can be imported/],
+  ['litellm_settings: {max_budget: 0}', /treats 0 as no budget/],
+  ['litellm_settings: {max_budget: 5, budget_duration: 60d}', /a budget duration must be/],
+  ['rate_limits: {global: {tokens_per_minute: 10.000}}', /must be an integer.*did you mean 10000 or 10\?$/m],
+  ['rate_limits: {global: {tokens_per_minute: "40,000"}}', /did you mean 40000\?$/m],
+  ['litellm_settings: {max_budget: $5.50}', /did you mean 5.5\?$/m],
+  ['```yaml\nmodel_list: []\n```\n', /line 1 has a Markdown code fence/],
+  ['rate_limits: {global: {tokens_per_minute: -1}}', /must be an integer/],
+  ['rate_limits: &a {global: *a}', /no limits that can be imported/],
   ['model_list: [{model_name: a, litellm_params: {model: a, max_budget: 1}}]', /LiteLLM ignores/],
 ])('reports an error and writes no policy for %j', async (text, cause) => {
   const end = await imported(text);
@@ -304,7 +313,7 @@ it('two sessions are never merged into one agent', async () => {
   const { out, err } = await imported(JSON.stringify({ rate_limits: { sessions } }));
   expect(out).toContain('limit: 700');
   expect(out).not.toContain('limit: 701');
-  expect(err).toMatch(/sessions\[1\] is not imported: .*another session is the agent "agent" too/);
+  expect(err).toMatch(/sessions\[1\] was not imported: .*another session also maps to the agent "agent"/);
 });
 
 it('escapes names in values and comments', async () => {

@@ -25,5 +25,5 @@ it("aggregates an agent's pods, shows each key once, and reports the number of m
   const view = toNamespaceView('team', await Promise.all([3, 0, 2].map(viewAfter)), 4);
   expect(view.agents).toMatchObject([{ admitted: 5, callsPerSecond: 2 }]);
   expect(view.limits).toMatchObject([{ limit: 'calls', usedPercent: 30 }]);
-  expect(namespacePage(view)[1]).toMatch(/^3 of 4 sidecars read; the others are not in these figures/);
+  expect(namespacePage(view)[1]).toMatch(/^showing data from 3 of 4 sidecars; the others are not included/);
 });

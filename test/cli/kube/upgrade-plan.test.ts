@@ -18,7 +18,7 @@ it.each([
   const plan = planUpgrade({ image, operatorImages, governed: [running(sidecar)] });
   expect(plan).toMatchObject({
     kind: 'rejected',
-    problem: expect.stringContaining('the control plane is older'),
+    problem: expect.stringMatching(/the control plane \(.+\) is older/),
   });
 });
 

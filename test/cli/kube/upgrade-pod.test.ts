@@ -49,9 +49,12 @@ describe('upgrading one sidecar', () => {
   });
 
   it.each([
-    ['ErrImagePull', 'new cannot be pulled (ErrImagePull) in agents/coder, which runs old again'],
-    ['ErrImageNeverPull', 'new cannot be pulled (ErrImageNeverPull) in agents/coder, which runs old again'],
-    ['CrashLoopBackOff', 'new does not become ready in agents/coder, which runs old again'],
+    ['ErrImagePull', 'new could not be pulled (ErrImagePull) in agents/coder, which was rolled back to old'],
+    [
+      'ErrImageNeverPull',
+      'new could not be pulled (ErrImageNeverPull) in agents/coder, which was rolled back to old',
+    ],
+    ['CrashLoopBackOff', 'new did not become ready in agents/coder, which was rolled back to old'],
   ])('rolls back to the old image after %s', async (reason, message) => {
     const { images, ended } = upgrade({ new: [RUNNING, waiting(reason)], old: [waiting(reason), RESTARTED] });
     await expect(ended).rejects.toThrow(message);
@@ -67,7 +70,7 @@ describe('upgrading one sidecar', () => {
     const [earlier, again] = ['7 Failed to pull image "new"', '9 Failed to pull image "new"'];
     await expect(
       upgrade({ new: [completed], old: [RESTARTED] }, RUNNING, [earlier, again]).ended,
-    ).rejects.toThrow('new cannot be pulled');
+    ).rejects.toThrow('new could not be pulled');
     await upgrade({ new: [completed, RESTARTED] }, RUNNING, [earlier, earlier]).ended;
   });
 
@@ -81,7 +84,7 @@ describe('upgrading one sidecar', () => {
   it('reports an error if the rollback is rejected or the old image does not become ready', async () => {
     const unpulled = [waiting('ErrImagePull')];
     await expect(upgrade({ new: unpulled }).ended).rejects.toThrow(
-      'old could not be put back (kubectl: denied)',
+      'the rollback to old failed (kubectl: denied)',
     );
     await expect(upgrade({ new: unpulled, old: unpulled }).ended).rejects.toThrow('is not ready yet');
   });

@@ -68,7 +68,7 @@ describe('flyball mcp wrap', () => {
     const file = folderOf({ 'a.json': CAT }).pathOf('a.json');
     const env = { FLYBALL_JOIN: 'http://127.0.0.1:2', FLYBALL_POLICIES: '.' };
     const { err } = await flyball(['mcp', 'wrap', ...flag, file], { env });
-    expect(err).toMatch(flag[0] === '--join' ? 'flyball serve at http://127.0.0.1:1 ' : 'start again');
+    expect(err).toMatch(flag[0] === '--join' ? 'flyball serve at http://127.0.0.1:1 ' : 'Rate limits reset');
     expect(JSON.parse(read(file)).servers.a.args).toEqual(['mcp', '--name', 'a', ...flag, '--', 'cat']);
   });
 
@@ -107,7 +107,7 @@ describe('flyball mcp wrap', () => {
   it('reports the line of a syntax error without printing or changing the file', async () => {
     const text = '{"mcpServers":{"a":{"command":"a"}},\n"key": secret}';
     const file = folderOf({ 'a.json': text }).pathOf('a.json');
-    const err = `flyball mcp: ${file} was not changed: line 2 is not JSON: expected a value\n`;
+    const err = `flyball mcp: ${file} was not changed: line 2 is not valid JSON: expected a value\n`;
     expect(await flyball(['mcp', 'wrap', file])).toEqual({ code: 1, out: '', err });
     expect(read(file)).toBe(text);
   });
@@ -172,7 +172,7 @@ describe('flyball mcp', () => {
     const end = await flyball(['mcp', '--policies', path, '--', '/bin/sh', '-c', ':'], {
       env: { PATH: path },
     });
-    expect(end).toMatchObject({ code: 0, err: expect.stringMatching(/longRunning.*no tasks/) });
+    expect(end).toMatchObject({ code: 0, err: expect.stringMatching(/longRunning.*does not create tasks/) });
   });
 
   it("bypasses the environment's proxy to reach its sidecar", async () => {
@@ -233,8 +233,8 @@ describe('flyball mcp', () => {
   it.each([
     [['npx'], 'after --'],
     [['--join', 'http://127.0.0.1:1', '--', ''], 'missing argument COMMAND'],
-    [['wrap', '--user', 'a', 'a.json'], 'wrap does not take --user'],
-    [['wrap', '--state', 'a', 'a.json'], 'add "--state", "DIR" to the args of each'],
+    [['wrap', '--user', 'a', 'a.json'], 'wrap does not accept --user'],
+    [['wrap', '--state', 'a', 'a.json'], 'add "--state", "DIR" before "--" in the args of each'],
   ])('reports an error for %j', async (words, problem) => {
     expect(await flyball(['mcp', ...words])).toMatchObject({
       code: 2,

@@ -60,7 +60,7 @@ it('a script is named after its file, even if the legacy agent name is used late
   const { run } = await machine();
   const first = await run();
   expect(first.out).toBe('review 200\n');
-  expect(first.err).not.toContain('stays');
+  expect(first.err).not.toContain('is still named');
   await run('--agent', 'node');
   expect((await run()).out).toBe('review 200\n');
 });
@@ -75,7 +75,9 @@ it.each([
   const second = await run(...flags);
   expect(second.out).toBe('node 200\n');
   const words =
-    /^flyball: this agent stays "node".* run: flyball rename (.*)$/m.exec(second.err)?.[1]?.split(' ') ?? [];
+    /^flyball: this agent is still named "node".* run: flyball rename (.*)$/m
+      .exec(second.err)?.[1]
+      ?.split(' ') ?? [];
   // Running the command a second time must not charge the usage again.
   for (const _time of [1, 2]) expect((await invoke(rename, words, env)).code).toBe(0);
   expect([(await run(...flags)).out, (await run(...flags)).out]).toEqual(['review 200\n', 'review 429\n']);
@@ -84,7 +86,7 @@ it.each([
 it('an agent with usage history keeps its legacy name until the documented command is run', async () => {
   const { run, choose, env } = await machine(policyOf(['{name: a, unit: Concurrency, max: 1}']));
   await run('--agent', 'python');
-  expect(await choose()).toMatchObject(kept('its saved use'));
+  expect(await choose()).toMatchObject(kept('its saved usage'));
   await invoke(
     rename,
     scriptOf('docs/start/concepts.md#the-name-of-an-agent').trim().split(' ').slice(2),

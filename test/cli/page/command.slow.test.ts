@@ -98,14 +98,14 @@ it('with --state, shows only that folder and reports when flyball serve has lock
   endWithTest(await startServe(['--policies', policies, '--state', state, '--page-port', '0'], env));
   const { savedNote } = await until(page.overview, (overview) => /Running/.test(overview.savedNote ?? ''));
   expect(savedNote).toMatch(
-    /Budgets are not shown: a running flyball has locked them.* Running now: flyball serve/,
+    /Budgets are not shown: they are locked by a running flyball process.* Running now: flyball serve/,
   );
 });
 
 it('reports a corrupt state file in the web UI, and rejects an invalid state folder', async () => {
   const { open, home, env } = await createUser();
   writeFileSync(join(home, 'use.db'), 'not a database, '.repeat(100));
-  expect((await (await open('--state', home)).overview()).savedNote).toContain('use.db is damaged');
+  expect((await (await open('--state', home)).overview()).savedNote).toContain('use.db is corrupt');
   for (const state of ['none', join(home, 'missing'), join(home, 'use.db')])
     expect(await flyball(['page', '--state', state], { env })).toMatchObject({ code: 2, out: '' });
 });

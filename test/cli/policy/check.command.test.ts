@@ -50,9 +50,9 @@ describe('flyball check', () => {
     folder.write('rates.yaml', policyOf(limits));
     const { out } = await invoke(check, [folder.pathOf('rates.yaml')]);
     expect(out.match(/\w allows .*/g)).toEqual([
-      'a allows up to $6.00 within 1h: $1.00 at once, and $5.00 as it refills; calls that cost more than they reserve go beyond that, as debt',
+      'a allows up to $6.00 within 1h: a burst of $1.00, plus $5.00 as it refills; calls that cost more than they reserve can exceed this, and the excess becomes debt',
       'b allows at most 60 requests in any 1m',
-      'b allows at most 500 requests in any 1h30m: 100 requests at once, and 400 requests as it refills',
+      'b allows at most 500 requests in any 1h30m: a burst of 100 requests, plus 400 requests as it refills',
     ]);
   });
 
@@ -61,7 +61,7 @@ describe('flyball check', () => {
     const end = await flyball(['check', folder.pathOf('tools.yaml')]);
     expect(end.code).toBe(0);
     expect(end.out).toMatch(
-      /^warning: .*tools\.yaml: spec\.allowedTools .*governAgentTools: All it would deny .*\n(?:.*\n)*.*: 1 policy with 1 limit, valid\n$/,
+      /^warning: .*tools\.yaml: spec\.allowedTools .*governAgentTools: All to deny .*\n(?:.*\n)*.*: 1 policy with 1 limit, valid\n$/,
     );
   });
 
@@ -127,7 +127,7 @@ describe('flyball check', () => {
     const together = await flyball(['check', '--policies', a, '--policies', b]);
     expect([together.code, together.out]).toEqual([
       1,
-      expect.stringMatching(/same,name\.yaml:3: .*good\.yaml:3 too/),
+      expect.stringMatching(/same,name\.yaml:3: .*good\.yaml:3: policy names must be unique/),
     ]);
   });
 
@@ -135,6 +135,6 @@ describe('flyball check', () => {
     const empty = createFolder();
     const end = await flyball(['check', empty.path]);
     empty.remove();
-    expect([end.code, end.out.includes('holds no .yaml, .yml or .json file')]).toEqual([1, true]);
+    expect([end.code, end.out.includes('contains no .yaml, .yml or .json files')]).toEqual([1, true]);
   });
 });

@@ -41,10 +41,12 @@ it('flyball check warns about misspelled names and expired overrides, and accept
   });
   expect(code).toBe(0);
   expect(JSON.parse(out).results[0].warnings).toEqual([
-    expect.stringMatching(/test: spec\.limits\[0\]\.match\.models has "gtp-4o\*".*did you mean "gpt-4o\*"/),
+    expect.stringMatching(
+      /test: spec\.limits\[0\]\.match\.models contains "gtp-4o\*".*did you mean "gpt-4o\*"/,
+    ),
     expect.stringMatching(/"boat".*did you mean "bot"/),
     expect.stringMatching(/"taem".*did you mean "team"/),
-    expect.stringMatching(/match\.upstreams has "deepsek".*did you mean "deepseek"/),
+    expect.stringMatching(/match\.upstreams contains "deepsek".*did you mean "deepseek"/),
     expect.stringMatching(/"opnai".*did you mean "openai"/),
     expect.stringMatching(/overrides\[0\] expired at 2020-01-01T00:00:00Z/),
   ]);

@@ -42,7 +42,7 @@ describe('reloaded files', () => {
     const { load, parsed } = await take(A, B, twin);
     const together = parseGroup([A, B, twin], 'stored').load;
     expect(load.kind === 'broken' && load.problems).toEqual(together.kind === 'broken' && together.problems);
-    expect(JSON.stringify(load)).toContain('is the name of the policy at a:');
+    expect(JSON.stringify(load)).toContain('duplicates the name of the policy at a:');
     expect(parsed).not.toContain('b');
     expect((await take(B, fileOf('c', ['a2']))).load.kind).toBe('loaded');
   });

@@ -31,9 +31,9 @@ describe('policy file validation', () => {
   it.each([
     [
       '  restrictedTools: [*_delete]\n',
-      'is not valid YAML: *_delete names nothing; a text that begins with "*" must be quoted: "*_delete"',
+      'is not valid YAML: *_delete refers to an undefined anchor; a string that begins with "*" must be quoted: "*_delete"',
     ],
-    ['  restrictedTools: [*]\n', 'a text that begins with "*" must be quoted: "*"'],
+    ['  restrictedTools: [*]\n', 'a string that begins with "*" must be quoted: "*"'],
   ])('reports the line and the text to quote for %j', async (rest, message) => {
     const [problem, ...others] = await problemsOf({ 'tools.yaml': policyOf([LIMIT], rest) });
     expect(others).toEqual([]);
@@ -51,14 +51,20 @@ describe('policy file validation', () => {
   ])('suggests quoting `when: %s`, because YAML would drop the negation', async (when) => {
     const rest = `  restrictedCalls:\n  - tools: [send]\n    when: ${when}\n`;
     expect(await problemsOf({ 'tools.yaml': policyOf([LIMIT], rest) })).toEqual([
-      expect.stringMatching(/^tools\.yaml:9 .*a text that begins with "!" must be quoted, as in '!/),
+      expect.stringMatching(/^tools\.yaml:9 .*a string that begins with "!" must be quoted, as in '!/),
     ]);
   });
 
   it.each([
     [
       '! has(call.args.x)',
-      { warnings: [expect.stringMatching(/a\.yaml:7: .* must be quoted.* without the "!"/)] },
+      {
+        warnings: [
+          expect.stringMatching(
+            /a\.yaml:7: .* must be quoted.* the "!" and the characters attached to it are ignored/,
+          ),
+        ],
+      },
     ],
     ['!has(call.args.x)', { problems: [{ message: expect.stringContaining('must be quoted') }] }],
   ])('warns about `when: %s` in an active policy if an older version accepted it, and otherwise rejects it', async (when, expected) => {
@@ -75,7 +81,9 @@ describe('policy file validation', () => {
   it('reports the file and line of the other policy with the same name', async () => {
     const policy = policyOf([LIMIT]);
     expect(await problemsOf({ 'a.yaml': `# The first.\n${policy}`, 'b.yaml': policy })).toEqual([
-      expect.stringMatching(/^b\.yaml:3 is the name of the policy at .*a\.yaml:4 too: give each policy/),
+      expect.stringMatching(
+        /^b\.yaml:3 duplicates the name of the policy at .*a\.yaml:4: policy names must be unique/,
+      ),
     ]);
   });
 
@@ -88,7 +96,7 @@ describe('policy file validation', () => {
           .join(',')}]\n`,
     );
     expect(await problemsOf({ 'bomb.yaml': lines.join('') })).toEqual([
-      expect.stringContaining('aliases stand for more than'),
+      expect.stringContaining('aliases expand to more than'),
     ]);
   });
 

@@ -81,11 +81,15 @@ describe('legacy syntax keeps its meaning, and check suggests a fix', () => {
   const tools = (list: string): string => `${A}  restrictedTools: [${list}]\n`;
 
   it.each([
-    [policy('limit: 010, window: 1m'), '"limit":10', /^a\.yaml:6: kubectl reads 010 as 8, .* write 10 or 8$/],
-    [policy(undefined, 'no'), '"name":"no"', /^a\.yaml:3: kubectl reads no as false, .* write "no"$/],
-    [tools('1_0'), '["1_0"]', /^a\.yaml:7: kubectl reads 1_0 as 10, .* write "1_0"$/],
-    [`${policy('limit: 010, window: 1m')}---\n`, '"limit":10', /^a\.yaml:6: kubectl reads 010/],
-    [`${A}# old\r  mode: Shadow\n`, '"1m"}]}]}}', /^a\.yaml:7: kubectl reads the file otherwise/],
+    [
+      policy('limit: 010, window: 1m'),
+      '"limit":10',
+      /^a\.yaml:6: kubectl parses 010 as 8, .* write 10 or 8$/,
+    ],
+    [policy(undefined, 'no'), '"name":"no"', /^a\.yaml:3: kubectl parses no as false, .* write "no"$/],
+    [tools('1_0'), '["1_0"]', /^a\.yaml:7: kubectl parses 1_0 as 10, .* write "1_0"$/],
+    [`${policy('limit: 010, window: 1m')}---\n`, '"limit":10', /^a\.yaml:6: kubectl parses 010/],
+    [`${A}# old\r  mode: Shadow\n`, '"1m"}]}]}}', /^a\.yaml:7: kubectl parses this file differently/],
     [`%YAML 1.1\n---\n${policy('limit: 1:30, window: 1m')}`, '"limit":90', /^a\.yaml:8: .* write 90$/],
     [tools('"drop\u200b_*"'), 'drop\u200b_*', /^a\.yaml:7: has .* U\+200B \(zero-width space\): remove it$/],
     [Buffer.from(tools('lösche'), 'latin1'), 'l\ufffdsche', /^a\.yaml:7: has bytes that are not UTF-8/],
@@ -93,14 +97,19 @@ describe('legacy syntax keeps its meaning, and check suggests a fix', () => {
     const { checked, loaded } = await read(text);
     expect(checked.problems).toEqual([expect.stringMatching(problem)]);
     expect(JSON.stringify(loaded.documents)).toContain(meaning);
-    expect(loaded.warnings).toContainEqual(expect.stringContaining(`${checked.problems[0]}; until then `));
+    expect(loaded.warnings).toContainEqual(
+      expect.stringContaining(`${checked.problems[0]}; until this is fixed, `),
+    );
   });
 });
 
 describe('a valid file gets a warning', () => {
   it.each([
-    [policy('limit: 010, window: 1m, strict: no'), /^a\.yaml:6: 010 is octal.* counts as 8/],
-    [policy('limit: 5, <<: {limit: 8, window: 1m}'), /^a\.yaml:6: .*<< replaces the fields \["limit"\]/],
+    [policy('limit: 010, window: 1m, strict: no'), /^a\.yaml:6: 010 is parsed as octal.* equals 8/],
+    [
+      policy('limit: 5, <<: {limit: 8, window: 1m}'),
+      /^a\.yaml:6: .*<< overrides the preceding fields \["limit"\]/,
+    ],
     [Buffer.from(`${A}# Grüße\n`, 'latin1'), /^a\.yaml:7: has bytes that are not UTF-8/],
   ])('case %#', async (text, warning) => {
     const { checked } = await read(text);
@@ -123,13 +132,13 @@ describe('a single-line error explains the cause', () => {
     [
       'UTF-16 appended to UTF-8',
       Buffer.concat([Buffer.from(A), Buffer.from('a: 1', 'utf16le')]),
-      /:7: has zero bytes/,
+      /:7: has NUL bytes/,
     ],
-    ['files concatenated without ---', A + B, /^a\.yaml:7: .*put a line --- before it/],
+    ['files concatenated without ---', A + B, /^a\.yaml:7: .*add a --- line before it/],
     [
       'a word that YAML reads as a boolean',
       policy('limit: 8, window: 1m, strict: no', 'on'),
-      /:3: .*for the text write "on"/,
+      /:3: .*for a string, write "on"/,
     ],
     ['a merge key whose value is a number', policy('<<: 8'), /^a\.yaml:6: .*<< must be a map/],
     [
@@ -145,24 +154,24 @@ describe('a single-line error explains the cause', () => {
     [
       'other resources',
       `${A}---\nkind: Service\n---\nkind: Pod\n`,
-      /:8: is no policy \(the first of 2.*"Service"/,
+      /:8: is not a policy \(the first of 2.*"Service"/,
     ],
     [
       'settings',
       '{"name": "x", "version": "1", "private": true}',
-      /^a\.yaml:1: is no policy: it has no kind/,
+      /^a\.yaml:1: is not a policy: it has no kind/,
     ],
-    ['an empty list', 'apiVersion: v1\nkind: List\nitems: []\n', /^a\.yaml: holds no policy/],
-    ['a code fence', `\`\`\`yaml\n${A}\`\`\`\n`, /^a\.yaml:1: .*code fence of Markdown/],
-    ['a merge conflict', `<<<<<<< HEAD\n${A}=======\n${B}>>>>>>> b\n`, /^a\.yaml:1: .*conflict of git/],
+    ['an empty list', 'apiVersion: v1\nkind: List\nitems: []\n', /^a\.yaml: contains no policies/],
+    ['a code fence', `\`\`\`yaml\n${A}\`\`\`\n`, /^a\.yaml:1: .*Markdown code fence/],
+    ['a merge conflict', `<<<<<<< HEAD\n${A}=======\n${B}>>>>>>> b\n`, /^a\.yaml:1: .*git merge conflict/],
     ['typographic dashes', 'kind: x\nl:\n  – a: 1\n    b: 2\n', /^a\.yaml:3: .*typographic dash/],
     [
       'a --- separator replaced by a typographic dash',
       'kind: x\n—\nspec: y\n',
       /^a\.yaml:2: .*typographic dash/,
     ],
-    ['a full-width colon', 'kind: x\nunit： USD\nspec: y\n', /^a\.yaml:2: .*wide colon/],
-    ['an image file', PNG, /^a\.yaml:1: is no policy: it is not text/],
+    ['a full-width colon', 'kind: x\nunit： USD\nspec: y\n', /^a\.yaml:2: .*full-width colon/],
+    ['an image file', PNG, /^a\.yaml:1: is not a policy: it is not a text file/],
     ['a README', `# Flyball\n\n${'a: b: c\n'.repeat(20)}`, /^a\.yaml:3: is not valid YAML/],
     ['100,000 tags', `kind: RateLimitPolicy\nx: [${'!a ,'.repeat(100_000)}]`, /^a\.yaml:2: .*must be quoted/],
   ])('for %s', async (_what, text, problem) => {
@@ -181,8 +190,8 @@ describe('loading a directory', () => {
     for (const name of ['team', '..data']) mkdirSync(folder.pathOf(name));
     symlinkSync('..data', folder.pathOf('linked'));
     const warnings = [
-      expect.stringMatching(/^\.: b\.YAML, c\.yaml\.txt are left out: a name must end in/),
-      expect.stringMatching(/^\.: linked\/, team\/ are left out: subfolders/),
+      expect.stringMatching(/^\.: b\.YAML, c\.yaml\.txt were skipped: file names must end in/),
+      expect.stringMatching(/^\.: linked\/, team\/ were skipped: subfolders/),
     ];
     expect(summarise(await readPolicyFiles(folder.path), folder).warnings).toEqual(warnings);
     folder.write('a.yaml', A);
@@ -198,7 +207,7 @@ describe('loading a directory', () => {
     });
     expect(summarise(await readPolicyFiles(folder.path), folder).problems).toEqual([
       expect.stringContaining('big.json is larger than'),
-      expect.stringContaining('kustomization.yaml:1: is no policy'),
+      expect.stringContaining('kustomization.yaml:1: is not a policy'),
     ]);
   });
 });
@@ -211,6 +220,8 @@ it('run loads every --policies path and deduplicates files', async () => {
   const paths = [one.pathOf('a,1.yaml'), one.path, two.path].flatMap((path) => ['--policies', path]);
   const agent = 'fetch(process.env.FLYBALL_URL + "/v1/limits").then((r) => r.text()).then(console.log)';
   const end = await flyball(['run', ...paths, '--port', '0', '--', process.execPath, '-e', agent]);
-  expect(end.err).toMatch(/warning: .*b\.yaml:6: kubectl reads 010 as 8.*until then it counts as 10/);
+  expect(end.err).toMatch(
+    /warning: .*b\.yaml:6: kubectl parses 010 as 8.*until this is fixed, it is treated as 10/,
+  );
   expect(JSON.parse(end.out).limits).toMatchObject([{ quota: 8 }, { quota: 10 }]);
 });

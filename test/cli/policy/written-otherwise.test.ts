@@ -23,14 +23,16 @@ it.each([
   ['1,000,000', '1000000'],
   ['1,5M', '1500000'],
 ])('explains that the comma in %s ends the value inside {...}', (written, fix) => {
-  const message = `the comma of ${written} ends the value inside {...}: write ${fix}`;
+  const message = `the comma in ${written} ends the value inside {...}: write ${fix}`;
   expect(check(withAmount(written))).toMatchObject({ problems: [{ where: 'a.yaml:6', message }] });
 });
 
 it('parses 10.000 as ten, with a warning', () => {
   expect(check(withAmount('10.000'))).toMatchObject({
     policies: [{ limits: [{ bound: { rates: [{ limit: 10 }] } }] }],
-    warnings: ['a.yaml:6: 10.000 counts as 10, because the dot begins decimals: for thousands write 10000'],
+    warnings: [
+      'a.yaml:6: 10.000 is parsed as 10, because the dot is a decimal point: if you meant thousands, write 10000',
+    ],
   });
 });
 
@@ -45,7 +47,7 @@ it.each<[string, string | undefined, SettingParser<unknown>]>([
 ])('for the flag value %s, suggests %s', (text, fix, parser) => {
   const source = { flag: new Map([['--it', text]]), env: new Map(), spell: spellSetting };
   const read = readSettings({ it: { flag: '--it', parser, doc: '' } }, source);
-  expect(read.kind === 'invalid' && read.problems[0]?.split('; here write ')[1]).toBe(fix);
+  expect(read.kind === 'invalid' && read.problems[0]?.split('; try ')[1]).toBe(fix);
 });
 
 it('an edit may keep an existing pattern that can never match, but may not add a new one', async () => {
@@ -63,7 +65,7 @@ it('an edit may keep an existing pattern that can never match, but may not add a
     );
   }
   expect(loads).toMatchObject([
-    { kind: 'loaded', warnings: [expect.stringContaining('write "old"')] },
+    { kind: 'loaded', warnings: [expect.stringContaining('use "old"')] },
     { kind: 'loaded' },
     { kind: 'broken', problems: [{ value: '"“newer”"' }], documents: [] },
   ]);

@@ -19,7 +19,9 @@ describe('flyball prices', () => {
   it('prints the built-in table with its date', async () => {
     const { code, out } = await flyball(['prices']);
     expect(code).toBe(0);
-    expect(out).toMatch(/^USD per million tokens today, by the prices of \d{4}-\d{2}-\d{2}\n/);
+    expect(out).toMatch(
+      /^Current prices in USD per million tokens, from the price list of \d{4}-\d{2}-\d{2}\n/,
+    );
     expect(out).toMatch(/^claude-sonnet-4-5 +3\.00 +0\.30 +3\.75 +6\.00 +15\.00$/m);
   });
 
@@ -67,7 +69,7 @@ describe('flyball prices', () => {
     const { code, out } = await flyball(['prices', 'gpt-99-sol']);
     expect(code).toBe(0);
     expect(out).toMatch(
-      /^not in the table: counts as gpt-[\d.]+-sol, the newest model of its family\. This is a guess\.\n/,
+      /^not in the price table: priced as gpt-[\d.]+-sol, the newest model in its family\. This is a guess\.\n/,
     );
     expect(out).toMatch(/^input of calls with more than 272000 +\d/m);
     expect(out).toMatch(/^a web search +0\.01$/m);
@@ -75,9 +77,9 @@ describe('flyball prices', () => {
   });
 
   it.each([
-    [['glm-4.6'], /depends on its provider.*PROVIDER\/MODEL.*zai/],
+    [['glm-4.6'], /depends on the provider.*PROVIDER\/MODEL.*zai/],
     [['vercel/acme/foo'], /vercel reports the cost of each call/],
-    [['vercel/acme/foo', '--unpriced-models', 'deny'], /limits in dollars deny it/],
+    [['vercel/acme/foo', '--unpriced-models', 'deny'], /dollar limits deny calls to it/],
   ])('explains why %j has no price', async (words, cause) => {
     const { code, err } = await flyball(['prices', ...words]);
     expect([code, err]).toEqual([1, expect.stringMatching(cause)]);
@@ -93,7 +95,7 @@ describe('flyball prices', () => {
     const bad = await flyball(['prices', '--prices', file]);
     expect([bad.code, bad.err]).toEqual([
       1,
-      expect.stringContaining('models["m"].inputPerMTok: must be USD'),
+      expect.stringContaining('models["m"].inputPerMTok: must be a price in USD'),
     ]);
   });
 });

@@ -55,7 +55,7 @@ describe('flyball prices update', () => {
     expect(JSON.parse((await prices('gpt-5-mini', '--json')).out).price.inputPerMTok).toBe('2.00');
     rmSync(saved);
     await expect.poll(() => dollarsAt(plain), WAIT).toBeLessThan(2);
-    expect(logged.filter((message) => message === 'other list prices are in use')).toHaveLength(2);
+    expect(logged.filter((message) => message === 'list prices changed')).toHaveLength(2);
   });
 
   it('accepts a URL, and changes nothing if the file is corrupt', async () => {
@@ -67,7 +67,7 @@ describe('flyball prices update', () => {
     const before = readFileSync(saved, 'utf8');
     expect(before).not.toContain('secret');
     const { code, err } = await prices('update', pathOf('cut.json'));
-    expect([code, err]).toEqual([1, expect.stringContaining('cut off. Nothing was changed')]);
+    expect([code, err]).toEqual([1, expect.stringContaining('truncated JSON. Nothing was changed')]);
     expect(readFileSync(saved, 'utf8')).toBe(before);
   });
 });
@@ -83,7 +83,7 @@ describe('saved prices', () => {
     });
     await expect.poll(() => existsSync(saved), WAIT).toBe(true);
     writeFileSync(saved, readFileSync(saved, 'utf8').replaceAll('"input_mtok":2,', '"input_mtok":0,'));
-    await expect.poll(() => warned.join(), WAIT).toContain('saved prices cannot be used');
+    await expect.poll(() => warned.join(), WAIT).toContain('failed to load saved prices');
     expect(await dollarsAt(sidecar)).toBe(2);
   });
 

@@ -58,10 +58,10 @@ it('a user service governs terminals and an editor, accepts only the saved code,
   expect(stdout).toContain(
     'terminal 200\neditor 429\nno top-up\nno top-up\nno top-up\nthe code is in no file\n',
   );
-  expect(stdout).toContain('limits/daily-budget has 2.00 more');
+  expect(stdout).toContain('limits/daily-budget was increased by 2.00');
   expect(stdout).toContain('joined 200\nnested 200\nnested 429\n');
   expect(stderr).toContain('calls also pass through flyball serve');
-  expect(stdout).toMatch(/no approval without the code\n.* has approved .*\npayment 404\n/s);
+  expect(stdout).toMatch(/no approval without the code\n.* approved request .*\npayment 404\n/s);
   expect(stdout).toContain('"model":"gpt-5","calls":3,');
   expect(stdout).toContain('nothing listens\nno variables\nleft: .\n');
 });
@@ -115,5 +115,5 @@ it("the launchd agent's command starts the same service", async () => {
     `zsh -c '. ~/.zshrc; python agent.py first second'`,
     'flyball budget add daily-budget 2 < /run/code',
   ]);
-  expect(stdout).toContain('first 200\nsecond 429\nlimits/daily-budget has 2.00 more');
+  expect(stdout).toContain('first 200\nsecond 429\nlimits/daily-budget was increased by 2.00');
 });

@@ -103,6 +103,6 @@ it('--base-urls keep is rejected without capture', async () => {
 it("a command that fails to start produces a one-line error and the shell's exit code", async () => {
   expect(await run('--summary none -- ./agent/below')).toMatchObject({
     code: 126,
-    err: 'flyball run: ./agent/below: cannot be started (ENOTDIR): not a directory\n',
+    err: 'flyball run: failed to start ./agent/below (ENOTDIR): not a directory\n',
   });
 });

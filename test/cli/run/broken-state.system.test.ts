@@ -46,7 +46,9 @@ it('reports the effects of a full disk once, and still exits when its command do
     env: { XDG_STATE_HOME: disk, OPENAI_BASE_URL: provider.openaiBaseUrl },
   });
   expect(code).toBe(0);
-  expect(err.match(/^flyball: usage cannot be saved, .* is full; make room$/gm)).toHaveLength(1);
-  expect(err.match(/^flyball: the decision log .* its disk is full; make room/gm)).toHaveLength(1);
-  expect(err).not.toMatch(/^\{|saved again/m);
+  expect(err.match(/^flyball: failed to save usage, .* is full; free up some space$/gm)).toHaveLength(1);
+  expect(
+    err.match(/^flyball: failed to write the decision log .* the disk is full; free up space/gm),
+  ).toHaveLength(1);
+  expect(err).not.toMatch(/^\{|resumed saving usage/m);
 });

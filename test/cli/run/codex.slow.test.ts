@@ -92,7 +92,7 @@ describe('Codex, which reads its base URL only from its own configuration', () =
   it('uses a base URL given in its own arguments, with a warning that nothing was governed', async () => {
     const end = await run(['codex', '-c', `openai_base_url=${own.openaiBaseUrl}`]);
     expect(end.out).toBe('200 false \n');
-    expect(end.err).toContain('nothing was governed: Codex reads its address from its own configuration');
+    expect(end.err).toContain('no calls were governed: Codex reads its base URL from its own configuration');
   });
 
   it.each([
@@ -130,10 +130,10 @@ describe('a package runner', () => {
 
 describe('a command that makes no governed call', () => {
   it('gets a hint on how agents find the sidecar address', async () => {
-    expect((await run(['true'])).err).toContain('a native program needs --capture all');
+    expect((await run(['true'])).err).toContain('native programs require --capture all');
     const end = await run(['true'], { FLYBALL_CAPTURE: 'off' });
     expect(end.err).toContain(
-      'an agent must read its address from OPENAI_BASE_URL, ANTHROPIC_BASE_URL or GOOGLE_GEMINI_BASE_URL\n',
+      'the agent must read its base URL from OPENAI_BASE_URL, ANTHROPIC_BASE_URL or GOOGLE_GEMINI_BASE_URL\n',
     );
   });
 });

@@ -43,7 +43,7 @@ const type = (line: string, input = '') => flyball(line.split(' '), { env, input
 it('--budget caps each run separately, appears in flyball explain, and saves no usage', async () => {
   const first = await run(`--budget ${TWO_CALLS}`);
   expect(first.out).toBe('200 200 429\n');
-  expect(first.err).not.toMatch(/no policy|warning|to allow more/);
+  expect(first.err).not.toMatch(/no polic(y|ies)|warning|to allow more/);
   const [, id] = /denied by command-line\/run-budget .*flyball explain (\w+)/.exec(first.err) ?? [];
   expect((await type('explain')).out).toMatch(new RegExp(`^${id} .*run-budget: ${TWO_CALLS} USD`, 's'));
   expect(listUse(folder.pathOf('flyball'))).toEqual([]);
@@ -73,7 +73,9 @@ it('a limit name is rejected as ambiguous if two policies use it', async () => {
   folder.write('p.yaml', policyOf(['{name: daily-budget, unit: USD, budget: {limit: 9, period: Day}}']));
   await run(`--budget 1/day --policies ${folder.pathOf('p.yaml')}`);
   for (const line of ['budget add daily-budget 1', 'usage --reset daily-budget'])
-    expect((await type(line)).err).toMatch(/several policies have such a limit; name one: .*command-line/);
+    expect((await type(line)).err).toMatch(
+      /multiple policies have a limit with this name; specify one of: .*command-line/,
+    );
   expect((await type('budget history')).out).toBe('');
 });
 
@@ -124,7 +126,7 @@ it('a top-up applies only to the selected run, and a killed run is not listed', 
   const add = 'budget add run-budget 1';
   expect(await type(add, `${a.code}\n`)).toMatchObject({
     code: 2,
-    err: expect.stringMatching(/name one key.*--pod .*--pod /s),
+    err: expect.stringMatching(/multiple keys match; specify one.*--pod .*--pod /s),
   });
   expect((await type(`${add} --pid ${b.pid}`, `${b.code}\n`)).code).toBe(0);
   expect([await a.askAgain(), await b.askAgain()]).toEqual(['429', '200']);

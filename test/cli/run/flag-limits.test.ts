@@ -37,15 +37,18 @@ it('accepts a dollar sign, and /day in any letter case', async () => {
 });
 
 it.each([
-  ['--budget 1,50', /--budget: the value "1,50" is not a budget; write dollars for this run, such as 2\.50/],
-  ['--budget -2', /is not a budget/],
-  ['--budget 5/month', /is not a budget; write .* such as 5\/day/],
-  ['--budget 0.0000001', /has more than six decimals/],
-  ['--budget 2 --budget 3', /has two budgets for the run; give one/],
-  ['--budget 2/day --budget 3/day', /has two budgets for the day; give one/],
-  ['--calls-per-minute 1 --calls-per-minute 100', /--calls-per-minute: .* is not a count/],
-  ['--deny-tools ,', /--deny-tools: name a tool/],
-  ['--print-policy', /--print-policy needs --budget, --calls-per-minute or --deny-tools/],
+  [
+    '--budget 1,50',
+    /--budget: the value "1,50" is not a valid budget; must be dollars for this run, such as 2\.50/,
+  ],
+  ['--budget -2', /is not a valid budget/],
+  ['--budget 5/month', /is not a valid budget; must be .* such as 5\/day/],
+  ['--budget 0.0000001', /has more than six decimal places/],
+  ['--budget 2 --budget 3', /has two budgets for the run; specify only one/],
+  ['--budget 2/day --budget 3/day', /has two budgets for the day; specify only one/],
+  ['--calls-per-minute 1 --calls-per-minute 100', /--calls-per-minute: .* must be an integer/],
+  ['--deny-tools ,', /--deny-tools: specify a tool name/],
+  ['--print-policy', /--print-policy requires --budget, --calls-per-minute or --deny-tools/],
   ['--budget 2 --join http://127.0.0.1:1', /--budget cannot be combined with --join.*--print-policy/],
   ['--deny-tools a --control http://127.0.0.1:1', /--deny-tools cannot be combined with --control/],
 ])('rejects %s', async (flags, problem) => {

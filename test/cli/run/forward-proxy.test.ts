@@ -39,5 +39,7 @@ it('gives the command a proxy URL that attributes calls to its agent and run', a
 
 it('does not join a sidecar that is not a forward proxy', async () => {
   const world = await startProxy(POLICY, { settings: { forwardProxy: false } });
-  expect(await joinWith(world)).toMatchObject({ problems: [expect.stringContaining('is no forward proxy')] });
+  expect(await joinWith(world)).toMatchObject({
+    problems: [expect.stringContaining('is not a forward proxy')],
+  });
 });

@@ -47,9 +47,11 @@ it('an exhausted budget stays exhausted, and other budgets are blocked until dis
   const { reasons, err } = await onSmallDisk(`run spent call; fill; run spent call
     run fresh call 'rm "$FILLER"' call call`);
   expect(reasons).toEqual(['null', 'BUDGET_EXHAUSTED', 'STATE_NOT_SAVED', 'null', 'BUDGET_EXHAUSTED']);
-  expect(err.match(/^flyball: usage cannot be saved, .* the disk of .* is full; make room$/gm)).toHaveLength(
-    2,
-  );
+  expect(
+    err.match(
+      /^flyball: failed to save usage, .* failed to write .*: the disk is full; free up some space$/gm,
+    ),
+  ).toHaveLength(2);
 });
 
 it('a stop applies to later runs and is persisted once disk space is free', async () => {
@@ -57,7 +59,7 @@ it('a stop applies to later runs and is persisted once disk space is free', asyn
     "$FLYBALL" stop --agent looper >&2; run looper call
     rm "$FILLER"; "$FLYBALL" stop --agent other >&2; ls /dev/shm; run looper call`);
   expect(reasons).toEqual(['STATE_NOT_SAVED', 'STOPPED', 'STOPPED']);
-  expect(err.match(/^warning: the disk of .*stops.jsonl is full/gm)).toHaveLength(1);
+  expect(err.match(/^warning: the disk that contains .*stops.jsonl is full/gm)).toHaveLength(1);
 });
 
 it('an exhausted disk quota is treated as a full disk', async () => {
@@ -67,11 +69,11 @@ it('an exhausted disk quota is treated as a full disk', async () => {
     run spent call; export LD_PRELOAD='${library}'; run spent call; run fresh call
     "$FLYBALL" stop --agent fresh >&2; run fresh call`);
   expect(reasons).toEqual(['null', 'BUDGET_EXHAUSTED', 'STATE_NOT_SAVED', 'STOPPED']);
-  expect(err).toMatch(/the disk of .* is full/);
+  expect(err).toMatch(/failed to write .*: the disk is full/);
 });
 
 it('reports a full disk when new prices cannot be saved', async () => {
   const file = folderOf({ 'data.json': JSON.stringify(publishedFile('anthropic', (models) => models)) });
   const { err } = await onSmallDisk(`fill; ! "$FLYBALL" prices update '${file.pathOf('data.json')}'`);
-  expect(err).toMatch(/the disk of .*price-list.txt is full/);
+  expect(err).toMatch(/failed to write .*price-list.txt: the disk is full/);
 });

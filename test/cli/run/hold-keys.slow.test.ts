@@ -56,7 +56,7 @@ it("each key is sent only to its own provider, by base URL or capture, and none 
     null,
   ]);
   expect(Object.values(KEYS).filter((key) => (out + err).includes(key))).toEqual([]);
-  expect(err).toMatch(/the sidecar holds OPENAI_API_KEY, .*GROQ_API_KEY/);
+  expect(err).toMatch(/the sidecar stores OPENAI_API_KEY, .*GROQ_API_KEY/);
 });
 
 it('a call that bypasses the sidecar gets 401, and a response that quotes the key is masked', async () => {

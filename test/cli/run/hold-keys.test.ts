@@ -54,7 +54,7 @@ it('each run has unique placeholders and leaves those of an outer run unchanged'
 it('a value that cannot be sent in a header is rejected without being printed', () => {
   expect(holdKeys(['agent'], { GROQ_API_KEY: `${KEY}\r\nx: y` }, undefined)).toEqual({
     kind: 'invalid',
-    problem: expect.stringMatching(/^GROQ_API_KEY must contain only the API key(?!.*sk-)/),
+    problem: expect.stringMatching(/^GROQ_API_KEY must be unset or contain only the API key(?!.*sk-)/),
   });
 });
 

@@ -27,21 +27,21 @@ async function warningsOf(policy: string, more: object = {}, env = {}): Promise<
 it('warns only about upstreams that a limit references but the run lacks', async () => {
   const upstreams = new Map([['mail', DEAD_UPSTREAM]]);
   expect(await warningsOf(policyOf([limitAt('mial, mail, "m*", gemini')]), { upstreams })).toMatch(
-    /^[^\n]*limits\[0\]\.match\.upstreams has "mial".*flyball mcp.*did you mean "mail"\?.*\n$/,
+    /^[^\n]*limits\[0\]\.match\.upstreams contains "mial".*flyball mcp.*did you mean "mail"\?.*\n$/,
   );
 });
 
 it('does not warn about ComputeSeconds if a model server consumes them', async () => {
   const policy = policyOf(['{name: a, unit: ComputeSeconds, rates: [{limit: 1, window: 1h}]}']);
   const upstreams = new Map([['fast', Object.assign(new URL(DEAD_UPSTREAM), { api: 'vllm' })]]);
-  expect(await warningsOf(policy)).toContain('applies to nothing');
+  expect(await warningsOf(policy)).toContain('has no effect');
   expect(await warningsOf(policy, { upstreams })).toBe('');
 });
 
 it.each([
   ['http://localhost:11434/v1', '--upstream openai=ollama+http://localhost:11434/v1 (or llamacpp+, vllm+)'],
   ['http://[::1]:8080/', '--upstream openai=llamacpp+http://[::1]:8080 (or ollama+, vllm+)'],
-  ['https://gateway.example/v1', 'no --upstream names a tool server'],
+  ['https://gateway.example/v1', 'no tool server is configured with --upstream'],
 ])('suggests a fix when a ComputeSeconds limit counts nothing for %s', async (url, fix) => {
   const policy = policyOf(['{name: a, unit: ComputeSeconds, rates: [{limit: 1, window: 1h}]}']);
   const warnings = await warningsOf(policy, {}, { OPENAI_BASE_URL: url });
@@ -65,7 +65,7 @@ it.each([
 it.each([
   [
     'ollama, vllm',
-    /calls at the upstream openai, which has the API of ollama: add openai to match\.upstreams;/,
+    /calls to the upstream openai, which uses the ollama API: add openai to match\.upstreams;/,
   ],
   ['ollama, openai', /^$/],
   ['vllm', /^$/],
@@ -80,5 +80,5 @@ it.each([
   { grpcPort: 0 },
 ])('does not advertise tasks to stdio servers or gRPC callers: %j', async (settings) => {
   const warnings = await warningsOf(policyOf([limitAt('openai')], '  longRunning: [{tools: [a]}]'), settings);
-  expect(warnings).toContain('spec.longRunning applies to nothing here: no --upstream');
+  expect(warnings).toContain('spec.longRunning has no effect: no tool server is configured with --upstream');
 });

@@ -33,13 +33,13 @@ it('shows the total of all rows in the heading, even if the table omits some', (
   const usage = Array.from({ length: 1_000 }, (_, at) => ({ ...ROW, subject: `model-${at}` }));
   const text = renderJobSummary({ usage, remarks: '' });
   expect(text).toMatch(
-    /^\n### Flyball: \\\$1,?500\.00 in 2,000 calls, 1,000 denied\n.*more: the job's log has all/s,
+    /^\n### Flyball: \\\$1,?500\.00 in 2,000 calls, 1,000 denied\n.*more: see the job's log for the full list/s,
   );
   expect(text.length).toBeLessThan(10_000);
 });
 
 it('does not report zero if the usage is unknown', () => {
-  expect(renderJobSummary({ usage: undefined, remarks: '' })).toBe('\n### Flyball: the usage is unknown\n');
+  expect(renderJobSummary({ usage: undefined, remarks: '' })).toBe('\n### Flyball: usage is unknown\n');
 });
 
 it('appends to the summary file, and only warns if the write fails', () => {

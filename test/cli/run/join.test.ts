@@ -50,7 +50,10 @@ describe('joining', () => {
       joinAs('coder', { env: { OPENAI_BASE_URL: `${governed.provider.openaiBaseUrl}/other` } }),
     ]);
     for (const result of results) {
-      expect(result).toMatchObject({ kind: 'rejected', problems: [expect.stringContaining('would go to')] });
+      expect(result).toMatchObject({
+        kind: 'rejected',
+        problems: [expect.stringContaining('would forward them to')],
+      });
     }
   });
 
@@ -74,7 +77,7 @@ describe('joining', () => {
   it('is rejected by a sidecar of another version', async () => {
     expect(await joinAs('coder', { version: '0.0.1' })).toMatchObject({
       kind: 'rejected',
-      problems: [expect.stringContaining('is flyball 0.0.0, this is 0.0.1')],
+      problems: [expect.stringContaining('runs flyball 0.0.0, but this is version 0.0.1')],
     });
   });
 
@@ -89,7 +92,7 @@ describe('joining', () => {
     const { port } = earlier.address() as AddressInfo; // A TCP server always has a port.
     expect(await join(new URL(`http://127.0.0.1:${port}`), 'coder', { env: {}, version: VERSION })).toEqual({
       kind: 'rejected',
-      problems: [expect.stringMatching(/is an earlier build .* restart it/)],
+      problems: [expect.stringMatching(/runs an older build .* restart it/)],
     });
   });
 

@@ -65,7 +65,7 @@ it("a command is notified when an earlier run's spending switches it to a cheape
     ).err;
   expect(await run()).not.toContain('gpt-5-nano');
   expect(await run()).toMatch(
-    /^flyball: coder gets gpt-5-nano in place of gpt-5-mini: 1 % of the budget test\/lasting is spent/m,
+    /^flyball: coder uses gpt-5-nano instead of gpt-5-mini: 1 % of the budget test\/lasting is spent/m,
   );
 });
 
@@ -136,7 +136,7 @@ describe('a rule that applies only to tool servers', () => {
     ['triggers no warning when there is a tool server', ['--upstream', 'mail=http://127.0.0.1:1'], false],
   ])('%s', async (_name, settings, isSaid) => {
     const { err } = await flyball(runWords(folder.pathOf('tools.yaml'), settings, nodeCommand('')), { env });
-    expect(err.includes('spec.restrictedTools applies to nothing here')).toBe(isSaid);
+    expect(err.includes('spec.restrictedTools has no effect')).toBe(isSaid);
   });
 });
 
@@ -149,9 +149,9 @@ it('a run without policies reports that it only measures, and fits its summary i
   const { calls, inputTokens, outputTokens } = provider.meter.total();
   expect([code, calls]).toEqual([0, 1]);
   expect(out).toContain(
-    'flyball: no policy, so calls are only measured; --budget DOLLARS or --policies PATH sets limits',
+    'flyball: no policies, so calls are only measured; set limits with --budget DOLLARS or --policies PATH',
   );
-  const summary = out.slice(out.indexOf('flyball: who spent what'));
+  const summary = out.slice(out.indexOf('flyball: usage summary'));
   expect(summary).toMatch(
     new RegExp(`an-agent +1 +0 +0 +${inputTokens} +${outputTokens} .*openai .*gpt-5-mini`, 's'),
   );

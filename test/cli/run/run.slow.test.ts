@@ -85,7 +85,7 @@ describe('the command', () => {
     const checked = await flyball(['check', stored.pathOf('p.yaml')]);
     stored.remove();
     expect(end.out).toBe('status 200 26\n');
-    expect(end.err).toContain('timeZone = "PST": is an abbreviation');
+    expect(end.err).toContain('timeZone = "PST": is an ambiguous time zone abbreviation');
     expect([checked.code, checked.out]).toEqual([1, expect.stringContaining('America/Los_Angeles')]);
   });
 
@@ -130,7 +130,7 @@ describe('the command', () => {
 
   it.each([
     ['/does/not/exist', 127, 'command not found'],
-    ['/etc', 126, 'cannot be started'],
+    ['/etc', 126, 'failed to start'],
   ])("produces an error when it cannot be started (%s), with the shell's exit code %d", async (file, code, text) => {
     const end = await flyball(runWords(policies(), [], [file]));
     expect([end.code, end.err.includes(text)]).toEqual([code, true]);
@@ -156,7 +156,7 @@ describe('two concurrent runs', () => {
     const both = [start(), start()];
     await Promise.all(both.map((running) => running.printed('ready')));
     const said = await Promise.any(both.map((running) => running.said('flyball top --url')));
-    const [, url = ''] = /has port \d+: flyball top --url (\S+)\n/.exec(said) ?? [];
+    const [, url = ''] = /uses port \d+: flyball top --url (\S+)\n/.exec(said) ?? [];
     expect(await (await fetch(`${url}/v1/top`)).json()).toMatchObject({ revision: 1 });
     for (const running of both) running.process.kill('SIGTERM');
     const ends = await Promise.all(both.map((running) => running.finished));
@@ -197,7 +197,7 @@ describe('two concurrent runs', () => {
     first.process.kill('SIGTERM');
     await first.finished;
     expect([end.code, end.out]).toEqual([125, '']);
-    expect(end.err).toContain(`port ${port} is taken; choose others`);
+    expect(end.err).toContain(`port ${port} is already in use; choose other ports`);
   });
 });
 
@@ -231,7 +231,7 @@ describe('a policy whose selector matches nothing locally', () => {
     const [without, with_] = await Promise.all([runTrue([]), runTrue(['--label', 'app=review'])]);
     expect(with_.err).toBe('');
     expect(without.err).toBe(
-      'flyball: the policy default/selective selects nothing here: it is for agents with app=review (--label)\n',
+      'flyball: the policy default/selective does not apply to this sidecar: it selects agents with app=review (--label)\n',
     );
   });
 });
@@ -244,16 +244,16 @@ describe('a command-line error', () => {
     [['run', '--policies', 'x', '--port', 'eighty', '--', 'true'], 2, '--port'],
     [['run', '--policies', '/does/not/exist', '--', 'true'], 125, 'cannot be read'],
     [['run', '--policy', 'x', '--', 'true'], 2, 'did you mean --policies?'],
-    [['run', '--state', '--policies', 'x', '--', 'true'], 2, '--state needs a value'],
-    [['completion', '--policies', 'x'], 2, 'unknown flag --policies: this command has none'],
+    [['run', '--state', '--policies', 'x', '--', 'true'], 2, '--state requires a value'],
+    [['completion', '--policies', 'x'], 2, 'unknown flag --policies: this command accepts no flags'],
     [
       ['run', '--policies', 'x', '--user-issuer', 'y', '--user-claim', 'z', '--', 'true'],
       2,
-      '--user-claim, --user-issuer: users are verified only with --user-keys FILE',
+      '--user-claim, --user-issuer: requires --user-keys FILE',
     ],
     [['run', '--join', '127.0.0.1:15580', '--', 'true'], 2, 'such as http://127.0.0.1:15580'],
     [['rnu'], 2, 'did you mean run?'],
-    [['explain'], 1, 'no denial is remembered on this machine'],
+    [['explain'], 1, 'no recent denial found on this machine'],
     [['check'], 2, 'missing argument PATH'],
   ])('%j exits with %d and prints a usage hint', async (words, code, text) => {
     const end = await flyball(words);
@@ -265,6 +265,6 @@ describe('a command-line error', () => {
     const end = await flyball(['run', '--policies', policies(), '--', 'true'], {
       env: { OPENAI_BASE_URL: 'http://a.example/v1', OPENAI_API_BASE: 'http://b.example/v1' },
     });
-    expect([end.code, end.err.includes('name different addresses')]).toEqual([125, true]);
+    expect([end.code, end.err.includes('specify different addresses')]).toEqual([125, true]);
   });
 });

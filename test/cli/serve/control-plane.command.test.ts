@@ -43,7 +43,7 @@ describe('with --control', () => {
     const first = await flyball(words, { env });
     const second = await flyball(words, { env });
     expect([first.out, second.out]).toEqual(['200\n200\n200\n', '200\n429\n429\n']);
-    expect(first.err).toContain('flyball: revision 1 is active: 1 of 1 policies are for this sidecar\n');
+    expect(first.err).toContain('flyball: revision 1 is active: 1 of 1 policies apply to this sidecar\n');
   });
 
   it('a sidecar reports why and how long a call waited while the control plane is unavailable', async () => {
@@ -53,9 +53,7 @@ describe('with --control', () => {
     const explained = await flyball(['explain', headers.get('flyball-decision') ?? '', '--url', serving.url]);
     expect(status).toBe(503);
     expect(explained.out).toContain('denied (UNAVAILABLE, OWNER_MISSING)');
-    expect(explained.out).toMatch(
-      /\nwaited \d{4,5} ms for the control plane to answer about shared limits\n/,
-    );
+    expect(explained.out).toMatch(/\nwaited \d{4,5} ms for the control plane to decide on shared limits\n/);
     serving.process.kill('SIGTERM');
     expect((await serving.finished).code).toBe(0);
   });

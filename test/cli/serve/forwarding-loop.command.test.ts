@@ -18,6 +18,6 @@ it('run can join a sidecar that its base URL already points to, and serve refuse
   const ports = ['--port', new URL(serve.url).port, '--health-port', '0'];
   expect(await flyball(['serve', ...policies, ...ports], { env })).toMatchObject({
     code: 125,
-    err: expect.stringMatching(/the upstream openai is this sidecar itself.*unset OPENAI_BASE_URL/),
+    err: expect.stringMatching(/the upstream openai points to this sidecar.*unset OPENAI_BASE_URL/),
   });
 });

@@ -47,8 +47,8 @@ it("each of a budget's fallback models is reported once", () => {
       modelChange: { ...change, to, spentPercent: 71 - hour },
     });
   expect(lines).toEqual([
-    'flyball: node gets sonnet in place of opus: 71 % of the budget cost/day is spent (cheaperModels, from 70 %); flyball explain ID\n',
-    'flyball: node gets haiku in place of opus: the budget cost/day has no room for a more expensive model (cheaperModels); flyball explain ID\n',
+    'flyball: node uses sonnet instead of opus: 71 % of the budget cost/day is spent (cheaperModels, from 70 %); flyball explain ID\n',
+    'flyball: node uses haiku instead of opus: the budget cost/day has too little remaining for a more expensive model (cheaperModels); flyball explain ID\n',
   ]);
 });
 
@@ -64,8 +64,8 @@ it('each outcome of a budget note is reported once, and again after the note was
   for (const outcome of ['no-history', 'no-history', 'told', 'told', 'resumed', 'told'] as const)
     notes.limited({ ...allowed, budgetNote: { outcome, policy: 'cost', limit: 'day', isSigned: true } });
   expect(lines).toEqual([
-    expect.stringMatching(/node was not told that the budget .*day is nearly spent: .*earlier response/),
-    expect.stringMatching(/node was told .* finish or save .*only through Flyball/),
+    expect.stringMatching(/node was not notified that the budget .*day is nearly spent: .*earlier response/),
+    expect.stringMatching(/node was notified .* finish or save .*only through Flyball/),
     expect.stringContaining('no longer applies'),
     lines[1],
   ]);

@@ -26,7 +26,9 @@ async function serve(...words: string[]) {
     running.process.kill('SIGTERM');
     await running.finished;
   });
-  return /The page is at http:\/\/127\.0\.0\.1:(\d+)\//.exec(await running.said('Point an agent'))?.[1];
+  return /The web UI is at http:\/\/127\.0\.0\.1:(\d+)\//.exec(
+    await running.said('To connect an agent'),
+  )?.[1];
 }
 
 it('serve prints the web UI address, can disable the UI, and fails if the specified port is in use', async () => {
@@ -69,7 +71,9 @@ it('the command still runs if no browser can be started, and no web UI is served
   ]);
   expect(run).toMatchObject({
     code: 0,
-    err: expect.stringMatching(/the page is at [\s\S]* cannot be started/),
+    err: expect.stringMatching(/the web UI is at [\s\S]* failed to start/),
   });
-  expect(controlled.err).toContain('--open: with --control the page is that of the control plane');
+  expect(controlled.err).toContain(
+    '--open: cannot be combined with --control, because the control plane serves the web UI',
+  );
 });

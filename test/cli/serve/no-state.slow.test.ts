@@ -93,7 +93,9 @@ it('lifting an unsaved quarantine still requires the confirmation code', async (
   const sidecar = await user.govern('serve', NONE);
   await loop(sidecar, 17);
   const [, id = ''] = /--runaway (\w{8})/.exec(await sidecar.said('lets it go on')) ?? [];
-  expect((await user.type('resume', '--runaway', id)).err).toContain('had no terminal to show a code on');
+  expect((await user.type('resume', '--runaway', id)).err).toContain(
+    'has no confirmation code, because it was started without a terminal',
+  );
   expect((await poll(sidecar, 17)).status).toBe(403);
 });
 

@@ -140,7 +140,7 @@ describe('flyball serve', () => {
     const good = await joinedRun(url, 'reviewer', calls(1)).finished;
     const bad = await joinedRun(url, 'stranger', calls(1)).finished;
     expect([good.out, bad.code, bad.out]).toEqual(['200\n', 125, '']);
-    expect(bad.err).toContain('does not serve the agent stranger: add it to its --agents');
+    expect(bad.err).toContain("does not serve the agent stranger: add the agent to the sidecar's --agents");
   });
 
   it('reloads changed policies and logs it', async () => {
@@ -150,12 +150,12 @@ describe('flyball serve', () => {
     changing.write('p.yaml', LIMITS.replace('limit: 3', 'limit: 2'));
     await started.said('policies changed, revision 2 is active');
     changing.write('p.yaml', 'kind: [broken');
-    await started.said('the changed policies are not valid; revision 2 stays active');
+    await started.said('the changed policies are invalid; revision 2 remains active');
     changing.remove();
   });
 
   it.each([
-    ['--port', 'others with --port and --health-port', []],
+    ['--port', 'other ports with --port and --health-port', []],
     ['--grpc-port', 'another with --grpc-port', ['--port', '0']],
   ])('reports that the %s port is in use and how to choose another', async (flag, fix, others) => {
     const { url } = await serve();
@@ -164,17 +164,13 @@ describe('flyball serve', () => {
     const end = await flyball([...words, ...others], { env });
     expect([end.code, end.err]).toEqual([
       125,
-      `flyball serve: port ${port} is taken; choose ${fix} (0 = any)\n`,
+      `flyball serve: port ${port} is already in use; choose ${fix} (0 = any)\n`,
     ]);
   });
 
   it.each([
     [['serve'], 2, 'missing policies'],
-    [
-      ['serve', '--policies', 'x', '--user-audience', 'y'],
-      2,
-      '--user-audience: users are verified only with',
-    ],
+    [['serve', '--policies', 'x', '--user-audience', 'y'], 2, '--user-audience: requires --user-keys FILE'],
     [['serve', '--policies', 'x', '--', 'python'], 2, 'To govern one command: flyball run -- python'],
     [['serve', '--policies', '/does/not/exist'], 125, 'cannot be read'],
   ])('%j exits with %d and prints a usage hint', async (words, code, text) => {
@@ -216,7 +212,7 @@ describe('flyball run --join', () => {
     await joinedRun(url, 'coder', calls(1)).finished;
     await joinedRun(url, 'other', calls(1)).finished;
     const again = await joinedRun(url, 'coder', calls(3)).finished;
-    expect(again.err).toContain('flyball: what coder spent\n');
+    expect(again.err).toContain('flyball: usage summary for coder\n');
     expect(rowsOf(again.err)).toEqual([['coder', 'openai', 'gpt-5-mini', '2', '0', '1']]);
     const idle = await joinedRun(url, 'coder', ['true'], { flags: ['--summary', 'json'] }).finished;
     expect(JSON.parse(idle.err)).toMatchObject({ exitCode: 0, usage: [], governedCalls: 0 });
@@ -251,7 +247,7 @@ describe('flyball run --join', () => {
     const { code, err } = await run.finished;
     expect([code, err.replace(/^.* are captured .*\n/, '')]).toEqual([
       4,
-      'flyball run: the sidecar does not answer any more; its own summary says who spent what\n',
+      "flyball run: the sidecar is no longer responding; see the sidecar's own summary for usage\n",
     ]);
   });
 
@@ -275,14 +271,14 @@ describe('flyball run --join', () => {
     const { code, err } = await joinedRun('http://127.0.0.1:1', 'coder', ['true'], { flags, more }).finished;
     expect(code).toBe(2);
     expect(err).toBe(
-      'flyball run: --policies, FLYBALL_NAMESPACE, --user: with --join this is a setting of the joined sidecar; give it to flyball serve, and unset it here\n',
+      'flyball run: --policies, FLYBALL_NAMESPACE, --user: cannot be combined with --join; configure this on the joined flyball serve instead\n',
     );
   });
 
   it('does not start the command if nothing is listening at the address', async () => {
     const { code, out, err } = await joinedRun('http://127.0.0.1:1', 'coder', ['echo', 'ran']).finished;
     expect([code, out]).toEqual([125, '']);
-    expect(err).toContain('no flyball answers at http://127.0.0.1:1; start one with flyball serve');
+    expect(err).toContain('failed to reach a sidecar at http://127.0.0.1:1: start one with flyball serve');
     expect(err).toContain('https:// for a team server');
   });
 
@@ -292,8 +288,8 @@ describe('flyball run --join', () => {
     const { code, out, err } = await joinedRun(url, 'coder', ['echo', 'ran'], { more }).finished;
     expect([code, out]).toEqual([125, '']);
     expect(err).toBe(
-      `flyball run: calls to openai went to http://127.0.0.1:9/v1 and would go to ${provider.openaiBaseUrl}: ` +
-        `set OPENAI_BASE_URL=${provider.openaiBaseUrl} to agree, or start flyball serve with --upstream openai=http://127.0.0.1:9/v1\n`,
+      `flyball run: calls to openai are configured for http://127.0.0.1:9/v1, but the sidecar would forward them to ${provider.openaiBaseUrl}: ` +
+        `set OPENAI_BASE_URL=${provider.openaiBaseUrl} to accept this, or start flyball serve with --upstream openai=http://127.0.0.1:9/v1\n`,
     );
   });
 
@@ -302,8 +298,12 @@ describe('flyball run --join', () => {
     const more = { OPENAI_BASE_URL: '', ANTHROPIC_BASE_URL: '' };
     const { code, err } = await joinedRun(url, 'coder', ['true'], { more }).finished;
     expect(code).toBe(125);
-    expect(err).toContain('calls to openai went to https://api.openai.com/v1 and would go to');
-    expect(err).toContain('calls to anthropic went to https://api.anthropic.com and would go to');
+    expect(err).toContain(
+      'calls to openai are configured for https://api.openai.com/v1, but the sidecar would forward them to',
+    );
+    expect(err).toContain(
+      'calls to anthropic are configured for https://api.anthropic.com, but the sidecar would forward them to',
+    );
   });
 
   describe('another program at the address', () => {
@@ -311,10 +311,15 @@ describe('flyball run --join', () => {
     afterEach(() => server?.close());
 
     it.each([
-      ['a web server', 200, '{"hello":"world"}', 'no flyball answers at'],
-      ['a server that does not return JSON', 200, 'hello', 'no flyball answers at'],
-      ['a server that does not have the route', 404, '', 'no flyball answers at'],
-      ['another version', 200, '{"flyball":"9.9.9","upstreams":{}}', 'is flyball 9.9.9, this is'],
+      ['a web server', 200, '{"hello":"world"}', 'failed to reach a sidecar at'],
+      ['a server that does not return JSON', 200, 'hello', 'failed to reach a sidecar at'],
+      ['a server that does not have the route', 404, '', 'failed to reach a sidecar at'],
+      [
+        'another version',
+        200,
+        '{"flyball":"9.9.9","upstreams":{}}',
+        'runs flyball 9.9.9, but this is version',
+      ],
     ])('is detected, and the command is not started (%s)', async (_name, status, body, text) => {
       const stranger = createServer((_request, response) => response.writeHead(status).end(body));
       server = stranger;

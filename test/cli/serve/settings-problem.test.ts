@@ -8,14 +8,14 @@ function given(...names: readonly string[]): ReadonlyMap<string, string> {
 
 describe('incompatible settings', () => {
   it.each([
-    [[], 'missing policies: give --policies PATH, a file or a directory, or --control URL'],
-    [['policies', 'control'], '--policies: with --control the policies are those of the control plane'],
+    [[], 'missing policies: pass --policies PATH (a file or a folder) or --control URL'],
     [
-      ['policies', 'controlToken', 'controlCa'],
-      '--controlToken, --controlCa: this has no effect without --control',
+      ['policies', 'control'],
+      '--policies: cannot be combined with --control, because the control plane provides the policies',
     ],
-    [['control', 'controlCert'], '--control-cert and --control-key belong together'],
-    [['policies', 'userIssuer', 'userClaim'], '--userIssuer, --userClaim: users are verified only with'],
+    [['policies', 'controlToken', 'controlCa'], '--controlToken, --controlCa: requires --control'],
+    [['control', 'controlCert'], '--control-cert and --control-key must be specified together'],
+    [['policies', 'userIssuer', 'userClaim'], '--userIssuer, --userClaim: requires --user-keys FILE'],
   ])('are rejected with a suggested fix: %j', (names, problem) => {
     expect(settingsProblem(given(...names))).toContain(problem);
   });

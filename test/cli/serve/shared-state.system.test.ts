@@ -89,7 +89,7 @@ it('without --shared-state, serve, run and usage each point out that their usage
   expect(run.err).toContain(`${name} does not share its budgets with this run; start it with --shared-state`);
   for (const { err } of shown)
     expect(err).toBe(
-      `flyball usage: ${name} keeps its own usage, which is not included here: see flyball usage --url ${serving.url}\n`,
+      `flyball usage: ${name} tracks its usage separately, so it is not included here: see flyball usage --url ${serving.url}\n`,
     );
   expect((await serving.stop()).err).toContain('separate from those of flyball run');
   expect((await usage()).err).toBe('');

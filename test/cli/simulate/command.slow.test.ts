@@ -33,7 +33,7 @@ describe('flyball simulate', () => {
   it("marks every cost as an estimate when the runaway agent's model has no price", async () => {
     const words = ['simulate', fileOf(POLICY, 'p.yaml'), '--runaway', '--model', 'gpt-99'];
     const [{ out }, json] = await Promise.all([flyball(words), flyball([...words, '--json'])]);
-    expect(out).toMatch(/has cost ~\$.*The price of .?gpt-99.? is a guess/s);
+    expect(out).toMatch(/having spent ~\$.*The price of .?gpt-99.? is a guess/s);
     expect(out).not.toMatch(/[^~]\$(?!0\.00\b)/);
     expect(JSON.parse(json.out).agent.priceGuessed).toBe(true);
   });
@@ -41,7 +41,7 @@ describe('flyball simulate', () => {
   it('notes that the simulated runaway has no custom keys when a policy matches on them', async () => {
     const policy = POLICY.replace('unit:', 'match: {keys: {"label:team": [sales]}}, unit:');
     const { out } = await flyball(['simulate', fileOf(policy, 'p.yaml'), '--runaway', '--call-time', '1h']);
-    expect(out).toContain('It has no labels, claims or tags');
+    expect(out).toContain('The agent has no labels, claims or tags');
   });
 
   it('prints the synthetic agent, with null for events that never occur', async () => {
@@ -67,9 +67,9 @@ describe('flyball simulate', () => {
   });
 
   it.each([
-    [[], 2, 'give either --from LOG or --runaway'],
-    [['--from', 'EMPTY', '--model', 'gpt-5'], 2, '--model describes the agent of --runaway'],
-    [['--from', 'EMPTY'], 1, 'there is no allowed call in'],
+    [[], 2, 'specify either --from LOG or --runaway'],
+    [['--from', 'EMPTY', '--model', 'gpt-5'], 2, '--model requires --runaway'],
+    [['--from', 'EMPTY'], 1, 'no allowed calls found in'],
     [['--runaway', '--model', 'of-our-own'], 1, 'has no price'],
   ])('with %j exits with %d and prints a usage hint', async (words, code, text) => {
     const end = await flyball([
@@ -101,7 +101,7 @@ describe('flyball suggest', () => {
     const { code, out } = await flyball(['suggest', fileOf(log)]);
     expect([code, out]).toEqual([
       0,
-      expect.stringContaining('# The log has amounts that no policy can have.'),
+      expect.stringContaining('# The log contains amounts that are not valid in a policy.'),
     ]);
   });
 

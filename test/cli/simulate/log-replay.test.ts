@@ -118,7 +118,7 @@ describe('a log replay', () => {
     expect(await deniedBy(THREE, one)).toEqual({ 'b/reviewer': 2 });
     expect(await deniedBy(THREE, two)).toEqual({ 'b/reviewer': 0, 'c/reviewer': 0 });
     expect(await textOf(THREE, one)).toContain('`flyball run`');
-    expect(await textOf(THREE, two)).toMatch(/`default\/test`.* no call/);
+    expect(await textOf(THREE, two)).toMatch(/`default\/test` did not apply to any call/);
   });
 
   it('orders a held call by arrival time, not decision time', async () => {
@@ -171,11 +171,11 @@ describe('a log replay', () => {
       6,
       { brokenLines: 3, neverSent: 1, outOfOrder: 1, withoutEnd: 1, fromModels: 0, priceGuessed: 0 },
     ]);
-    expect((await textOf(THREE, log)).match(/\d+ (?:more )?\w+ (?:left out|without)/g)).toEqual([
-      '2 more calls left out',
-      '1 call left out',
-      '1 call left out',
-      '3 lines left out',
+    expect((await textOf(THREE, log)).match(/\d+ (?:more )?\w+ (?:skipped|without)/g)).toEqual([
+      '2 more calls skipped',
+      '1 call skipped',
+      '1 call skipped',
+      '3 lines skipped',
       '1 call without',
     ]);
   });
@@ -235,6 +235,6 @@ it('groups calls by their logged custom key values, and calls without a value sh
 
 it('a replay of a policy keyed on a claim notes that a list claim counts as one value', async () => {
   const log = calls(2, { keys: { 'claim:groups': 'team-a,team-b' } });
-  expect(await textOf(policyOf([three('["claim:groups"]')]), log)).toContain('claim that is a list');
+  expect(await textOf(policyOf([three('["claim:groups"]')]), log)).toContain('list-valued claim');
   expect(await textOf(THREE, log)).not.toContain('claim');
 });

@@ -45,30 +45,30 @@ describe('a runaway agent', () => {
     ],
     [
       budget('limit: "10.50", period: Day, timeZone: Asia/Tokyo'),
-      'is denied at times but never stopped for good: it costs $300.00 in 30 days',
+      'is sometimes denied but never stopped permanently: it costs $300.00 in 30 days',
     ],
     [
       budget('limit: "10.50", period: Week'),
-      'is denied at times but never stopped for good: it costs $50.00 in 30 days',
+      'is sometimes denied but never stopped permanently: it costs $50.00 in 30 days',
     ],
     [
       budget('limit: "10.50", period: Total', ', mode: Shadow'),
-      'is stopped for good after 100 min, and has cost $10.00',
+      'is stopped permanently after 100 min, having spent $10.00',
     ],
     [
       budget('limit: "4000.50", period: Month'),
-      'is stopped after 27.8 days, has cost $4,000.00, and can go on after 31 days',
+      'is stopped after 27.8 days, having spent $4,000.00, and can continue after 31 days',
     ],
     [
       budget('limit: "10.50", period: Quarter'),
-      'is stopped after 100 min, has cost $10.00, and can go on after 91 days',
+      'is stopped after 100 min, having spent $10.00, and can continue after 91 days',
     ],
     [
       budget('limit: "8640.00", period: Year'),
       'costs $4,320.00 in 30 days, and at that rate is stopped after about 60 days by `test/b`',
     ],
     [budget('limit: "90000.00", period: Year'), 'is never slowed or stopped: it costs $4,320.00 in 30 days'],
-    [budget('limit: "0.00", period: Day'), 'is stopped for good at its first call, and has cost $0.00'],
+    [budget('limit: "0.00", period: Day'), 'is stopped permanently at its first call, having spent $0.00'],
   ])('under the limit %s: %s', async (limit, verdict) => {
     expect((await reportOf(limit)).headline).toBe(`A runaway agent ${verdict}`);
   });

@@ -44,7 +44,7 @@ it("one command stops an agent in all of the user's current and future processes
   expect(later).toMatchObject({ out: '403\n', err: expect.stringContaining('is stopped by') });
 
   expect((await type('resume', '--agent', 'coder')).code).toBe(0);
-  await serving.said('flyball: the stop of agent coder is lifted');
+  await serving.said('flyball: lifted the stop on agent coder');
   await until(
     () => callAs('coder'),
     ({ status }) => status === 200,
@@ -67,17 +67,17 @@ it("a stop on a key affects only that key's calls, even if no policy uses the ke
 
   expect(await type('stop', '--key', 'team=research')).toMatchObject({
     code: 2,
-    err: expect.stringContaining('write label:NAME=GLOB'),
+    err: expect.stringContaining('must be label:NAME=GLOB'),
   });
   expect((await type('stop', '--key', 'tag:job=a,b=c')).err).toMatch(
-    /"tag:job=a,b=c" is not valid.* \? for a comma/,
+    /invalid --key "tag:job=a,b=c".* \? to match a comma/,
   );
   const { out } = await type('stop', '--key', 'tag:job=eval-*', '--key', 'label:team=research');
   expect(out).toContain("flyball resume --key 'label:team=research,tag:job=eval-*'");
   await serving.said('is stopped by');
   expect([await statusOf('eval-1'), await statusOf('other')]).toEqual([403, 200]);
   expect((await type('resume', '--key', 'label:team=research,tag:job=eval-*')).code).toBe(0);
-  await serving.said('is lifted');
+  await serving.said('lifted the stop');
   expect(await statusOf('eval-1')).toBe(200);
 });
 
@@ -114,7 +114,7 @@ it("resume lifts only its target's stop and lists the others", async () => {
   });
   expect(await type('resume', '--everything')).toMatchObject({
     code: 1,
-    err: expect.stringContaining('there is no stop of everything'),
+    err: expect.stringContaining('no stop on everything found'),
   });
   expect(JSON.parse((await type('stops', '--json')).out)).toMatchObject({
     act: 'stop',
@@ -130,8 +130,8 @@ it('the stops file contains complete JSON lines', async () => {
 });
 
 it.each([
-  [403, 'on its machine'],
-  [404, 'upgrade it'],
+  [403, 'only accepts local requests'],
+  [404, 'upgrade the replica'],
 ])('a replica that returns %i is not reported as unreachable', async (status, says) => {
   const replica = await serve((_, response) => response.writeHead(status).end());
   await expect(adminClient(replica).stops()).rejects.toThrow(says);
@@ -139,15 +139,15 @@ it.each([
 
 it.each([
   [[], 'missing target'],
-  [['coder'], 'write --agent coder'],
-  [['--agent', 'a', '--reason', 'it', 'loops'], 'in quotes'],
-  [['--agent', './bin/coder'], 'can match no agent'],
+  [['coder'], 'use --agent coder'],
+  [['--agent', 'a', '--reason', 'it', 'loops'], 'Quote values'],
+  [['--agent', './bin/coder'], 'cannot match any agent'],
   [['--tool', '“delete_*”'], 'write "delete_*"'],
-  [['--runaway', 'coder'], 'is not an id'],
-  [['--agent', 'a', '--agent', 'b'], 'one name or glob at a time'],
-  [['--everything', '--agent', 'a'], 'does not go with --agent'],
-  [['--everything', '--until', '18:00'], 'not a time with a time zone'],
-  [['--everything', '--until', '2020-01-01T00:00:00Z'], 'in the past'],
+  [['--runaway', 'coder'], 'must be the 8-character id'],
+  [['--agent', 'a', '--agent', 'b'], 'must be a single name or glob'],
+  [['--everything', '--agent', 'a'], 'cannot be combined with --agent'],
+  [['--everything', '--until', '18:00'], 'must be a time with a time zone'],
+  [['--everything', '--until', '2020-01-01T00:00:00Z'], 'must be in the future'],
 ])('stop %j fails with a suggested fix and stops nothing', async (words, says) => {
   expect(await type('stop', ...words)).toMatchObject({ code: 2, err: expect.stringContaining(says) });
   expect(statSync(folder.pathOf('flyball'), { throwIfNoEntry: false })).toBeUndefined();

@@ -149,7 +149,7 @@ describe('the suggested policy', () => {
     expect(out).toMatch(/# 1h: .* in 10 windows of 1 key, agent coder \(thin\)/);
     expect(out).not.toContain('window: 24h');
     expect(err).toMatch(
-      /^flyball suggest: warning: \d+ of \d+ numbers rest on fewer than 100 windows, one on 10: .*\n$/,
+      /^flyball suggest: warning: \d+ of \d+ values are based on fewer than 100 windows \(as few as 10\), .*\n$/,
     );
   });
 
@@ -178,7 +178,7 @@ describe('the suggested policy', () => {
     });
     const [first, second, third_] = paths as [string, string, string];
     const merged = await flyball(['suggest', third_, first, second, first]);
-    const damaged = /# - \d+ lines left out: cut off or damaged\.\n/;
+    const damaged = /# - \d+ lines skipped: truncated or corrupt\.\n/;
     expect(merged.out).toMatch(damaged);
     expect([merged.code, merged.out.replace(damaged, ''), merged.err]).toEqual([0, whole.out, whole.err]);
   });
@@ -200,7 +200,7 @@ describe('the suggested policy', () => {
     // Move all calls into the same minute.
     folder.write('run.jsonl', readFileSync(log, 'utf8').replaceAll(/"ts":\d+/g, '"ts":60000'));
     const { code, out, err } = await flyball(['suggest', log, '--headroom', '1']);
-    expect([code, err]).toEqual([0, expect.stringContaining('log for longer')]);
+    expect([code, err]).toEqual([0, expect.stringContaining('record a longer log')]);
     const [policy] = policiesOf(out);
     const rates = (name: string) => {
       const bound = policy?.limits.find((limit) => limit.name === name)?.bound;
@@ -222,7 +222,7 @@ describe('with an incomplete log, suggest', () => {
       true,
       false,
     ]);
-    expect(err).toMatch(/the log does not record what \d+ calls used; they count as requests only\n/);
+    expect(err).toMatch(/the log does not record the usage of \d+ calls; they count as requests only\n/);
   });
 
   it('warns if limits denied some calls', async () => {
@@ -233,7 +233,7 @@ describe('with an incomplete log, suggest', () => {
     );
     const { err } = await suggest(enforced);
     expect(err).toMatch(
-      /warning: \d+ calls \(2\d %\) were denied; the numbers are no larger than what was let through\n/,
+      /warning: \d+ calls \(2\d %\) were denied; the suggested limits reflect only the calls that were allowed\n/,
     );
   });
 
@@ -242,14 +242,14 @@ describe('with an incomplete log, suggest', () => {
       logOf(createTraffic(1, 1)).replaceAll(/"costMicros":\d+/g, '"costMicros":0'),
     );
     expect(out).not.toContain('unit: USD');
-    expect(err).toContain('limits in dollars are left out: they deny models without a price');
+    expect(err).toContain('dollar limits are omitted: they deny calls to models without a price');
   });
 
   it('warns if prices were guessed', async () => {
     const { err } = await suggest(
       logOf(createTraffic(1, 1)).replaceAll('"costMicros":', '"priceGuessed":true,"costMicros":'),
     );
-    expect(err).toMatch(/warning: the dollars of \d+ calls rest on a guessed price/);
+    expect(err).toMatch(/warning: the cost of \d+ calls is based on a guessed price/);
   });
 
   it('warns and suggests no token or dollar limit if paid routes cannot be metered', async () => {
@@ -259,13 +259,13 @@ describe('with an incomplete log, suggest', () => {
     );
     const { out, err } = await suggest(unreadable.replaceAll('"model":"unknown"', '"model":"unreadable"'));
     expect(out).not.toMatch(/unit: (?:USD|TotalTokens)/);
-    expect(err).toContain('limits in tokens and dollars are left out: they deny calls to paid routes');
+    expect(err).toContain('token and dollar limits are omitted: they deny calls to paid routes');
   });
 
   it('reports a log that contains no allowed calls', async () => {
     const end = await suggest('no log at all\n');
     expect([end.code, end.out]).toEqual([1, '']);
-    expect(end.err).toContain('there is no allowed call in');
+    expect(end.err).toContain('no allowed calls found in');
   });
 
   it.each([
@@ -275,7 +275,7 @@ describe('with an incomplete log, suggest', () => {
     [
       ['suggest', 'x', '--units', 'ToolCalls'],
       2,
-      '--units: the value "ToolCalls" holds "ToolCalls"; write one or more of Requests',
+      '--units: the value "ToolCalls" contains the unsupported unit "ToolCalls"; must be one or more of Requests',
     ],
   ])('%j exits with %d and prints a usage hint', async (words, code, text) => {
     const end = await flyball(words);

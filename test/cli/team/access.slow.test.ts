@@ -65,13 +65,13 @@ describe('a team member', () => {
     ]);
     onTestFinished(open.close);
     onTestFinished(own.close);
-    expect(await open.server.said('are served at')).toMatch(/warning: Google .* --user-required-claim hd=/);
-    expect(await own.server.said('are served at')).not.toContain('Google signs');
+    expect(await open.server.said('can connect at')).toMatch(/warning: Google .* --user-required-claim hd=/);
+    expect(await own.server.said('can connect at')).not.toContain('Google signs');
     const join = async (sub: string, claims: object) => {
       own.folder.write(sub, await issuer.sign({ sub, iss, aud: 'agents', ...claims }));
       return (await own.relay({ token: own.folder.pathOf(sub) })).base;
     };
-    await expect(join('stranger', {})).rejects.toThrow('has no claim hd');
+    await expect(join('stranger', {})).rejects.toThrow('is missing the claim hd');
     const groups = Array.from({ length: 200 }, (_, at) => String(at).padEnd(170, 'x'));
     const ann = await join('ann', { hd: 'example.com', groups });
     const ben = await join('ben', { hd: 'example.com', groups: groups.slice(-1) });
@@ -178,14 +178,14 @@ describe('the server rejects', () => {
     const other = await createAuthority();
     onTestFinished(other.remove);
     const { certFile: cert, keyFile: key } = await other.issue('ida');
-    await expect(team.relay({ cert, key })).rejects.toThrow('The client certificate is not accepted');
+    await expect(team.relay({ cert, key })).rejects.toThrow('The client certificate was rejected');
     const expired = await team.tokenFile('ida', { expires: '-1h' });
     await expect(team.relay({ token: expired })).rejects.toThrow('The user token has expired');
     const token = await team.tokenFile('ida', { key: generateKeyPairSync('ed25519').privateKey });
-    await expect(team.relay({ token })).rejects.toThrow('a signature that is not of the user keys');
-    await expect(team.relay({ token, ca: other.certFile })).rejects.toThrow('give its CA with --ca FILE');
-    await expect(team.relay({ token: key })).rejects.toThrow('holds no token');
-    await expect(team.relay({ token, ca: token })).rejects.toThrow('holds no certificate');
+    await expect(team.relay({ token })).rejects.toThrow('has an invalid signature');
+    await expect(team.relay({ token, ca: other.certFile })).rejects.toThrow('specify its CA with --ca FILE');
+    await expect(team.relay({ token: key })).rejects.toThrow('no token found in');
+    await expect(team.relay({ token, ca: token })).rejects.toThrow('no certificate found in');
   });
 
   it('a certificate or key in a binary format, and explains how to convert it', async () => {
@@ -193,14 +193,17 @@ describe('the server rejects', () => {
     team.folder.write('binary', der);
     const [token, binary] = [await team.tokenFile('ida'), team.folder.pathOf('binary')];
     await expect(team.relay({ token, ca: binary })).rejects.toThrow(
-      /in PEM; it is binary.*openssl x509[^;]*$/,
+      /expected PEM format; it is binary.*openssl x509[^;]*$/,
     );
   });
 
   it('a key passed instead of a file path, without printing it', async () => {
     const key = '-----BEGIN PRIVATE KEY-----\nSECRET\n-----END PRIVATE KEY-----';
     const { code, err } = await flyball(['token', 'ida', '--key', key]);
-    expect([code, err]).toEqual([2, expect.stringContaining('--key: the value is the content of a file')]);
+    expect([code, err]).toEqual([
+      2,
+      expect.stringContaining('--key: expected a path, but got the contents of a file'),
+    ]);
     expect(err).not.toContain('SECRET');
   });
 
@@ -212,7 +215,7 @@ describe('the server rejects', () => {
     const denied = await chat(base);
     expect([denied.status, await denied.json()]).toMatchObject([
       401,
-      { error: { message: expect.stringContaining('Your access is revoked') } },
+      { error: { message: expect.stringContaining('Your access has been revoked') } },
     ]);
     await team.tokenFile('jo', { id: 'second' });
     await until(
@@ -237,7 +240,7 @@ it('a replaced key or CA is no longer accepted, even on an open connection', asy
   expect(await statuses()).toEqual([200, 200]);
   for (const file of [own.authority.certFile, own.folder.pathOf('keys.pem')]) {
     copyFileSync(other.certFile, file);
-    await own.server.said(`${file} read again`);
+    await own.server.said(`reloaded ${file}`);
   }
   expect(await statuses()).toEqual([401, 401]);
 });
@@ -246,29 +249,34 @@ it('a renewed certificate is served without a restart, and a partial renewal cha
   const { certFile, keyFile } = await team.authority.issue('renewed', 'DNS:localhost');
   const token = await team.tokenFile('kim');
   copyFileSync(certFile, team.tls.certFile);
-  await team.server.said('give the two that belong together; the earlier content stays active');
+  await team.server.said(
+    `does not match the certificate ${team.tls.certFile}; continuing with the last valid contents`,
+  );
   expect(await statusOf(chat((await team.relay({ token })).base))).toBe(200);
   copyFileSync(keyFile, team.tls.keyFile);
-  await team.server.said('server-key.pem read again');
-  await expect(team.relay({ token })).rejects.toThrow('its certificate is for another name');
+  await team.server.said(`reloaded ${team.tls.certFile} and ${team.tls.keyFile}`);
+  await expect(team.relay({ token })).rejects.toThrow('its certificate is for a different host name');
 });
 
 it.each([
-  ['serve --policies p --listen 127.0.0.1:0 --user-keys k', 'only over TLS'],
+  ['serve --policies p --listen 127.0.0.1:0 --user-keys k', '--listen requires TLS'],
   [
     'serve --policies p --listen 127.0.0.1:0 --tls-cert c --tls-key k',
-    'only with tokens or client certificates',
+    'requires authentication by token or client certificate',
   ],
   [
     'serve --policies p --listen 127.0.0.1:0 --tls-cert c --tls-key k --user-keys k --aws-signing any',
-    'every member could call with the AWS credentials of this machine',
+    "would let every member use this machine's AWS credentials",
   ],
-  ['serve --policies p --revoked r', 'no effect without --listen'],
+  ['serve --policies p --revoked r', 'cannot be used without --listen'],
   ['run --join http://team.example --token t -- true', 'only over TLS'],
   ['mcp wrap --join https://127.0.0.1:1 none.json', 'start the client under flyball run --join'],
-  ['token alice', 'give one USER and --key FILE'],
-  ['run --join https://127.0.0.1:1 -- true', 'give --token FILE'],
-  ['run --join https://127.0.0.1:1 --token t --forward-proxy -- true', 'no proxy for other machines'],
+  ['token alice', 'specify one USER and --key FILE'],
+  ['run --join https://127.0.0.1:1 -- true', 'set --token FILE'],
+  [
+    'run --join https://127.0.0.1:1 --token t --forward-proxy -- true',
+    'does not act as a proxy for other machines',
+  ],
 ])('refuses to start with unsafe or incomplete settings: flyball %s', async (line, sentence) => {
   expect(await flyball(line.split(' '))).toMatchObject({ code: 2, err: expect.stringContaining(sentence) });
 });
@@ -304,9 +312,9 @@ describe('a team server with an identity provider behind a private CA', () => {
 
   it('reports an untrusted CA to both its administrator and its members', async () => {
     const { own, join, readiness } = await startWith('keyFile');
-    await expect(join('ann')).rejects.toThrow("The fault is the server's, not the token's");
-    const log = await own.server.said('user keys cannot be fetched');
-    expect(log).toMatch(/^(?=.*every user token is rejected).*with --upstream-ca/m);
+    await expect(join('ann')).rejects.toThrow('This is a server problem, not a token problem');
+    const log = await own.server.said('failed to fetch user keys');
+    expect(log).toMatch(/^(?=.*rejecting all user tokens).*with --upstream-ca/m);
     expect(log.match(/--upstream-ca contains no PEM certificate/g)).toHaveLength(1);
     expect(log).not.toMatch(/use-system-ca|PRIVATE KEY/);
     const response = await readiness();

@@ -111,7 +111,7 @@ it('a server set up by following the guide loses no calls or log lines, as a ser
   expect(stdout).toContain('runs as flyball');
   expect(stdout).toContain('"userVerified":true');
   expect(stdout).toContain('decisions.jsonl.1\ndecisions.jsonl.2.gz\ndecisions.jsonl.3.gz');
-  expect(stderr).toContain('rejects this run: Your access is revoked');
+  expect(stderr).toContain('rejected this run: Your access has been revoked');
   expect(stderr).not.toMatch(/flyball\.service/);
   const linesOf = (name: string): string[] => readFileSync(folder.pathOf(name), 'utf8').trimEnd().split('\n');
   const logged = linesOf('lines').map((line) => JSON.parse(line));

@@ -48,7 +48,7 @@ it('running, held and new calls survive three restarts and reach the provider ex
   await Promise.all(agents);
   expect(statuses.filter((status) => status !== 200)).toEqual([]);
   expect([arrived.length, new Set(arrived).size]).toEqual([calls, calls]);
-  expect(said).toContain('the team server answers again');
+  expect(said).toContain('the team server is available again');
 });
 
 it('a held MCP call is sent again', async () => {

@@ -49,7 +49,7 @@ it('one member cannot exhaust the approval request capacity, even with many agen
   expect(reasons.filter((reason) => reason === 'APPROVAL_PENDING')).toHaveLength(16);
   expect(await ask(ben, 0)).toBe('APPROVAL_PENDING');
   expect((await personAt(team.server.url).list()).at(-1)).toMatchObject({ user: 'ben', agent: 'coder-0' });
-  await team.server.said('coder-0 of ben waits for approval');
+  await team.server.said('coder-0 (user ben) is waiting for approval');
 });
 
 it('one member cannot exhaust the task memory, even with many agent names', async () => {

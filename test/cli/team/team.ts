@@ -68,8 +68,8 @@ export async function startTeam(
   ];
   const start = async (port: string) => {
     const server = await startServe([...flags, '--listen', `127.0.0.1:${port}`], env);
-    const said = await server.said('-- COMMAND\n').then(() => server.said('are served at'));
-    return { server, url: new URL(/are served at (\S+)/.exec(said)?.[1] ?? '') };
+    const said = await server.said('-- COMMAND\n').then(() => server.said('can connect at'));
+    return { server, url: new URL(/can connect at (\S+)/.exec(said)?.[1] ?? '') };
   };
   // During a restart, an OS-assigned port could be taken by another test.
   const { server, url } = await start(String((await freePorts(1))[0]));

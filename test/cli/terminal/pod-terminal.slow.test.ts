@@ -65,14 +65,14 @@ it('reports a port conflict with a pod-specific fix', async () => {
   expect(logLines(err)).toMatchObject([
     {
       level: 'error',
-      msg: `port ${port} is taken by another container of the pod; give that one another port`,
+      msg: `port ${port} is in use by another container in the pod; change that container's port`,
     },
   ]);
 });
 
 it.each([
   ['sidecar', 'serve', { ...IN_POD, FLYBALL_PORT: 'many' }, 'FLYBALL_PORT'],
-  ['operator', 'operator', { KUBERNETES_SERVICE_HOST: '127.0.0.1' }, 'missing address of etcd'],
+  ['operator', 'operator', { KUBERNETES_SERVICE_HOST: '127.0.0.1' }, 'missing etcd address'],
 ])('the %s logs the cause as an error when it fails to start', async (process, command, env, cause) => {
   const [first] = logLines((await flyball([command], { env })).err);
   expect(first).toMatchObject({ level: 'error', process, msg: expect.stringContaining(cause) });

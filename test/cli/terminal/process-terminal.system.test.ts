@@ -66,6 +66,6 @@ it.runIf(existsSync('/dev/full'))('a command fails if its output does not fit on
   });
   expect([status, stderr]).toEqual([
     125,
-    expect.stringMatching(/^flyball: cannot write its output: ENOSPC.*\n$/),
+    expect.stringMatching(/^flyball: failed to write output: ENOSPC.*\n$/),
   ]);
 });

@@ -70,7 +70,7 @@ describe('the control plane view of top', () => {
       answer('b', {}, { awaited: ['us'] }),
     ];
     const lines = controlPlanePage(toControlPlaneView(views));
-    expect(lines.filter((line) => line.includes('until us has reported'))).toHaveLength(1);
+    expect(lines.filter((line) => line.includes('until us reports its usage'))).toHaveLength(1);
     expect(lines.at(-1)).toMatch(/^eu +p\/calls +USD\/Month +- +1\.50* +0\.250* +60 s$/);
   });
 
@@ -109,7 +109,7 @@ describe('the control plane view of top', () => {
       '-------  -----------  --------  -----  ----  ----  ------  ------',
       'p/calls  Requests/1s  user=ann  b      60 %    40     1 s    87.5',
       'p/slow   Requests/1s  -         a       1 %    40     1 s    87.5',
-      'and 2 less used keys',
+      'and 2 keys with lower usage',
       '',
       'sidecar      limit    unit  key       open  waiting  leased/s  burst  wanted/s  last seen',
       '-----------  -------  ----  --------  ----  -------  --------  -----  --------  ---------',
@@ -157,12 +157,12 @@ describe('the control plane view of top', () => {
     const missing = [{ ...IDENTITY, name: 'three', missingMs: 9_000 }];
     const shards = answer('a', {}).control.shards.filter(({ shard }) => shard !== 0 && shard !== 1);
     const cutOff = controlPlanePage(toControlPlaneView([answer('a', { missing }), answer('b', { missing })]));
-    expect(cutOff.slice(1, 3)).toEqual(['default/three is disconnected from a, b for 9 s', '']);
+    expect(cutOff.slice(1, 3)).toEqual(['default/three has been disconnected from a, b for 9 s', '']);
     const lines = controlPlanePage(toControlPlaneView([answer('a', { missing, shards })]));
     expect(lines.slice(1, 4)).toEqual([
-      'b does not answer: its limits are not shown. If it is on another machine, forward its port 15593 and name that in --control',
+      'b is not responding, so its limits are not shown. If it runs on another machine, forward its port 15593 and add that address to --control',
       '2 of 64 shards have no owner: sidecars use their fallback allowances for these limits',
-      'default/three is disconnected from a for 9 s',
+      'default/three has been disconnected from a for 9 s',
     ]);
     expect(lines).toContain('b        b:15590      31         ?');
   });
@@ -180,7 +180,7 @@ describe('the control plane view of top', () => {
     it('reports the outage first and omits owners and disconnected sidecars', () => {
       const view = toControlPlaneView([withoutEtcd('a', 41_000), withoutEtcd('b', 40_000)]);
       expect(controlPlanePage(view)).toEqual([
-        'etcd has not answered for 40 s: shared limits have no owner until it does',
+        'etcd has not responded for 40 s: shared limits have no owner until it recovers',
         'flyball control plane, revision 4',
         '64 of 64 shards have no owner: sidecars use their fallback allowances for these limits',
         '',
@@ -200,14 +200,14 @@ describe('the control plane view of top', () => {
         answer('b', { shards }, { limits: [LIMIT] }),
       ]);
       expect(controlPlanePage(view)[0]).toBe(
-        'etcd has not answered a for 40 s: a replica owns no shared limit without it',
+        'etcd has not responded to a for 40 s: a replica cannot own shared limits without etcd',
       );
       expect([view.ownerless, view.limits.map(({ owner }) => owner), view.shares]).toEqual([0, ['b'], []]);
     });
 
     it('omits the duration if an earlier version does not report it', () => {
       const view = toControlPlaneView([withoutEtcd('a', undefined), withoutEtcd('b', 40_000)]);
-      expect(controlPlanePage(view)[0]).toMatch(/^etcd has not answered: /);
+      expect(controlPlanePage(view)[0]).toMatch(/^etcd has not responded: /);
     });
   });
 
@@ -219,10 +219,10 @@ describe('the control plane view of top', () => {
       return controlPlanePage(view, new URL('http://127.0.0.1:15592/')).slice(1, -1);
     };
     expect(linesOf('three', 60_000)).toContain(
-      'default/three is disconnected from a for 60 s, and holds shares of limits. If it is dead: flyball forget default/three --control http://127.0.0.1:15592',
+      'default/three has been disconnected from a for 60 s, and still has leased shares. If it is dead: flyball forget default/three --control http://127.0.0.1:15592',
     );
-    expect(linesOf('three', 59_999)).toContain('default/three is disconnected from a for 60 s');
-    expect(linesOf('three', 60_000, 0)).toContain('default/three is disconnected from a for 60 s');
+    expect(linesOf('three', 59_999)).toContain('default/three has been disconnected from a for 60 s');
+    expect(linesOf('three', 60_000, 0)).toContain('default/three has been disconnected from a for 60 s');
     expect(linesOf("$(x)'", 60_000)[0]).toContain("flyball forget 'default/$(x)'\\''' --control");
   });
 
@@ -233,14 +233,14 @@ describe('the control plane view of top', () => {
       'flyball forget default/s60000',
     );
     expect(controlPlanePage(view)[1]).toBe(
-      'default/s60000 is disconnected from a, b for 60 s, and holds shares of limits. If it is dead: kubectl flyball doctor says how to free that',
+      'default/s60000 has been disconnected from a, b for 60 s, and still has leased shares. If it is dead: kubectl flyball doctor shows how to release them',
     );
   });
 
   it('truncates a long table to 15 rows and shows how many are omitted', () => {
     const limits = Array.from({ length: 20 }, () => LIMIT);
     expect(controlPlanePage(toControlPlaneView([answer('a', {}, { limits, omittedKeys: 2 })]))).toContain(
-      'and 7 less used keys',
+      'and 7 keys with lower usage',
     );
   });
 });

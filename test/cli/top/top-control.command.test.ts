@@ -61,6 +61,6 @@ it('suggests checking the replica and its address when none responds', async () 
   const { code, out, err } = await flyball(['top', '--control', `http://${address}`, '--once']);
   expect([code, out]).toEqual([125, '']);
   expect(err).toContain(
-    `no control replica answers at http://${address}; is it running? Give the address of its --health`,
+    `no control replica responded at http://${address}; check that it is running, and use its --health address`,
   );
 });

@@ -36,9 +36,9 @@ describe('the top screen', () => {
     expect(page({})).toEqual([
       'flyball 1.2.3, namespace team, revision 4',
       '',
-      'No agent has called yet.',
+      'No agent has made a call yet.',
       '',
-      'No limit is active.',
+      'No limits are active.',
     ]);
   });
 
@@ -82,6 +82,6 @@ describe('the top screen', () => {
       omittedKeys: 7,
     });
     expect(lines[4]?.split(/\s+/)).toEqual(['a', '1.3', '2', '1', '3', '1235', '1.50']);
-    expect(lines.at(-1)).toBe('and 7 less used keys');
+    expect(lines.at(-1)).toBe('and 7 keys with lower usage');
   });
 });

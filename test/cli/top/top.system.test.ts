@@ -93,8 +93,8 @@ describe('flyball top --once', () => {
   });
 
   it.each([
-    [['top', '--url', 'http://127.0.0.1:1'], 125, 'no sidecar answers at http://127.0.0.1:1'],
-    [['top', 'http://127.0.0.1:1'], 2, 'Give an address with --url'],
+    [['top', '--url', 'http://127.0.0.1:1'], 125, 'no sidecar responded at http://127.0.0.1:1'],
+    [['top', 'http://127.0.0.1:1'], 2, 'To specify an address, use --url'],
   ])('%j exits with %d and prints a usage hint', async (words, code, text) => {
     const end = await flyball(words);
     expect([end.code, end.out, end.err.includes(text)]).toEqual([code, '', true]);

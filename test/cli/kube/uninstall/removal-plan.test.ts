@@ -47,11 +47,11 @@ it.each<[string | undefined, Partial<Controller['spec']> | undefined, string]>([
   [
     'Deployment',
     { template: { spec: { containers: [], initContainers: [{ name: 'flyball' }] } } },
-    'in its template',
+    'part of its pod template',
   ],
-  ['Job', undefined, 'would lose its work'],
-  ['Workflow', undefined, 'not known here'],
-  [undefined, undefined, 'nothing would create it again'],
+  ['Job', undefined, 'would lose its progress'],
+  ['Workflow', undefined, 'controller is not supported'],
+  [undefined, undefined, 'no controller would recreate the pod'],
 ])('for a pod owned by a %s with spec %j, plans: %s', (kind, spec, fate) => {
   expect(fateOf(kind, spec)).toContain(fate);
 });
@@ -59,7 +59,7 @@ it.each<[string | undefined, Partial<Controller['spec']> | undefined, string]>([
 it.each([
   [{ annotations: { 'flyball.dev/provider-keys': 'openai=llm' } }, {}, 'flyball.dev/provider-keys'],
   [{ annotations: { 'flyball.dev/upstreams': 'mail=http://mail' } }, {}, 'flyball.dev/upstreams'],
-  [{}, { ownerReferences: [{ kind: 'Rollout', name: 'review', controller: true }] }, 'in its own way'],
+  [{}, { ownerReferences: [{ kind: 'Rollout', name: 'review', controller: true }] }, 'restart it manually'],
 ])('lists but does not restart a workload that a restart would break: %j %j', (ofPod, ofController, why) => {
   const pod = agentPod();
   const ownerReferences = [{ kind: 'ReplicaSet', name: 'review', controller: true }];
