@@ -215,7 +215,7 @@ function createBareLoop(): Contestant {
     name: 'bare loop',
     decide: (nowMs, user) => {
       const chain = chains[user] as Chain;
-      return buckets.take(chain.slots, chain.chargeAt, nowMs) ? 0 : -1;
+      return buckets.take(chain.rows, chain.chargeAt, nowMs) ? 0 : -1;
     },
   };
 }

@@ -74,7 +74,7 @@ class Fleet {
       const sums = CALLED.map(
         (called): HourSum => ({ ...names, ...called, ...this.#draw(calls, called.model) }),
       );
-      this.#intake.take(sidecar, { seq, sums }, () => undefined);
+      this.#intake.enqueue(sidecar, { seq, sums }, () => undefined);
       if ((at + 1) % perEntry === 0) await this.#intake.write();
     }
     await this.#intake.write();

@@ -90,7 +90,7 @@ function connect(address: string, i: number, arrivals: Arrivals): ControlLink {
         return { revision, problem: '' };
       },
       stops: () => undefined,
-      asked: () => [],
+      usedShards: () => [],
       reply: () => undefined,
       taskReply: () => undefined,
       lateReply: () => undefined,
@@ -140,7 +140,7 @@ for (let i = 0; i < CHANGES; i++) {
   const startedMs = performance.now();
   await new ControlPolicies(function* (load, revision) {
     yield* planPolicies(load, revision);
-  }).take(arrivals.newest);
+  }).applyRevision(arrivals.newest);
   compileMs.push(performance.now() - startedMs);
 }
 console.log(`${SIDECARS} sidecars, ${POLICIES} policies of which one changes, ${CHANGES} times`);

@@ -25,7 +25,7 @@ export function play(kind: Kind, until: 'slowed' | 'stopped'): Waste[] {
     const met = calls.findIndex((call) => {
       const seen = toSeen(call);
       const verdict = rules.judge(seen, call.atMs, until === 'stopped');
-      rules.answered(seen, call.isRefused ? 429 : 200, undefined, call.atMs);
+      rules.recordResponse(seen, call.isRefused ? 429 : 200, undefined, call.atMs);
       return verdict !== undefined && !mild.includes(verdict.act);
     });
     return met < 0 ? { calls: NEVER, dollars: NEVER, agents: NEVER } : toWaste(calls.slice(0, met + 1));

@@ -8,7 +8,7 @@ import { runInNewContext } from 'node:vm';
 import type { Call } from '../core/call/call.ts';
 import { CreepWatch, DAY_MS } from '../core/runaways/creep-watch.ts';
 import { type HashedCall, RunawayRules } from '../core/runaways/runaway-rules.ts';
-import { atOnce } from '../lib/runtime/slices.ts';
+import { runToCompletion } from '../lib/runtime/slices.ts';
 import { JsonScan } from '../sidecar/protocol/json/json-scan.ts';
 import { chat } from '../sidecar/protocol/openai/chat/endpoint.ts';
 import { turns } from '../sidecar/protocol/openai/chat/turns.ts';
@@ -40,7 +40,7 @@ function rulesNanoseconds(): number {
   );
   return leastNanoseconds(calls, (call) => {
     const verdict = rules.judge(call, 0, true);
-    rules.answered(call, 200, undefined, 0);
+    rules.recordResponse(call, 200, undefined, 0);
     rules.spent(call, 1);
     return verdict === undefined ? 1 : 0;
   });
@@ -83,7 +83,7 @@ function bytesOfSubject(): number {
   for (let at = 0; at < 9 * subjects; at += 1) {
     const call = toCall(at % subjects, 1);
     rules.judge(call, at, true);
-    rules.answered(call, 429, undefined, at);
+    rules.recordResponse(call, 429, undefined, at);
   }
   const bytes = used() - before;
   rules.spent(toCall(0, 1), 0);
@@ -102,7 +102,7 @@ function readingRow(turnCount: number): string[] {
   const bounds = parsed.facts.itemBounds ?? [];
   const rounds = Array.from({ length: 30 }, () => {
     const startedMs = performance.now();
-    for (let at = 0; at < 200; at += 1) atOnce(readTurnInSteps(new JsonScan(body), turns, bounds));
+    for (let at = 0; at < 200; at += 1) runToCompletion(readTurnInSteps(new JsonScan(body), turns, bounds));
     return (performance.now() - startedMs) * 5;
   });
   return [

@@ -6,7 +6,7 @@ import type { LimitsSource } from '../core/view/limit-view.ts';
 import type { ReplicaAdmin } from '../lib/admin/admin.ts';
 import { readClock } from '../lib/runtime/clock.ts';
 import type { PageSource } from '../web/server/page-source.ts';
-import { ANSWERS } from './approvals/etcd-approval-store.ts';
+import { VERDICTS_PREFIX } from './approvals/etcd-approval-store.ts';
 import { ReplicaApprovals } from './approvals/replica-approvals.ts';
 import { ACTIONS_PREFIX, BudgetRegister } from './budgets/budget-register.ts';
 import { startBudgetWorker } from './budgets/budget-worker.ts';
@@ -30,7 +30,7 @@ import { type SharesView, toSharesView } from './shares-view.ts';
 import { type ForgetReply, type ForgetRequest, forgetSidecar } from './sidecars/forget-sidecar.ts';
 import { FORGOTTEN_PREFIX, sweepRegisters, toForgotten } from './sidecars/register-layout.ts';
 import { RegisterReconciler } from './sidecars/register-reconciler.ts';
-import { SidecarHub } from './sidecars/sidecar-hub.ts';
+import { SidecarServer } from './sidecars/sidecar-hub.ts';
 import { SidecarRegister } from './sidecars/sidecar-register.ts';
 import { QuarantineRecorder } from './stops/quarantine-recorder.ts';
 import { ReplicaStops } from './stops/replica-stops.ts';
@@ -52,7 +52,7 @@ export class ControlReplica implements ClaimUser {
   /** Carries policies from the source to owners and sidecars. */
   readonly policyFlow: PolicyFlow;
   /** Serves sidecars. */
-  readonly hub: SidecarHub;
+  readonly sidecarServer: SidecarServer;
   /** Accepts top-ups and resets for any budget, whichever replica owns it. */
   readonly budgets: BudgetRegister;
   /** Admin operations, which apply across all replicas. */
@@ -78,7 +78,7 @@ export class ControlReplica implements ClaimUser {
   /** The health of the store at the last sweep. */
   #storeKind: StoreHealth['kind'] = 'well';
   /** Replicas that have left but still have sidecar entries in the store, with the time when that was first seen. */
-  #gone: ReadonlyMap<string, number> = new Map();
+  #departed: ReadonlyMap<string, number> = new Map();
   /** Sidecar instances that a user or a replica has declared dead. */
   #forgotten: readonly string[] = [];
   #stopWatching: (() => void) | undefined;
@@ -92,14 +92,14 @@ export class ControlReplica implements ClaimUser {
       clock,
       log,
       replica,
-      registered: (sidecar) => this.hub.resume(sidecar),
+      registered: (sidecar) => this.sidecarServer.resume(sidecar),
     });
     this.#reconciler = new RegisterReconciler({
       store,
       clock,
       register: this.#register,
       isMember: (name) => this.#isMember(name),
-      markDead: (sidecar) => this.hub.markDead(sidecar),
+      markDead: (sidecar) => this.sidecarServer.markDead(sidecar),
     });
     this.#shards = this.#createShards();
     this.notices = new ReplicaNotices(options, this.#shards);
@@ -115,7 +115,7 @@ export class ControlReplica implements ClaimUser {
     this.admin = createReplicaAdmin(this, history.reader, options);
     this.pageData = new PageData(this, this.#shards, history, options);
     this.pageSource = this.pageData.source;
-    this.hub = new SidecarHub({
+    this.sidecarServer = new SidecarServer({
       replica,
       log,
       metrics,
@@ -128,16 +128,16 @@ export class ControlReplica implements ClaimUser {
       notices: this.notices,
       stops: this.stops,
       quarantines: new QuarantineRecorder(new StopRegister(store, clock), clock, log, options),
-      take: (sidecar, report) => this.#shards.take(sidecar, report),
-      ownersTaken: (...taken) => this.#shards.ownersTaken(...taken),
-      gone: (sidecar, death) => {
+      handleReport: (sidecar, report) => this.#shards.handleReport(sidecar, report),
+      ownersAcknowledged: (...taken) => this.#shards.ownersAcknowledged(...taken),
+      removeSidecar: (sidecar, death) => {
         this.#reconciler.ended(sidecar);
-        this.#shards.gone(sidecar, death);
+        this.#shards.removeSidecar(sidecar, death);
       },
     });
     this.policyFlow = new PolicyFlow(options, {
       owners: this.#shards,
-      sidecars: this.hub,
+      sidecars: this.sidecarServer,
       announce: (digest) => this.#membership?.setPolicies(digest),
     });
   }
@@ -202,7 +202,7 @@ export class ControlReplica implements ClaimUser {
       holders: shards.holders,
       leasedShares: shards.leasedShares,
       ledgers: this.#options.clusters && shards.ledgers,
-      standingsByKey: (rule) => shards.standingsByKey(rule),
+      statusesByKey: (rule) => shards.statusesByKey(rule),
       nameOf: (instance) => this.#register.nameOf(instance),
     });
   }
@@ -259,7 +259,7 @@ export class ControlReplica implements ClaimUser {
     this.#logChanges(this.#cluster?.members ?? new Map(), cluster.members);
     this.#cluster = cluster;
     this.policyFlow.publisher.setCluster(cluster);
-    this.hub.setOwners(cluster);
+    this.sidecarServer.setOwners(cluster);
   }
 
   #createShards(): OwnedShards {
@@ -275,7 +275,7 @@ export class ControlReplica implements ClaimUser {
       hubLink,
       safeUntilMs: () => this.#membership?.safeUntilMs ?? 0,
       findSidecars: () => this.#reconciler.expected(),
-      send: (sidecar, reply) => this.hub.send(sidecar, reply),
+      send: (sidecar, reply) => this.sidecarServer.send(sidecar, reply),
       writeOffs: this.#createWriteOffs(),
     });
   }
@@ -303,7 +303,7 @@ export class ControlReplica implements ClaimUser {
   #dropForgotten(): void {
     for (const instance of this.#register.setForgotten(this.#forgotten)) {
       if (!this.#register.has(instance)) continue;
-      this.#shards.gone(instance, 'permanent');
+      this.#shards.removeSidecar(instance, 'permanent');
       this.#register.remove(instance);
     }
   }
@@ -340,7 +340,7 @@ export class ControlReplica implements ClaimUser {
         log.debug('failed to delete old records', { error }),
       );
     }
-    this.#register.sweep((sidecar) => this.#shards.gone(sidecar, 'permanent'));
+    this.#register.sweep((sidecar) => this.#shards.removeSidecar(sidecar, 'permanent'));
     // Check again, because sidecars that were registered at a replica that was down appear later.
     this.#dropForgotten();
     try {
@@ -349,7 +349,7 @@ export class ControlReplica implements ClaimUser {
       // that it adopted from them.
       if (!this.policyFlow.publisher.isActive || !this.#register.hasSavedMissing) return;
       const isMember = (name: string): boolean => this.#isMember(name);
-      this.#gone = await sweepRegisters(store, isMember, this.#gone, clock.nowMs());
+      this.#departed = await sweepRegisters(store, isMember, this.#departed, clock.nowMs());
     } catch (error) {
       log.debug('failed to reconcile the sidecar registers', { error });
     }
@@ -365,7 +365,7 @@ export class ControlReplica implements ClaimUser {
  * @throws If the store operation fails.
  */
 export async function pruneHistories(store: Store): Promise<void> {
-  for (const prefix of [ANSWERS, ACTIONS_PREFIX, WRITE_OFFS_PREFIX, NOTICES_PREFIX]) {
+  for (const prefix of [VERDICTS_PREFIX, ACTIONS_PREFIX, WRITE_OFFS_PREFIX, NOTICES_PREFIX]) {
     const { entries } = await store.read(prefix);
     const old = entries.toSorted((a, b) => b.modRevision - a.modRevision).slice(MAX_RECORDS);
     await deleteUnchanged(store, old);

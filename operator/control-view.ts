@@ -36,11 +36,11 @@ export type ControlView = {
     readonly state: ShardState | undefined;
   }[];
   /** The sidecars that are connected to this replica. */
-  readonly sidecars: readonly Omit<RegisteredSidecar, Hidden>[];
+  readonly sidecars: readonly Omit<RegisteredSidecar, HiddenField>[];
   /** Each NAMESPACE/NAME that several connected sidecars share. */
   readonly namesakes: readonly string[];
   /** Sidecars that disconnected without announcing a shutdown. */
-  readonly missing: readonly Omit<MissingSidecar, Hidden>[];
+  readonly missing: readonly Omit<MissingSidecar, HiddenField>[];
 };
 
 export function toControlView(state: ReplicaState): ControlView {
@@ -71,14 +71,14 @@ export function toControlView(state: ReplicaState): ControlView {
 }
 
 /** Internal fields that the view omits. */
-type Hidden = 'instance' | 'place' | 'podUid';
+type HiddenField = 'instance' | 'place' | 'podUid';
 
 function toRow<Row extends RegisteredSidecar>({
   instance: _instance,
   place: _place,
   podUid: _podUid,
   ...row
-}: Row): Omit<Row, Hidden> {
+}: Row): Omit<Row, HiddenField> {
   return row;
 }
 

@@ -3,7 +3,7 @@
 /**
  * Returns a function that schedules `task` for the next turn of the event loop. Several calls before then run it once.
  */
-export function onceATurn(task: () => void): () => void {
+export function oncePerTick(task: () => void): () => void {
   let isDue = false;
   return () => {
     if (isDue) return;

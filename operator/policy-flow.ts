@@ -16,12 +16,12 @@ import type { PublishedPolicies } from './registry/registry-reader.ts';
 import type { ControlReplicaOptions } from './replica-options.ts';
 import type { ReplicaState } from './replica-state.ts';
 import type { OwnedShards } from './shards/owned-shards.ts';
-import type { SidecarHub } from './sidecars/sidecar-hub.ts';
+import type { SidecarServer } from './sidecars/sidecar-hub.ts';
 
 /** The parts of a replica that receive policies. */
 export type PolicyReceivers = {
   readonly owners: Pick<OwnedShards, 'apply'>;
-  readonly sidecars: Pick<SidecarHub, 'setPolicies'>;
+  readonly sidecars: Pick<SidecarServer, 'setPolicies'>;
   /** Announces the digest of this replica's source to the other replicas. */
   announce(digest: string): void;
 };

@@ -9,7 +9,7 @@ import type { ApprovalKeeper } from '../lib/admin/approval-keeper.ts';
 import type { BudgetRegister } from './budgets/budget-register.ts';
 import type { SharedJobs } from './late/shared-jobs.ts';
 import type { ControlReplicaOptions } from './replica-options.ts';
-import { readSavedUse } from './shards/use-table.ts';
+import { readSavedUsage } from './shards/use-table.ts';
 import type { ReplicaStops } from './stops/replica-stops.ts';
 
 type Stores = {
@@ -50,12 +50,12 @@ export function createReplicaAdmin(
     },
     approvals: () => keeper.list(),
     approvalHistory: () => keeper.history(),
-    answer: (answer, isOnlyFirst) => keeper.answer(answer, isOnlyFirst),
+    answer: (answer, isOnlyFirst) => keeper.recordVerdict(answer, isOnlyFirst),
     findBudgets: async (search) => {
       const rules = replica.budgetRules;
       const shards = new Set(rules.filter(({ id }) => isNamed(id, search.limit)).map(shardOf));
       // Usage is saved before anything is granted, so every key with usage is in the store.
-      const saved = (await Promise.all([...shards].map((shard) => readSavedUse(store, shard)))).flat();
+      const saved = (await Promise.all([...shards].map((shard) => readSavedUsage(store, shard)))).flat();
       const ids = rules.map(({ id }) => id);
       return findBudgets(ids, () => saved, search);
     },

@@ -121,9 +121,9 @@ function describeRegistry(registry: RegistryState | undefined): string {
 export function observeReplica(metrics: ControlMetrics, read: () => ReplicaState): void {
   metrics.sidecars.observe((set) => {
     const { sidecars, registry } = read();
-    const standings = sidecars.map((sidecar) => standingOf(sidecar, revisionOf(registry)));
+    const statuses = sidecars.map((sidecar) => revisionStatusOf(sidecar, revisionOf(registry)));
     for (const policies of ['newest', 'older', 'refused'] as const)
-      set({ policies }, standings.filter((each) => each === policies).length);
+      set({ policies }, statuses.filter((each) => each === policies).length);
   });
   metrics.shards.observe((set) => {
     const states = [...savedShards(read()).values()];
@@ -144,7 +144,7 @@ function revisionOf(registry: RegistryState | undefined): number {
   return registry?.kind === 'current' ? registry.policies.revision : 0;
 }
 
-function standingOf(
+function revisionStatusOf(
   { revision, problem }: RegisteredSidecar,
   newest: number,
 ): 'newest' | 'older' | 'refused' {

@@ -155,9 +155,9 @@ async function start(
   lifecycle.onStop('health server', () => health.close(CLOSE_GRACE_MS), CLOSE_GRACE_MS);
   await replica.policyFlow.start(lifecycle, policiesRead);
   feedSidecars(replica, new StoredPrices({ store, clock, log }), settings, lifecycle);
-  replica.hub.resumeAt = { healthPort: health.port, isOnCluster: settings.isOnCluster === true };
+  replica.sidecarServer.resumeAt = { healthPort: health.port, isOnCluster: settings.isOnCluster === true };
   replica.notices.start(settings, toCommand, lifecycle);
-  const server = new ControlServer(replica.hub, access, replica.drawServer);
+  const server = new ControlServer(replica.sidecarServer, access, replica.drawServer);
   const port = await server.listen(settings.listen);
   // Keep serving sidecars until other replicas have taken over this replica's shards.
   lifecycle.onStop('control server', () => server.close().then(replica.pageData.close), CLOSE_GRACE_MS);
@@ -174,13 +174,13 @@ async function start(
     get state() {
       return replica.state;
     },
-    markDead: (instance) => replica.hub.markDead(instance, 'permanent'),
+    markDead: (instance) => replica.sidecarServer.markDead(instance, 'permanent'),
   };
 }
 
 /** Sets up the data that every sidecar receives besides policies: prices, stops and settings. */
 function feedSidecars(
-  { hub, stops }: ControlReplica,
+  { sidecarServer: hub, stops }: ControlReplica,
   prices: StoredPrices,
   settings: ReplicaSettings,
   lifecycle: Lifecycle,

@@ -50,7 +50,7 @@ const STANDINGS = [
     remaining: 99_999_948_800n,
   },
   { limit: 'at-once', unit: 'concurrency', quota: 1_000n, burst: 1_000n, remaining: 968n },
-].map((standing) => ({ policy: 'default/bench', windowSeconds: 60n, usedPercent: 1, ...standing }));
+].map((status) => ({ policy: 'default/bench', windowSeconds: 60n, usedPercent: 1, ...status }));
 
 /** The echo servers' responses. */
 export const RESERVED = create(ReserveResponseSchema, {

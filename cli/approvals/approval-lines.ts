@@ -9,7 +9,7 @@ import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 
 const MAX_LINE = 1_200;
 
-const CANNOT_ANSWER =
+const CANNOT_APPROVE =
   'requests cannot be approved in this process: start flyball run or serve in a terminal, or with your own confirmation code (docs/guides/stops-and-runaways.md#the-confirmation-code)';
 
 /**
@@ -17,47 +17,49 @@ const CANNOT_ANSWER =
  * logged.
  */
 export function describeWaiting(
-  asked: Question & { readonly id: string },
+  request: Question & { readonly id: string },
   { control, podState }: Pick<SidecarSettings, 'control' | 'podState'>,
   confirmation: Confirmation | undefined,
 ): string {
-  const waits = toLine(`${describeAsker(asked)} is waiting for approval of ${describeWhat(asked)}`);
+  const waits = toLine(
+    `${describeRequester(request)} is waiting for approval of ${describeSubject(request)}`,
+  );
   if (control === undefined && (confirmation?.kind ?? 'unseen') === 'unseen')
-    return `${waits}\n  ${CANNOT_ANSWER}`;
+    return `${waits}\n  ${CANNOT_APPROVE}`;
   const program = podState === undefined ? 'flyball' : 'kubectl flyball';
   const flags = control !== undefined && podState === undefined ? ' --control URL' : '';
-  const { id, budget } = asked;
+  const { id, budget } = request;
   const see = budget === undefined ? `to see the call: ${program} approvals${flags}; ` : '';
   return `${waits}\n  ${see}to decide: ${program} approve ${id}${budget ? ' [--amount N]' : ''}${flags}, or ${program} deny ${id}${flags}`;
 }
 
 /** Describes who approved or denied the request. */
-export function describeAnswer(approval: Approval): string {
+export function describeVerdict(approval: Approval): string {
   const { id, by, state } = approval;
   return toLine(
-    `${by} ${state === 'denied' ? 'denied' : 'approved'} request ${id} from ${describeAsker(approval)}: ${describeWhat(approval)}`,
+    `${by} ${state === 'denied' ? 'denied' : 'approved'} request ${id} from ${describeRequester(approval)}: ${describeSubject(approval)}`,
   );
 }
 
 /** Formats all details of a request as multi-line text. */
 export function describeApproval(approval: Approval): string {
   const { id, state, namespace, agent, user, shown, by, askedMs, answeredMs, untilMs } = approval;
-  const answer = state === 'open' ? '' : `, decided ${toTimestamp(answeredMs)} by ${by}`;
+  const verdict = state === 'open' ? '' : `, decided ${toTimestamp(answeredMs)} by ${by}`;
   return [
-    `${id}  ${state === 'used' ? 'approved' : state}  ${describeWhat(approval)}`,
+    `${id}  ${state === 'used' ? 'approved' : state}  ${describeSubject(approval)}`,
     `  for agent ${agent} in ${namespace}, user ${user}`,
     ...(shown === '' ? [] : [`  ${shown}`]),
-    `  requested ${toTimestamp(askedMs)}${answer}, expires ${toTimestamp(untilMs)}`,
+    `  requested ${toTimestamp(askedMs)}${verdict}, expires ${toTimestamp(untilMs)}`,
   ]
     .map(toLine)
     .join('\n');
 }
 
-function describeAsker({ agent, user, isOfMember }: Question): string {
+function describeRequester({ agent, user, isOfMember }: Question): string {
   return isOfMember ? `${agent} (user ${user})` : agent;
 }
 
-function describeWhat({ what, policy, budget }: Question): string {
+function describeSubject({ what, policy, budget }: Question): string {
   const amount = budget === undefined ? '' : `${toAmountOf(budget.unit, budget.amount)} ${budget.unit} `;
   return `${amount}${what} (policy ${policy})`;
 }

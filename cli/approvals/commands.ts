@@ -1,12 +1,12 @@
 // The `approvals`, `approve` and `deny` commands.
 
-import type { PersonAnswer } from '../../core/approvals/approval.ts';
+import type { ApproverVerdict } from '../../core/approvals/approval.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { boolean, string } from '../../lib/runtime/setting-parsers.ts';
 import { EXIT, type Invocation } from '../command/command.ts';
 import { NARROWING_FLAGS, namespaceOf } from '../command/namespace-flags.ts';
 import { adminCommand, controlFlag, type Target } from '../command/target.ts';
-import { describeAnswer, describeApproval } from './approval-lines.ts';
+import { describeApproval, describeVerdict } from './approval-lines.ts';
 import { machineApprovals } from './machine-approvals.ts';
 
 const CONTROL = controlFlag(
@@ -103,7 +103,7 @@ export const approve = adminCommand({
     table: { ...NARROWING_FLAGS, ...AMOUNT_FLAG },
   },
   positionals: ONE_ID,
-  run: (invocation, at) => answer(invocation, at, { isYes: true, amount: invocation.settings.amount }),
+  run: (invocation, at) => submitVerdict(invocation, at, { isYes: true, amount: invocation.settings.amount }),
 });
 
 export const deny = adminCommand({
@@ -124,13 +124,13 @@ export const deny = adminCommand({
     table: NARROWING_FLAGS,
   },
   positionals: ONE_ID,
-  run: (invocation, at) => answer(invocation, at, { isYes: false }),
+  run: (invocation, at) => submitVerdict(invocation, at, { isYes: false }),
 });
 
-async function answer(
+async function submitVerdict(
   { settings, words: [id = ''], terminal }: Invocation<Record<never, never>>,
   at: Target,
-  given: Pick<PersonAnswer, 'isYes' | 'amount'>,
+  given: Pick<ApproverVerdict, 'isYes' | 'amount'>,
 ): Promise<number> {
   const by = await at.user();
   return at.withAdmin(
@@ -140,7 +140,7 @@ async function answer(
       if (result.outcome === 'invalid') throw new Problem('INVALID', `--amount ${result.problem}`);
       if (result.outcome === 'failed') throw new Problem('UNAVAILABLE', result.problem);
       if (result.outcome === 'done' || result.outcome === 'unchanged') {
-        terminal.out(`${describeAnswer(result.approval)}\n`);
+        terminal.out(`${describeVerdict(result.approval)}\n`);
         return EXIT.ok;
       }
       terminal.err(

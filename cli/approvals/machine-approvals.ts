@@ -4,7 +4,7 @@ import { parseApprovals } from '../../core/approvals/parse-approval.ts';
 import { type Admin, ROUTES } from '../../lib/admin/admin.ts';
 import { sendAction } from '../../lib/admin/client.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
-import { readAnswers } from '../../sidecar/steps/approvals/local-approval-store.ts';
+import { readVerdicts } from '../../sidecar/steps/approvals/local-approval-store.ts';
 import type { Terminal } from '../command/command.ts';
 import { userStateFolder } from '../command/state-folder.ts';
 import { postConfirmed } from '../confirm/confirmed-action.ts';
@@ -31,15 +31,15 @@ export function machineApprovals(terminal: Terminal): ApprovalAdmin {
   };
   return {
     approvals: async () => (await listAll()).map(({ approval }) => approval),
-    approvalHistory: () => readAnswers(userStateFolder(terminal.env)),
-    answer: async (answer) => {
-      const found = (await listAll()).find(({ approval }) => approval.id === answer.id);
+    approvalHistory: () => readVerdicts(userStateFolder(terminal.env)),
+    answer: async (verdict) => {
+      const found = (await listAll()).find(({ approval }) => approval.id === verdict.id);
       if (found === undefined) return { outcome: 'unknown' };
       terminal.err(`${describeApproval(found.approval)}\n`);
       const { toPath, parseBody } = ROUTES.answer;
-      const { answers, problems } = await postConfirmed([found.sidecar], toPath(answer), terminal);
+      const { answers, problems } = await postConfirmed([found.sidecar], toPath(verdict), terminal);
       if (problems.length > 0) throw new Problem('UNAVAILABLE', problems.join('; '));
-      return parseBody(answers[0], answer);
+      return parseBody(answers[0], verdict);
     },
   };
 }

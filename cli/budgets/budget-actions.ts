@@ -145,16 +145,16 @@ export function createActionId(): string {
  */
 export async function runBudgetCommand(
   actor: BudgetActor,
-  wish: BudgetArguments,
+  args: BudgetArguments,
   flags: Flags,
 ): Promise<number> {
-  if (wish.verb === 'history') return listHistory(actor, flags);
+  if (args.verb === 'history') return listHistory(actor, flags);
   const { by, admin, terminal, toCommand } = actor;
   const given = KEY_PARTS.flatMap((part) => (flags[part] === undefined ? [] : [[part, flags[part]]]));
-  const search = { limit: wish.limit, key: Object.fromEntries([...given, ...(flags.key ?? [])]) };
+  const search = { limit: args.limit, key: Object.fromEntries([...given, ...(flags.key ?? [])]) };
   const bucket = chooseBucket(await admin.findBudgets(search), search);
   const { id = createActionId(), reason = '' } = flags;
-  const action = { ...toChange(wish, bucket), id, bucket, by, reason, atMs: Date.now() };
+  const action = { ...toChange(args, bucket), id, bucket, by, reason, atMs: Date.now() };
   const result = await admin.changeBudget(action);
   if (flags.json) terminal.out(`${JSON.stringify({ act: action, result })}\n`);
   if (!isDone(result)) {

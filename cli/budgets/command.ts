@@ -66,7 +66,7 @@ export const budget = adminCommand({
     },
   },
   run: async ({ settings, words, rest, terminal, program }, at) => {
-    const wish = readBudgetArguments([...words, ...rest], settings);
+    const args = readBudgetArguments([...words, ...rest], settings);
     const { state, pid, namespace: given, allNamespaces }: Place = settings;
     const places = Object.entries({ control: at.control?.origin, state, pid }).flatMap(([flag, value]) =>
       value === undefined ? [] : [` --${flag} ${quoted(value)}`],
@@ -78,12 +78,12 @@ export const budget = adminCommand({
       allNamespaces ? undefined : (given ?? at.namespace()),
       at.user(),
     ]);
-    const limit = namespace === undefined ? wish.limit : inNamespace(wish.limit, namespace);
+    const limit = namespace === undefined ? args.limit : inNamespace(args.limit, namespace);
     const toCommand = (typed: string): string => `${program} budget ${typed}${places.join('')}`;
     return at.withAdmin(
       () => machineBudgets(terminal, { state, pid }),
-      (admin) => runBudgetCommand({ by, admin, terminal, toCommand }, { ...wish, limit }, settings),
-      wish.verb === 'history' ? given : /^([^/]+)\/[^/]*\//.exec(limit)?.[1],
+      (admin) => runBudgetCommand({ by, admin, terminal, toCommand }, { ...args, limit }, settings),
+      args.verb === 'history' ? given : /^([^/]+)\/[^/]*\//.exec(limit)?.[1],
     );
   },
 });

@@ -15,12 +15,12 @@ import { type Admin, ROUTES } from '../../lib/admin/admin.ts';
 import { sendAction } from '../../lib/admin/client.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { appendBudgetHistory, readBudgetHistory } from '../../sidecar/state/budget-history.ts';
-import { changeSavedUse, isRunning, listUse } from '../../sidecar/state/use-list.ts';
+import { changeSavedUsage, isRunning, listUsage } from '../../sidecar/state/use-list.ts';
 import type { Terminal } from '../command/command.ts';
 import { userStateFolder } from '../command/state-folder.ts';
 import { postConfirmed } from '../confirm/confirmed-action.ts';
-import { checkAnswered, findLocalSidecars, type LocalSidecar } from '../confirm/local-sidecars.ts';
-import { isOfOtherRun } from './run-budgets.ts';
+import { checkResponded, findLocalSidecars, type LocalSidecar } from '../confirm/local-sidecars.ts';
+import { belongsToOtherRun } from './run-budgets.ts';
 
 /** Selects among budgets with the same name, by state directory or by process. */
 export type MachineFilter = { readonly state?: string | undefined; readonly pid?: string | undefined };
@@ -53,15 +53,16 @@ export function machineBudgets(terminal: Terminal, { state, pid }: MachineFilter
     );
     const named = running.filter(({ rules }) => rules.some((id) => isNamed(id, search.limit)));
     if (named.length > 0) {
-      const found = atProcesses(named, terminal);
+      const found = matchInProcesses(named, terminal);
       // An unqualified name may also match a budget that exists only on disk. A locked folder has no additional
       // budgets.
-      const saved = pid === undefined ? attempt(() => inFolder(state ?? home, search, terminal)) : undefined;
+      const saved =
+        pid === undefined ? attempt(() => matchInFolder(state ?? home, search, terminal)) : undefined;
       return { ...found, rules: [...found.rules, ...(saved?.rules ?? [])] };
     }
     if (pid !== undefined)
       throw new Problem('INVALID', `no flyball run or serve with pid ${pid} has this budget: omit --pid`);
-    const found = inFolder(state ?? home, search, terminal);
+    const found = matchInFolder(state ?? home, search, terminal);
     return { ...found, rules: [...found.rules, ...running.flatMap(({ rules }) => rules)] };
   };
   let last: BudgetMatches | undefined;
@@ -74,7 +75,7 @@ export function machineBudgets(terminal: Terminal, { state, pid }: MachineFilter
       last === undefined
         ? { outcome: 'unknown' }
         : ((await last.change(action))[0]?.result ?? { outcome: 'pending' }),
-    budgetHistory: async () => (home === undefined ? [] : orProblem(home, () => readBudgetHistory(home))),
+    budgetHistory: async () => (home === undefined ? [] : wrapErrors(home, () => readBudgetHistory(home))),
   };
 }
 
@@ -91,7 +92,7 @@ export async function actOnFolder(
   const running = await findRunning(terminal, { limit: '', key: {} }, folder);
   const isEnforced = ({ bucket }: BudgetAction): boolean =>
     running.some(({ rules }) => rules.includes(bucket.ruleId));
-  const confirmed = await actAt(running, actions.filter(isEnforced), terminal);
+  const confirmed = await actOnProcesses(running, actions.filter(isEnforced), terminal);
   return [
     ...confirmed,
     ...actInFile(
@@ -109,10 +110,10 @@ async function findRunning(
 ): Promise<RunningBudgets[]> {
   const found = findLocalSidecars(env, state).map(async (sidecar) => {
     const fetched = await sendAction(sidecar.origin, 'findBudgets', search);
-    checkAnswered(sidecar, fetched);
+    checkResponded(sidecar, fetched);
     if (fetched.kind !== 'answered') return [];
     const { folder = '', rules, buckets } = ROUTES.findBudgets.parseBody(fetched.body, search);
-    const own = buckets.filter((bucket) => !isOfOtherRun(bucket, sidecar.pid));
+    const own = buckets.filter((bucket) => !belongsToOtherRun(bucket, sidecar.pid));
     return [{ rules, buckets: own, sidecar, folder: folder && realPathOf(folder) }];
   });
   return (await Promise.all(found))
@@ -124,7 +125,7 @@ function realPathOf(folder: string): string {
   return attempt(() => realpathSync(folder)) ?? folder;
 }
 
-function atProcesses(named: readonly RunningBudgets[], terminal: Terminal): BudgetMatches {
+function matchInProcesses(named: readonly RunningBudgets[], terminal: Terminal): BudgetMatches {
   const having = named.filter(({ buckets }) => buckets.length > 0);
   const [first = named[0] as RunningBudgets] = having; // `named` is not empty.
   if (having.some((other) => other !== first && (other.folder === '' || other.folder !== first.folder))) {
@@ -137,13 +138,13 @@ function atProcesses(named: readonly RunningBudgets[], terminal: Terminal): Budg
   const all = having.flatMap(({ buckets }) => buckets);
   const buckets = [...new Map(all.map((each) => [JSON.stringify([each.ruleId, each.key]), each])).values()];
   const place = folder === '' ? `at ${sidecar.name}` : `in ${folder}`;
-  return { rules, buckets, place, change: (action) => actAt(having, [action], terminal) };
+  return { rules, buckets, place, change: (action) => actOnProcesses(having, [action], terminal) };
 }
 
 /**
  * The processes share their budgets, so the confirmation code of any of them is enough. The user is prompted only once.
  */
-async function actAt(
+async function actOnProcesses(
   running: readonly RunningBudgets[],
   actions: readonly BudgetAction[],
   terminal: Terminal,
@@ -169,13 +170,13 @@ async function actAt(
   return records;
 }
 
-function inFolder(folder: string | undefined, search: BudgetSearch, terminal: Terminal): BudgetMatches {
+function matchInFolder(folder: string | undefined, search: BudgetSearch, terminal: Terminal): BudgetMatches {
   if (folder === undefined)
     throw new Problem(
       'INVALID',
       'failed to locate the state folder: set HOME or XDG_STATE_HOME, or pass --state DIR',
     );
-  const saved = listUse(folder).filter((record) => isRunning(record, Date.now()));
+  const saved = listUsage(folder).filter((record) => isRunning(record, Date.now()));
   // Editing a limit's unit or period leaves records behind under its old id.
   const ids = saved.toSorted((a, b) => a.wallMs - b.wallMs).map(({ ruleId }) => ruleId);
   const newest = new Map(ids.map((id) => [partsOfRule(id).name, id]));
@@ -187,15 +188,15 @@ function inFolder(folder: string | undefined, search: BudgetSearch, terminal: Te
 }
 
 function actInFile(folder: string, actions: readonly BudgetAction[], { env }: Terminal): BudgetRecord[] {
-  const records = actions.length === 0 ? [] : changeSavedUse(folder, actions, Date.now());
+  const records = actions.length === 0 ? [] : changeSavedUsage(folder, actions, Date.now());
   const done = records.filter(({ result }) => result.outcome === 'done');
   const home = userStateFolder(env);
   if (home !== undefined && done.length > 0)
-    orProblem(home, () => appendBudgetHistory(home, done), 'applied the change, but ');
+    wrapErrors(home, () => appendBudgetHistory(home, done), 'applied the change, but ');
   return records;
 }
 
-function orProblem<T>(home: string, step: () => T, before = ''): T {
+function wrapErrors<T>(home: string, step: () => T, before = ''): T {
   try {
     return step();
   } catch (error) {

@@ -5,14 +5,14 @@ import { hostname } from 'node:os';
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { valuesOf } from '../../core/budgets/budget-search.ts';
 import { attempt } from '../../core/common/attempt.ts';
-import type { BucketName, UseRecord } from '../../core/key/durable-use.ts';
-import { deleteSavedUse } from '../../sidecar/state/use-list.ts';
+import type { BucketName, UsageRecord } from '../../core/key/durable-use.ts';
+import { deleteSavedUsage } from '../../sidecar/state/use-list.ts';
 
 /** The pod name of a run without --pod: see `podName` and `createUniquePodName`. */
 const RUN_NAME = /^(.*):pid-([1-9]\d{0,9})(-[0-9a-f]{8})?$/;
 
 /** How long to retain the budget of a killed run. */
-const KEPT_MS = 31 * 86_400_000;
+const RETENTION_MS = 31 * 86_400_000;
 
 type RunName = {
   readonly pod: string;
@@ -28,18 +28,18 @@ export function createUniquePodName(): string {
 }
 
 /** Whether this budget ends with its run. */
-export function isOfRun(record: UseRecord): boolean {
+export function belongsToRun(record: UsageRecord): boolean {
   return runOfBudget(record) !== undefined;
 }
 
 /** Whether this is the budget of a run whose process no longer exists on this machine. */
-export function isOfEndedRun(record: UseRecord): boolean {
+export function belongsToEndedRun(record: UsageRecord): boolean {
   const run = runOfBudget(record);
   return run?.host === hostname() && !isAlive(run);
 }
 
 /** Whether this key belongs to a run other than process `pid`, in which case that process never spends from it. */
-export function isOfOtherRun(bucket: BucketName, pid: number): boolean {
+export function belongsToOtherRun(bucket: BucketName, pid: number): boolean {
   const run = runOf(bucket);
   return run !== undefined && run.pid !== pid;
 }
@@ -51,20 +51,20 @@ export function isOfOtherRun(bucket: BucketName, pid: number): boolean {
  * a run in another pid namespace can appear to have exited while it is still running.
  */
 export function forgetRunBudgets(folder: string, pod: string, wallMs: number): void {
-  const isOver = (record: UseRecord): boolean => {
+  const isOver = (record: UsageRecord): boolean => {
     const run = runOfBudget(record);
     if (!run?.isUnique) return false;
-    return run.pod === pod || (wallMs - record.wallMs > KEPT_MS && !isAlive(run));
+    return run.pod === pod || (wallMs - record.wallMs > RETENTION_MS && !isAlive(run));
   };
   // Ignore errors: the sidecar has already reported an unusable folder, and a leftover record cannot loosen a limit.
-  attempt(() => deleteSavedUse(folder, isOver));
+  attempt(() => deleteSavedUsage(folder, isOver));
 }
 
 function isAlive({ host, pid }: RunName): boolean {
   return host === hostname() && attempt(() => process.kill(pid, 0)) === true;
 }
 
-function runOfBudget(record: UseRecord): RunName | undefined {
+function runOfBudget(record: UsageRecord): RunName | undefined {
   return Number.isFinite(record.periodEndMs) ? undefined : runOf(record);
 }
 

@@ -46,7 +46,7 @@ const NOTES = {
   all: 'calls to model hosts and named upstreams are captured; other HTTPS traffic is tunneled',
 } as const;
 
-const WHY_UNHOOKED: Partial<Record<Runtime, string>> = {
+const UNHOOKED_REASONS: Partial<Record<Runtime, string>> = {
   'unhooked-python': 'Python is started with -E or -I (as pipx does) or with a different PYTHONPATH',
   'unhooked-node': 'Node is started with --permission or with different NODE_OPTIONS',
 };
@@ -108,7 +108,7 @@ function describePlan(
   { runtime, agent, keepsBaseUrls }: CommandPlan,
   mode: Captured['mode'],
 ): readonly string[] {
-  const cause = mode === 'all' ? WHY_UNHOOKED[runtime] : undefined;
+  const cause = mode === 'all' ? UNHOOKED_REASONS[runtime] : undefined;
   return [
     ...(agent && keepsBaseUrls
       ? [
@@ -152,7 +152,7 @@ function findHookGaps({ runtime, proxyProblem }: CommandPlan, env: NodeJS.Proces
     return [
       `only base URLs and hooks govern this command, because ${proxyProblem}: see docs/guides/agents-and-providers.md#capture`,
     ];
-  const cause = WHY_UNHOOKED[runtime];
+  const cause = UNHOOKED_REASONS[runtime];
   return cause === undefined
     ? []
     : [`${cause}, so calls that ignore the base URLs are not captured: use --capture all`];
@@ -182,12 +182,12 @@ function findProxyGaps(
  */
 function toHookVariables(plan: CommandPlan, env: NodeJS.ProcessEnv, folder: string): NodeJS.ProcessEnv {
   const nodeHook = plan.isNodeConfined ? '' : toNodeHook(folder, HOOK_SOURCES);
-  const ofNpm = mayLoseNodeHook(plan, env) ? findNpmNodeOptions(env) : undefined;
+  const npmOptions = mayLoseNodeHook(plan, env) ? findNpmNodeOptions(env) : undefined;
   return {
     ...hookVariables(env, folder, nodeHook),
     // Also add the hook to npm's own Node options, because Node before 22.21 cannot use the proxy instead.
-    ...(ofNpm && {
-      npm_config_node_options: hookVariables({ NODE_OPTIONS: ofNpm }, folder, nodeHook).NODE_OPTIONS,
+    ...(npmOptions && {
+      npm_config_node_options: hookVariables({ NODE_OPTIONS: npmOptions }, folder, nodeHook).NODE_OPTIONS,
     }),
   };
 }
@@ -223,18 +223,18 @@ function directHosts(env: NodeJS.ProcessEnv): Record<'NO_PROXY' | 'no_proxy', st
 
 function trustVariablesOf({ runtime }: CommandPlan, env: NodeJS.ProcessEnv): readonly TrustVariable[] {
   // Without the hooks, Python's `requests` and `boto3` trust only their bundled root certificates.
-  const ofPython = runtime === 'unhooked-python' ? (['REQUESTS_CA_BUNDLE'] as const) : [];
-  return [...new Set([...trustVariables(env), ...ofPython])];
+  const pythonVariables = runtime === 'unhooked-python' ? (['REQUESTS_CA_BUNDLE'] as const) : [];
+  return [...new Set([...trustVariables(env), ...pythonVariables])];
 }
 
 function readTrustedRoots(
   plan: CommandPlan,
   env: NodeJS.ProcessEnv,
 ): ReadonlyMap<TrustVariable | 'java', readonly string[]> {
-  const ofJava = plan.java?.kind === 'found' ? [['java', plan.java.certificates] as const] : [];
+  const javaRoots = plan.java?.kind === 'found' ? [['java', plan.java.certificates] as const] : [];
   return new Map([
     ...trustVariablesOf(plan, env).map((name) => [name, readTrusted(env, name)] as const),
-    ...ofJava,
+    ...javaRoots,
   ]);
 }
 

@@ -5,7 +5,7 @@ import { delimiter } from 'node:path';
 import { BASE_URL_MODES } from '../../lib/agent-env/base-urls.ts';
 import { ROOT_VARIABLES } from '../../lib/agent-env/capture-variables.ts';
 import { oneOf } from '../../lib/runtime/setting-parsers.ts';
-import type { CaptureWish } from '../../sidecar/front-ends/capture/captured.ts';
+import type { CaptureOptions } from '../../sidecar/front-ends/capture/captured.ts';
 
 export const CAPTURE = {
   flag: '--capture',
@@ -21,7 +21,7 @@ export const BASE_URLS = {
   doc: "Point the base URL variables of COMMAND at the sidecar (override), or leave them unchanged and capture its calls at the providers' real addresses (keep, which requires capture). Defaults to keep for a known agent unless --capture is hooks or off, otherwise to override. See docs/guides/agents-and-providers.md#base-urls.",
 } as const;
 
-export type CaptureMode = 'off' | CaptureWish['mode'];
+export type CaptureMode = 'off' | CaptureOptions['mode'];
 
 /** Locations of the system root certificates on Debian, Red Hat and macOS. */
 const SYSTEM_ROOTS = [

@@ -37,9 +37,9 @@ export const NODE_PERMISSION = /^--(?:experimental-)?permission$/;
 /** Linux allows four interpreters in a chain. */
 const MAX_DEPTH = 4;
 
-const CHUNK_BYTES = 2 ** 20;
+const READ_BUFFER_BYTES = 2 ** 20;
 /** Bounds the startup delay caused by scanning a binary. */
-const MAX_SEARCHED_BYTES = 64 * CHUNK_BYTES;
+const MAX_SEARCHED_BYTES = 64 * READ_BUFFER_BYTES;
 const TRUST_VARIABLE = 'SSL_CERT_FILE';
 
 /** Markers near the start of a binary that show it honors the CA variable: a library name, or Go's ELF note. */
@@ -108,8 +108,8 @@ function inspect(file: string, isTrusting: boolean): readonly string[] | Runtime
   let fd: number | undefined;
   try {
     fd = openSync(file, 'r');
-    const chunk = Buffer.allocUnsafe(CHUNK_BYTES);
-    const head = chunk.subarray(0, readSync(fd, chunk, 0, CHUNK_BYTES, 0));
+    const buffer = Buffer.allocUnsafe(READ_BUFFER_BYTES);
+    const head = buffer.subarray(0, readSync(fd, buffer, 0, READ_BUFFER_BYTES, 0));
     const start = head.toString('utf8', 0, 1_024);
     // pip starts Python from a shell if its path is long or has a space.
     const line = /^#!\/bin\/sh\n'''exec' (.*) "\$0"/.exec(start)?.[1] ?? /^#!(.*)/.exec(start)?.[1];
@@ -118,7 +118,7 @@ function inspect(file: string, isTrusting: boolean): readonly string[] | Runtime
     if (!start.includes('\0')) return 'unknown';
     // On non-ELF systems, Go and most other runtimes use the system trust store, whichever strings the binary contains.
     if (!isTrusting && !start.startsWith('\x7fELF')) return 'builtin-roots';
-    return isTrusting || TRUSTING_MARKS.some((name) => head.includes(name)) || namesTrustVariable(fd, chunk)
+    return isTrusting || TRUSTING_MARKS.some((name) => head.includes(name)) || namesTrustVariable(fd, buffer)
       ? 'native'
       : 'builtin-roots';
   } catch {
@@ -129,11 +129,11 @@ function inspect(file: string, isTrusting: boolean): readonly string[] | Runtime
 }
 
 /** Whether the binary contains the name of the CA variable, which indicates that it reads the variable. */
-function namesTrustVariable(fd: number, chunk: Buffer): boolean {
-  for (let at = 0; at < MAX_SEARCHED_BYTES; at += chunk.length - TRUST_VARIABLE.length) {
-    const length = readSync(fd, chunk, 0, chunk.length, at);
-    if (chunk.subarray(0, length).includes(TRUST_VARIABLE)) return true;
-    if (length < chunk.length) break;
+function namesTrustVariable(fd: number, buffer: Buffer): boolean {
+  for (let at = 0; at < MAX_SEARCHED_BYTES; at += buffer.length - TRUST_VARIABLE.length) {
+    const length = readSync(fd, buffer, 0, buffer.length, at);
+    if (buffer.subarray(0, length).includes(TRUST_VARIABLE)) return true;
+    if (length < buffer.length) break;
   }
   return false;
 }

@@ -26,7 +26,7 @@ const RUNNERS: ReadonlyMap<string, readonly string[]> = new Map([
 const WRAPPER = /^(?:env|cross-env|exec|nice|nohup|setsid|stdbuf|time|timeout|caffeinate)$/;
 
 /** Matches a wrapper's own arguments: an option, a variable assignment or a number. */
-const OF_WRAPPER = /^(?:-|\w+=|[\d.]+[smhd]?$)/;
+const WRAPPER_ARGUMENT = /^(?:-|\w+=|[\d.]+[smhd]?$)/;
 
 /** Runner options whose value is the next argument. */
 const WITH_VALUE = /^(-p|--package|-c|--call|--from|--with|--python|--spec|--env-file)$/;
@@ -47,7 +47,9 @@ export function programAt(words: readonly string[]): number | undefined {
 export function withoutWrappers(words: readonly string[]): readonly string[] {
   const at = words.findIndex(
     (word, position) =>
-      !WRAPPER.test(basename(word)) && !OF_WRAPPER.test(word) && !/^-[uCsk]$/.test(words[position - 1] ?? ''),
+      !WRAPPER.test(basename(word)) &&
+      !WRAPPER_ARGUMENT.test(word) &&
+      !/^-[uCsk]$/.test(words[position - 1] ?? ''),
   );
   return words.slice(Math.max(at, 0));
 }

@@ -36,8 +36,8 @@ export function errStyle({ env, errColumns }: Pick<Terminal, 'env' | 'errColumns
 /** Returns the style of a stream. `screenColumns` is undefined unless the stream is a terminal. */
 function styleOf(env: NodeJS.ProcessEnv, screenColumns: number | undefined): OutputStyle {
   const isScreen = screenColumns !== undefined;
-  const asked = /^\d+$/.test(env.COLUMNS ?? '') ? Number(env.COLUMNS) : 0;
-  const columns = screenColumns || asked || (isScreen ? USUAL_COLUMNS : PLAIN.columns);
+  const requested = /^\d+$/.test(env.COLUMNS ?? '') ? Number(env.COLUMNS) : 0;
+  const columns = screenColumns || requested || (isScreen ? USUAL_COLUMNS : PLAIN.columns);
   return { columns: Math.max(columns, MIN_COLUMNS), paint: hasColor(env, isScreen) ? paint : PLAIN.paint };
 }
 

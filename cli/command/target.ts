@@ -25,14 +25,14 @@ export type Target = {
   /** The namespace of the current kubectl context, or undefined if the target is not a cluster. */
   namespace(): Promise<string | undefined>;
   /**
-   * Calls `use` with a control plane client or, for a local target, with the result of `onMachine`. Resolves to the
-   * exit code from `use`. In a cluster, `namespace` restricts listing and approving to that namespace.
+   * Calls `callback` with a control plane client or, for a local target, with the result of `onMachine`. Resolves to the
+   * exit code from `callback`. In a cluster, `namespace` restricts listing and approving to that namespace.
    *
    * @throws Problem if the target cannot be reached or denies the request.
    */
   withAdmin<LocalAdmin>(
     onMachine: () => LocalAdmin,
-    use: (admin: LocalAdmin | Admin) => Promise<number>,
+    callback: (admin: LocalAdmin | Admin) => Promise<number>,
     namespace?: string,
   ): Promise<number>;
 };
@@ -76,6 +76,7 @@ function toTarget(control: URL | undefined): Target {
     control,
     user: async () => systemUser(),
     namespace: async () => undefined,
-    withAdmin: async (onMachine, use) => use(control === undefined ? onMachine() : adminClient(control)),
+    withAdmin: async (onMachine, callback) =>
+      callback(control === undefined ? onMachine() : adminClient(control)),
   };
 }

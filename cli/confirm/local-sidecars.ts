@@ -16,13 +16,13 @@ import { userStateFolder } from '../command/state-folder.ts';
  * Where a process stores budgets and history: in the user's shared state folder, in private storage, or in a control
  * plane.
  */
-export type Books = 'shared' | 'own' | 'control';
+export type StorageKind = 'shared' | 'own' | 'control';
 
 /** The registry entry of a process. */
 type Registration = {
   /** The display name, such as `flyball run of coder`. */
   readonly name: string;
-  readonly books: Books;
+  readonly books: StorageKind;
 };
 
 /** A registered process. Its `name` includes the pid: `flyball run of coder (pid 412)`. */
@@ -36,7 +36,7 @@ const FOLDER = 'running';
  * The suffix of the file that stores `books`. The file is separate because earlier versions read the entire entry as
  * the name.
  */
-const BOOKS = '.books';
+const STORAGE_KINDS = '.books';
 
 /** Registers this process, if possible. Returns a function that unregisters it. */
 export function registerThisProcess(env: NodeJS.ProcessEnv, port: number, self: Registration): () => void {
@@ -59,9 +59,9 @@ function writeEntry(makePath: () => string, { name, books }: Registration): () =
   try {
     const file = makePath();
     writeFileSync(file, name, { mode: 0o600 });
-    writeFileSync(file + BOOKS, books, { mode: 0o600 });
+    writeFileSync(file + STORAGE_KINDS, books, { mode: 0o600 });
     return () => {
-      for (const each of [file, file + BOOKS]) rmSync(each, { force: true });
+      for (const each of [file, file + STORAGE_KINDS]) rmSync(each, { force: true });
     };
   } catch {
     // An unregistered process still receives stops, but cannot receive resume, approval or top-up requests.
@@ -80,7 +80,7 @@ export function findLocalSidecars(env: NodeJS.ProcessEnv, other?: string): Local
     .filter((state) => state !== undefined)
     .flatMap((state) => [
       ...listedIn(join(state, FOLDER), ''),
-      ...orNone(ownFolders).flatMap((folder) => listedIn(folder, prefixOf(state))),
+      ...listOrEmpty(ownFolders).flatMap((folder) => listedIn(folder, prefixOf(state))),
     ]);
   return [...new Map(listed.map((sidecar) => [sidecar.origin.port + sidecar.name, sidecar])).values()];
 }
@@ -91,7 +91,7 @@ export function findLocalSidecars(env: NodeJS.ProcessEnv, other?: string): Local
  *
  * @throws Problem if the request timed out.
  */
-export function checkAnswered({ name }: LocalSidecar, fetched: ViewResponse): void {
+export function checkResponded({ name }: LocalSidecar, fetched: ViewResponse): void {
   if (fetched.kind === 'unavailable' && fetched.isLate)
     throw new Problem(
       'UNAVAILABLE',
@@ -100,22 +100,22 @@ export function checkAnswered({ name }: LocalSidecar, fetched: ViewResponse): vo
 }
 
 function listedIn(folder: string, prefix: string): LocalSidecar[] {
-  const files = orNone(() => readdirSync(folder)).filter((file) => file.startsWith(prefix));
+  const files = listOrEmpty(() => readdirSync(folder)).filter((file) => file.startsWith(prefix));
   return files.flatMap((file) =>
-    orNone(() => {
+    listOrEmpty(() => {
       const { pid, port } = FILE_NAME.exec(file.slice(prefix.length))?.groups ?? {};
       if (pid === undefined) return [];
       // Throws if the process was killed and left its file behind.
       process.kill(Number(pid), 0);
       const name = toPrintable(readFileSync(join(folder, file), 'utf8'), MAX_NAME);
       const origin = new URL(`http://127.0.0.1:${port}`);
-      const text = attempt(() => readFileSync(join(folder, file + BOOKS), 'utf8'));
+      const text = attempt(() => readFileSync(join(folder, file + STORAGE_KINDS), 'utf8'));
       const books = text === 'own' || text === 'control' ? text : 'shared';
       return [{ origin, name: `${name} (pid ${pid})`, pid: Number(pid), books }];
     }),
   );
 }
 
-function orNone<Each>(list: () => Each[]): Each[] {
+function listOrEmpty<Each>(list: () => Each[]): Each[] {
   return attempt(list) ?? [];
 }

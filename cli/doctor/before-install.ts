@@ -104,12 +104,12 @@ const leftover: Check<ReadCluster> = {
     operatorsIn(cluster).length > 0 ? [] : cluster.resources.flatMap((each) => findLeftover(each, cluster)),
 };
 
-const ending: Check<ReadCluster> = {
+const namespaceTerminating: Check<ReadCluster> = {
   name: 'namespace-ending',
   title: 'The namespace is being deleted: nothing can be created in it.',
   severity: 'mistake',
   find: (cluster) =>
-    ofKind(cluster, 'Namespace')
+    resourcesOfKind(cluster, 'Namespace')
       .filter(({ metadata }) => metadata.name === cluster.namespace && metadata.deletionTimestamp)
       .map(({ metadata: { name } }) => ({
         where: `namespace ${name}`,
@@ -125,11 +125,11 @@ const noStorage: Check<ReadCluster> = {
   title: 'There is no default StorageClass, and no available volume without a class: etcd stays Pending.',
   severity: 'mistake',
   find: (cluster) => {
-    const classes = ofKind(cluster, 'StorageClass');
+    const classes = resourcesOfKind(cluster, 'StorageClass');
     const hasVolume =
       classes.some(({ metadata }) => metadata.annotations?.[DEFAULT_CLASS] === 'true') ||
       ownClaims(cluster).some(({ status }) => status?.phase === 'Bound') ||
-      ofKind(cluster, 'PersistentVolume').some(
+      resourcesOfKind(cluster, 'PersistentVolume').some(
         ({ spec, status }) => status?.phase === 'Available' && !spec?.storageClassName,
       );
     if (hasVolume) return [];
@@ -179,7 +179,7 @@ const volumeLeft: Check<ReadCluster> = {
     })),
 };
 
-const fenced: Check<ReadCluster> = {
+const trafficRestricted: Check<ReadCluster> = {
   name: 'traffic-restricted',
   title: 'The namespace has a NetworkPolicy: operators may be unable to reach etcd and the API server.',
   severity: 'risk',
@@ -196,13 +196,20 @@ const fenced: Check<ReadCluster> = {
 
 export const BEFORE_INSTALL_CHECKS: readonly Check<InstallSnapshot>[] = [
   ...[tooOld, rights],
-  ...[installed, leftover, ending, noStorage, denied, ...INSTALL_QUOTA_CHECKS, volumeLeft, fenced].map(
-    (check: Check<ReadCluster>) => ({
-      ...check,
-      find: ({ release, namespace, found }: InstallSnapshot) =>
-        found === undefined ? [] : check.find({ release, namespace, ...found }),
-    }),
-  ),
+  ...[
+    installed,
+    leftover,
+    namespaceTerminating,
+    noStorage,
+    denied,
+    ...INSTALL_QUOTA_CHECKS,
+    volumeLeft,
+    trafficRestricted,
+  ].map((check: Check<ReadCluster>) => ({
+    ...check,
+    find: ({ release, namespace, found }: InstallSnapshot) =>
+      found === undefined ? [] : check.find({ release, namespace, ...found }),
+  })),
 ];
 
 /** The names of the cluster-scoped resources that the chart creates, by kind. */
@@ -253,12 +260,12 @@ function findLeftover(resource: FoundResource, { release, namespace }: HelmTarge
   ];
 }
 
-function ofKind({ resources }: ReadCluster, kind: string): readonly FoundResource[] {
+function resourcesOfKind({ resources }: ReadCluster, kind: string): readonly FoundResource[] {
   return resources.filter((each) => each.kind === kind);
 }
 
 function operatorsIn(cluster: ReadCluster): readonly FoundResource[] {
-  return ofKind(cluster, 'Deployment').filter((each) => isPart(each, 'operator'));
+  return resourcesOfKind(cluster, 'Deployment').filter((each) => isPart(each, 'operator'));
 }
 
 function ownClaims({ claims, release }: ReadCluster): readonly FoundResource[] {

@@ -1,7 +1,7 @@
 // Checks that agents do not bypass their sidecars, using the sidecars' reports.
 
 import { standardProviders } from '../../lib/agent-env/base-urls.ts';
-import type { PodTraffic, Sighting } from '../../lib/wire/pod-traffic.ts';
+import type { BypassConnection, PodTraffic } from '../../lib/wire/pod-traffic.ts';
 import { POD_KEYS } from '../../operator/inject/pod-keys.ts';
 import { SIDECAR } from '../../operator/inject/sidecar-container.ts';
 import { newestTraffic } from '../../operator/kube/pods/bypassing-calls.ts';
@@ -15,7 +15,7 @@ import type { PodResource } from './resources.ts';
 /** The grace period for a pod's first call. */
 const FIRST_CALL_MS = 600_000;
 
-const past: Check = {
+const bypassing: Check = {
   name: 'calls-past-sidecar',
   title: 'Pods bypass their sidecar and connect directly to an upstream: no limit counts these calls.',
   severity: 'mistake',
@@ -27,7 +27,7 @@ const past: Check = {
     })),
 };
 
-const mayGoPast: Check = {
+const mayBypass: Check = {
   name: 'calls-may-go-past',
   title: "Pods connect directly to an upstream's address, which other sites may share.",
   severity: 'risk',
@@ -55,13 +55,13 @@ const unused: Check = {
     ),
 };
 
-export const BYPASS_CHECKS: readonly Check[] = [past, mayGoPast, unused];
+export const BYPASS_CHECKS: readonly Check[] = [bypassing, mayBypass, unused];
 
 const BASE_URLS = standardProviders(PROVIDERS)
   .map(({ baseUrlVariables }) => baseUrlVariables[0])
   .join(' or ');
 
-function toFix({ upstream }: Sighting, orCapture: string): string {
+function toFix({ upstream }: BypassConnection, orCapture: string): string {
   const variable = PROVIDERS.find(({ name }) => name === upstream)?.baseUrlVariables[0];
   const base = variable ?? `FLYBALL_URL, followed by /upstream/${upstream}`;
   return `configure the agent to read its base URL from ${base}${orCapture}: docs/kubernetes/security.md#fix-a-bypass`;
@@ -80,9 +80,9 @@ function describeCapture({ spec }: PodResource): string {
  * Returns how long the sidecar has been unused. Returns undefined within the grace period, or if a bypass was detected,
  * which is a more specific finding.
  */
-function toUnusedMs({ unusedSinceMs, past }: PodTraffic, wallMs: number): number | undefined {
+function toUnusedMs({ unusedSinceMs, past: bypassing }: PodTraffic, wallMs: number): number | undefined {
   const unusedMs = wallMs - (unusedSinceMs ?? wallMs);
-  return past === undefined && unusedMs >= FIRST_CALL_MS ? unusedMs : undefined;
+  return bypassing === undefined && unusedMs >= FIRST_CALL_MS ? unusedMs : undefined;
 }
 
 type WorkloadMatch<Match> = Pick<CheckFinding, 'where'> & {

@@ -23,7 +23,7 @@ const NO_CONTROL_PLANE = [
 /** Restarting these pods would not give them a sidecar either. */
 const NO_INJECTION = ['pods-not-restarted', 'namespace-not-labelled', 'agents-opted-out'];
 
-const OF_AN_INSTALLATION = [
+const INSTALLATION_CHECK_NAMES = [
   ...['operator-not-ready', 'one-replica', 'etcd-unwell', 'etcd-foreign', 'etcd-forgets'],
   ...['image-not-pulled', 'webhook-distrusted', 'certificate-ends'],
 ];
@@ -34,7 +34,7 @@ export const CONSEQUENCES: readonly Consequence[] = [
     cause: 'not-installed',
     effects: ['crd-missing', 'crd-old', ...NO_INJECTION, ...NO_CONTROL_PLANE],
   },
-  { cause: 'installed-twice', effects: OF_AN_INSTALLATION, when: inOneNamespace },
+  { cause: 'installed-twice', effects: INSTALLATION_CHECK_NAMES, when: inOneNamespace },
   { cause: 'image-not-pulled', effects: ['operator-not-ready'], when: inOneNamespace },
   {
     cause: 'image-not-pulled',
@@ -48,16 +48,16 @@ export const CONSEQUENCES: readonly Consequence[] = [
   { cause: 'webhook-unreachable', effects: [...NO_INJECTION, ...NO_CONTROL_PLANE] },
   { cause: 'hub-not-ready', effects: ['hub-unreachable'] },
   { cause: 'webhook-missing', effects: NO_INJECTION },
-  { cause: 'certificate-ends', effects: ['webhook-distrusted'], when: atOnePlace },
+  { cause: 'certificate-ends', effects: ['webhook-distrusted'], when: hasSameLocation },
   { cause: 'webhook-distrusted', effects: NO_INJECTION },
   { cause: 'crd-old', effects: ['field-dropped'], when: isOfItsKind },
-  { cause: 'label-misspelt', effects: ['namespace-not-labelled'], when: atOnePlace },
+  { cause: 'label-misspelt', effects: ['namespace-not-labelled'], when: hasSameLocation },
   {
     cause: 'control-plane-hidden',
     effects: ['sidecar-not-ready', 'sidecar-not-connected'],
-    when: atOnePlace,
+    when: hasSameLocation,
   },
-  { cause: 'sidecar-out-of-memory', effects: ['sidecar-not-ready'], when: atOnePlace },
+  { cause: 'sidecar-out-of-memory', effects: ['sidecar-not-ready'], when: hasSameLocation },
 ];
 
 /**
@@ -80,7 +80,7 @@ export function causesFirst(found: readonly Diagnosis[]): readonly Diagnosis[] {
   ];
 }
 
-function atOnePlace(cause: Diagnosis, effect: Diagnosis): boolean {
+function hasSameLocation(cause: Diagnosis, effect: Diagnosis): boolean {
   return cause.where === effect.where;
 }
 

@@ -5,7 +5,7 @@ import { conditionOf } from '../../operator/kube/api/resource.ts';
 import { toDuration } from '../terminal/duration.ts';
 import type { Check, ClusterSnapshot } from './check.ts';
 import { isPart } from './components.ts';
-import { whyDown } from './installation-checks.ts';
+import { explainNotReady } from './installation-checks.ts';
 import { whereOf, wordsOf } from './policy-words.ts';
 import type { WorkloadResource } from './resources.ts';
 
@@ -59,7 +59,7 @@ export const HUB_NOT_READY: Check = {
       .map((hub) => {
         const { namespace, name } = hub.metadata;
         const pods = cluster.pods.filter((pod) => isPart(pod, 'hub') && pod.metadata.namespace === namespace);
-        return { where: `deployment ${namespace}/${name}`, ...whyDown(hub, pods, 'hub') };
+        return { where: `deployment ${namespace}/${name}`, ...explainNotReady(hub, pods, 'hub') };
       }),
 };
 

@@ -114,7 +114,7 @@ const skipped: Check = {
     }),
 };
 
-const past: Check = {
+const ungovernedCalls: Check = {
   name: 'calls-ungoverned',
   title:
     'Pods have a sidecar, but some of their calls bypass it because the original destination cannot be determined.',
@@ -154,7 +154,7 @@ const unknownOptedOut: Check = {
 };
 
 export const INJECTION_CHECKS: readonly Check[] = [
-  ...[misspelt, notLabelled, olderThanLabel, skipped, past],
+  ...[misspelt, notLabelled, olderThanLabel, skipped, ungovernedCalls],
   ...[agentsOptedOut, unknownOptedOut],
 ];
 

@@ -28,7 +28,7 @@ const missing: Check = {
       : [{ where: 'cluster', problem: 'Flyball is not installed', note: BEFORE_INSTALL, fix: INSTALL }],
 };
 
-const twice: Check = {
+const installedTwice: Check = {
   name: 'installed-twice',
   title:
     'Flyball is installed twice: each installation counts usage separately, so agents can use twice the limit.',
@@ -44,7 +44,7 @@ const twice: Check = {
       })),
 };
 
-const down: Check = {
+const operatorNotReady: Check = {
   name: 'operator-not-ready',
   title: 'No operator is ready: new pods get no sidecar, and policies are not published.',
   severity: 'mistake',
@@ -52,12 +52,12 @@ const down: Check = {
     operatorsOf(cluster).flatMap((operator) => {
       const pods = operatorPods(cluster, operator);
       if (pods.some(({ status }) => status?.containerStatuses?.some(({ ready }) => ready))) return [];
-      return [{ where: `deployment ${nameOf(operator)}`, ...whyDown(operator, pods, 'operator') }];
+      return [{ where: `deployment ${nameOf(operator)}`, ...explainNotReady(operator, pods, 'operator') }];
     }),
 };
 
 /** Explains why none of the pods of a Deployment is ready. */
-export function whyDown(
+export function explainNotReady(
   deployment: WorkloadResource,
   pods: readonly PodResource[],
   component: 'operator' | 'hub',
@@ -80,7 +80,7 @@ export function whyDown(
   };
 }
 
-const alone: Check = {
+const singleReplica: Check = {
   name: 'one-replica',
   title: 'There is only one operator: while it restarts, sidecars use their fallback allowances.',
   severity: 'risk',
@@ -94,7 +94,7 @@ const alone: Check = {
       })),
 };
 
-const etcdUnwell: Check = {
+const etcdUnhealthy: Check = {
   name: 'etcd-unwell',
   title: 'etcd is full or not responding: policies and budgets cannot be written.',
   severity: 'mistake',
@@ -102,8 +102,8 @@ const etcdUnwell: Check = {
     const waiting = cluster.pods.filter((pod) => isPart(pod, 'etcd')).flatMap(findUnscheduled);
     if (waiting.length > 0) return waiting;
     if (cluster.replicas.some(({ control }) => control?.store === 'full')) return [FULL];
-    const asking = cluster.replicas.find(({ control }) => control?.store === 'silent');
-    return asking === undefined ? [] : [{ where: 'etcd', ...whyUnavailable(cluster, asking.pod) }];
+    const affected = cluster.replicas.find(({ control }) => control?.store === 'silent');
+    return affected === undefined ? [] : [{ where: 'etcd', ...explainUnavailable(cluster, affected.pod) }];
   },
 };
 
@@ -131,11 +131,11 @@ const FULL: CheckFinding = {
   fix: 'etcdctl defrag --cluster && etcdctl alarm disarm',
 };
 
-/** Explains why the store is unavailable to an operator. `asking` is the NAMESPACE/NAME of the operator's pod. */
-function whyUnavailable(cluster: ClusterSnapshot, asking: string): Omit<CheckFinding, 'where'> {
-  const isHere = ({ metadata }: WorkloadResource): boolean => asking.startsWith(`${metadata.namespace}/`);
-  const problem = `etcd is not responding to ${asking}`;
-  const [namespace, pod] = asking.split('/');
+/** Explains why the store is unavailable to an operator. `affected` is the NAMESPACE/NAME of the operator's pod. */
+function explainUnavailable(cluster: ClusterSnapshot, affected: string): Omit<CheckFinding, 'where'> {
+  const isHere = ({ metadata }: WorkloadResource): boolean => affected.startsWith(`${metadata.namespace}/`);
+  const problem = `etcd is not responding to ${affected}`;
+  const [namespace, pod] = affected.split('/');
   const etcd = cluster.statefulSets.find((each) => isPart(each, 'etcd') && isHere(each));
   const operator = operatorsOf(cluster).find(isHere);
   const members = (operator && variableOf(operator, 'FLYBALL_ETCD'))?.split(',').length ?? 1;
@@ -170,7 +170,7 @@ function findUnscheduled({ metadata: { name, namespace }, status }: PodResource)
   ];
 }
 
-const etcdForgets: Check = {
+const etcdNotPersistent: Check = {
   name: 'etcd-forgets',
   title:
     'etcd has no persistent volume: when its pod is deleted, budget usage and the audit record are lost.',
@@ -219,7 +219,16 @@ const clock: Check = {
 };
 
 export const INSTALLATION_CHECKS: readonly Check[] = [
-  ...[missing, twice, down, alone, etcdUnwell, etcdForeign, etcdForgets, clock],
+  ...[
+    missing,
+    installedTwice,
+    operatorNotReady,
+    singleReplica,
+    etcdUnhealthy,
+    etcdForeign,
+    etcdNotPersistent,
+    clock,
+  ],
 ];
 
 function logsOf(part: WorkloadResource, component: 'operator' | 'etcd' | 'hub'): string {

@@ -37,7 +37,7 @@ const notAccepted: Check = {
     }),
 };
 
-const idle: Check = {
+const selectsNothing: Check = {
   name: 'policy-selects-nothing',
   title: 'A policy selects no pod, perhaps because of a typo.',
   severity: 'mistake',
@@ -136,7 +136,7 @@ const unconfirmed: Check = {
 
 export const POLICY_CHECKS: readonly Check[] = [
   notAccepted,
-  idle,
+  selectsNothing,
   unmatched,
   partitioned,
   uncoveredTools,

@@ -148,8 +148,8 @@ function isInScope(
 function plannedPods(cluster: ClusterSnapshot, namespace: string, wanted: WantedResources): PlannedPods[] {
   const isHere = ({ metadata }: PodResource | WorkloadResource): boolean => metadata.namespace === namespace;
   const declared = [
-    ...cluster.deployments.filter(isHere).map((each) => ofTemplate('deployment', each)),
-    ...cluster.statefulSets.filter(isHere).map((each) => ofTemplate('statefulset', each)),
+    ...cluster.deployments.filter(isHere).map((each) => toWorkload('deployment', each)),
+    ...cluster.statefulSets.filter(isHere).map((each) => toWorkload('statefulset', each)),
   ];
   const others = byWorkload(livePods(cluster).filter(isHere))
     .filter(({ workload }) => !declared.some((each) => each.workload === workload))
@@ -161,7 +161,7 @@ function plannedPods(cluster: ClusterSnapshot, namespace: string, wanted: Wanted
   }));
 }
 
-function ofTemplate(type: 'deployment' | 'statefulset', { metadata, spec }: WorkloadResource): Workload {
+function toWorkload(type: 'deployment' | 'statefulset', { metadata, spec }: WorkloadResource): Workload {
   const { replicas = 1, strategy, template } = spec;
   const { labels, annotations } = template.metadata ?? {};
   const mayGrow =

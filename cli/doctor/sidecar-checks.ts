@@ -59,7 +59,9 @@ const outOfMemory: Check = {
       governedPods(cluster).filter(({ status }) => status?.lastState?.terminated?.reason === 'OOMKilled'),
       (pods) => `the sidecars of ${countPods(pods)} ran out of memory`,
       // An old operator still injects the old memory limit, so wait until all old operators have terminated.
-      (group) => ({ fix: `${upgrade} && ${untilReplaced(cluster, operator)} && ${restartOf(group)}` }),
+      (group) => ({
+        fix: `${upgrade} && ${waitForReplacementCommand(cluster, operator)} && ${restartOf(group)}`,
+      }),
     );
   },
 };
@@ -72,7 +74,7 @@ const notReady: Check = {
     toFindings(
       steadyPods(cluster).filter(({ pod, status }) => status?.ready === false && unpulled(pod) === undefined),
       (pods) => `the sidecars of ${countPods(pods)} are not ready`,
-      ({ pods }) => lookAtLog(cluster, pods[0]),
+      ({ pods }) => toLogFix(cluster, pods[0]),
     ),
 };
 
@@ -85,11 +87,11 @@ const notConnected: Check = {
     toFindings(
       unconnectedPods(cluster).filter(({ status }) => status?.ready === true),
       (pods) => `the sidecars of ${countPods(pods)} are not connected to an operator`,
-      ({ pods }) => lookAtLog(cluster, pods[0]),
+      ({ pods }) => toLogFix(cluster, pods[0]),
     ),
 };
 
-const hidden: Check = {
+const controlPlaneBlocked: Check = {
   name: 'control-plane-hidden',
   title: "A NetworkPolicy or a pod's DNS settings prevent sidecars from reaching the control plane.",
   severity: 'mistake',
@@ -165,7 +167,16 @@ const labelsNotFollowed: Check = {
 };
 
 export const SIDECAR_CHECKS: readonly Check[] = [
-  ...[notPulled, outOfMemory, hidden, notReady, notConnected, missing, outdated, labelsNotFollowed],
+  ...[
+    notPulled,
+    outOfMemory,
+    controlPlaneBlocked,
+    notReady,
+    notConnected,
+    missing,
+    outdated,
+    labelsNotFollowed,
+  ],
 ];
 
 type Fix = Pick<CheckFinding, 'fix' | 'note'>;
@@ -181,9 +192,9 @@ function steadyPods(cluster: ClusterSnapshot): readonly GovernedPod[] {
 /** Returns the pods whose sidecars are known to be disconnected from all operators. */
 export function unconnectedPods(cluster: ClusterSnapshot): readonly GovernedPod[] {
   const views = cluster.replicas.flatMap(({ control }) => control ?? []);
-  const answering = new Set(views.map(({ replica }) => replica));
+  const responding = new Set(views.map(({ replica }) => replica));
   // The sidecars may be connected to a replica that did not respond.
-  if (views.length === 0 || views.some(({ replicas }) => replicas.some(({ name }) => !answering.has(name))))
+  if (views.length === 0 || views.some(({ replicas }) => replicas.some(({ name }) => !responding.has(name))))
     return [];
   const connected = new Set(views.flatMap(({ sidecars }) => sidecars.map(nameOf)));
   return steadyPods(cluster).filter(
@@ -226,7 +237,7 @@ function isRolledOut(cluster: ClusterSnapshot, operator: WorkloadResource): bool
 }
 
 /** The command that waits until the current pods of an operator have terminated. */
-function untilReplaced(cluster: ClusterSnapshot, operator: WorkloadResource): string {
+function waitForReplacementCommand(cluster: ClusterSnapshot, operator: WorkloadResource): string {
   const { name, namespace } = operator.metadata;
   const pods = operatorPods(cluster, operator).map(({ metadata }) => `pod/${metadata.name}`);
   return pods.length === 0
@@ -235,7 +246,7 @@ function untilReplaced(cluster: ClusterSnapshot, operator: WorkloadResource): st
 }
 
 /** Returns a fix that prints the sidecar's log, which shows why it cannot reach the control plane. */
-function lookAtLog(cluster: ClusterSnapshot, { metadata: { name, namespace } }: PodResource): Fix {
+function toLogFix(cluster: ClusterSnapshot, { metadata: { name, namespace } }: PodResource): Fix {
   const between = orNetworkPolicy(cluster, namespace, operatorsOf(cluster)[0]?.metadata.namespace);
   return {
     note: `check the logs for the cause${between}`,

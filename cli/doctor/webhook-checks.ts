@@ -76,7 +76,7 @@ const distrusted: Check = {
     }),
 };
 
-const ending: Check = {
+const certificateExpiring: Check = {
   name: 'certificate-ends',
   title: 'The certificate of an operator expires within a day, or has expired: it could not be renewed.',
   severity: 'mistake',
@@ -114,7 +114,13 @@ const failsOpen: Check = {
       })),
 };
 
-export const WEBHOOK_CHECKS: readonly Check[] = [missing, unreachable, distrusted, ending, failsOpen];
+export const WEBHOOK_CHECKS: readonly Check[] = [
+  missing,
+  unreachable,
+  distrusted,
+  certificateExpiring,
+  failsOpen,
+];
 
 /** The Service of an operator has the same name as its webhook configuration. */
 function serviceOf(operator: WorkloadResource): string {

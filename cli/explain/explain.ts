@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs';
 import { isAdded } from '../../core/adaptive/added-rules.ts';
 import { UNKNOWN } from '../../core/call/call.ts';
-import { wholeInputTokens } from '../../core/call/counted-tokens.ts';
+import { totalInputTokens } from '../../core/call/counted-tokens.ts';
 import { UNITS } from '../../core/call/unit.ts';
 import { toUsd } from '../../core/call/usd.ts';
 import { PERIODS, periodWords } from '../../core/common/calendar.ts';
@@ -213,7 +213,7 @@ export function describeDecision(entry: LogEntry, { paint } = PLAIN): string {
     );
   for (const limit of decision.limits)
     lines.push(describeLimit(limit, decision), ...describeCauses(limit, decision));
-  lines.push(...describeTrouble(decision), describeEnd(entry), ...describeGuess(entry));
+  lines.push(...describeUnhealthyUpstream(decision), describeEnd(entry), ...describeGuess(entry));
   return `${lines.join('\n')}\n`;
 }
 
@@ -249,7 +249,7 @@ function describeCall({ kind, upstream, model, tool, fromModel }: DecisionLine):
   return `${kind} call to ${target.join(' ')}`;
 }
 
-function describeTrouble({ limits, upstream }: DecisionLine): string[] {
+function describeUnhealthyUpstream({ limits, upstream }: DecisionLine): string[] {
   const line = `${upstream} was unhealthy, so an adaptive limit was reduced or paused: see the sidecar log for the cause`;
   return limits.some(({ limit }) => isAdded(limit)) ? [line] : [];
 }
@@ -294,7 +294,7 @@ function windowWords({ windowSeconds, period }: LimitLine): string {
 }
 
 function describeSettle(settle: SettleLine): string {
-  const tokens = `${wholeInputTokens(settle)} input and ${settle.outputTokens} output tokens`;
+  const tokens = `${totalInputTokens(settle)} input and ${settle.outputTokens} output tokens`;
   const cause =
     settle.outcome === 'ok'
       ? 'the response reported no usage'

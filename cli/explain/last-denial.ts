@@ -4,7 +4,7 @@ import { getView } from '../../lib/admin/view-client.ts';
 import { LAST_DENIAL, type LogEntry } from '../../sidecar/observe/records/decision-log.ts';
 import { readLogLines } from '../../sidecar/observe/records/log-file.ts';
 import { userStateFolder } from '../command/state-folder.ts';
-import { checkAnswered, findLocalSidecars } from '../confirm/local-sidecars.ts';
+import { checkResponded, findLocalSidecars } from '../confirm/local-sidecars.ts';
 import { savedDecisionFiles } from '../serve/saved-decisions.ts';
 
 /**
@@ -29,7 +29,7 @@ export async function lastDenialIn(files: readonly string[]): Promise<LogEntry |
 export async function lastDenialHere(env: NodeJS.ProcessEnv): Promise<LogEntry | undefined> {
   const running = findLocalSidecars(env).map(async (sidecar) => {
     const fetched = await getView(sidecar.origin, `/v1/decisions/${LAST_DENIAL}`);
-    checkAnswered(sidecar, fetched);
+    checkResponded(sidecar, fetched);
     // The cast is safe: this route always returns this type.
     return fetched.kind === 'answered' ? (fetched.body as LogEntry) : undefined;
   });

@@ -29,10 +29,10 @@ export async function describeRecentSpending(
     const { fromMs, toMs } = parseSpan(time, now) as Span; // The cast is safe: both times are valid.
     return source.query({ fromMs, toMs, by: ['agent', 'upstream'] });
   };
-  const [ofToday, ofWeek] = [await query('today'), await query('7d')];
-  if (ofWeek.length === 0) return '';
-  const today = toReport(ofToday, ['agent'], now.timeZone);
-  const week = toReport(ofWeek, ['agent'], now.timeZone);
+  const [todayRows, weekRows] = [await query('today'), await query('7d')];
+  if (weekRows.length === 0) return '';
+  const today = toReport(todayRows, ['agent'], now.timeZone);
+  const week = toReport(weekRows, ['agent'], now.timeZone);
   const rows = week.slice(0, MAX_AGENTS).map(({ values: [agent = ''], amounts }) => {
     const own = today.filter(({ values }) => values[0] === agent);
     return [agent, toCell(totalOf(own)), toCell(amounts), toCachedShare(amounts)];
@@ -43,7 +43,7 @@ export async function describeRecentSpending(
     ...(week.length > MAX_AGENTS ? [`The total covers all ${week.length} agents.`] : []),
     ...(total.guessedMicros > 0 ? [toGuessNote(toDollars(total.guessedMicros))] : []),
     ...describeCacheLoss(total),
-    ...describeSubscriptions(ofWeek),
+    ...describeSubscriptions(weekRows),
   ];
   const table = tableLines(
     { head: ['agent', 'spent today', 'last 7 days', 'cached input'], words: 1 },

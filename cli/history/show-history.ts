@@ -74,7 +74,7 @@ export async function showHistory(
     );
     terminal.out(
       rows.length === 0
-        ? toNothing(source, time)
+        ? toEmptyMessage(source, time)
         : [toTable(rows, request, time, style), ...notes.map((line) => `${line}\n`)].join(''),
       'prose',
     );
@@ -175,7 +175,7 @@ function describeSpan({ span }: UsageRequest, now: Now): string {
   return `from ${from} ${span.toMs > now.wallMs ? 'until now' : `through ${last}`} (${now.timeZone})`;
 }
 
-function toNothing({ name, elsewhere }: HistorySource, time: string): string {
+function toEmptyMessage({ name, elsewhere }: HistorySource, time: string): string {
   return `No calls recorded ${name} ${time}.\n${elsewhere === undefined ? '' : `${elsewhere}\n`}`;
 }
 

@@ -3,18 +3,18 @@
 import { isDone } from '../../core/budgets/budget-action.ts';
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { isNamed } from '../../core/budgets/budget-search.ts';
-import type { UseRecord } from '../../core/key/durable-use.ts';
+import type { UsageRecord } from '../../core/key/durable-use.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import { string, url } from '../../lib/runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../lib/runtime/settings.ts';
 import { listCorrections, listOpenJobs } from '../../sidecar/late/sqlite-late-store.ts';
 import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
-import { isRunning, listUse } from '../../sidecar/state/use-list.ts';
+import { isRunning, listUsage } from '../../sidecar/state/use-list.ts';
 import { createActionId, describeAmbiguity } from '../budgets/budget-actions.ts';
 import { describeFailure } from '../budgets/budget-words.ts';
 import { actOnFolder } from '../budgets/machine-budgets.ts';
-import { isOfEndedRun, isOfRun } from '../budgets/run-budgets.ts';
+import { belongsToEndedRun, belongsToRun } from '../budgets/run-budgets.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
 import { type OutputStyle, outStyle } from '../command/output-style.ts';
 import { checkSavedFolder, SAVED_STATE, userStateFolder } from '../command/state-folder.ts';
@@ -110,7 +110,7 @@ function describeLeftOut(env: NodeJS.ProcessEnv): string {
     .join('');
 }
 
-function asksHistory({ since, period, by, json, csv, focus, url, control }: Settings): boolean {
+function isHistoryRequested({ since, period, by, json, csv, focus, url, control }: Settings): boolean {
   return json || csv || focus || (since ?? period ?? by ?? url ?? control) !== undefined;
 }
 
@@ -122,7 +122,7 @@ function sourceOf({ control, url }: Settings, folder: string): HistorySource {
 /** Returns the usage query, or undefined if budgets are to be listed. Throws a Problem (INVALID). */
 function readArguments(settings: Settings, folder: string): UsageRequest | undefined {
   const { reset, url, control, state } = settings;
-  const isHistory = asksHistory(settings);
+  const isHistory = isHistoryRequested(settings);
   if (isHistory && reset !== undefined)
     throw new Problem('INVALID', '--reset applies to budgets, and can be combined only with --state');
   if (url && control) throw new Problem('INVALID', '--url cannot be combined with --control');
@@ -134,7 +134,7 @@ function readArguments(settings: Settings, folder: string): UsageRequest | undef
 
 async function showBudgets(folder: string, settings: Settings, terminal: Terminal): Promise<number> {
   if (settings.reset !== undefined && !(await reset(folder, settings.reset, terminal))) return EXIT.problems;
-  const budgets = budgetsIn(folder).filter((record) => !isOfEndedRun(record));
+  const budgets = budgetsIn(folder).filter((record) => !belongsToEndedRun(record));
   terminal.out(
     budgets.length === 0
       ? `No saved budget usage found in ${folder}.\n`
@@ -154,8 +154,8 @@ async function showBudgets(folder: string, settings: Settings, terminal: Termina
 }
 
 /** The budgets of the current period that have usage or a top-up since their last reset. */
-function budgetsIn(folder: string): UseRecord[] {
-  return listUse(folder).filter((record) => {
+function budgetsIn(folder: string): UsageRecord[] {
+  return listUsage(folder).filter((record) => {
     const { units = 0, resetUnits = 0 } = record.extras ?? {};
     return isRunning(record, Date.now()) && (record.used > resetUnits || units > resetUnits);
   });
@@ -166,7 +166,7 @@ function budgetsIn(folder: string): UseRecord[] {
  */
 async function reset(folder: string, limit: string, terminal: Terminal): Promise<boolean> {
   const chosen = budgetsIn(folder).filter(({ ruleId }) => limit === 'all' || isNamed(ruleId, limit));
-  const ids = limit === 'all' ? [] : listUse(folder).map(({ ruleId }) => ruleId);
+  const ids = limit === 'all' ? [] : listUsage(folder).map(({ ruleId }) => ruleId);
   const unused = `no usage found for ${JSON.stringify(limit)} in ${folder}`;
   const problem = chosen.length === 0 ? unused : describeAmbiguity(ids, limit);
   if (problem !== undefined) {
@@ -186,7 +186,7 @@ async function reset(folder: string, limit: string, terminal: Terminal): Promise
 }
 
 /** Renders the budget table. Top-ups have their own column, so that the real usage stays visible. */
-function render(budgets: readonly UseRecord[], style: OutputStyle): string {
+function render(budgets: readonly UsageRecord[], style: OutputStyle): string {
   const hasExtras = budgets.some(({ extras }) => extras !== undefined);
   const head = ['limit', 'key', 'used', 'of', ...(hasExtras ? ['extra'] : []), 'unit', 'until'];
   const rows = budgets.map((record) => {
@@ -200,13 +200,13 @@ function render(budgets: readonly UseRecord[], style: OutputStyle): string {
   return `${tableLines({ head, words: 2, lastWords: 2 }, rows, style).join('\n')}\n`;
 }
 
-function describeEnd(record: UseRecord): string {
+function describeEnd(record: UsageRecord): string {
   const endMs = record.idleEnd?.atMs ?? record.periodEndMs;
   if (Number.isFinite(endMs)) return new Date(endMs).toISOString();
-  return isOfRun(record) ? 'end of run' : 'forever';
+  return belongsToRun(record) ? 'end of run' : 'forever';
 }
 
 /** The first two values of a key record how it was verified, and are not shown. */
-function keyOf({ kind, key }: UseRecord): string {
+function keyOf({ kind, key }: UsageRecord): string {
   return kind === 'key' ? key.slice(2).join(', ') || 'all' : 'others';
 }

@@ -146,9 +146,9 @@ function writePrices(path: string, translation: Translation): string {
       error,
     );
   }
-  const use = `run with --prices ${toShellWord(path)}`;
-  translation.note(`Dollar limits use the imported prices only if you ${use}`);
-  return `prices written: ${prices.size}; ${use}`;
+  const pricesHint = `run with --prices ${toShellWord(path)}`;
+  translation.note(`Dollar limits use the imported prices only if you ${pricesHint}`);
+  return `prices written: ${prices.size}; ${pricesHint}`;
 }
 
 // Reads a configuration in YAML, JSON or JSON5. Errors never quote the input, because it contains API keys.

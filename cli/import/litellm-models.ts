@@ -63,7 +63,7 @@ export function translateModels(config: SourceValue, translation: Translation): 
   const atOnce = config.field('router_settings').field('default_max_parallel_requests');
   const deployments = config.field('model_list').children;
   for (const each of deployments)
-    translation.use(each.field('model_name'), each.field('litellm_params').field('model'));
+    translation.markHandled(each.field('model_name'), each.field('litellm_params').field('model'));
   for (const group of groupModels(deployments)) {
     for (const measure of MEASURES) {
       const values = group.deployments.map((deployment) => limitOf(deployment, measure.key, atOnce));

@@ -173,7 +173,7 @@ function addScopeBudget(
   const micros = budget && translation.amountOf(budget, 'USD');
   if (budget === undefined || micros === undefined) return;
   const zone = config.field('litellm_settings').field('timezone');
-  translation.use(zone);
+  translation.markHandled(zone);
   const limit = { ...scope, name: `${scope.name}-budget` };
   addBudget({ limit, micros, duration, timeZone: zone.text, from: [budget, duration] }, translation);
 }
@@ -185,7 +185,7 @@ function addScopeRates(
   translation: Translation,
 ): void {
   const tokens = config.field('general_settings').field('token_rate_limit_type');
-  translation.use(tokens);
+  translation.markHandled(tokens);
   const rows = [
     ['rpm', rpm, 'Requests'],
     ['tpm', tpm, TOKEN_UNITS.get(tokens.text) ?? 'TotalTokens'],

@@ -72,7 +72,7 @@ function readSessions(
   const nameByAgent = new Map<string, string>();
   return list.children.flatMap((session) => {
     const name = (session.field('name').text ?? session.key).trim();
-    translation.use(session.field('name'));
+    translation.markHandled(session.field('name'));
     const agent = toAgentName(name);
     if (name !== '' && (nameByAgent.get(agent) ?? name) === name) {
       nameByAgent.set(agent, name);

@@ -141,7 +141,7 @@ function denyToolsOf(agent: SourceValue, translation: Translation): void {
     return;
   }
   for (const item of denied.items) {
-    translation.use(agent.field('id'));
+    translation.markHandled(agent.field('id'));
     translation.note(
       "Flyball treats a gateway as one agent. Rules for one of the gateway's agents apply only if that agent's base URL contains /@ID: see flyball run --agents.",
     );

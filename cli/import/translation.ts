@@ -57,7 +57,7 @@ export class Translation {
       this.leaveOut(sources, `the rule would be invalid: ${problem}`);
       return;
     }
-    this.use(...sources);
+    this.markHandled(...sources);
     // A policy may list a tool only once, and groups of tools overlap.
     if (this.rules.some(({ entry }) => entry === rule.entry)) return;
     const origins = sources.map(({ line, path }) => `line ${line}: ${path}`);
@@ -76,9 +76,9 @@ export class Translation {
   }
 
   addPrice(model: string, price: DraftPrice, from: readonly SourceValue[]): void {
-    if (price === model) this.use(...from);
+    if (price === model) this.markHandled(...from);
     else if (this.#keepsPrices) {
-      this.use(...from);
+      this.markHandled(...from);
       this.prices.set(model, price);
     } else
       this.leaveOut(
@@ -92,7 +92,7 @@ export class Translation {
   }
 
   /** Marks settings as handled without adding a rule. */
-  use(...values: readonly SourceValue[]): void {
+  markHandled(...values: readonly SourceValue[]): void {
     for (const value of values) this.#used.add(value);
   }
 

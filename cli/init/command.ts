@@ -40,7 +40,7 @@ const TABLE = {
 type Question = {
   readonly setting: keyof typeof TABLE;
   readonly text: string;
-  rulesOf(answer: string): DraftRule[];
+  rulesOf(input: string): DraftRule[];
 };
 
 const QUESTIONS: readonly Question[] = [
@@ -77,13 +77,13 @@ export const init: Command<typeof TABLE> = reportingProblems({
         `${path}: init writes YAML, so the file name must end in .yaml (lowercase)`,
       );
     const file = /\.ya?ml$/.test(path) ? path : join(path, 'limits.yaml');
-    if (isTaken(file))
+    if (pathExists(file))
       return fail(
         `${file} already exists and was not changed: edit it, or specify a different PATH`,
         EXIT.problems,
       );
     const rules: DraftRule[] = [];
-    for (const question of QUESTIONS) rules.push(...(await ask(question, invocation)));
+    for (const question of QUESTIONS) rules.push(...(await promptUntilValid(question, invocation)));
     write(file, renderComments(HEAD) + renderPolicies(basename(file, extname(file)), rules));
     const next = `flyball run --policies ${toShellWord(path)} -- python agent.py`;
     terminal.out(`Wrote ${file}. To run your agent with this policy:\n  ${next}\n`);
@@ -92,7 +92,7 @@ export const init: Command<typeof TABLE> = reportingProblems({
 });
 
 /** Prompts until the input is valid. Throws a Problem for an invalid flag. */
-async function ask(
+async function promptUntilValid(
   { setting, text, rulesOf }: Question,
   { settings, given, terminal }: Invocation<typeof TABLE>,
 ): Promise<DraftRule[]> {
@@ -107,8 +107,8 @@ async function ask(
   }
 }
 
-function budgetRules(answer: string): DraftRule[] {
-  const budget = { limit: answer.replace(/^\$\s*/, ''), period: 'Day', timeZone: localTimeZone() } as const;
+function budgetRules(input: string): DraftRule[] {
+  const budget = { limit: input.replace(/^\$\s*/, ''), period: 'Day', timeZone: localTimeZone() } as const;
   return [
     {
       list: 'limits',
@@ -121,16 +121,16 @@ function budgetRules(answer: string): DraftRule[] {
   ];
 }
 
-function rateRules(answer: string): DraftRule[] {
-  return [callRateRule(answer)];
+function rateRules(input: string): DraftRule[] {
+  return [callRateRule(input)];
 }
 
-function toolRules(answer: string): DraftRule[] {
-  return answer === NO_TOOLS ? [] : deniedToolRules(answer);
+function toolRules(input: string): DraftRule[] {
+  return input === NO_TOOLS ? [] : deniedToolRules(input);
 }
 
 /** Whether the path exists, including as a dangling symlink. */
-function isTaken(file: string): boolean {
+function pathExists(file: string): boolean {
   return attempt(() => lstatSync(file)) !== undefined;
 }
 

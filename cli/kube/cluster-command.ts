@@ -10,14 +10,14 @@ import type { AdminCommand } from '../command/target.ts';
 import { withClusterAdmin } from './cluster-admin.ts';
 import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';
 
-const OF_INSTALLATION = namespaceFlags(
+const INSTALLATION_SCOPE_FLAGS = namespaceFlags(
   'Not supported: this command applies to the whole installation.',
   'The default: this command applies to the whole installation.',
 );
 
-const OF_ONE_NAMESPACE = {
+const NAMESPACE_SCOPE_FLAGS = {
   allNamespaces: {
-    ...OF_INSTALLATION.allNamespaces,
+    ...INSTALLATION_SCOPE_FLAGS.allNamespaces,
     doc: 'Not supported: this command applies to one namespace.',
   },
 };
@@ -28,8 +28,8 @@ const OF_ONE_NAMESPACE = {
  */
 export function clusterCommand<Table extends SettingsTable>(command: Command<Table>): Command<Table> {
   const has = (short: string): boolean => Object.values(command.table).some((row) => row.short === short);
-  const ofOne = has('-A') ? {} : OF_ONE_NAMESPACE;
-  const table = { ...command.table, ...(has('-n') ? ofOne : OF_INSTALLATION) };
+  const ofOne = has('-A') ? {} : NAMESPACE_SCOPE_FLAGS;
+  const table = { ...command.table, ...(has('-n') ? ofOne : INSTALLATION_SCOPE_FLAGS) };
   const run: typeof command.run = (invocation) => {
     const isGiven = (short: string): boolean =>
       Object.entries<SettingsTable[string]>(table).some(
@@ -60,7 +60,7 @@ export function inCluster({ definition }: AdminCommand<SettingsTable, SettingsTa
         kind: 'cluster',
         user: () => kubectl.currentUser(),
         namespace: () => kubectl.currentNamespace(),
-        withAdmin: (_, use, namespace) => withClusterAdmin(kubectl, namespace, use),
+        withAdmin: (_, callback, namespace) => withClusterAdmin(kubectl, namespace, callback),
       });
     },
   });

@@ -6,7 +6,7 @@ import { Problem } from '../../lib/runtime/problem.ts';
 import { byWorkload, governedPods } from '../doctor/components.ts';
 import type { PodResource } from '../doctor/resources.ts';
 import { fetchTopView } from '../top/top.ts';
-import { UseRates } from '../top/use-rates.ts';
+import { UsageRates } from '../top/use-rates.ts';
 import type { Kubectl } from './kubectl.ts';
 import { type NamespaceView, type SidecarView, toNamespaceView } from './namespace-view.ts';
 import { PortForward } from './port-forward.ts';
@@ -17,7 +17,7 @@ const MAX_SIDECARS = 20;
 /** How often to look for new pods. */
 const SEARCH_MS = 10_000;
 
-type ForwardedSidecar = { readonly forward: PortForward; readonly rates: UseRates };
+type ForwardedSidecar = { readonly forward: PortForward; readonly rates: UsageRates };
 
 export class NamespaceSidecars {
   readonly #kubectl: Kubectl;
@@ -67,7 +67,7 @@ export class NamespaceSidecars {
     const opened = await Promise.allSettled(
       others.map(async (name) => {
         const forward = await PortForward.open(this.#kubectl, { namespace, name, ports: [CALL_PORT] });
-        this.#reached.set(name, { forward, rates: new UseRates() });
+        this.#reached.set(name, { forward, rates: new UsageRates() });
       }),
     );
     const failed = opened.find((each) => each.status === 'rejected');

@@ -40,7 +40,7 @@ export class PortForward {
   static async open(kubectl: Kubectl, { namespace, name, ports }: ForwardTarget): Promise<PortForward> {
     const place = namespace === undefined ? [] : ['--namespace', namespace];
     const words = ['port-forward', name, ...place, '--address', '127.0.0.1'];
-    const child = spawnToEndWithUs('kubectl', [
+    const child = spawnKilledOnExit('kubectl', [
       ...kubectl.select,
       ...words,
       ...ports.map((port) => `:${port}`),
@@ -67,15 +67,15 @@ export class PortForward {
   }
 }
 
-/** Forwards the ports while `use` runs. */
+/** Forwards the ports while `callback` runs. */
 export async function withPortForward<Result>(
   kubectl: Kubectl,
   forwarding: ForwardTarget,
-  use: (forward: PortForward) => Promise<Result>,
+  callback: (forward: PortForward) => Promise<Result>,
 ): Promise<Result> {
   const forward = await PortForward.open(kubectl, forwarding);
   try {
-    return await use(forward);
+    return await callback(forward);
   } finally {
     forward.close();
   }
@@ -116,15 +116,15 @@ const SIGNALS: readonly NodeJS.Signals[] = ['SIGINT', 'SIGTERM', 'SIGHUP'];
 let children: Set<ChildProcess> | undefined;
 
 /** Spawns a child that is killed when this process exits. The signal listeners are added before the child starts. */
-function spawnToEndWithUs(file: string, words: readonly string[]): ChildProcess {
-  children ??= watchOurEnd();
+function spawnKilledOnExit(file: string, words: readonly string[]): ChildProcess {
+  children ??= killChildrenOnExit();
   const child = spawn(file, words, { stdio: ['ignore', 'pipe', 'pipe'] });
   children.add(child);
   child.once('exit', () => children?.delete(child));
   return child;
 }
 
-function watchOurEnd(): Set<ChildProcess> {
+function killChildrenOnExit(): Set<ChildProcess> {
   const running = new Set<ChildProcess>();
   process.on('exit', () => {
     for (const child of running) child.kill();

@@ -7,15 +7,15 @@ import type { Kubectl } from './kubectl.ts';
 import { PortForward } from './port-forward.ts';
 
 /**
- * Calls `use` with a ready operator's health address and NAMESPACE/NAME. If the user lacks permission to find or reach
+ * Calls `callback` with a ready operator's health address and NAMESPACE/NAME. If the user lacks permission to find or reach
  * one, `ifForbidden` is called instead.
  *
  * @throws Problem (UNAVAILABLE) if no operator is ready.
  */
 export async function withReadyOperator<T>(
   kubectl: Kubectl,
-  use: (health: URL, pod: string) => Promise<T>,
-  ifForbidden: (message: string) => Promise<T> = refuse,
+  callback: (health: URL, pod: string) => Promise<T>,
+  ifForbidden: (message: string) => Promise<T> = throwForbidden,
 ): Promise<T> {
   let opened: Awaited<ReturnType<typeof open>>;
   try {
@@ -26,7 +26,7 @@ export async function withReadyOperator<T>(
     throw error;
   }
   try {
-    return await use(opened.forward.addressOf(OPERATOR_PORTS.health), opened.pod);
+    return await callback(opened.forward.addressOf(OPERATOR_PORTS.health), opened.pod);
   } finally {
     opened.forward.close();
   }
@@ -42,7 +42,7 @@ async function open(kubectl: Kubectl): Promise<{ readonly forward: PortForward; 
   return { forward, pod: `${namespace}/${name}` };
 }
 
-function refuse(message: string): never {
+function throwForbidden(message: string): never {
   throw new Problem(
     'FORBIDDEN',
     `this command requires permission to port-forward to an operator: ask a cluster administrator (${message})`,

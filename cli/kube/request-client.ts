@@ -54,7 +54,7 @@ export function requestClient(kubectl: Kubectl, namespace: string | undefined): 
     // Include the action in the name, because the API server's audit log often omits request bodies.
     const name = `${action.toLowerCase()}-${randomBytes(16).toString('hex')}`;
     await create(kubectl, name, { path: toPath(input), namespace });
-    const status = await untilAnswered(kubectl, name);
+    const status = await waitForStatus(kubectl, name);
     if ('code' in status)
       throw new Problem(
         status.code === 'INVALID' ? 'INVALID' : 'UNAVAILABLE',
@@ -78,7 +78,7 @@ async function create(kubectl: Kubectl, name: string, spec: AdminRequestSpec): P
   });
 }
 
-async function untilAnswered(kubectl: Kubectl, name: string): Promise<AdminRequestStatus> {
+async function waitForStatus(kubectl: Kubectl, name: string): Promise<AdminRequestStatus> {
   const endMs = performance.now() + WAIT_MS;
   for (let pauseMs = 50; performance.now() < endMs; pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)) {
     await pause(pauseMs);

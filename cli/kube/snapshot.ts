@@ -127,9 +127,9 @@ async function fetchReplicas(
       );
     });
   });
-  const answers = await Promise.allSettled(pending);
-  for (const answer of answers) if (answer.status === 'rejected') onError(answer.reason);
-  return answers.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : []));
+  const results = await Promise.allSettled(pending);
+  for (const result of results) if (result.status === 'rejected') onError(result.reason);
+  return results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
 }
 
 async function fetchControlView(forward: PortForward): Promise<ControlView | undefined> {

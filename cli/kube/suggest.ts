@@ -17,7 +17,7 @@ import { KUBECTL_SETTINGS, Kubectl, NAMESPACE_SETTING } from './kubectl.ts';
 const NAME = 'kubectl flyball suggest';
 
 /** The maximum number of logs fetched concurrently. */
-const AT_ONCE = 4;
+const MAX_CONCURRENT_FETCHES = 4;
 
 export const clusterSuggest = clusterCommand({
   name: 'suggest',
@@ -114,7 +114,7 @@ async function fetchLogs(
       }
     }
   };
-  await Promise.all(Array.from({ length: AT_ONCE }, work));
+  await Promise.all(Array.from({ length: MAX_CONCURRENT_FETCHES }, work));
   for (const [pod, problem] of failures) {
     if (paths.length === 0) throw problem;
     terminal.err(`${NAME}: warning: skipping pod ${pod}: ${problem.message}\n`);

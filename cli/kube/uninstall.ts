@@ -52,7 +52,7 @@ export const clusterUninstall = clusterCommand({
       terminal.err(`${at + 1}/${steps.length} ${step.words}\n`);
       await step.run();
     }
-    terminal.err(`${sumUp(plan)}\n`);
+    terminal.err(`${summarize(plan)}\n`);
     return EXIT.ok;
   },
 });
@@ -72,7 +72,7 @@ function describe({ kept }: RemovalPlan, steps: readonly RemovalStep[]): string 
   const lines = [
     steps.length === 0 ? 'Nothing left to do.' : 'Steps:',
     ...steps.map(({ words }) => `  ${words}`),
-    ...(kept.length === 0 ? [] : [KEPT]),
+    ...(kept.length === 0 ? [] : [REMAINING_SIDECARS_HEADING]),
     ...kept.map(
       ({ workload, namespace, pods, why }) => `  ${workload} in ${namespace} (${countPods(pods)}): ${why}`,
     ),
@@ -80,16 +80,16 @@ function describe({ kept }: RemovalPlan, steps: readonly RemovalStep[]): string 
   return `${lines.join('\n')}\n`;
 }
 
-const KEPT =
+const REMAINING_SIDECARS_HEADING =
   'These workloads keep their sidecars, which may deny calls under shared limits without a control plane:';
 
 async function confirm(terminal: Terminal): Promise<void> {
-  const answer = await terminal.readLine('Agents will run without limits. Continue? [y/N] ');
-  if (!/^y(?:es)?$/i.test(answer.trim()))
+  const input = await terminal.readLine('Agents will run without limits. Continue? [y/N] ');
+  if (!/^y(?:es)?$/i.test(input.trim()))
     throw new Problem('FORBIDDEN', 'nothing was changed: enter y to confirm, or pass --yes');
 }
 
-function sumUp({ installation }: RemovalPlan): string {
+function summarize({ installation }: RemovalPlan): string {
   if (installation !== undefined && installation.release === undefined)
     return `The control plane in ${installation.namespace} is still running because it is not managed by Helm: remove it with the tool that manages it, and run this command again.`;
   return 'Flyball is uninstalled. To also delete policies and etcd volumes, see docs/kubernetes/install.md#remove-policies-and-volumes';

@@ -76,12 +76,12 @@ export const clusterUpgrade = clusterCommand({
       terminal.out(`${metadata.namespace}/${metadata.name}: ${before} -> ${image}\n`);
       if (!settings.dryRun) await upgradePod(kubectl, governed, image);
     }
-    terminal.err(`${sumUp(due, image, settings.dryRun)}\n`);
+    terminal.err(`${summarize(due, image, settings.dryRun)}\n`);
     return EXIT.ok;
   },
 });
 
-function sumUp(due: readonly GovernedPod[], image: string, isDryRun: boolean): string {
+function summarize(due: readonly GovernedPod[], image: string, isDryRun: boolean): string {
   if (due.length === 0) return `all sidecars already use the image ${image}`;
   return `${countPods(due)} ${isDryRun ? 'would be' : 'were'} upgraded`;
 }

@@ -26,13 +26,13 @@ type Module = { exports: unknown };
  * @throws From the returned function, if the build has changed since the process started.
  */
 export function createBundleLoader(folder: string): (id: string) => unknown {
-  const ofNode = createRequire(`${folder}/`);
+  const nodeRequire = createRequire(`${folder}/`);
   const checkBuild = createBuildCheck(folder);
   const modules = new Map<string, Module>();
   const unsaved = new Map<string, Script>();
   process.once('exit', () => save(unsaved));
   const load = (id: string): unknown => {
-    if (!id.startsWith('./')) return ofNode(id);
+    if (!id.startsWith('./')) return nodeRequire(id);
     const known = modules.get(id);
     if (known !== undefined) return known.exports;
     checkBuild();
@@ -73,17 +73,17 @@ function compile(folder: string, name: string, unsaved: Map<string, Script>): Sc
 }
 
 /**
- * Calls `use` with the file's bytes, and frees them when it returns. A resizable buffer is used because it returns its
+ * Calls `callback` with the file's bytes, and frees them when it returns. A resizable buffer is used because it returns its
  * pages to the OS, whereas malloc would retain them.
  */
-function withBytesOf<T>(file: string, use: (bytes: Buffer) => T): T {
+function withBytesOf<T>(file: string, callback: (bytes: Buffer) => T): T {
   const descriptor = openSync(file, 'r');
   const { size } = fstatSync(descriptor);
   const memory = new ArrayBuffer(size, { maxByteLength: size });
   try {
     const bytes = Buffer.from(memory, 0, size);
     if (readSync(descriptor, bytes) !== size) throw new Error(`${file} changed while it was being read`);
-    return use(bytes);
+    return callback(bytes);
   } finally {
     closeSync(descriptor);
     memory.resize(0);

@@ -16,7 +16,7 @@ import { MCP_SETTINGS, type McpInvocation, OWN_STATE } from './settings.ts';
 /** Settings that apply only if the command starts its own sidecar. */
 const WITH_POLICIES = ['user', 'labels', 'namespace', 'state'];
 
-const OF_WRAP: ReadonlySet<string> = new Set(['--policies', '--join', '--agent']);
+const WRAP_FLAGS: ReadonlySet<string> = new Set(['--policies', '--join', '--agent']);
 
 type FoundSidecars =
   /** Sidecar URLs, in the order in which they check a call. Each may include an agent name in its path. */
@@ -89,7 +89,7 @@ function flagsProblem({ words: [action], given }: McpInvocation): string | undef
   if (flags.has('join') && flags.has('policies'))
     return "--join cannot be combined with --policies: the joined sidecar's policies apply";
   if (action !== undefined) {
-    const unused = [...flags.values()].find((flag) => action === 'unwrap' || !OF_WRAP.has(flag));
+    const unused = [...flags.values()].find((flag) => action === 'unwrap' || !WRAP_FLAGS.has(flag));
     const hint = action === 'wrap' && unused === '--state' ? `: ${OWN_STATE}` : '';
     return unused && `${action} does not accept ${unused}${hint}`;
   }

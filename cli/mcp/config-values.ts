@@ -71,8 +71,8 @@ class ValueReader {
   #tables(): void {
     let table: readonly string[] = [];
     while (this.#next() < this.#text.length) {
-      if (this.#take('[')) {
-        const isList = this.#take('[');
+      if (this.#accept('[')) {
+        const isList = this.#accept('[');
         table = isList ? [...this.#key(), String(this.#at)] : this.#key();
         this.#expect(isList ? ']]' : ']');
       } else this.#member(table, false);
@@ -89,7 +89,7 @@ class ValueReader {
   #key(): string[] {
     const parts: string[] = [];
     do parts.push(unquote(this.#token('key') ?? this.#fail('a key')));
-    while (this.#format === 'toml' && this.#take('.'));
+    while (this.#format === 'toml' && this.#accept('.'));
     return parts;
   }
 
@@ -98,8 +98,8 @@ class ValueReader {
     const start = this.#next();
     const literal = this.#token('string');
     if (literal === undefined) {
-      if (this.#take('{')) this.#elements('}', () => this.#member(path, true));
-      else if (this.#take('['))
+      if (this.#accept('{')) this.#elements('}', () => this.#member(path, true));
+      else if (this.#accept('['))
         this.#elements(']', (index) => this.#value([...path, String(index)], this.#next(), true));
       else if (this.#token('other') === undefined) this.#fail('a value');
     }
@@ -107,9 +107,9 @@ class ValueReader {
   }
 
   #elements(closer: string, read: (index: number) => void): void {
-    for (let index = 0; !this.#take(closer); index++) {
+    for (let index = 0; !this.#accept(closer); index++) {
       read(index);
-      if (this.#take(closer)) return;
+      if (this.#accept(closer)) return;
       this.#expect(',');
     }
   }
@@ -132,14 +132,14 @@ class ValueReader {
     return found;
   }
 
-  #take(mark: string): boolean {
+  #accept(mark: string): boolean {
     const isNext = this.#text.startsWith(mark, this.#next());
     if (isNext) this.#at += mark.length;
     return isNext;
   }
 
   #expect(mark: string): void {
-    if (!this.#take(mark)) this.#fail(`"${mark}"`);
+    if (!this.#accept(mark)) this.#fail(`"${mark}"`);
   }
 
   #fail(expected: string): never {

@@ -8,7 +8,7 @@ import { namesAgent, stopsAgent } from '../../core/policy/named-agent.ts';
 import { activeAt, parseActions, type StopAction } from '../../core/stops/stop-action.ts';
 import { getView } from '../../lib/admin/view-client.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
-import { listAgentUse } from '../../sidecar/state/agent-use.ts';
+import { listAgentUsage } from '../../sidecar/state/agent-use.ts';
 import { replay, StopFile } from '../../sidecar/steps/stops/stop-file.ts';
 import { toShellWord } from '../command/shell-word.ts';
 import { NO_STATE, userStateFolder } from '../command/state-folder.ts';
@@ -50,7 +50,7 @@ type NamePlaces = {
  */
 const NAMING_FIELDS = /agents["']?\s*:|stops|when|selector/;
 
-const A_STOP: NameHolder = { kind: 'rule', what: 'a stop (see flyball stops)' };
+const STOP_HOLDER: NameHolder = { kind: 'rule', what: 'a stop (see flyball stops)' };
 
 /** Loaded lazily: only the first run of a script and a joined run read the history. */
 const loadHistory = () => import('../history/history-source.ts');
@@ -122,11 +122,11 @@ async function findOwnHolder(places: NamePlaces, change: NameChange): Promise<Na
   if (hasOwnName && !isOldStopped && isStopped(stops, change.to)) return undefined;
   const policy = await findPolicy(policies, change.from);
   if (policy !== undefined) return policy;
-  if (isOldStopped) return A_STOP;
+  if (isOldStopped) return STOP_HOLDER;
   if (useFolder === undefined || hasOwnName) return undefined;
   const { folderHistory } = await loadHistory();
   const isUsed =
-    listAgentUse(useFolder, change.from).length > 0 ||
+    listAgentUsage(useFolder, change.from).length > 0 ||
     (await hasCalls(folderHistory(useFolder), change.from));
   return isUsed ? { kind: 'use' } : undefined;
 }
@@ -144,7 +144,7 @@ async function findJoinedHolder(base: URL, { from, to }: NameChange): Promise<Na
   if (isNamed === undefined || stops.kind !== 'answered') return { kind: 'unknown' };
   const { sidecarHistory } = await loadHistory();
   const [actions, history] = [parseActions(stops.body), sidecarHistory(base)];
-  if (isStopped(actions, from)) return A_STOP;
+  if (isStopped(actions, from)) return STOP_HOLDER;
   if (isStopped(actions, to) && (await hasCalls(history, to))) return undefined;
   if (isNamed) return { kind: 'rule', what: 'a policy of flyball serve' };
   return (await hasCalls(history, from)) && !(await hasCalls(history, to)) ? { kind: 'use' } : undefined;

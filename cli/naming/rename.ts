@@ -3,7 +3,7 @@
 import { NAME } from '../../lib/runtime/name-parsers.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { string } from '../../lib/runtime/setting-parsers.ts';
-import { copyAgentUse } from '../../sidecar/state/agent-use.ts';
+import { copyAgentUsage } from '../../sidecar/state/agent-use.ts';
 import { type Command, EXIT } from '../command/command.ts';
 import { reportingProblems } from '../command/problem-command.ts';
 import { checkHasState, userStateFolder } from '../command/state-folder.ts';
@@ -55,7 +55,7 @@ function copy(folder: string, change: NameChange): number {
   // On a repeated rename, the new name already includes the usage that was copied earlier.
   const combine = isRecorded(folder, change, 'copied') ? Math.max : (a: number, b: number) => a + b;
   try {
-    const count = copyAgentUse(folder, change, combine);
+    const count = copyAgentUsage(folder, change, combine);
     recordChange(folder, change, 'copied');
     recordChange(folder, change, 'named');
     return count;

@@ -3,19 +3,19 @@
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { policyLabel } from '../../core/denial/denial.ts';
 import { OTHERS } from '../../core/history/hour-sum.ts';
-import type { UseRecord } from '../../core/key/durable-use.ts';
+import type { UsageRecord } from '../../core/key/durable-use.ts';
 import type { PageLimit, PageLimits } from '../../core/page/page-source.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { MAX_KEYS } from '../../core/view/limit-view.ts';
 import { toProblem } from '../../lib/runtime/problem.ts';
-import { isRunning, readUse } from '../../sidecar/state/use-list.ts';
-import { isOfEndedRun } from '../budgets/run-budgets.ts';
+import { isRunning, readSavedUsage } from '../../sidecar/state/use-list.ts';
+import { belongsToEndedRun } from '../budgets/run-budgets.ts';
 
 /** Reads the budgets for the current periods. On failure, returns no budgets and sets `problem` to the reason. */
 export function readSavedBudgets(folder: string, wallMs: number): PageLimits & { readonly problem?: string } {
   try {
-    const all = readUse(folder)
-      .filter((record) => isRunning(record, wallMs) && !isOfEndedRun(record))
+    const all = readSavedUsage(folder)
+      .filter((record) => isRunning(record, wallMs) && !belongsToEndedRun(record))
       .map(toLimit)
       .sort((a, b) => b.usedPercent - a.usedPercent);
     return { limits: all.slice(0, MAX_KEYS), omittedKeys: Math.max(0, all.length - MAX_KEYS) };
@@ -29,7 +29,7 @@ export function readSavedBudgets(folder: string, wallMs: number): PageLimits & {
   }
 }
 
-function toLimit({ ruleId, kind, key, used, mostAllowed, extras }: UseRecord): PageLimit {
+function toLimit({ ruleId, kind, key, used, mostAllowed, extras }: UsageRecord): PageLimit {
   const { namespace, policy, limit, per, unit = 'Requests' } = partsOfRule(ruleId);
   const [, verifiedUser = '', ...values] = key;
   const extra = extras?.units ?? 0;

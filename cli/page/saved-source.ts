@@ -11,7 +11,7 @@ import { HISTORY_FILE, openHistory } from '../../lib/history/sqlite-history.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { readBudgetHistory } from '../../sidecar/state/budget-history.ts';
-import { readAnswers } from '../../sidecar/steps/approvals/local-approval-store.ts';
+import { readVerdicts } from '../../sidecar/steps/approvals/local-approval-store.ts';
 import { replay, StopFile } from '../../sidecar/steps/stops/stop-file.ts';
 import type { PageSource } from '../../web/server/page-source.ts';
 import { userStateFolder } from '../command/state-folder.ts';
@@ -59,7 +59,7 @@ export function openSavedSource(
   };
   const readActions = async () => ({
     stops: await stopFile.read(),
-    answers: await readAnswers(home),
+    answers: await readVerdicts(home),
     budgets: readBudgetHistory(home),
     policies: [],
   });

@@ -13,7 +13,7 @@ type Pieces = readonly [group: Buffer, ...policies: Buffer[]];
 const POLICIES_IN_PIECE = 100;
 
 /** Bytes to deserialize per step, which takes a few milliseconds. */
-const BYTES_AT_ONCE = 128 * 1_024;
+const BYTES_PER_STEP = 128 * 1_024;
 
 /** The bytes to write to standard output. */
 export function toParseReply(groups: readonly ParsedGroup[]): Buffer {
@@ -38,7 +38,7 @@ export function* readParseReply(reply: Buffer): Generator<undefined, ParsedGroup
     for (const piece of pieces) {
       values.push(deserialize(piece));
       bytes += piece.length;
-      if (bytes < BYTES_AT_ONCE) continue;
+      if (bytes < BYTES_PER_STEP) continue;
       bytes = 0;
       yield;
     }

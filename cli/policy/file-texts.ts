@@ -25,7 +25,7 @@ const FINE_TICK_MS = 100;
 const COARSE_REREAD_MS = 60_000;
 
 /** Maximum concurrent file reads. More would starve other users of Node's four-thread pool, such as DNS lookups. */
-const AT_ONCE = 16;
+const MAX_CONCURRENT_READS = 16;
 
 type Stamp = Pick<Stats, 'ino' | 'size' | 'mtimeMs' | 'ctimeMs'>;
 
@@ -43,7 +43,7 @@ export const LOCAL_FILE_SYSTEM: FileSystem = {
   nowMs: () => performance.now(),
 };
 
-type Known = {
+type CachedFile = {
   readonly file: PolicyFile;
   readonly stamp: Stamp;
   /** When this stamp was first seen. The file's own times are not compared with any clock, since they may be skewed. */
@@ -55,8 +55,8 @@ type Known = {
 /** Caches the files read in the last polling round. `forgetOthers` ends a round. */
 export class FileTexts {
   readonly #system: FileSystem;
-  #before = new Map<string, Known>();
-  #now = new Map<string, Known>();
+  #before = new Map<string, CachedFile>();
+  #now = new Map<string, CachedFile>();
 
   constructor(system = LOCAL_FILE_SYSTEM) {
     this.#system = system;
@@ -65,9 +65,11 @@ export class FileTexts {
   /** One result for each name. A file whose text is unchanged is the same object as before. Never rejects. */
   async readAll(names: readonly string[]): Promise<PromiseSettledResult<PolicyFile>[]> {
     const results: PromiseSettledResult<PolicyFile>[] = [];
-    for (let at = 0; at < names.length; at += AT_ONCE)
+    for (let at = 0; at < names.length; at += MAX_CONCURRENT_READS)
       results.push(
-        ...(await Promise.allSettled(names.slice(at, at + AT_ONCE).map((name) => this.#read(name)))),
+        ...(await Promise.allSettled(
+          names.slice(at, at + MAX_CONCURRENT_READS).map((name) => this.#read(name)),
+        )),
       );
     return results;
   }
@@ -104,7 +106,7 @@ function isSameStamp(a: Stamp, b: Stamp): boolean {
  * Whether the file could have changed without changing its stamp. A stamp is reliable only after a read that started
  * after its clock tick ended.
  */
-function mayHideEdit({ stamp, seenAtMs, readAtMs }: Known, nowMs: number): boolean {
+function mayHideEdit({ stamp, seenAtMs, readAtMs }: CachedFile, nowMs: number): boolean {
   // Any program can set mtime, as tar does. Only the file system sets ctime.
   const isCoarse = stamp.ctimeMs % 1_000 === 0;
   const tickMs = isCoarse || stamp.mtimeMs % 1_000 === 0 ? COARSE_TICK_MS : FINE_TICK_MS;

@@ -82,7 +82,7 @@ const TAGS: Tags = [
     (value) => typeof value === 'boolean',
     (text) => /^(?:y|t|on)/i.test(text),
   ),
-  toTag('int', anyOf(WHOLE), (value) => typeof value === 'bigint' || Number.isInteger(value), toWholeNumber),
+  toTag('int', anyOf(WHOLE), (value) => typeof value === 'bigint' || Number.isInteger(value), toInteger),
   toTag('float', anyOf(DECIMAL, FRACTION, NOT_FINITE), (value) => typeof value === 'number', toFloat),
 ];
 
@@ -104,7 +104,7 @@ function anyOf(...forms: readonly RegExp[]): RegExp {
 }
 
 /** Returns a bigint if a number would lose precision. Beyond 64 bits only decimal literals are parsed as numbers. */
-function toWholeNumber(text: string): number | bigint | string {
+function toInteger(text: string): number | bigint | string {
   const digits = text.replaceAll(/^[-+]|_/g, '');
   const size = BigInt(digits.replace(/^0(?=[0-7]+$)/, '0o'));
   const isNegative = text.startsWith('-');

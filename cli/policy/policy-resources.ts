@@ -23,7 +23,7 @@ type FileResources = {
 };
 
 /** Matches any policy, even one with a misspelled `apiVersion` or `kind`. */
-const OF_POLICY = /flyball|rate.?limit/i;
+const POLICY_PATTERN = /flyball|rate.?limit/i;
 
 /** A file with more errors than this and no policy is assumed not to be YAML, for example a README or a template. */
 const MAX_ERRORS = 10;
@@ -43,7 +43,7 @@ const OTHER_STRUCTURE = /\r(?!\n)|[\s\S]\uFEFF|^\uFEFF?%YAML/m;
 
 /** Reads the text of one file. A file that does not look like a policy at all gets one error. */
 export function findPolicyResources(text: string): FileResources {
-  const isMeant = OF_POLICY.test(text);
+  const isMeant = POLICY_PATTERN.test(text);
   if (!isMeant && text.includes('\0')) return { documents: [], errors: [BINARY] };
   const all = readPolicyDocuments(text);
   const sorted = all
@@ -60,12 +60,12 @@ export function findPolicyResources(text: string): FileResources {
 }
 
 /** A resource that is not meant as a policy, and the line of its document. */
-type Other = { readonly line: number; readonly data: unknown };
+type OtherResource = { readonly line: number; readonly data: unknown };
 
 function sortResources(
   examined: ExaminedDocument,
   isMeant: boolean,
-): { readonly document: FileDocument; readonly others: readonly Other[] } {
+): { readonly document: FileDocument; readonly others: readonly OtherResource[] } {
   // An invisible character may hide `apiVersion` and `kind`.
   const isHidden = isMeant && examined.findings.some(isCause);
   const isPolicy = ({ data }: FileResource): boolean => isHidden || isLikePolicy(data);
@@ -84,11 +84,11 @@ function resourcesOf(data: unknown): FileResource[] {
 function isLikePolicy(data: unknown): boolean {
   if (!isMap(data)) return false;
   const names = [data.apiVersion, data.kind].filter((name) => typeof name === 'string');
-  if (names.some((name) => OF_POLICY.test(name))) return true;
+  if (names.some((name) => POLICY_PATTERN.test(name))) return true;
   return typeof data.kind !== 'string' && ('spec' in data || 'metadata' in data);
 }
 
-function noPolicy({ line, data }: Other, count: number): YamlFinding {
+function noPolicy({ line, data }: OtherResource, count: number): YamlFinding {
   const more = count > 1 ? ` (the first of ${count} in this file)` : '';
   return { kind: 'error', line, message: `is not a policy${more}: ${describe(data)}` };
 }

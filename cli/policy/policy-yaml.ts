@@ -79,7 +79,7 @@ function toLoad(read: readonly ReadFile[], age: PolicyAge): PolicyLoad {
       ...warnings,
       ...valid.flatMap((result, i) =>
         result.warnings
-          .filter((warning) => !isSaid(warning, sources[i]?.document))
+          .filter((warning) => !isAlreadyReported(warning, sources[i]?.document))
           .map((warning) => `${sources[i]?.name}: ${warning}`),
       ),
     ],
@@ -106,7 +106,7 @@ function reportDocument(results: readonly Result[], sources: readonly Source[], 
   const invalid = results.flatMap(({ source, parsed }) =>
     parsed.kind === 'invalid'
       ? parsed.problems
-          .filter(({ message }) => age === 'stored' || !isSaid(message, document))
+          .filter(({ message }) => age === 'stored' || !isAlreadyReported(message, document))
           .map((problem) => locate(problem, source, sources))
       : [],
   );
@@ -121,7 +121,7 @@ function reportDocument(results: readonly Result[], sources: readonly Source[], 
 }
 
 /** Whether the message is only about an invisible character that a YAML finding already reports. */
-function isSaid(message: string, document: FileDocument | undefined): boolean {
+function isAlreadyReported(message: string, document: FileDocument | undefined): boolean {
   const [, code] = /has an invisible character \((U\+\w+)\)(?! and)/.exec(message) ?? [];
   if (code === undefined || document === undefined) return false;
   return document.findings.some((finding) => finding.kind === 'outdated' && finding.message.includes(code));
@@ -130,9 +130,9 @@ function isSaid(message: string, document: FileDocument | undefined): boolean {
 /** Returns the values in a valid resource that only earlier versions accepted. */
 function outdatedOf({ source, parsed }: Result, sources: readonly Source[]): OutdatedText[] {
   if (parsed.kind === 'invalid') return [];
-  const ofYaml = source.document.findings.filter(({ kind }) => kind === 'outdated');
-  const ofPolicy = (parsed.outdated ?? []).map((problem) => locate(problem, source, sources));
-  const all = [...toProblems(source.name, ofYaml), ...ofPolicy];
+  const yamlFindings = source.document.findings.filter(({ kind }) => kind === 'outdated');
+  const policyProblems = (parsed.outdated ?? []).map((problem) => locate(problem, source, sources));
+  const all = [...toProblems(source.name, yamlFindings), ...policyProblems];
   const document = all.length === 0 ? '' : JSON.stringify(source.data);
   return all.map((problem) => ({ ...problem, document }));
 }

@@ -11,7 +11,7 @@ import {
   type YAMLMap,
 } from 'yaml';
 import { parseJsonText } from '../../core/common/json-text.ts';
-import { findSlip } from '../../lib/runtime/syntax-hint.ts';
+import { findMistake } from '../../lib/runtime/syntax-hint.ts';
 import { toPlainLines } from '../../lib/runtime/text-file.ts';
 import { KUBECTL_SCHEMA } from './kubectl-schema.ts';
 
@@ -96,8 +96,8 @@ export function isEmpty({ parsed: { errors, contents } }: YamlDocument): boolean
 }
 
 /** Returns the root cause of a document's syntax errors, if it is a common mistake. */
-export function findCause({ parsed, text, span, positionAt }: YamlDocument): ReturnType<typeof findSlip> {
-  const slip = parsed.errors.length > 0 ? findSlip(text.slice(...span)) : undefined;
+export function findCause({ parsed, text, span, positionAt }: YamlDocument): ReturnType<typeof findMistake> {
+  const slip = parsed.errors.length > 0 ? findMistake(text.slice(...span)) : undefined;
   return slip && { ...slip, line: positionAt(span[0]).line - 1 + slip.line };
 }
 

@@ -42,7 +42,7 @@ const TABLE = {
   },
 } as const;
 
-type Printing = Pick<Invocation<typeof TABLE>, 'settings' | 'terminal'> & { readonly wallMs: number };
+type PrintContext = Pick<Invocation<typeof TABLE>, 'settings' | 'terminal'> & { readonly wallMs: number };
 
 /** Prints the prices that a sidecar with the same settings uses; exit code 1 for a model without a price. */
 export const prices: Command<typeof TABLE> = reportingProblems({
@@ -77,7 +77,7 @@ export const prices: Command<typeof TABLE> = reportingProblems({
   },
 });
 
-function printAll(book: PriceBook, { settings, terminal, wallMs }: Printing): number {
+function printAll(book: PriceBook, { settings, terminal, wallMs }: PrintContext): number {
   const date = book.dates.table ?? book.dates.list;
   const sorted = book
     .names()
@@ -96,7 +96,7 @@ function printAll(book: PriceBook, { settings, terminal, wallMs }: Printing): nu
   return EXIT.ok;
 }
 
-function printModel(model: string, book: PriceBook, { settings, terminal, wallMs }: Printing): number {
+function printModel(model: string, book: PriceBook, { settings, terminal, wallMs }: PrintContext): number {
   const dated = findModel(model, book, settings.unpricedModels, wallMs);
   const price = dated?.at(wallMs);
   if (dated === undefined || price === undefined) {

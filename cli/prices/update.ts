@@ -2,7 +2,7 @@
 
 import type { PriceChange } from '../../core/prices/list/draft.ts';
 import { PRICE_SETTINGS, PUBLISHED_PRICES_URL } from '../../lib/prices/price-settings.ts';
-import { type TakenPrices, takePrices } from '../../lib/prices/take-prices.ts';
+import { type FetchedPrices, fetchPrices } from '../../lib/prices/take-prices.ts';
 import { egressFromEnv } from '../../lib/runtime/outbound/egress.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import { FullDisk, isOutOfSpace } from '../../lib/state-file/full-disk.ts';
@@ -48,9 +48,9 @@ export async function updatePrices(
   const from = word === undefined ? (settings.pricesUrl ?? new URL(PUBLISHED_PRICES_URL)) : toSource(word);
   const saved = await readSavedPrices(folders, () => undefined);
   const egress = { ...egressFromEnv(env), cas: readUpstreamCas(settings) };
-  let taken: TakenPrices;
+  let taken: FetchedPrices;
   try {
-    taken = await takePrices(from, saved, { wallMs: Date.now(), egress });
+    taken = await fetchPrices(from, saved, { wallMs: Date.now(), egress });
   } catch (error) {
     const { code, message } = toProblem(error);
     const fix =

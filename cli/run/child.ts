@@ -46,7 +46,7 @@ export async function runChild(
     if (stdin && stdout) {
       attach?.(stdin, stdout);
       child.once('exit', () => closeWhenRead(stdout));
-      killWithUs(child);
+      killOnParentDeath(child);
     }
     const [code, signal] = await once(child, 'exit');
     return signal === null ? { kind: 'exited', code } : { kind: 'killed', signal };
@@ -61,7 +61,7 @@ export async function runChild(
  * Kills the child if this process is killed. MCP clients end a hanging server with SIGKILL, which cannot be forwarded.
  * So a shell waits for EOF on a pipe from this process, and then sends the signal.
  */
-function killWithUs(child: ChildProcess): void {
+function killOnParentDeath(child: ChildProcess): void {
   if (child.pid === undefined) return;
   const watcher = spawn('/bin/sh', ['-c', `read _; kill -9 ${child.pid}`], {
     env: {},

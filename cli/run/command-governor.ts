@@ -15,8 +15,8 @@ import type { CommandGovernor, GovernorOptions } from './governor-types.ts';
 import { runStateOf } from './run-state.ts';
 
 /** Joins the sidecar that the settings name, or starts one. Until `leave`, a descendant `flyball mcp` can find it. */
-export async function findGovernor(wish: GovernorOptions, agent: string): Promise<CommandGovernor> {
-  const governor = await joinOrStart(wish, agent);
+export async function findGovernor(options: GovernorOptions, agent: string): Promise<CommandGovernor> {
+  const governor = await joinOrStart(options, agent);
   if (governor.kind === 'none') return governor;
   const removeAddress = publishRunAddress(governor.url);
   return { ...governor, leave: () => governor.leave().finally(removeAddress) };
@@ -24,25 +24,25 @@ export async function findGovernor(wish: GovernorOptions, agent: string): Promis
 
 /** Like `findGovernor`, for the agent of this command line. Prints a note if the agent keeps its interpreter's name. */
 export async function findGovernorOf(
-  wish: GovernorOptions,
+  options: GovernorOptions,
   words: readonly string[],
 ): Promise<CommandGovernor> {
-  const name = await chooseAgentName(words, wish.settings, wish.terminal.env);
+  const name = await chooseAgentName(words, options.settings, options.terminal.env);
   if (name.kind === 'none') return name;
-  const governor = await findGovernor(wish, name.agent);
-  if (governor.kind === 'found' && name.note !== '' && wish.settings.summary === 'text')
-    wish.terminal.err(name.note);
+  const governor = await findGovernor(options, name.agent);
+  if (governor.kind === 'found' && name.note !== '' && options.settings.summary === 'text')
+    options.terminal.err(name.note);
   return governor;
 }
 
-async function joinOrStart(wish: GovernorOptions, agent: string): Promise<CommandGovernor> {
-  const { join: url } = wish.settings;
-  if (url === undefined) return startOwn(wish, agent);
-  return (await import('./joined-governor.ts')).joinGovernor(url, wish, agent);
+async function joinOrStart(options: GovernorOptions, agent: string): Promise<CommandGovernor> {
+  const { join: url } = options.settings;
+  if (url === undefined) return startOwn(options, agent);
+  return (await import('./joined-governor.ts')).joinGovernor(url, options, agent);
 }
 
-async function startOwn(wish: GovernorOptions, agent: string): Promise<CommandGovernor> {
-  const { settings, terminal, version, savesRecords, flagPolicy, capture, heldKeys, matches } = wish;
+async function startOwn(options: GovernorOptions, agent: string): Promise<CommandGovernor> {
+  const { settings, terminal, version, savesRecords, flagPolicy, capture, heldKeys, matches } = options;
   const state = runStateOf(settings, terminal);
   const folder = settings.state === NO_STATE ? undefined : userStateFolder(terminal.env);
   let sidecar: Sidecar | undefined;
@@ -72,7 +72,7 @@ async function startOwn(wish: GovernorOptions, agent: string): Promise<CommandGo
   const own = started.sidecar;
   sidecar = own;
   const origin = `http://127.0.0.1:${own.port}`;
-  for (const note of [...startNotes(wish, own.port), ...state.describeSeparate(started.policies)])
+  for (const note of [...startNotes(options, own.port), ...state.describeSeparate(started.policies)])
     say(`flyball: ${note}\n`);
   return {
     kind: 'found',

@@ -22,7 +22,7 @@ export type EnvFile = {
 const USUAL_FILES = ['.env', '.env.local'];
 
 /** Matches variables that would override or disable the proxy and CA settings of `--capture all`. */
-const OF_PROXY = /^(?:(?:https|all|no)_proxy|NODE_EXTRA_CA_CERTS|SSL_CERT_FILE|REQUESTS_CA_BUNDLE)$/i;
+const PROXY_VARIABLE = /^(?:(?:https|all|no)_proxy|NODE_EXTRA_CA_CERTS|SSL_CERT_FILE|REQUESTS_CA_BUNDLE)$/i;
 
 /** Reads the env files for this command line. A missing file is treated as empty. */
 export function readEnvFiles(words: readonly string[], env: NodeJS.ProcessEnv): readonly EnvFile[] {
@@ -60,7 +60,7 @@ export function findOwnProxySetting(words: readonly string[], files: readonly En
       ),
   ];
   return sources.flatMap(([where, names]) =>
-    names.filter((name) => OF_PROXY.test(name)).map((name) => `${where} sets ${name}`),
+    names.filter((name) => PROXY_VARIABLE.test(name)).map((name) => `${where} sets ${name}`),
   )[0];
 }
 

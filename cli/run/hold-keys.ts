@@ -8,7 +8,7 @@ import { withoutNoticeSecrets } from '../../lib/notices/notice-settings.ts';
 import { oddCharacterHint } from '../../lib/runtime/odd-character.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import { PROVIDERS, type Provider } from '../../sidecar/protocol/providers.ts';
-import { type HeldKey, ownOriginsOf } from '../../sidecar/upstream/held-keys.ts';
+import { ownOriginsOf, type StoredKey } from '../../sidecar/upstream/held-keys.ts';
 import { MIN_UNIQUE_LENGTH } from '../../sidecar/upstream/keyed-dispatcher.ts';
 import { isKey } from '../../sidecar/upstream/provider-key.ts';
 import type { CaptureMode } from '../capture/capture-setting.ts';
@@ -33,7 +33,7 @@ const MAX_NAMES_LENGTH = 400;
 export type KeyHolding =
   | {
       readonly kind: 'held';
-      readonly keys: readonly HeldKey[];
+      readonly keys: readonly StoredKey[];
       /** The user's environment, with the keys replaced by placeholders. */
       readonly env: NodeJS.ProcessEnv;
       /** Reports which keys are held, and which ones the command can still read or cannot use. */

@@ -172,31 +172,31 @@ function growthOf(now = 0, before = 0): number | undefined {
 /** Subtracts earlier totals from the current ones. */
 function subtract(rows: readonly UsageRow[], earlier: readonly UsageRow[]): UsageRow[] {
   return rows.flatMap((row): UsageRow[] => {
-    const past = earlier.find(
+    const previous = earlier.find(
       ({ upstream, subject }) => upstream === row.upstream && subject === row.subject,
     );
-    if (past === undefined) return [row];
+    if (previous === undefined) return [row];
     const left = {
       ...row,
-      admitted: row.admitted - past.admitted,
-      held: row.held - past.held,
-      heldMs: row.heldMs - past.heldMs,
-      refused: row.refused - past.refused,
+      admitted: row.admitted - previous.admitted,
+      held: row.held - previous.held,
+      heldMs: row.heldMs - previous.heldMs,
+      refused: row.refused - previous.refused,
       refusals: Object.fromEntries(
         Object.entries(row.refusals).flatMap(([name, count]) => {
           // The cast is safe: both objects have the same key type.
-          const more = count - (past.refusals[name as keyof typeof past.refusals] ?? 0);
+          const more = count - (previous.refusals[name as keyof typeof previous.refusals] ?? 0);
           return more > 0 ? [[name, more]] : [];
         }),
       ),
-      wouldRefuse: row.wouldRefuse - past.wouldRefuse,
-      ...(row.lastRefusal?.id === past.lastRefusal?.id && { lastRefusal: undefined }),
-      inputTokens: row.inputTokens - past.inputTokens,
-      outputTokens: row.outputTokens - past.outputTokens,
-      spendMicros: row.spendMicros - past.spendMicros,
-      estimatedCalls: growthOf(row.estimatedCalls, past.estimatedCalls),
-      guessedMicros: growthOf(row.guessedMicros, past.guessedMicros),
-      ...Object.fromEntries(CACHE_AMOUNTS.map((name) => [name, growthOf(row[name], past[name])])),
+      wouldRefuse: row.wouldRefuse - previous.wouldRefuse,
+      ...(row.lastRefusal?.id === previous.lastRefusal?.id && { lastRefusal: undefined }),
+      inputTokens: row.inputTokens - previous.inputTokens,
+      outputTokens: row.outputTokens - previous.outputTokens,
+      spendMicros: row.spendMicros - previous.spendMicros,
+      estimatedCalls: growthOf(row.estimatedCalls, previous.estimatedCalls),
+      guessedMicros: growthOf(row.guessedMicros, previous.guessedMicros),
+      ...Object.fromEntries(CACHE_AMOUNTS.map((name) => [name, growthOf(row[name], previous[name])])),
     };
     return left.admitted + left.refused + left.inputTokens + left.outputTokens > 0 ? [left] : [];
   });

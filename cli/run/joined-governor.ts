@@ -57,15 +57,19 @@ async function joinSidecar(
   };
 }
 
-async function joinTeam(server: URL, wish: GovernorOptions, agent: string): Promise<CommandGovernor> {
-  const { settings, terminal } = wish;
+async function joinTeam(
+  server: URL,
+  governorOptions: GovernorOptions,
+  agent: string,
+): Promise<CommandGovernor> {
+  const { settings, terminal } = governorOptions;
   const { startRelay } = await import('../../sidecar/front-ends/team/relay.ts');
   // Print no notes with a JSON summary, because a program parses standard error.
   const say = (sentence: string): unknown =>
     settings.summary === 'text' && terminal.err(`flyball: ${sentence}\n`);
   const relay = await startRelay(server, settings, say).catch(toProblem);
   if (relay instanceof Error) return { kind: 'none', problems: [relay.message] };
-  const governor = await joinSidecar(relay.url, wish, agent, server);
+  const governor = await joinSidecar(relay.url, governorOptions, agent, server);
   if (governor.kind === 'found') return { ...governor, leave: () => governor.leave().finally(relay.close) };
   relay.close();
   return governor;

@@ -182,9 +182,9 @@ async function start(invocation: RunInvocation, flagPolicy: PolicyFile | undefin
   const { terminal, settings, given, rest, fail } = invocation;
   const problem =
     limitFlagsProblem(given) ??
-    holdProblem(invocation) ??
+    holdKeysProblem(invocation) ??
     usageProblem(invocation) ??
-    keepProblem(invocation) ??
+    keepBaseUrlsProblem(invocation) ??
     limitsProblem(invocation);
   if (problem !== undefined) return fail(problem, EXIT.usage);
   if (!settings.holdKeys) return govern(invocation, flagPolicy, undefined);
@@ -248,13 +248,13 @@ async function govern(
   });
 }
 
-function holdProblem({ settings, given }: RunInvocation): string | undefined {
+function holdKeysProblem({ settings, given }: RunInvocation): string | undefined {
   return settings.holdKeys && settings.join !== undefined
     ? `${given.get('holdKeys')} cannot be combined with ${given.get('join')}: only the run's own sidecar can hold keys`
     : undefined;
 }
 
-function keepProblem({ settings, given }: RunInvocation): string | undefined {
+function keepBaseUrlsProblem({ settings, given }: RunInvocation): string | undefined {
   if (settings.baseUrls !== 'keep' || (settings.capture !== 'off' && !settings.clientLimits))
     return undefined;
   const other = settings.clientLimits ? given.get('clientLimits') : `${given.get('capture')} off`;

@@ -65,13 +65,13 @@ export function joinedProviders(env: NodeJS.ProcessEnv): ProviderAddress[] {
 }
 
 /** How the sidecar intercepts calls that ignore the base URLs. */
-type Reach = 'joined' | 'off' | 'hooks' | 'all';
+type InterceptionMode = 'joined' | 'off' | 'hooks' | 'all';
 
 /** One warning line for each provider that the command uses, but whose calls will not be governed. */
 export function describeUnclearProviders(
   env: NodeJS.ProcessEnv,
   named?: NamedUpstreams,
-  reach: Reach = 'off',
+  reach: InterceptionMode = 'off',
 ): string {
   const unnamed = providersBeside(BUILT_IN_PROVIDERS, named).filter(({ name }) => !named?.has(name));
   const hasAwsEndpoint = BUILT_IN_PROVIDERS.some(
@@ -115,7 +115,11 @@ const AWS_FIXES: Readonly<Record<AwsDoubt, string>> = {
   certificates: ', and pass the AWS_CA_BUNDLE file to --upstream-ca',
 };
 
-function findProblem(provider: ProviderAddress, env: NodeJS.ProcessEnv, reach: Reach): string | undefined {
+function findProblem(
+  provider: ProviderAddress,
+  env: NodeJS.ProcessEnv,
+  reach: InterceptionMode,
+): string | undefined {
   const { name, isSigned } = provider;
   const found = urlOf(provider, env);
   const url = found.kind === 'valid' ? trimmed(found.url.href) : likelyUrl(provider, env);
@@ -131,7 +135,7 @@ function findProblem(provider: ProviderAddress, env: NodeJS.ProcessEnv, reach: R
   return `${ungoverned}: ${reach === 'joined' ? joinedFix(provider, url) : flagFix(name, url) + AWS_FIXES[doubt]}`;
 }
 
-function isCaptured(reach: Reach): boolean {
+function isCaptured(reach: InterceptionMode): boolean {
   return reach === 'hooks' || reach === 'all';
 }
 

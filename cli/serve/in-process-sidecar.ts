@@ -8,7 +8,7 @@ import { namesAgent } from '../../core/policy/named-agent.ts';
 import { ruleLabel } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import type { PolicySource } from '../../core/policy/policy-source.ts';
-import type { Standing } from '../../core/view/standing.ts';
+import type { LimitStatus } from '../../core/view/standing.ts';
 import { createLog, type LogLevel } from '../../lib/runtime/log.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
@@ -20,11 +20,11 @@ import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import { type Sidecar, startSidecar } from '../../sidecar/start/sidecar.ts';
 import type { SidecarParts } from '../../sidecar/start/sidecar-parts.ts';
 import type { BudgetFolder } from '../../sidecar/state/persistent-usage.ts';
-import { describeAnswer, describeWaiting } from '../approvals/approval-lines.ts';
+import { describeVerdict, describeWaiting } from '../approvals/approval-lines.ts';
 import { describeChange } from '../budgets/budget-words.ts';
 import type { Terminal } from '../command/command.ts';
 import { NO_STATE, userStateFolder } from '../command/state-folder.ts';
-import { type Books, listUnsavedProcess, registerThisProcess } from '../confirm/local-sidecars.ts';
+import { listUnsavedProcess, registerThisProcess, type StorageKind } from '../confirm/local-sidecars.ts';
 import { type ConfirmationSetting, chooseConfirmation, describeCode } from '../confirm/shown-code.ts';
 import { describeLeftOpen } from '../history/open-jobs.ts';
 import { withCheckedEdits } from '../policy/checked-edits.ts';
@@ -99,7 +99,8 @@ export async function startStandalone(standalone: StandaloneOptions): Promise<St
   if (hang !== undefined) return { kind: 'failed', problems: [hang] };
   const { terminal, settings } = standalone;
   const outer = settings.podState ? [] : findOuterSidecars(terminal.env, upstreams.urls, settings.upstreams);
-  const recording = booksOf(standalone) === 'shared' ? outer.filter(({ books }) => books === 'shared') : [];
+  const recording =
+    storageKindOf(standalone) === 'shared' ? outer.filter(({ books }) => books === 'shared') : [];
   const routes = {
     upstreams: upstreams.urls,
     recordingUpstreams: new Set(recording.flatMap((sidecar) => sidecar.upstreams)),
@@ -147,7 +148,7 @@ async function startOnFreePorts(
       return { kind: 'started', sidecar: offered, policies };
     } catch (error) {
       failure = error;
-      if (takenPortOf(error) === undefined) break;
+      if (portInUseOf(error) === undefined) break;
     }
   }
   return { kind: 'failed', problems: [startProblem(failure, standalone.settings)] };
@@ -170,13 +171,13 @@ function offer(sidecar: Sidecar, confirmation: Confirmation, standalone: Standal
   const unlist = (savesRecords(standalone) ? registerThisProcess : listUnsavedProcess)(
     terminal.env,
     sidecar.port,
-    { name, books: booksOf(standalone) },
+    { name, books: storageKindOf(standalone) },
   );
   const { close } = sidecar;
   return Object.assign(sidecar, { close: () => close().finally(unlist) });
 }
 
-function booksOf({ settings: { state, control }, budgets, terminal }: StandaloneOptions): Books {
+function storageKindOf({ settings: { state, control }, budgets, terminal }: StandaloneOptions): StorageKind {
   if (control !== undefined) return 'control';
   const isShared =
     state === undefined ? budgets !== undefined : resolve(state) === userStateFolder(terminal.env);
@@ -211,7 +212,7 @@ function toParts(standalone: StandaloneOptions, routes: Routes, onEvent: OnEvent
 }
 
 /** Formats a usage warning, such as `80 % of the limit groups/teams is used for claim:groups team-a`. */
-function describeUsage({ rule, usedPercent }: Standing, call: Call): string {
+function describeUsage({ rule, usedPercent }: LimitStatus, call: Call): string {
   const key = rule.per.map((part) => `${part} ${toPrintable(keyValueOf(rule, call, part), MAX_ID_LENGTH)}`);
   const usage = `${usedPercent} % of the limit ${ruleLabel(rule)} is used`;
   return key.length === 0 ? usage : `${usage} for ${key.join(', ')}`;
@@ -229,7 +230,7 @@ function report(
       callLimited?.(event.call);
       return;
     case 'limit-warning':
-      if (!event.warning.standing.rule.shadow) say(describeUsage(event.warning.standing, event.call), 'warn');
+      if (!event.warning.status.rule.shadow) say(describeUsage(event.warning.status, event.call), 'warn');
       return;
     case 'stop-changed': {
       const { stop, isLifted } = event;
@@ -243,7 +244,7 @@ function report(
       );
       return;
     case 'approval-answered':
-      say(describeAnswer(event.approval));
+      say(describeVerdict(event.approval));
       return;
     case 'budget-changed':
       say(describeChange(event.act, event.done));
@@ -276,14 +277,14 @@ function sourceOf({ settings: { policies = [] }, flagPolicy }: StandaloneOptions
 }
 
 /** The port that is already in use; undefined if the error has another cause. */
-function takenPortOf(error: unknown): number | undefined {
+function portInUseOf(error: unknown): number | undefined {
   if (!(error instanceof Error)) return undefined;
   const { code, port } = error as NodeJS.ErrnoException & { readonly port?: number };
-  return code === 'EADDRINUSE' ? (port ?? 0) : takenPortOf(error.cause);
+  return code === 'EADDRINUSE' ? (port ?? 0) : portInUseOf(error.cause);
 }
 
 function startProblem(error: unknown, { podState, grpcPort }: SidecarSettings): string {
-  const port = takenPortOf(error);
+  const port = portInUseOf(error);
   if (port !== undefined && podState !== undefined)
     return `port ${port} is in use by another container in the pod; change that container's port`;
   if (port !== undefined && port === grpcPort)

@@ -4,7 +4,13 @@ import type { Call } from '../../core/call/call.ts';
 import { matches } from '../../core/chain/chain-cache.ts';
 import { isTool } from '../../core/chain/chain-tree.ts';
 import { policyLabel } from '../../core/denial/denial.ts';
-import { planPolicySet, policyOf, type Reach, type Selectable, selects } from '../../core/policy/plan.ts';
+import {
+  type LimitScope,
+  planPolicySet,
+  policyOf,
+  type Selectable,
+  selects,
+} from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import { compileWhen } from '../../core/policy/when/when.ts';
 import type { ConcludedCall } from '../../sidecar/call/call-observer.ts';
@@ -22,7 +28,7 @@ export class PolicyMatches {
   #unmatched = new Map<string, Matcher>();
 
   /** Sets the active policies. Control plane policies that select other agents are ignored. */
-  loaded(policies: readonly Policy[], agent: Selectable, reach: Reach): void {
+  loaded(policies: readonly Policy[], agent: Selectable, reach: LimitScope): void {
     this.#unmatched = new Map(
       policies
         .filter((policy) => reach === 'process' || selects(policy, agent, reach))
@@ -65,7 +71,7 @@ function involvedPolicies({ charged, denial, shadow, waited }: ConcludedCall): s
   return [...rules.map(policyOf), ...violations.map(({ policy }) => policy)].map(policyLabel);
 }
 
-function toMatcher(policy: Policy, agent: Selectable, reach: Reach): Matcher {
+function toMatcher(policy: Policy, agent: Selectable, reach: LimitScope): Matcher {
   if (!selects(policy, agent, reach)) return () => false;
   const { rules, tools } = planPolicySet([policy], agent, 0, reach);
   if (policy.sessions !== undefined || rules.length + tools.length === 0) return () => true;

@@ -4,7 +4,12 @@ import { policyLabel } from '../../core/denial/denial.ts';
 import { type Selectable, selects } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import type { PolicyLoad, SourceProblem } from '../../core/policy/policy-source.ts';
-import { holdsFor, type LabelSet, type Selector, toSelectorText } from '../../core/policy/value/selector.ts';
+import {
+  type LabelSet,
+  matchesLabels,
+  type Selector,
+  toSelectorText,
+} from '../../core/policy/value/selector.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import { agentLabels } from '../../sidecar/settings/agent-labels.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
@@ -127,7 +132,7 @@ function describeLoaded(
 /** The labels that the policy requires and this sidecar lacks, with the flags that set them. */
 function missing(policy: Policy, { labels, namespaceLabels }: Selectable): string[] {
   const wanted = (selector: Selector, given: LabelSet): string =>
-    toSelectorText(selector.filter((requirement) => !holdsFor([requirement], given)));
+    toSelectorText(selector.filter((requirement) => !matchesLabels([requirement], given)));
   const agent = wanted(policy.selector, labels);
   const namespace = wanted(policy.namespaceSelector, namespaceLabels);
   return [

@@ -7,7 +7,7 @@ import { within } from '../../lib/runtime/within.ts';
 import { EXIT } from '../command/command.ts';
 
 /** The probe timeout, which is long enough for a network folder to be mounted on first use. */
-const ANSWER_MS = 10_000;
+const PROBE_TIMEOUT_MS = 10_000;
 
 const FIX = 'pass a different --state DIR or --state none';
 
@@ -18,16 +18,16 @@ const FIX = 'pass a different --state DIR or --state none';
 export async function probeStateFolder(folder: string | undefined): Promise<string | undefined> {
   if (folder === undefined) return undefined;
   const reading = readdir(folder, { withFileTypes: true }).catch(() => []);
-  const entries = await within(ANSWER_MS, reading);
+  const entries = await within(PROBE_TIMEOUT_MS, reading);
   if (entries === undefined) {
-    setImmediate(exitPastBlockedThread);
-    return `the state folder ${folder} did not respond within ${ANSWER_MS / 1_000} s; fix its mount, or ${FIX}`;
+    setImmediate(forceExit);
+    return `the state folder ${folder} did not respond within ${PROBE_TIMEOUT_MS / 1_000} s; fix its mount, or ${FIX}`;
   }
   const pipe = entries.find((entry) => entry.isFIFO() && /\.(?:db|jsonl?)$/.test(entry.name));
   return pipe && `${join(folder, pipe.name)} is a pipe, not a file; remove it, or ${FIX}`;
 }
 
 /** Forces the process to exit. A normal Node exit would wait for the thread that is blocked on the folder. */
-function exitPastBlockedThread(): void {
+function forceExit(): void {
   process.execve?.(process.execPath, [process.execPath, '--eval', `process.exit(${EXIT.failed})`], {});
 }

@@ -15,10 +15,13 @@ export const SDK_TIMEOUT_MS = 600_000;
  * the hold policy of the MCP SDKs.
  */
 export function createClientHolds(timeoutMs: number): (call: Call) => HoldPolicy {
-  const ofModels = holdOf({ timeoutHeaders: ['timeout'] }, new Map([['timeout', String(timeoutMs / 1_000)]]));
-  const ofToolCalls = toToolCallHold(ofModels);
+  const modelHold = holdOf(
+    { timeoutHeaders: ['timeout'] },
+    new Map([['timeout', String(timeoutMs / 1_000)]]),
+  );
+  const toolCallHold = toToolCallHold(modelHold);
   return ({ isFromModel, toolNames }) =>
-    isFromModel ? ofToolCalls : toolNames.length > 0 ? MCP_HOLD : ofModels;
+    isFromModel ? toolCallHold : toolNames.length > 0 ? MCP_HOLD : modelHold;
 }
 
 /** Identifies a call by its client number. A later call with the same number counts as a retry. */

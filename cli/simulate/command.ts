@@ -13,7 +13,7 @@ import { type PrintedReport, quoted, toMarkdown, toText } from '../terminal/repo
 import { SDK_TIMEOUT_MS } from './client-holds.ts';
 import { replayLogs } from './log-replay.ts';
 import { toReplayJson, toReplayReport } from './replay-report.ts';
-import { playRunaway, toRunawayCall } from './runaway-agent.ts';
+import { simulateRunaway, toRunawayCall } from './runaway-agent.ts';
 import { toRunawayJson, toRunawayReport } from './runaway-report.ts';
 import { readSimulationPrices } from './simulation-prices.ts';
 
@@ -69,7 +69,7 @@ const TABLE = {
   },
 } as const;
 
-const OF_RUNAWAY = ['model', 'inputTokens', 'outputTokens', 'callMs'] as const;
+const RUNAWAY_SETTINGS = ['model', 'inputTokens', 'outputTokens', 'callMs'] as const;
 
 type Settings = Invocation<typeof TABLE>['settings'];
 
@@ -117,8 +117,8 @@ export const simulate: Command<typeof TABLE> = {
       const prices = await readSimulationPrices(settings.prices, terminal.env);
       result =
         settings.from === undefined
-          ? ofRunaway(load.policies, settings, prices)
-          : await ofLogs([...settings.from.split(','), ...moreLogs], {
+          ? runRunawaySimulation(load.policies, settings, prices)
+          : await simulateFromLogs([...settings.from.split(','), ...moreLogs], {
               ...settings,
               policies: load.policies,
               prices,
@@ -141,11 +141,14 @@ function usageProblem({ settings, words, given }: Invocation<typeof TABLE>): str
   if (runaway === (from !== undefined)) return 'specify either --from LOG or --runaway';
   if (json && markdown) return '--json cannot be combined with --markdown';
   if (runaway) return words.length > 1 ? 'specify one POLICY: a file or a folder' : undefined;
-  const misplaced = OF_RUNAWAY.find((name) => given.has(name));
+  const misplaced = RUNAWAY_SETTINGS.find((name) => given.has(name));
   return misplaced && `${TABLE[misplaced].flag} requires --runaway, and cannot be combined with --from`;
 }
 
-async function ofLogs(paths: readonly string[], options: Parameters<typeof replayLogs>[1]): Promise<Result> {
+async function simulateFromLogs(
+  paths: readonly string[],
+  options: Parameters<typeof replayLogs>[1],
+): Promise<Result> {
   const replay = await replayLogs(paths, options);
   if (replay !== undefined)
     return { report: toReplayReport(replay, options), json: toReplayJson(replay, options) };
@@ -154,7 +157,7 @@ async function ofLogs(paths: readonly string[], options: Parameters<typeof repla
   };
 }
 
-function ofRunaway(policies: readonly Policy[], settings: Settings, prices: Prices): Result {
+function runRunawaySimulation(policies: readonly Policy[], settings: Settings, prices: Prices): Result {
   const { model, inputTokens, outputTokens, callMs, clientTimeoutMs } = settings;
   const price = prices.of(model);
   if (price === undefined)
@@ -163,7 +166,7 @@ function ofRunaway(policies: readonly Policy[], settings: Settings, prices: Pric
     };
   const runaway = { model, inputTokens, outputTokens, callMs, clientTimeoutMs };
   const callMicros = toRunawayCall(runaway, prices).use.costMicros;
-  const courses = playRunaway(policies, runaway, prices);
+  const courses = simulateRunaway(policies, runaway, prices);
   const played = { policies, runaway, callMicros, guessedFrom: price.guessedFrom, courses };
   return { report: toRunawayReport(played), json: toRunawayJson(played) };
 }

@@ -3,11 +3,11 @@
 import { CALL_KINDS, type Call, UNKNOWN } from '../../core/call/call.ts';
 import { toAmount } from '../../core/call/cost.ts';
 import { namesOfTool } from '../../core/call/tool-name.ts';
-import type { Reach } from '../../core/policy/plan.ts';
+import type { LimitScope } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import { type Arrival, ArrivalOrder } from '../../core/simulate/arrival-order.ts';
 import { OutcomeSums } from '../../core/simulate/outcome-sums.ts';
-import type { SimulatedUse } from '../../core/simulate/simulated-call.ts';
+import type { SimulatedUsage } from '../../core/simulate/simulated-call.ts';
 import { SimulationPlan } from '../../core/simulate/simulation-plan.ts';
 import type { DecisionLine, SettleLine } from '../../sidecar/observe/records/log-line.ts';
 import { mergeLogFiles } from '../../sidecar/observe/records/log-merge.ts';
@@ -49,7 +49,7 @@ export type Replay = {
    * The scope in which policies apply. It is `process`, as under `flyball run`, if the logs have a single namespace and
    * no policy is in that namespace.
    */
-  readonly reach: Reach;
+  readonly reach: LimitScope;
 };
 
 /** Tolerance for out-of-order calls. A call within it is replayed late, and any other is skipped. */
@@ -57,7 +57,7 @@ const MAX_LATE_MS = 60_000;
 
 const NO_ARGUMENTS = {};
 
-const NO_USE: SimulatedUse = { usage: undefined, costMicros: 0, durationMs: 0, isSent: true };
+const NO_USAGE: SimulatedUsage = { usage: undefined, costMicros: 0, durationMs: 0, isSent: true };
 
 /**
  * Replays the logs, or returns undefined if they contain no allowed calls.
@@ -76,17 +76,17 @@ export async function replayLogs(
     fromModels: 0,
     priceGuessed: 0,
   };
-  let player: Player | undefined;
+  let player: Replayer | undefined;
   const order = new ArrivalOrder((arrival) => {
-    player ??= new Player(options, counts, arrival);
-    player.play(arrival);
+    player ??= new Replayer(options, counts, arrival);
+    player.replayCall(arrival);
   });
   const broken = (): void => {
     counts.brokenLines += 1;
   };
   const ended = (line: SettleLine, atMs: number): void => {
     if (line.priceGuessed) counts.priceGuessed += 1;
-    order.ended(line.id, atMs, toUse(line));
+    order.ended(line.id, atMs, toUsage(line));
   };
   for await (const line of mergeLogFiles(paths, broken)) {
     const atMs = Math.floor(line.ts);
@@ -100,24 +100,24 @@ export async function replayLogs(
   return player?.finish();
 }
 
-type Reading = { readonly reach: Reach; readonly sidecar: SimulatedSidecar; readonly sums: OutcomeSums };
+type Reading = { readonly reach: LimitScope; readonly sidecar: SimulatedSidecar; readonly sums: OutcomeSums };
 
 /** Replays calls in arrival order. */
-class Player {
+class Replayer {
   readonly #counts: LogCounts;
   readonly #first: Arrival;
   readonly #holdOf: ReturnType<typeof createClientHolds>;
-  readonly #ofCluster: Reading;
+  readonly #clusterReplay: Reading;
   /**
    * A second replay in which policies apply regardless of namespace. It is maintained as long as the logs could come
    * from a single `flyball run`.
    */
-  #ofProcess: Reading | undefined;
+  #processReplay: Reading | undefined;
   #lastMs: number;
   #callers = 0;
 
   constructor({ policies, prices, clientTimeoutMs }: ReplayOptions, counts: LogCounts, first: Arrival) {
-    const read = (reach: Reach): Reading => ({
+    const read = (reach: LimitScope): Reading => ({
       reach,
       sidecar: new SimulatedSidecar({
         plan: new SimulationPlan(policies, reach, 'logged'),
@@ -131,33 +131,34 @@ class Player {
     this.#first = first;
     this.#lastMs = first.atMs;
     this.#holdOf = createClientHolds(clientTimeoutMs);
-    this.#ofCluster = read('cluster');
-    if (namespaces.length > 0 && !namespaces.includes(first.call.tenant)) this.#ofProcess = read('process');
+    this.#clusterReplay = read('cluster');
+    if (namespaces.length > 0 && !namespaces.includes(first.call.tenant))
+      this.#processReplay = read('process');
   }
 
-  play({ atMs, call, use }: Arrival): void {
+  replayCall({ atMs, call, use }: Arrival): void {
     if (atMs < this.#lastMs - MAX_LATE_MS) {
       this.#counts.outOfOrder += 1;
       return;
     }
     if (use === undefined) this.#counts.withoutEnd += 1;
     if (call.isFromModel) this.#counts.fromModels += 1;
-    if (call.tenant !== this.#first.call.tenant) this.#ofProcess = undefined;
+    if (call.tenant !== this.#first.call.tenant) this.#processReplay = undefined;
     this.#lastMs = Math.max(this.#lastMs, atMs);
-    const given = { call, use: use ?? NO_USE };
+    const given = { call, use: use ?? NO_USAGE };
     // Logs do not record which calls are retries, so each call gets its own caller.
     const number = this.#callers++;
     const caller = { hold: this.#holdOf(call), toRepeatable: () => toRepeatable(number) };
-    for (const { sidecar, sums } of this.#ofProcess
-      ? [this.#ofCluster, this.#ofProcess]
-      : [this.#ofCluster]) {
+    for (const { sidecar, sums } of this.#processReplay
+      ? [this.#clusterReplay, this.#processReplay]
+      : [this.#clusterReplay]) {
       sidecar.time.runUntil(this.#lastMs);
       sidecar.offer(given, caller, (outcome) => sums.add(given, atMs, outcome));
     }
   }
 
   finish(): Replay {
-    const { reach, sidecar, sums } = this.#ofProcess ?? this.#ofCluster;
+    const { reach, sidecar, sums } = this.#processReplay ?? this.#clusterReplay;
     sidecar.decideHeld();
     return { sums, reach, counts: this.#counts, firstMs: this.#first.atMs, lastMs: this.#lastMs };
   }
@@ -192,7 +193,7 @@ function toCall(line: DecisionLine): Call {
   };
 }
 
-function toUse(line: SettleLine): Omit<SimulatedUse, 'durationMs'> {
+function toUsage(line: SettleLine): Omit<SimulatedUsage, 'durationMs'> {
   const usage = {
     inputTokens: toAmount(line.inputTokens, 0),
     cacheReadTokens: toAmount(line.cacheReadTokens, 0),

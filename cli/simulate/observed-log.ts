@@ -2,13 +2,13 @@
 
 import { countedTokens } from '../../core/call/counted-tokens.ts';
 import { CallJoin } from '../../core/suggest/call-join.ts';
-import type { ObservedCall, ObservedUse } from '../../core/suggest/observed-call.ts';
-import { UseProfile } from '../../core/suggest/use-profile.ts';
+import type { ObservedCall, ObservedUsage } from '../../core/suggest/observed-call.ts';
+import { UsageProfile } from '../../core/suggest/use-profile.ts';
 import type { DecisionLine, LogLine, SettleLine } from '../../sidecar/observe/records/log-line.ts';
 
 /** The result of reading an entire log. */
 export type ObservedLog = {
-  readonly profiles: ReadonlyMap<string, UseProfile>;
+  readonly profiles: ReadonlyMap<string, UsageProfile>;
   /** Wall-clock times of the first and last line; 0 for an empty log. */
   readonly firstMs: number;
   readonly lastMs: number;
@@ -33,11 +33,11 @@ export function hasTime({ ts }: LogLine): boolean {
 
 /** Reads the entire log in bounded memory. */
 export async function observeLog(lines: AsyncIterable<LogLine>): Promise<ObservedLog> {
-  const profiles = new Map<string, UseProfile>();
+  const profiles = new Map<string, UsageProfile>();
   const log = { profiles, firstMs: 0, lastMs: 0, denied: 0, tenantsLeftOut: 0 };
   const join = new CallJoin(JOIN_BOUNDS, (joined) => {
     const { tenant } = joined.call;
-    const profile = profiles.get(tenant) ?? (profiles.size < MAX_TENANTS ? new UseProfile() : undefined);
+    const profile = profiles.get(tenant) ?? (profiles.size < MAX_TENANTS ? new UsageProfile() : undefined);
     if (profile === undefined) {
       log.tenantsLeftOut += 1;
       return;
@@ -49,7 +49,7 @@ export async function observeLog(lines: AsyncIterable<LogLine>): Promise<Observe
     if (!hasTime(line)) continue;
     if (log.firstMs === 0) log.firstMs = line.ts;
     log.lastMs = Math.max(log.lastMs, line.ts);
-    if (line.event === 'settle') join.ended(line.id, toUse(line));
+    if (line.event === 'settle') join.ended(line.id, toUsage(line));
     else if (isAllowed(line)) join.started(line.id, toCall(line));
     else if (isDenied(line)) log.denied += 1;
   }
@@ -71,7 +71,7 @@ function toCall({ ts, kind, tenant, agent, user, tool, model }: DecisionLine): O
   return { atMs: ts, kind, tenant, agent, user, tool, model };
 }
 
-function toUse(line: SettleLine): ObservedUse {
+function toUsage(line: SettleLine): ObservedUsage {
   const { input, output } = countedTokens(line);
   return {
     inputTokens: input,

@@ -7,7 +7,7 @@ import { planPolicySet } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import { GUESS_FIX } from '../../core/prices/guess-words.ts';
 import { byHarm, type Figures, type SimulatedAgent } from '../../core/simulate/outcome-sums.ts';
-import { holdsIn, NO_LABELS, toJudged } from '../../core/simulate/simulation-plan.ts';
+import { appliesIn, NO_LABELS, toJudged } from '../../core/simulate/simulation-plan.ts';
 import { unjudgedRules } from '../../core/simulate/unjudged-rules.ts';
 import { toDollars } from '../terminal/dollars.ts';
 import { toDuration } from '../terminal/duration.ts';
@@ -149,7 +149,9 @@ function logNotes({ counts }: Replay): string[] {
     ],
     [counts.priceGuessed, 'call', `logged at a guessed price (~). For later calls, ${GUESS_FIX}.`],
   ];
-  return notes.filter(([count]) => count > 0).map(([count, noun, fate]) => `${counted(count, noun)} ${fate}`);
+  return notes
+    .filter(([count]) => count > 0)
+    .map(([count, noun, treatment]) => `${counted(count, noun)} ${treatment}`);
 }
 
 /** Notes on the policies and limits that applied to no call. */
@@ -158,7 +160,7 @@ function reachNotes({ sums: { agents }, reach }: Replay, policies: readonly Poli
   const some = namespaces.slice(0, 3).map(quoted).join(', ') + (namespaces.length > 3 ? ' and others' : '');
   const judged = policies.map(toJudged);
   const applied = judged.filter((policy) =>
-    namespaces.some((namespace) => holdsIn(policy, namespace, reach)),
+    namespaces.some((namespace) => appliesIn(policy, namespace, reach)),
   );
   const used = agents.flatMap(({ limits }) => limits);
   return [
@@ -179,7 +181,7 @@ function reachNotes({ sums: { agents }, reach }: Replay, policies: readonly Poli
 
 function ruleNotes({ counts, sums }: Replay, policies: readonly Policy[]): string[] {
   const limits = policies.flatMap((policy) => policy.limits);
-  const seesAnswers = new ToolPolicies(
+  const inspectsResponses = new ToolPolicies(
     planPolicySet(
       policies.map((policy) => ({ ...policy, namespaceSelector: [] })),
       NO_LABELS,
@@ -196,7 +198,7 @@ function ruleNotes({ counts, sums }: Replay, policies: readonly Policy[]): strin
       "Logs do not record `max_tokens`: under `Strict`, each call reserved its model's maximum output, so overlapping calls wait longer than they would with a cap.",
     ],
     [
-      seesAnswers,
+      inspectsResponses,
       `Tools that run inside an agent are logged only if an active policy referred to tools at the time. This log has ${counted(counts.fromModels, 'such call')}.`,
     ],
     [

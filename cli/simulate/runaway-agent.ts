@@ -47,7 +47,7 @@ export type RunawaySpend = { readonly afterMs: number; readonly calls: number; r
 export type RunawayEvent = RunawaySpend & OutcomeCause;
 
 /** The first time of each event in the simulated month; undefined if the event never happens. */
-export type RunawayCourse = {
+export type RunawayTimeline = {
   readonly loop: Loop;
   /** The first alert from `anomaly`. */
   readonly noticed: RunawayEvent | undefined;
@@ -129,19 +129,23 @@ export function timeZoneOf(policies: readonly Policy[]): string {
 }
 
 /** Simulates a month of the agent under these policies, once for each kind of loop that they distinguish. */
-export function playRunaway(policies: readonly Policy[], runaway: Runaway, prices: Prices): RunawayCourse[] {
+export function simulateRunaway(
+  policies: readonly Policy[],
+  runaway: Runaway,
+  prices: Prices,
+): RunawayTimeline[] {
   const forAll = policies.map((policy) => ({ ...policy, namespaceSelector: [] }));
   const plan = new SimulationPlan(forAll, 'process', 'invented');
   const given = toRunawayCall(runaway, prices);
   const hold = createClientHolds(runaway.clientTimeoutMs)(given.call);
   const loops: readonly Loop[] = plan.policies.anomaly === undefined ? ['repeats'] : ['repeats', 'varies'];
   const { startMs } = periodAt({ period: 'Year', timeZone: timeZoneOf(policies) }, IN_THE_YEAR_MS);
-  return loops.map((loop) => new RunawayAgent({ plan, prices, startMs }, { given, hold, loop }).play());
+  return loops.map((loop) => new RunawayAgent({ plan, prices, startMs }, { given, hold, loop }).simulate());
 }
 
 type Behaviour = { readonly given: SimulatedCall; readonly hold: HoldPolicy; readonly loop: Loop };
 
-type Firsts = { -readonly [Name in 'noticed' | 'held' | 'changed' | 'denied']: RunawayCourse[Name] };
+type FirstEvents = { -readonly [Name in 'noticed' | 'held' | 'changed' | 'denied']: RunawayTimeline[Name] };
 
 /** Builds the conversation turn after `calls` calls, each of which added a tool call and its result. */
 function turnAfter(calls: number, loop: Loop): ConversationTurn {
@@ -155,7 +159,12 @@ class RunawayAgent {
   readonly #sidecar: SimulatedSidecar;
   /** The policy that detects runaways, if any. */
   readonly #anomaly: OutcomeCause | undefined;
-  readonly #firsts: Firsts = { noticed: undefined, held: undefined, changed: undefined, denied: undefined };
+  readonly #firstEvents: FirstEvents = {
+    noticed: undefined,
+    held: undefined,
+    changed: undefined,
+    denied: undefined,
+  };
   readonly #startMs: number;
   readonly #limits = new Map<string, LimitRule>();
   #calls = 0;
@@ -168,7 +177,7 @@ class RunawayAgent {
   constructor(options: SimulationOptions, behaviour: Behaviour) {
     const { anomaly } = options.plan.policies;
     const onRunaway = (): void => {
-      this.#firsts.noticed ??= this.#anomaly && this.#moment(this.#anomaly);
+      this.#firstEvents.noticed ??= this.#anomaly && this.#moment(this.#anomaly);
     };
     this.#behaviour = behaviour;
     this.#sidecar = new SimulatedSidecar({ ...options, onRunaway });
@@ -176,7 +185,7 @@ class RunawayAgent {
     this.#startMs = options.startMs;
   }
 
-  play(): RunawayCourse {
+  simulate(): RunawayTimeline {
     const { loop } = this.#behaviour;
     this.#call();
     const spent = HORIZONS_MS.map((afterMs) => {
@@ -187,7 +196,7 @@ class RunawayAgent {
     const outlook = stopped === undefined ? this.#outlook() : undefined;
     return {
       loop,
-      ...this.#firsts,
+      ...this.#firstEvents,
       stopped,
       outlook,
       spent,
@@ -195,7 +204,7 @@ class RunawayAgent {
     };
   }
 
-  #stopped(): RunawayCourse['stopped'] {
+  #stopped(): RunawayTimeline['stopped'] {
     if (this.#denial?.denial === undefined) return undefined;
     const { first, denial, untilMs } = this.#denial;
     const moment = { ...first, ...causeOfDenial(denial) };
@@ -205,7 +214,7 @@ class RunawayAgent {
     return isLong ? { ...moment, resumesAfterMs: untilMs } : undefined;
   }
 
-  #outlook(): RunawayCourse['outlook'] {
+  #outlook(): RunawayTimeline['outlook'] {
     const ends = [...this.#limits.values()].flatMap((rule) => {
       const { calendar } = rule.shape;
       // A paced budget is not exhausted before the end of its period.
@@ -240,7 +249,8 @@ class RunawayAgent {
   #decided(outcome: SimulatedOutcome): void {
     const { heldBy, heldMs, rules } = outcome;
     for (const rule of rules) this.#limits.set(rule.id, rule);
-    if (heldBy !== undefined && heldMs > 0) this.#firsts.held ??= this.#moment(heldBy, this.#nowMs - heldMs);
+    if (heldBy !== undefined && heldMs > 0)
+      this.#firstEvents.held ??= this.#moment(heldBy, this.#nowMs - heldMs);
     if (outcome.kind === 'denied') {
       const { denial } = outcome;
       // A quarantine's denial has no `policy`, unlike a denial from a stop defined in a policy.
@@ -254,7 +264,7 @@ class RunawayAgent {
         );
       return;
     }
-    if (outcome.changedBy !== undefined) this.#firsts.changed ??= this.#moment(outcome.changedBy);
+    if (outcome.changedBy !== undefined) this.#firstEvents.changed ??= this.#moment(outcome.changedBy);
     this.#denial = undefined;
     this.#calls += 1;
     this.#costMicros += outcome.costMicros;
@@ -266,7 +276,7 @@ class RunawayAgent {
    * without a retry time is permanent, so no retry is simulated.
    */
   #denied(moment: RunawayEvent, denial: Denial | undefined, waitMs: number): void {
-    this.#firsts.denied ??= moment;
+    this.#firstEvents.denied ??= moment;
     this.#denial = { first: this.#denial?.first ?? moment, denial, untilMs: this.#nowMs + waitMs };
     if (Number.isFinite(waitMs)) this.#sidecar.time.after(waitMs, () => this.#call());
   }

@@ -12,19 +12,19 @@ import { shadowNotes, toName, unjudgedBlocks, unusedLimits } from './policy-note
 import {
   type Loop,
   type Runaway,
-  type RunawayCourse,
   type RunawayEvent,
+  type RunawayTimeline,
   timeZoneOf,
 } from './runaway-agent.ts';
 
 /** The result of a runaway simulation. `courses` has at least one entry. */
-export type PlayedRunaway = {
+export type RunawayResult = {
   readonly policies: readonly Policy[];
   readonly runaway: Runaway;
   readonly callMicros: number;
   /** The model whose price is used, if the simulated model has none. */
   readonly guessedFrom?: string | undefined;
-  readonly courses: readonly RunawayCourse[];
+  readonly courses: readonly RunawayTimeline[];
 };
 
 const DAY_MS = 86_400_000;
@@ -37,7 +37,7 @@ const LOOPS: Readonly<Record<Loop, string>> = {
   varies: 'If each of its calls is different, which `anomaly` does not detect',
 };
 
-export function toRunawayReport(played: PlayedRunaway): PrintedReport {
+export function toRunawayReport(played: RunawayResult): PrintedReport {
   const { policies, runaway, callMicros, courses } = played;
   const { model, inputTokens, outputTokens, callMs } = runaway;
   const worst = courses.reduce((a, b) => (costOf(b) > costOf(a) ? b : a));
@@ -62,7 +62,7 @@ export function toRunawayReport(played: PlayedRunaway): PrintedReport {
 }
 
 /** Converts a simulation to JSON. The fields are listed in docs/reference/files.md#json-of-simulate. */
-export function toRunawayJson(played: PlayedRunaway): object {
+export function toRunawayJson(played: RunawayResult): object {
   const { policies, runaway, callMicros, courses } = played;
   return {
     agent: { ...runaway, callMicros, ...(played.guessedFrom !== undefined && { priceGuessed: true }) },
@@ -72,15 +72,15 @@ export function toRunawayJson(played: PlayedRunaway): object {
   };
 }
 
-function costOf({ spent }: RunawayCourse): number {
+function costOf({ spent }: RunawayTimeline): number {
   return spent.at(-1)?.costMicros ?? 0;
 }
 
-function toCost(micros: number, { guessedFrom }: PlayedRunaway): string {
+function toCost(micros: number, { guessedFrom }: RunawayResult): string {
   return markGuess(toDollars(micros), guessedFrom === undefined ? 0 : micros);
 }
 
-function toVerdict(course: RunawayCourse, played: PlayedRunaway): string {
+function toVerdict(course: RunawayTimeline, played: RunawayResult): string {
   const { stopped, outlook } = course;
   const cost = toCost(costOf(course), played);
   if (stopped !== undefined) {
@@ -92,10 +92,10 @@ function toVerdict(course: RunawayCourse, played: PlayedRunaway): string {
   }
   if (outlook !== undefined)
     return `costs ${cost} in 30 days, and at that rate is stopped after about ${toSpan(outlook.afterMs)} by ${toName(outlook)}`;
-  return `${toFate(course)}: it costs ${cost} in 30 days`;
+  return `${describeOutcome(course)}: it costs ${cost} in 30 days`;
 }
 
-function toFate({ denied, held, changed }: RunawayCourse): string {
+function describeOutcome({ denied, held, changed }: RunawayTimeline): string {
   if (denied !== undefined) return 'is sometimes denied but never stopped permanently';
   if (held !== undefined) return 'is slowed but never stopped';
   return changed === undefined
@@ -103,7 +103,7 @@ function toFate({ denied, held, changed }: RunawayCourse): string {
     : 'has the cost of its calls reduced but is never stopped';
 }
 
-function tableOf(course: RunawayCourse, played: PlayedRunaway): ReportBlock {
+function tableOf(course: RunawayTimeline, played: RunawayResult): ReportBlock {
   const { runaway, callMicros } = played;
   const row = (what: string, moment: RunawayEvent | undefined): string[] =>
     moment === undefined
@@ -141,7 +141,7 @@ function tableOf(course: RunawayCourse, played: PlayedRunaway): ReportBlock {
   };
 }
 
-function notesOf({ policies, runaway, guessedFrom, courses }: PlayedRunaway): string[] {
+function notesOf({ policies, runaway, guessedFrom, courses }: RunawayResult): string[] {
   const judged = policies.map(toJudged);
   const unused = unusedLimits(judged, courses[0]?.limits ?? []);
   const isStrict = judged.some(({ limits }) =>

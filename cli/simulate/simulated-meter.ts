@@ -3,7 +3,7 @@
 
 import { type Call, UNREADABLE_MODEL } from '../../core/call/call.ts';
 import { createRequestCost, LEARNED, toAmount } from '../../core/call/cost.ts';
-import { countedTokens, wholeInputTokens } from '../../core/call/counted-tokens.ts';
+import { countedTokens, totalInputTokens } from '../../core/call/counted-tokens.ts';
 import { type CostVector, UNIT_INDEX } from '../../core/call/unit.ts';
 import type { Usage } from '../../core/call/usage.ts';
 import type { DecideRequest } from '../../core/chain/decide-request.ts';
@@ -11,7 +11,7 @@ import { actualOf, UNSENT } from '../../core/decide/settlement.ts';
 import { Estimator } from '../../core/estimate/estimator.ts';
 import { costMicros as priced } from '../../core/prices/bill.ts';
 import { FREE, type Price } from '../../core/prices/price.ts';
-import type { SimulatedCall, SimulatedUse } from '../../core/simulate/simulated-call.ts';
+import type { SimulatedCall, SimulatedUsage } from '../../core/simulate/simulated-call.ts';
 import { NO_FACTS } from '../../sidecar/front-ends/http/caller.ts';
 import type { MeteredProgress, MeterRequestFacts } from '../../sidecar/protocol/meter/meter.ts';
 import { createModelMeter } from '../../sidecar/protocol/meter/model-meter.ts';
@@ -70,9 +70,9 @@ export class SimulatedMeter {
     };
   }
 
-  #openModel(call: Call, use: SimulatedUse, model: string): SimulatedCharge {
+  #openModel(call: Call, use: SimulatedUsage, model: string): SimulatedCharge {
     const { usage, isSent } = use;
-    const proseBytes = usage === undefined ? 0 : BYTES_PER_TOKEN * wholeInputTokens(usage);
+    const proseBytes = usage === undefined ? 0 : BYTES_PER_TOKEN * totalInputTokens(usage);
     const features = { proseBytes, codeBytes: 0, nonAsciiBytes: 0, messages: 1, media: 0, tools: 0 };
     const price = model === call.model ? priceAsLogged(this.#prices.of(model), use) : this.#prices.of(model);
     const meter = createModelMeter(this.#estimator, { of: () => price, wallMs: () => 0 });
@@ -119,7 +119,7 @@ const FLAT_PRICE: Price = {
 /**
  * Scales the price to match the logged cost. The original sidecar may have used different prices or a different tier.
  */
-function priceAsLogged(listed: Price | undefined, { usage, costMicros }: SimulatedUse): Price | undefined {
+function priceAsLogged(listed: Price | undefined, { usage, costMicros }: SimulatedUsage): Price | undefined {
   if (usage === undefined || costMicros === 0) return listed;
   const listedMicros = listed === undefined ? 0 : priced(listed, usage);
   if (listedMicros === costMicros) return listed;

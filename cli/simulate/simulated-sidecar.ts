@@ -21,7 +21,7 @@ import type { AllowedCall } from '../../sidecar/call/allowed-call.ts';
 import type { CallRequest } from '../../sidecar/call/call-request.ts';
 import { MAX_HOLD_MS } from '../../sidecar/call/deadline.ts';
 import { Governor } from '../../sidecar/call/governor.ts';
-import { AT_ONCE, type Waited } from '../../sidecar/call/waited.ts';
+import { NO_WAIT, type Waited } from '../../sidecar/call/waited.ts';
 import { TOP_UP_INTERVAL_MS } from '../../sidecar/front-ends/http/http-proxy.ts';
 import type { Prices } from '../../sidecar/protocol/meter/prices.ts';
 import { ToolMeter } from '../../sidecar/protocol/meter/tool-meter.ts';
@@ -61,7 +61,8 @@ const ignore = (): void => undefined;
 const UNCOUNTED = { at: () => new CounterSeries() };
 
 /** Simulated policies never have rules that require approval. */
-const askNobody = (): Promise<never> => Promise.reject(new Error('a simulation cannot request approvals'));
+const rejectApprovalRequest = (): Promise<never> =>
+  Promise.reject(new Error('a simulation cannot request approvals'));
 
 export class SimulatedSidecar {
   readonly time: VirtualTime;
@@ -72,12 +73,16 @@ export class SimulatedSidecar {
   /** The running calls that are charged for their time. */
   #timedCalls = 0;
   /** The wait of the most recently denied call, which its result does not include. */
-  #deniedAfter = AT_ONCE;
+  #deniedAfter = NO_WAIT;
 
   constructor(options: SimulationOptions) {
     const clock = new VirtualTime(options.startMs, () => this.#timedCalls > 0 || this.#isHolding());
     const governor = new Governor(BOUNDS, clock, { timers: clock });
-    const parked = new ParkedCalls({ consult: askNobody, giveBack: askNobody }, clock, ignore);
+    const parked = new ParkedCalls(
+      { consult: rejectApprovalRequest, release: rejectApprovalRequest },
+      clock,
+      ignore,
+    );
     const runaways = createRunawayWatch(governor, clock, options.onRunaway ?? ignore);
     this.time = clock;
     this.#options = options;
@@ -105,8 +110,8 @@ export class SimulatedSidecar {
   usedShare(rule: LimitRule): number {
     const { views } = this.#context.governor;
     const written = views.rules.find(({ id }) => id === rule.id) ?? rule;
-    const standings = Array.from(views.standingsByKey(written), ({ standing }) => standing);
-    return Math.max(0, ...standings.map(({ remaining, rule: { quota } }) => quota && 1 - remaining / quota));
+    const statuses = Array.from(views.statusesByKey(written), ({ status }) => status);
+    return Math.max(0, ...statuses.map(({ remaining, rule: { quota } }) => quota && 1 - remaining / quota));
   }
 
   /** Advances time until no call is held. */
@@ -142,7 +147,7 @@ export class SimulatedSidecar {
           const use = (): void => {
             metered = variant;
           };
-          return { request: toRequest(variant), leastOutputTokens: 1, tier: undefined, use };
+          return { request: toRequest(variant), leastOutputTokens: 1, tier: undefined, select: use };
         },
       };
       admission.submit({

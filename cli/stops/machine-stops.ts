@@ -9,7 +9,7 @@ import { replay, StopFile } from '../../sidecar/steps/stops/stop-file.ts';
 import type { Terminal } from '../command/command.ts';
 import { userStateFolder } from '../command/state-folder.ts';
 import { postConfirmed } from '../confirm/confirmed-action.ts';
-import { checkAnswered, findLocalSidecars, type LocalSidecar } from '../confirm/local-sidecars.ts';
+import { checkResponded, findLocalSidecars, type LocalSidecar } from '../confirm/local-sidecars.ts';
 
 export type StopAdmin = Pick<Admin, 'stops' | 'stopHistory' | 'stop'>;
 
@@ -78,7 +78,7 @@ async function findHolders(action: StopAction, { env }: Terminal): Promise<Local
     isSameTarget(target, action.target) && (action.kind === 'resume' || untilMs > action.untilMs + 1_000);
   const found = findLocalSidecars(env).map(async (sidecar) => {
     const fetched = await sendAction(sidecar.origin, 'stops', undefined);
-    if (action.kind === 'resume') checkAnswered(sidecar, fetched);
+    if (action.kind === 'resume') checkResponded(sidecar, fetched);
     return fetched.kind === 'answered' && parseActions(fetched.body).some(isLoosened) ? [sidecar] : [];
   });
   return (await Promise.all(found)).flat();

@@ -8,7 +8,7 @@ import type { Policy } from '../../core/policy/policy.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { GUESS_FIX } from '../../core/prices/guess-words.ts';
 import { type SuggestedLimit, suggestLimits, unitsLeftOut } from '../../core/suggest/suggestion.ts';
-import type { ProfileCounts, UseDistribution, UseProfile } from '../../core/suggest/use-profile.ts';
+import type { ProfileCounts, UsageDistribution, UsageProfile } from '../../core/suggest/use-profile.ts';
 import { boolean, type SettingParser } from '../../lib/runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../lib/runtime/settings.ts';
 import { mergeLogFiles } from '../../sidecar/observe/records/log-merge.ts';
@@ -155,13 +155,13 @@ export async function suggestFrom(
   return EXIT.ok;
 }
 
-function originOf({ firstMs, lastMs }: ObservedLog, { counts }: UseProfile): string {
+function originOf({ firstMs, lastMs }: ObservedLog, { counts }: UsageProfile): string {
   const at = (ms: number): string => new Date(ms).toISOString().slice(0, 19);
   return `Suggested by flyball from ${counts.calls} calls between ${at(firstMs)} and ${at(lastMs)} UTC.`;
 }
 
 /** Warnings about the suggested limits of one namespace. */
-function warningsOf(profile: UseProfile, limits: readonly SuggestedLimit[]): string[] {
+function warningsOf(profile: UsageProfile, limits: readonly SuggestedLimit[]): string[] {
   const { counts } = profile;
   const seen = limits.flatMap(({ bound }) =>
     bound.kind === 'max' ? [bound.seen] : bound.rates.map((rate) => rate.seen),
@@ -169,7 +169,7 @@ function warningsOf(profile: UseProfile, limits: readonly SuggestedLimit[]): str
   return [...thinWarnings(seen), ...meterWarnings(counts, unitsLeftOut(profile)), ...lossWarnings(counts)];
 }
 
-function thinWarnings(seen: readonly UseDistribution[]): string[] {
+function thinWarnings(seen: readonly UsageDistribution[]): string[] {
   const thin = seen.filter(isThin);
   if (thin.length === 0) return [];
   const least = Math.min(...thin.map(({ windows }) => windows));
@@ -182,16 +182,16 @@ function meterWarnings(
   { unreadable, unpriced, guessed }: ProfileCounts,
   leftOut: ReadonlySet<Unit>,
 ): string[] {
-  const fate = (unit: Unit): string => (leftOut.has(unit) ? 'omitted' : 'suggested anyway');
+  const treatmentOf = (unit: Unit): string => (leftOut.has(unit) ? 'omitted' : 'suggested anyway');
   const warnings: string[] = [];
   if (unreadable > 0) {
     warnings.push(
-      `token and dollar limits are ${fate('TotalTokens')}: they deny calls to paid routes that Flyball cannot parse, and the log has ${unreadable} such calls`,
+      `token and dollar limits are ${treatmentOf('TotalTokens')}: they deny calls to paid routes that Flyball cannot parse, and the log has ${unreadable} such calls`,
     );
   }
   if (unpriced > 0) {
     warnings.push(
-      `dollar limits are ${fate('USD')}: they deny calls to models without a price, and the log has ${unpriced} such calls; set prices with --prices`,
+      `dollar limits are ${treatmentOf('USD')}: they deny calls to models without a price, and the log has ${unpriced} such calls; set prices with --prices`,
     );
   }
   if (guessed > 0)
@@ -293,7 +293,7 @@ function toObservedJson(namespace: string, limits: readonly SuggestedLimit[]): o
   });
 }
 
-function toSeenJson(unit: Unit, seen: UseDistribution): object {
+function toSeenJson(unit: Unit, seen: UsageDistribution): object {
   const { agent, windows, keys, p50, p99, max } = seen;
   const amount = (steps: number) => toAmountOf(unit, Math.ceil(steps));
   return { agent, windows, keys, p50: amount(p50), p99: amount(p99), max: amount(max), thin: isThin(seen) };

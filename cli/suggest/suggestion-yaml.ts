@@ -5,7 +5,7 @@ import type { Unit } from '../../core/call/unit.ts';
 import type { KeyKind } from '../../core/suggest/observed-call.ts';
 import { roundUp, writeAmount } from '../../core/suggest/readable-amount.ts';
 import type { SuggestedLimit, SuggestedRate } from '../../core/suggest/suggestion.ts';
-import type { UseDistribution } from '../../core/suggest/use-profile.ts';
+import type { UsageDistribution } from '../../core/suggest/use-profile.ts';
 import { KUBECTL_SCHEMA } from '../policy/kubectl-schema.ts';
 
 /** With fewer windows than this, the 99th percentile equals the maximum. */
@@ -47,7 +47,7 @@ export function suggestionYaml(tenant: string, limits: readonly SuggestedLimit[]
 }
 
 /** Whether there are too few windows for a meaningful percentile. */
-export function isThin({ windows }: UseDistribution): boolean {
+export function isThin({ windows }: UsageDistribution): boolean {
   return windows < THIN_WINDOWS;
 }
 
@@ -70,7 +70,7 @@ function rateLines(unit: Unit, { windowMs, limit, burst, seen }: SuggestedRate):
   ];
 }
 
-function seenText(unit: Unit, seen: UseDistribution): string {
+function seenText(unit: Unit, seen: UsageDistribution): string {
   const write = (steps: number): string => writeAmount(unit, steps).replaceAll('"', '');
   // A percentile is accurate to 4 %, so more digits would mislead.
   const amount = (steps: number): string => write(Math.min(roundUp(steps), seen.max));

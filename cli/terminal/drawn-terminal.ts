@@ -4,7 +4,7 @@
 import { spawnSync } from 'node:child_process';
 
 /** Maximum messages buffered while the command draws. Later ones are dropped and counted. */
-const MAX_KEPT = 100;
+const MAX_BUFFERED = 100;
 
 /**
  * How long to cache the result that the command is drawing, because querying the terminal starts a process. A negative
@@ -21,8 +21,8 @@ export class DrawnTerminal {
   readonly #write: (text: string) => void;
   readonly #isDrawnNow: () => boolean;
   #isDrawn = false;
-  #askedAtMs = Number.NEGATIVE_INFINITY;
-  #kept: string[] = [];
+  #checkedAtMs = Number.NEGATIVE_INFINITY;
+  #buffered: string[] = [];
   #dropped = 0;
 
   constructor(write: (text: string) => void, isDrawnNow = readsSingleKeys) {
@@ -32,14 +32,14 @@ export class DrawnTerminal {
 
   /** Writes one or more complete lines. */
   say(text: string): void {
-    if (!this.#isDrawn || performance.now() - this.#askedAtMs > REUSE_MS) {
+    if (!this.#isDrawn || performance.now() - this.#checkedAtMs > REUSE_MS) {
       this.#isDrawn = this.#isDrawnNow();
-      this.#askedAtMs = performance.now();
+      this.#checkedAtMs = performance.now();
     }
     if (!this.#isDrawn) {
       this.end();
       this.#write(text);
-    } else if (this.#kept.length < MAX_KEPT) this.#kept.push(text);
+    } else if (this.#buffered.length < MAX_BUFFERED) this.#buffered.push(text);
     else this.#dropped += 1;
   }
 
@@ -51,9 +51,9 @@ export class DrawnTerminal {
 
   /** Flushes the buffered messages. Call it when the command has ended. */
   end(): void {
-    for (const text of this.#kept) this.#write(text);
+    for (const text of this.#buffered) this.#write(text);
     if (this.#dropped > 0) this.#write(`flyball: ${this.#dropped} more messages were dropped\n`);
-    this.#kept = [];
+    this.#buffered = [];
     this.#dropped = 0;
   }
 }

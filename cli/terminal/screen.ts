@@ -20,7 +20,7 @@ export type Screen = {
 };
 
 /** Switches this terminal to its alternate screen. */
-export function takeScreen({ out, size }: Pick<Terminal, 'out' | 'size'>): Screen {
+export function enterAlternateScreen({ out, size }: Pick<Terminal, 'out' | 'size'>): Screen {
   out(ENTER);
   return {
     show: (lines) => {

@@ -176,8 +176,8 @@ function holderRows({ shares, leases }: ControlPlaneView): string[][] {
  * Formats the sidecar that has a lease or share. A restarted sidecar keeps its name, so only the time since its last
  * report distinguishes it from its dead predecessor.
  */
-function holderOf(held: LeaseView | ShareView): string {
-  return JSON.stringify([...nameCells(held), held.silentMs < DISCONNECTED_MS.calls]);
+function holderOf(leased: LeaseView | ShareView): string {
+  return JSON.stringify([...nameCells(leased), leased.silentMs < DISCONNECTED_MS.calls]);
 }
 
 function nameCells({

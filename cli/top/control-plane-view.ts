@@ -57,21 +57,21 @@ export async function fetchControlPlane(given: readonly URL[]): Promise<ControlP
   const known = new Set(first.map(({ control }) => control.replica));
   const others = membersOf(first).filter(({ name }) => !known.has(name));
   const second = await fetchAll(others.map(({ healthPort }) => new URL(`http://127.0.0.1:${healthPort}`)));
-  const answers = new Map([...first, ...second].map((answer) => [answer.control.replica, answer]));
-  return answers.size === 0 ? undefined : toControlPlaneView([...answers.values()]);
+  const responses = new Map([...first, ...second].map((response) => [response.control.replica, response]));
+  return responses.size === 0 ? undefined : toControlPlaneView([...responses.values()]);
 }
 
 /** Merges the views of several replicas. */
-export function toControlPlaneView(answers: readonly ReplicaViews[]): ControlPlaneView {
-  const replicas = membersOf(answers).map((member) => toReplica(member, answers));
+export function toControlPlaneView(responses: readonly ReplicaViews[]): ControlPlaneView {
+  const replicas = membersOf(responses).map((member) => toReplica(member, responses));
   // A replica that serves no shard receives no reports. Its data is stale, and every sidecar would look disconnected.
-  const owners = answers.filter(({ control }) => control.shards.some(({ state }) => state === 'serving'));
+  const owners = responses.filter(({ control }) => control.shards.some(({ state }) => state === 'serving'));
   const views = owners.map(({ shares }) => shares);
-  const controls = answers.map(({ control }) => control);
+  const controls = responses.map(({ control }) => control);
   const sum = (count: (view: SharesView) => number): number =>
     views.reduce((total, view) => total + count(view), 0);
   return {
-    revision: Math.max(...answers.map(({ control }) => control.policies?.revision ?? 0)),
+    revision: Math.max(...responses.map(({ control }) => control.policies?.revision ?? 0)),
     replicas,
     withoutEtcd: controls
       .filter(({ store }) => store === 'silent')
@@ -98,7 +98,7 @@ export function toControlPlaneView(answers: readonly ReplicaViews[]): ControlPla
 }
 
 async function fetchAll(addresses: readonly URL[]): Promise<ReplicaViews[]> {
-  return (await Promise.all(addresses.map(fetchReplica))).flatMap((answer) => answer ?? []);
+  return (await Promise.all(addresses.map(fetchReplica))).flatMap((response) => response ?? []);
 }
 
 async function fetchReplica(address: URL): Promise<ReplicaViews | undefined> {
@@ -121,15 +121,15 @@ function isSharesView(body: unknown): body is SharesView {
 }
 
 /** All replicas that any of the views lists. */
-function membersOf(answers: readonly ReplicaViews[]): ControlView['replicas'] {
-  const members = answers.flatMap(({ control }) => control.replicas);
+function membersOf(responses: readonly ReplicaViews[]): ControlView['replicas'] {
+  const members = responses.flatMap(({ control }) => control.replicas);
   return [...new Map(members.map((member) => [member.name, member])).values()];
 }
 
 /** Takes the shards from the replica's own view or, if it is unavailable, from the view of another replica. */
-function toReplica(member: ControlView['replicas'][number], answers: readonly ReplicaViews[]): ReplicaRow {
-  const own = answers.find(({ control }) => control.replica === member.name)?.control;
-  const shards = (own ?? answers[0]?.control)?.shards ?? [];
+function toReplica(member: ControlView['replicas'][number], responses: readonly ReplicaViews[]): ReplicaRow {
+  const own = responses.find(({ control }) => control.replica === member.name)?.control;
+  const shards = (own ?? responses[0]?.control)?.shards ?? [];
   const isServed = (state: string | undefined): boolean => own === undefined || state === 'serving';
   return {
     ...member,

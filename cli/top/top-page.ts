@@ -39,7 +39,7 @@ export function topPage(view: TopView, rateOf: (agent: string) => AgentRate, sty
         )),
     ...describeGuesses(agents),
     '',
-    ...(limits.length === 0 ? [nothingOf(view)] : tableLines(LIMITS, limits.map(limitCells), style)),
+    ...(limits.length === 0 ? [toEmptyMessage(view)] : tableLines(LIMITS, limits.map(limitCells), style)),
     ...(omittedKeys === 0 ? [] : [`and ${omittedKeys} keys with lower usage`]),
   ];
 }
@@ -52,7 +52,7 @@ function describeGuesses(agents: readonly AgentView[]): string[] {
 /**
  * Returns the message for an empty view. A sidecar with a control plane may still be waiting for its first policies.
  */
-function nothingOf({ revision }: TopView): string {
+function toEmptyMessage({ revision }: TopView): string {
   return revision === 0
     ? 'No policies have been received yet: every call is denied.'
     : 'No limits are active.';

@@ -12,11 +12,11 @@ import { type OutputStyle, outStyle } from '../command/output-style.ts';
 import { untilStopped } from '../command/stop-signal.ts';
 import { controlHistory, sidecarHistory } from '../history/history-source.ts';
 import { fetchSpentToday, type SpentToday, withSpentToday } from '../history/spent-today.ts';
-import { takeScreen } from '../terminal/screen.ts';
+import { enterAlternateScreen } from '../terminal/screen.ts';
 import { controlPlanePage } from './control-plane-page.ts';
 import { fetchControlPlane } from './control-plane-view.ts';
 import { topPage } from './top-page.ts';
-import { UseRates } from './use-rates.ts';
+import { UsageRates } from './use-rates.ts';
 
 /** Timeout of the query for today's spend. The page waits for that query, and omits the line if it fails. */
 const TODAY_TIMEOUT_MS = 5_000;
@@ -106,7 +106,7 @@ export type TopWatch = (style: OutputStyle) => Promise<TopPoll>;
 
 /** Returns a function that polls the sidecar once. */
 export function watchSidecar(base: URL, asJson: boolean): TopWatch {
-  const rates = new UseRates();
+  const rates = new UsageRates();
   const root = new URL('/', base);
   return async (style) => {
     const view = await fetchTopView(root);
@@ -171,7 +171,7 @@ function isTopView(body: unknown): body is TopView {
 }
 
 async function showLive(watch: TopWatch, terminal: Terminal): Promise<void> {
-  const screen = takeScreen(terminal);
+  const screen = enterAlternateScreen(terminal);
   try {
     await repeat(watch, terminal, (lines) => screen.show(lines));
   } finally {

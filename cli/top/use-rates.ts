@@ -9,7 +9,7 @@ export type AgentRate = { readonly callsPerSecond: number; readonly tokensPerMin
 const SPAN_MS = 60_000;
 
 /** The views of the last minute. */
-export class UseRates {
+export class UsageRates {
   readonly #views: TopView[] = [];
 
   /**

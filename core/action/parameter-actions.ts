@@ -33,9 +33,9 @@ export function actionsOfParameters(
 }
 
 /** A parameter, together with the arguments object that contains its value. */
-type Given = ActionParameter & { readonly holder: Arguments };
+type BoundParameter = ActionParameter & { readonly holder: Arguments };
 
-function commandsOf({ kind, name, language, holder }: Given): Commands {
+function commandsOf({ kind, name, language, holder }: BoundParameter): Commands {
   const value = holder[name];
   if (kind === 'commands') return { lines: textsOf([value].flat()), words: [] };
   if (kind !== 'command' || isOtherLanguage(holder, language)) return { lines: [], words: [] };
@@ -57,7 +57,7 @@ function valuesOf(holder: Arguments, pattern: RegExp): unknown[] {
   return Object.keys(holder).flatMap((name) => (pattern.test(name) ? [holder[name]] : []));
 }
 
-function actionsOfOther({ kind, name, holder }: Given): readonly RestrictedAction[] {
+function actionsOfOther({ kind, name, holder }: BoundParameter): readonly RestrictedAction[] {
   const values = textsOf([holder[name]].flat());
   switch (kind) {
     case 'patch':

@@ -71,7 +71,7 @@ export function actionsOfCommand({ words, inputs }: ShellCommand, depth = 0): re
   const [path = '', ...args] = from(words, (word) => !PRELUDE.test(word));
   const program = programOf(path);
   if (program === 'apply_patch') return [...args, ...inputs].flatMap(actionsOfPatch);
-  if (asksForHelp(program === 'git' ? args.slice(1) : args)) return [];
+  if (isHelpRequest(program === 'git' ? args.slice(1) : args)) return [];
   const isDone = (action: RestrictedAction): boolean =>
     ACTION_SETS[action].programs.includes(program) || ACTION_SETS[action].isDoneBy(program, args);
   return [
@@ -92,7 +92,7 @@ export function actionsOfPatch(patch: string): readonly RestrictedAction[] {
   return /^[ \t]*\*\*\* Delete File:|^--- .*\r?\n\+\+\+ \/dev\/null/m.test(patch) ? ['DeleteFiles'] : [];
 }
 
-function asksForHelp(args: readonly string[]): boolean {
+function isHelpRequest(args: readonly string[]): boolean {
   return args.length === 1 && ['-h', '--help', '--version'].includes(args[0] ?? '');
 }
 

@@ -116,7 +116,8 @@ function toScope(
   const isFileTool = FILE_TOOL.test(tool);
   const isPath = (each: Parameter): boolean =>
     FILE_PATH.test(each.words) ||
-    (ANY_PATH.test(each.words) && (isFileTool || DELETION.test(tool) || says(each, FILE_DESCRIPTION)));
+    (ANY_PATH.test(each.words) &&
+      (isFileTool || DELETION.test(tool) || descriptionMatches(each, FILE_DESCRIPTION)));
   // Detects tools that act on something other than a file: `manage_label` removes its `label`, not its `folder`.
   const isOtherObject = ({ words }: Parameter): boolean =>
     PART_OF_FILE.test(words) ||
@@ -158,16 +159,16 @@ function operationOf(parameter: Parameter, { path, purpose }: Scope): ParameterK
 function isCommand(parameter: Parameter, scope: Scope): boolean {
   const { words } = parameter;
   if (COMMAND.test(words) || (scope.hasArguments && PROGRAM.test(words))) return true;
-  if (parameter === scope.onlyText || says(parameter, IS_COMMAND)) return true;
+  if (parameter === scope.onlyText || descriptionMatches(parameter, IS_COMMAND)) return true;
   const isShell = scope.hasShellLanguage || scope.purpose === 'runsShell' || scope.purpose === 'feedsShell';
-  return ANY_INPUT.test(words) && (isShell || says(parameter, SHELL_DESCRIPTION));
+  return ANY_INPUT.test(words) && (isShell || descriptionMatches(parameter, SHELL_DESCRIPTION));
 }
 
 function isText({ forms }: Parameter): boolean {
   return forms.some(({ isFreeText }) => isFreeText);
 }
 
-function says({ forms }: Parameter, pattern: RegExp): boolean {
+function descriptionMatches({ forms }: Parameter, pattern: RegExp): boolean {
   return forms.some(({ description }) => pattern.test(description));
 }
 

@@ -118,7 +118,7 @@ export class AdaptiveLimits {
       added.length === 0 ? written : { ...written, rules: [...written.rules, ...added] },
       nowMs,
     );
-    for (const news of this.#all.flatMap((watch) => watch.takeChange() ?? [])) this.#changed(news);
+    for (const news of this.#all.flatMap((watch) => watch.consumeChange() ?? [])) this.#changed(news);
   }
 
   #pause(watch: TargetWatch, call: Call, askedMs: number, nowMs: number): void {
@@ -140,7 +140,7 @@ export class AdaptiveLimits {
     } as const;
     const { reservation, chain } = this.#decider.resume(request, nowMs);
     const debt = createCostVector();
-    debt[UNIT_INDEX.Requests] = ms + (this.#decider.standings.ofChain(chain, nowMs)[0]?.remaining ?? 0);
+    debt[UNIT_INDEX.Requests] = ms + (this.#decider.statuses.ofChain(chain, nowMs)[0]?.remaining ?? 0);
     this.#decider.settle(reservation, debt, nowMs);
   }
 }

@@ -108,7 +108,7 @@ export class Pace {
    * The pace that counts as 100 %. That is the configured limit if it covers exactly these calls; otherwise it is based
    * on their usage before the overload.
    */
-  wholeOf({ scope, written }: PaceBounds): number {
+  fullPaceOf({ scope, written }: PaceBounds): number {
     if (scope === 'these') return written;
     return scope === 'key' ? Math.max(written, this.#before) : this.#before;
   }
@@ -121,7 +121,7 @@ export class Pace {
     this.#keepBelowCeiling(seen);
     if (this.#calls === undefined) return;
     const least = bounds.isAtOnce ? 1 : LEAST_PER_S;
-    this.#calls = Math.max(this.#calls, least, (this.wholeOf(bounds) * bounds.minPercent) / 100);
+    this.#calls = Math.max(this.#calls, least, (this.fullPaceOf(bounds) * bounds.minPercent) / 100);
     // Do not lift the pace while it is binding, or all held calls would start simultaneously using the configured
     // limit's burst.
     const isWhole =

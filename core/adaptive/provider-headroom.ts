@@ -51,7 +51,7 @@ export class ProviderHeadroom {
    * Returns the factor by which the usage measured since the previous call could grow within the provider's quota.
    * Returns Infinity if ample quota remains or none was reported.
    */
-  take(): number {
+  consumeHeadroom(): number {
     let room = Number.POSITIVE_INFINITY;
     for (const readings of this.#limits.values()) {
       const { perMinute, before, newest } = readings;
@@ -60,9 +60,9 @@ export class ProviderHeadroom {
       // Ignore unchanged readings: some gateways report a constant value, so slowing down would have no effect on it.
       if (newest.remaining === before.remaining) continue;
       const refill = perMinute / 60_000;
-      const use = refill + (before.remaining - newest.remaining) / (newest.atMs - before.atMs);
-      if (newest.remaining > LOW_SHARE * perMinute || use <= 0) continue;
-      room = Math.min(room, (refill + (newest.remaining - SPARE_SHARE * perMinute) / HORIZON_MS) / use);
+      const usage = refill + (before.remaining - newest.remaining) / (newest.atMs - before.atMs);
+      if (newest.remaining > LOW_SHARE * perMinute || usage <= 0) continue;
+      room = Math.min(room, (refill + (newest.remaining - SPARE_SHARE * perMinute) / HORIZON_MS) / usage);
     }
     return room;
   }

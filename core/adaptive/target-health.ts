@@ -33,11 +33,11 @@ const MAX_UNJUDGED = 10_000;
 
 /**
  * A target is considered slower rather than overloaded if its latency stays within STEADY_FACTOR for both STEADY_MS and
- * the duration of STEADY_ANSWERS responses.
+ * the duration of STEADY_RESPONSES responses.
  */
 const STEADY_FACTOR = 1.5;
 const STEADY_MS = 5_000;
-const STEADY_ANSWERS = 4;
+const STEADY_RESPONSES = 4;
 
 /**
  * The latencies of one model or tool. `unjudged` maps each call awaiting evaluation to its latency, once served. It is
@@ -181,7 +181,7 @@ export class TargetHealth {
       const steady = this.#steady;
       if (steady === undefined || Math.abs(Math.log(latencyMs / steady.latencyMs)) > Math.log(STEADY_FACTOR))
         this.#steady = { sinceMs: nowMs, latencyMs };
-      else if (nowMs - steady.sinceMs >= Math.max(STEADY_MS, STEADY_ANSWERS * latencyMs)) {
+      else if (nowMs - steady.sinceMs >= Math.max(STEADY_MS, STEADY_RESPONSES * latencyMs)) {
         for (const { usual } of this.#kinds.values()) usual.accept();
         this.#steady = undefined;
         this.#isTroubled = false;
@@ -297,7 +297,7 @@ const MOST_WEIGHT = 0.1;
 export class UsualLatency {
   /** The latest latencies, as a ring buffer. */
   readonly #recent: number[] = [];
-  #answers = 0;
+  #responses = 0;
   #batches = 0;
   #firstAtMs = Number.POSITIVE_INFINITY;
   #learnedAtMs = 0;
@@ -323,8 +323,8 @@ export class UsualLatency {
   /** Records one response. `isUsual`: the target is not known to be unhealthy. */
   add(latencyMs: number, isUsual: boolean, nowMs: number): void {
     this.#firstAtMs = Math.min(this.#firstAtMs, nowMs - latencyMs);
-    this.#recent[this.#answers++ % BATCH] = latencyMs;
-    if (this.#answers % BATCH !== 0) return;
+    this.#recent[this.#responses++ % BATCH] = latencyMs;
+    if (this.#responses % BATCH !== 0) return;
     const percentileMs = percentileOf(this.#recent);
     if (isUsual && nowMs - this.#firstAtMs >= FIRST_LATENCIES * percentileMs) {
       const byAge = Math.min(MOST_WEIGHT, (nowMs - this.#learnedAtMs) / MEMORY_MS);

@@ -14,7 +14,7 @@ export type Adaptation = {
   readonly rule: LimitRule;
   readonly upstream: string;
   readonly isShadow: boolean;
-  /** The remaining fraction of the limit, from 0 to 1; see `Pace.wholeOf`. */
+  /** The remaining fraction of the limit, from 0 to 1; see `Pace.fullPaceOf`. */
   readonly share: number;
   /** Why the limit is reduced or paused, or undefined if it is neither. */
   readonly cause: Trouble | 'paused' | undefined;
@@ -65,7 +65,7 @@ export class TargetWatch {
     if (this.pausedUntilMs !== undefined) return { ...of, share: 0, cause: 'paused' };
     const { calls, trouble } = this.#pace;
     if (calls === undefined) return { ...of, share: 1, cause: undefined };
-    const whole = this.#pace.wholeOf(this.#bounds);
+    const whole = this.#pace.fullPaceOf(this.#bounds);
     return { ...of, share: calls < whole ? calls / whole : 1, cause: trouble };
   }
 
@@ -73,7 +73,7 @@ export class TargetWatch {
    * Returns the state if it has not been reported yet. It is reported once per cause while the limit is reduced, and
    * once when the limit is restored.
    */
-  takeChange(): Adaptation | undefined {
+  consumeChange(): Adaptation | undefined {
     const { adaptation } = this;
     const { cause } = adaptation;
     const isNews = cause === undefined ? this.#reported.size > 0 : !this.#reported.has(cause);
@@ -109,7 +109,7 @@ export class TargetWatch {
 
   #adapt(seen: Omit<TargetSample, 'room'>, nowMs: number): void {
     if (this.health.acceptsLatency(seen, nowMs)) this.#pace.lift();
-    else this.#pace.step({ ...seen, room: this.room.take() }, this.#bounds);
+    else this.#pace.step({ ...seen, room: this.room.consumeHeadroom() }, this.#bounds);
   }
 
   get #bounds(): PaceBounds {

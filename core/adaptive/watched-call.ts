@@ -7,7 +7,7 @@ import type { SentCall } from './target-health.ts';
 import type { TargetWatch } from './target-watch.ts';
 
 /** The status and relevant headers of a response. */
-export type TargetAnswer = {
+export type TargetResponse = {
   readonly status: number;
   /** The `Retry-After` delay, or 0 if absent. */
   readonly retryAfterMs: number;
@@ -52,9 +52,9 @@ export class WatchedCall implements SentCall {
   }
 
   /** Records the head of the response. `key` is a hash of the call's API key. */
-  answered(answer: TargetAnswer, key: number, nowMs: number): void {
-    const { status, retryAfterMs, limits } = answer;
-    const concerned = this.#concernedBy(answer, key, nowMs);
+  recordResponse(response: TargetResponse, key: number, nowMs: number): void {
+    const { status, retryAfterMs, limits } = response;
+    const concerned = this.#concernedBy(response, key, nowMs);
     for (const { room } of concerned) for (const limit of limits) room.record(this.#model, limit, nowMs);
     if (status < 400) return;
     // The latency of an error response does not indicate health.
@@ -68,7 +68,7 @@ export class WatchedCall implements SentCall {
    * Returns the watches for which this response reflects the target's health, rather than only the state of its API
    * key.
    */
-  #concernedBy({ status, limits }: TargetAnswer, key: number, nowMs: number): readonly TargetWatch[] {
+  #concernedBy({ status, limits }: TargetResponse, key: number, nowMs: number): readonly TargetWatch[] {
     if (status === 429 || (status < 500 && limits.some(isLow)))
       return this.#watches.filter(({ keys }) => !keys.isShortAlone(key, nowMs));
     if (status < 400) for (const { keys } of this.#watches) keys.hasRoom(key, nowMs);

@@ -56,10 +56,10 @@ export function denyUnasked(policy: PolicyName): Denial {
  * The denial returned after an approver rejects a tool call or a budget top-up. For a top-up, `ofBudget` is the
  * budget's original denial.
  */
-export function denyRejected(policy: PolicyName, id: string, ofBudget: Denial | undefined): Denial {
-  if (ofBudget === undefined)
+export function denyRejected(policy: PolicyName, id: string, budgetDenial: Denial | undefined): Denial {
+  if (budgetDenial === undefined)
     return forbid(policy, `A person has denied this call (approval request ${id}).`);
-  return { ...ofBudget, policy, detail: `A person has denied more (approval request ${id}).` };
+  return { ...budgetDenial, policy, detail: `A person has denied more (approval request ${id}).` };
 }
 
 /**

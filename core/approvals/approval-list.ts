@@ -6,7 +6,7 @@ import { parseAmount } from '../policy/value/amount.ts';
 import {
   type Approval,
   type ApprovalVerdict,
-  type PersonAnswer,
+  type ApproverVerdict,
   type Question,
   REQUEST_MS,
 } from './approval.ts';
@@ -31,7 +31,7 @@ export const MAX_OPEN_OF_AGENT = 16;
  * Maximum number of decided requests kept per state. Beyond it the oldest is evicted, and its call needs approval
  * again.
  */
-export const MAX_ANSWERED = 64;
+export const MAX_DECIDED = 64;
 
 /** For this long after an approval, a budget that still denies is assumed not to have received its top-up yet. */
 export const ARRIVAL_MS = 3_000;
@@ -51,7 +51,7 @@ export type Consultation = {
  * The result of submitting a verdict. `approval` is the request's current state. `invalid`: the amount is invalid, and
  * `problem` is the error text to print after "--amount". `failed`: the top-up was not applied.
  */
-export type AnswerOutcome =
+export type VerdictOutcome =
   | { readonly outcome: 'done' | 'unchanged' | 'used'; readonly approval: Approval }
   | { readonly outcome: 'unknown' }
   | { readonly outcome: 'invalid' | 'failed'; readonly problem: string };
@@ -62,24 +62,29 @@ export type AnswerOutcome =
  */
 export function consult(
   stored: ApprovalList,
-  asked: Consultation,
+  consultation: Consultation,
   wallMs: number,
 ): ApprovalStep<ApprovalVerdict> {
   const list = withoutEnded(stored, wallMs);
-  const own = list.filter(({ subject }) => subject === asked.subject);
+  const own = list.filter(({ subject }) => subject === consultation.subject);
   const inState = (wanted: Approval['state']) => own.find(({ state }) => state === wanted);
   const taken = own.find(
     ({ state, budget, claim, answeredMs }) =>
-      state === 'used' && (budget === undefined ? claim === asked.claim : wallMs < answeredMs + ARRIVAL_MS),
+      state === 'used' &&
+      (budget === undefined ? claim === consultation.claim : wallMs < answeredMs + ARRIVAL_MS),
   );
   if (taken !== undefined) return toStep(list, 'yes', taken);
   const denied = inState('denied');
   if (denied !== undefined) return toStep(list, 'no', denied);
   const approved = inState('approved');
   if (approved !== undefined)
-    return toStep(withChanged(list, { ...approved, state: 'used', claim: asked.claim }), 'yes', approved);
+    return toStep(
+      withChanged(list, { ...approved, state: 'used', claim: consultation.claim }),
+      'yes',
+      approved,
+    );
   const open = inState('open');
-  return open === undefined ? openRequest(list, asked, wallMs) : toStep(list, 'open', open);
+  return open === undefined ? openRequest(list, consultation, wallMs) : toStep(list, 'open', open);
 }
 
 function openRequest(
@@ -122,7 +127,7 @@ function hasRoom(list: ApprovalList, question: Question): boolean {
 }
 
 /** Releases an approval whose call was never made, so that a retry can use it. */
-export function giveBack(list: ApprovalList, claim: string): ApprovalList {
+export function releaseApproval(list: ApprovalList, claim: string): ApprovalList {
   const used = list.find((each) => each.state === 'used' && !each.budget && each.claim === claim);
   return used === undefined ? list : withChanged(list, { ...used, state: 'approved', claim: '' });
 }
@@ -131,11 +136,11 @@ export function giveBack(list: ApprovalList, claim: string): ApprovalList {
  * Applies a verdict, which can replace an earlier one until the approval is used. A budget approval is used
  * immediately: the caller adds its amount.
  */
-export function answer(
+export function applyVerdict(
   stored: ApprovalList,
-  said: PersonAnswer,
+  said: ApproverVerdict,
   wallMs: number,
-): ApprovalStep<AnswerOutcome> {
+): ApprovalStep<VerdictOutcome> {
   const list = withoutEnded(stored, wallMs);
   const before = list.find(({ id }) => id === said.id);
   if (before === undefined) return { list, result: { outcome: 'unknown' } };
@@ -158,7 +163,7 @@ export function answer(
 }
 
 /** The amount to add, or an error message if it is invalid. */
-function amountOf({ budget }: Approval, { isYes, amount }: PersonAnswer): number | string {
+function amountOf({ budget }: Approval, { isYes, amount }: ApproverVerdict): number | string {
   if (amount === undefined) return budget?.amount ?? 0;
   if (budget === undefined || !isYes) return 'may only be set when approving a budget request: remove it';
   const parsed = parseAmount(budget.unit, amount);
@@ -175,7 +180,7 @@ export function withoutEnded(list: ApprovalList, wallMs: number): ApprovalList {
 function withChanged(list: ApprovalList, changed: Approval): ApprovalList {
   const others = list.filter(({ id }) => id !== changed.id);
   const alike = others.filter(({ state }) => state === changed.state);
-  const forgotten = alike.length < MAX_ANSWERED ? undefined : alike[0];
+  const forgotten = alike.length < MAX_DECIDED ? undefined : alike[0];
   return [...others.filter((each) => each !== forgotten), changed];
 }
 

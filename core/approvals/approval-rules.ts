@@ -12,7 +12,7 @@ export type ApprovalRule = {
   readonly when: string | undefined;
   readonly isShadow: boolean;
   /** Whether the call needs approval. A condition that cannot be evaluated counts as true. */
-  holdsFor(call: Call): boolean;
+  appliesTo(call: Call): boolean;
 };
 
 /** The rules of these policies, enforced ones first, so that the first match decides. */
@@ -22,8 +22,9 @@ export function approvalRulesOf(tools: readonly ToolRule[]): ApprovalRule[] {
     .flatMap((rule) =>
       (rule.requireApproval ?? []).map(({ tools: globs, when }) => {
         const condition = when === undefined ? () => true : toCondition(when);
-        const holdsFor = (call: Call): boolean => coversTool(globs, rule.agentTools, call) && condition(call);
-        return { policy: policyOf(rule), when, isShadow: rule.shadow, holdsFor };
+        const appliesTo = (call: Call): boolean =>
+          coversTool(globs, rule.agentTools, call) && condition(call);
+        return { policy: policyOf(rule), when, isShadow: rule.shadow, appliesTo };
       }),
     );
 }

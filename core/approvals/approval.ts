@@ -9,7 +9,7 @@ export const REQUEST_MS = 24 * 3_600_000;
 export const MAX_SHOWN = 1_000;
 
 /** The bucket of an exhausted budget. Amounts are in the unit's smallest denomination, such as micro-dollars. */
-export type AskedBudget = {
+export type ExhaustedBudget = {
   /** The id of the budget's rule. */
   readonly rule: string;
   /** `key` and `payer` identify the bucket. See `BucketName`. */
@@ -38,7 +38,7 @@ export type Question = {
   /** The tool call's arguments, formatted for display. Never logged, and cleared once there is a verdict. */
   readonly shown: string;
   /** The exhausted budget. Absent for a tool call. */
-  readonly budget?: AskedBudget | undefined;
+  readonly budget?: ExhaustedBudget | undefined;
 };
 
 /** used: a call has used the approval, or its amount was added to the budget. */
@@ -73,7 +73,7 @@ export type ApprovalVerdict = {
 };
 
 /** An approver's verdict. `amount` uses policy syntax. */
-export type PersonAnswer = {
+export type ApproverVerdict = {
   readonly id: string;
   readonly isYes: boolean;
   readonly by: string;

@@ -10,7 +10,7 @@ import { isOfPayer } from '../decide/payer-call.ts';
 import { type Denial, policyLabel, type Violation } from '../denial/denial.ts';
 import { type LimitRule, policyOf } from '../policy/plan.ts';
 import { MAX_STEPS } from '../policy/value/amount.ts';
-import type { Approval, AskedBudget, Question } from './approval.ts';
+import type { Approval, ExhaustedBudget, Question } from './approval.ts';
 import { MAX_WHAT } from './parse-approval.ts';
 
 /** The fraction of the limit that an approval adds by default. */
@@ -79,7 +79,7 @@ function amountFor(rule: LimitRule, call: Call, { quota, requested, remaining }:
 export function describeBudget({
   rule,
   key: [, , ...values],
-}: AskedBudget): Pick<Question, 'policy' | 'what'> {
+}: ExhaustedBudget): Pick<Question, 'policy' | 'what'> {
   const { namespace, policy, limit, per } = partsOfRule(rule);
   const owners = per.map((part, at) => `${part} ${values[at]}`).join(', ');
   const what = `more of the budget ${limit} for ${owners || 'all calls'}`;

@@ -4,14 +4,20 @@ import { UNITS } from '../call/unit.ts';
 import { listOf, mapOf } from '../common/plain-value.ts';
 import { integer, isTimeMs, oneOf, optional, string, type ValueCheck } from '../common/value-checks.ts';
 import { MAX_STEPS } from '../policy/value/amount.ts';
-import { APPROVAL_STATES, type Approval, type AskedBudget, MAX_SHOWN, type Question } from './approval.ts';
+import {
+  APPROVAL_STATES,
+  type Approval,
+  type ExhaustedBudget,
+  MAX_SHOWN,
+  type Question,
+} from './approval.ts';
 
 type Checks<Of> = Readonly<Record<keyof Of, ValueCheck>>;
 
 /** Maximum length of `what`. */
 export const MAX_WHAT = 512;
 
-const BUDGET: Checks<AskedBudget> = {
+const BUDGET: Checks<ExhaustedBudget> = {
   rule: string(1_024),
   key: (value) => Array.isArray(value) && value.length <= 10 && value.every(string(256)),
   payer: string(513),

@@ -30,7 +30,7 @@ export type BucketShape = {
 export const BUDGET_WINDOW_MS = Number.POSITIVE_INFINITY;
 
 /** Index of a bucket in the table. */
-export type Slot = number;
+export type BucketIndex = number;
 
 /** The window in seconds. For a budget it is the usual length of its period, and for a gauge 0. */
 export function windowSecondsOf({ windowMs, calendar }: BucketShape): number {

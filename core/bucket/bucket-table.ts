@@ -16,10 +16,10 @@
 // - A refill never moves the time of a bucket back. Times are integer monotonic milliseconds.
 // - A refund never leaves a bucket fuller than if the call had reserved only what it used.
 
-import { BUDGET_WINDOW_MS, type BucketShape, type Slot, type WindowKind } from './bucket-shape.ts';
+import { BUDGET_WINDOW_MS, type BucketIndex, type BucketShape, type WindowKind } from './bucket-shape.ts';
 import { Budget } from './budget.ts';
 import type { Chunk, ChunkAccount } from './chunk.ts';
-import { ForgivenUse } from './forgiven-use.ts';
+import { ForgivenUsage } from './forgiven-use.ts';
 import { EXACT_PRODUCT } from './refill.ts';
 import { RefundHistory } from './refund-history.ts';
 import { SessionSet } from './session-set.ts';
@@ -29,7 +29,7 @@ import { WindowBucket } from './window-bucket.ts';
 import { WindowLog } from './window-log.ts';
 
 /** The buckets that a call is charged to, and for each the position of its amount in the call's cost. */
-type ChargedBuckets = { readonly slots: Int32Array; readonly chargeAt: Uint16Array };
+type ChargedBuckets = { readonly rows: Int32Array; readonly chargeAt: Uint16Array };
 
 /** The owner's lease state for a token bucket, while sidecars have shares or fallback allowances of it. */
 export type LeasedBucket = {
@@ -84,36 +84,36 @@ export class BucketTable {
   #open = new Int32Array(INITIAL_ROWS);
   /** Units of capacity that each token bucket or drawn budget may not fill. */
   withheld = new Float64Array(INITIAL_ROWS);
-  readonly forgiven = new ForgivenUse();
+  readonly forgiven = new ForgivenUsage();
   /** Additional state per bucket. Token buckets and gauges have none. */
   readonly sides: (SideBucket | undefined)[] = [];
   readonly #history = new RefundHistory(INITIAL_ROWS);
-  readonly #free: Slot[] = [];
+  readonly #free: BucketIndex[] = [];
   #used = 0;
   #nextMark = 0;
 
   // State managed by budget-rows.ts.
   readonly clock = new WallClock();
   /** The rows that are budgets, so that a period rollover need not scan all buckets. */
-  readonly budgetSlots = new Set<Slot>();
+  readonly budgetRows = new Set<BucketIndex>();
   /** No budget resets before this wall-clock time; Infinity without budgets. */
   nextResetWallMs = Number.POSITIVE_INFINITY;
 
   // State managed by lease-rows.ts.
-  readonly leased = new Map<Slot, LeasedBucket>();
+  readonly leased = new Map<BucketIndex, LeasedBucket>();
   /** The buckets that represent this sidecar's share of a shared bucket. */
-  readonly shares = new Set<Slot>();
+  readonly shares = new Set<BucketIndex>();
   /** The rate at which each share's owner is expected to lease more units. */
-  readonly expected = new Map<Slot, ExpectedUnits>();
+  readonly expected = new Map<BucketIndex, ExpectedUnits>();
 
   // State managed by chunk-rows.ts. Chunks and accounts are retained after their period ends, until they are replaced.
-  readonly drawn = new Set<Slot>();
-  readonly chunks = new Map<Slot, Chunk>();
-  readonly accounts = new Map<Slot, readonly ChunkAccount[]>();
+  readonly drawn = new Set<BucketIndex>();
+  readonly chunks = new Map<BucketIndex, Chunk>();
+  readonly accounts = new Map<BucketIndex, readonly ChunkAccount[]>();
 
   // State managed by bucket-usage.ts.
   /** Units that open calls in other processes may refund to each budget. A budget without such calls has no entry. */
-  readonly heldElsewhere = new Map<Slot, number>();
+  readonly heldElsewhere = new Map<BucketIndex, number>();
 
   /** The number of rows in use. */
   get size(): number {
@@ -121,9 +121,9 @@ export class BucketTable {
   }
 
   /** Adds a row with `level` units, at most its capacity. Only for `allocateBucket`, which also sets up budgets. */
-  addRow(shape: BucketShape, level: number, nowMs: number): Slot {
-    const slot = this.#free.pop() ?? this.#used++;
-    const row = slot << ROW_SHIFT;
+  addRow(shape: BucketShape, level: number, nowMs: number): BucketIndex {
+    const index = this.#free.pop() ?? this.#used++;
+    const row = index << ROW_SHIFT;
     if (row >= this.#state.length) this.#grow();
     const state = this.#state;
     state[row + LEVEL] = Math.min(level, shape.capacity);
@@ -131,80 +131,80 @@ export class BucketTable {
     state[row + CAPACITY] = shape.capacity;
     state[row + LIMIT] = shape.limit;
     state[row + WINDOW] = shape.windowMs;
-    this.#open[slot] = 0;
-    this.withheld[slot] = 0;
-    this.begin(slot, shape);
-    return slot;
+    this.#open[index] = 0;
+    this.withheld[index] = 0;
+    this.begin(index, shape);
+    return index;
   }
 
   /** Frees a row. The bucket must satisfy `isForgettable`; releasing any other bucket would reset its limit. */
-  release(slot: Slot): void {
-    if (this.isOpen(slot)) throw new Error(`bucket ${slot} released with open reservations`);
-    this.forgiven.forget(slot);
-    this.sides[slot] = undefined;
-    this.budgetSlots.delete(slot);
-    this.leased.delete(slot);
-    this.shares.delete(slot);
-    this.expected.delete(slot);
-    this.drawn.delete(slot);
-    this.heldElsewhere.delete(slot);
-    this.#free.push(slot);
+  release(index: BucketIndex): void {
+    if (this.isOpen(index)) throw new Error(`bucket ${index} released with open reservations`);
+    this.forgiven.forget(index);
+    this.sides[index] = undefined;
+    this.budgetRows.delete(index);
+    this.leased.delete(index);
+    this.shares.delete(index);
+    this.expected.delete(index);
+    this.drawn.delete(index);
+    this.heldElsewhere.delete(index);
+    this.#free.push(index);
   }
 
   /** Units left; below 0 is debt. Valid as of the last refill. */
-  levelOf(slot: Slot): number {
-    return this.at(slot, LEVEL);
+  levelOf(index: BucketIndex): number {
+    return this.at(index, LEVEL);
   }
 
-  capacityOf(slot: Slot): number {
-    return this.at(slot, CAPACITY);
+  capacityOf(index: BucketIndex): number {
+    return this.at(index, CAPACITY);
   }
 
   /** The units of a budget that the hub has not leased to this cluster; 0 unless the bucket is drawn. */
-  undrawnOf(slot: Slot): number {
-    return this.isBudget(slot) ? (this.withheld[slot] as number) : 0;
+  undrawnOf(index: BucketIndex): number {
+    return this.isBudget(index) ? (this.withheld[index] as number) : 0;
   }
 
   /** The size of a bucket, excluding top-ups. */
-  limitOf(slot: Slot): number {
-    return this.at(slot, this.isBudget(slot) ? LIMIT : CAPACITY);
+  limitOf(index: BucketIndex): number {
+    return this.at(index, this.isBudget(index) ? LIMIT : CAPACITY);
   }
 
   /**
    * The units needed to fill a token bucket. Negative if the bucket is overfull because its limit was lowered while
    * units were leased. Leased units never put the bucket into debt.
    */
-  missingOf(slot: Slot): number {
-    const level = this.at(slot, LEVEL);
-    const missing = this.at(slot, CAPACITY) - (this.withheld[slot] as number) - level;
+  missingOf(index: BucketIndex): number {
+    const level = this.at(index, LEVEL);
+    const missing = this.at(index, CAPACITY) - (this.withheld[index] as number) - level;
     if (missing >= 0) return missing;
     // A share is never overfull: it retains all units that were leased to it.
-    return this.shares.has(slot) ? 0 : Math.max(missing, Math.min(0, -level));
+    return this.shares.has(index) ? 0 : Math.max(missing, Math.min(0, -level));
   }
 
   /** True for a gauge (a concurrency limit), which regains units only when calls end. */
-  isGauge(slot: Slot): boolean {
-    return this.at(slot, WINDOW) === 0;
+  isGauge(index: BucketIndex): boolean {
+    return this.at(index, WINDOW) === 0;
   }
 
   /** True for a budget. It does not refill before its period ends. */
-  isBudget(slot: Slot): boolean {
-    return this.at(slot, WINDOW) === BUDGET_WINDOW_MS;
+  isBudget(index: BucketIndex): boolean {
+    return this.at(index, WINDOW) === BUDGET_WINDOW_MS;
   }
 
   /** True for a token bucket, which refills evenly. */
-  isEven(slot: Slot): boolean {
-    return !this.isGauge(slot) && this.sides[slot] === undefined;
+  isEven(index: BucketIndex): boolean {
+    return !this.isGauge(index) && this.sides[index] === undefined;
   }
 
   /** True if the bucket has an open reservation. */
-  isOpen(slot: Slot): boolean {
-    return this.#open[slot] !== 0;
+  isOpen(index: BucketIndex): boolean {
+    return this.#open[index] !== 0;
   }
 
   /** Like `isSpending`, but only considers this process. */
-  isSpendingHere(slot: Slot): boolean {
-    return this.#open[slot] !== this.at(slot, OPEN_OLD);
+  isSpendingHere(index: BucketIndex): boolean {
+    return this.#open[index] !== this.at(index, OPEN_OLD);
   }
 
   /** Converts a monotonic time to wall-clock time, based on the last `setWallClock`. */
@@ -213,16 +213,16 @@ export class BucketTable {
   }
 
   /** The wall-clock end of a budget's current period, as an integer; 0 for other buckets. */
-  periodEndMs(slot: Slot): number {
-    const expected = this.expected.get(slot);
+  periodEndMs(index: BucketIndex): number {
+    const expected = this.expected.get(index);
     if (expected !== undefined) return expected.periodEndMs;
-    return this.isBudget(slot) ? Math.min(this.budgetOf(slot).endMs, Number.MAX_SAFE_INTEGER) : 0;
+    return this.isBudget(index) ? Math.min(this.budgetOf(index).endMs, Number.MAX_SAFE_INTEGER) : 0;
   }
 
   /** Refills a bucket up to `nowMs`. A no-op if `nowMs` is before the last refill. */
-  refill(slot: Slot, nowMs: number): void {
-    const row = slot << ROW_SHIFT;
-    if (nowMs > (this.#state[row + UPDATED_AT] as number)) this.#advance(slot, nowMs);
+  refill(index: BucketIndex, nowMs: number): void {
+    const row = index << ROW_SHIFT;
+    if (nowMs > (this.#state[row + UPDATED_AT] as number)) this.#advance(index, nowMs);
   }
 
   /**
@@ -230,13 +230,13 @@ export class BucketTable {
    * none. Its only side effect is to refill the buckets that it reads. An amount of 0 always fits.
    */
   firstShort(charged: ChargedBuckets, cost: ArrayLike<number>, nowMs: number, from: number): number {
-    const { slots, chargeAt } = charged;
+    const { rows: indexes, chargeAt } = charged;
     const state = this.#state;
-    const count = slots.length;
+    const count = indexes.length;
     let i = from;
     // Rare cases are handled outside the loop, because a function call inside it halves its speed.
     for (; i < count; i++) {
-      const row = (slots[i] as number) << ROW_SHIFT;
+      const row = (indexes[i] as number) << ROW_SHIFT;
       if (nowMs > (state[row + UPDATED_AT] as number)) break;
       if ((cost[chargeAt[i] as number] as number) > (state[row + LEVEL] as number)) break;
     }
@@ -244,15 +244,15 @@ export class BucketTable {
   }
 
   /** Charges each bucket its amount. Refill them first. */
-  chargeAll({ slots, chargeAt }: ChargedBuckets, cost: ArrayLike<number>): void {
+  chargeAll({ rows: indexes, chargeAt }: ChargedBuckets, cost: ArrayLike<number>): void {
     const state = this.#state;
     const open = this.#open;
-    const count = slots.length;
+    const count = indexes.length;
     for (let i = 0; i < count; i++) {
-      const slot = slots[i] as number;
-      const row = slot << ROW_SHIFT;
+      const index = indexes[i] as number;
+      const row = index << ROW_SHIFT;
       state[row + LEVEL] = (state[row + LEVEL] as number) - (cost[chargeAt[i] as number] as number);
-      open[slot] = (open[slot] as number) + 1;
+      open[index] = (open[index] as number) + 1;
     }
   }
 
@@ -265,14 +265,14 @@ export class BucketTable {
   }
 
   /** Charges `amount` for a new reservation. Refill the bucket first. */
-  charge(slot: Slot, amount: number): void {
-    this.chargeMore(slot, amount);
-    this.#open[slot] = (this.#open[slot] as number) + 1;
+  charge(index: BucketIndex, amount: number): void {
+    this.chargeMore(index, amount);
+    this.#open[index] = (this.#open[index] as number) + 1;
   }
 
   /** Charges an additional `amount`, going into debt if necessary. */
-  chargeMore(slot: Slot, amount: number): void {
-    this.#state[(slot << ROW_SHIFT) + LEVEL] = this.at(slot, LEVEL) - amount;
+  chargeMore(index: BucketIndex, amount: number): void {
+    this.#state[(index << ROW_SHIFT) + LEVEL] = this.at(index, LEVEL) - amount;
   }
 
   /**
@@ -282,47 +282,47 @@ export class BucketTable {
    * - A gauge gets back all that was reserved.
    * - A budget changes the period in which the reservation was made.
    */
-  close(slot: Slot, mark: number, reserved: number, used: number): void {
-    const row = slot << ROW_SHIFT;
+  close(index: BucketIndex, mark: number, reserved: number, used: number): void {
+    const row = index << ROW_SHIFT;
     const state = this.#state;
-    this.#open[slot] = (this.#open[slot] as number) - 1;
+    this.#open[index] = (this.#open[index] as number) - 1;
     const unused = state[row + WINDOW] === 0 ? reserved : reserved - used;
-    if (mark < (state[row + FRESH_MARK] as number)) this.#closeOld(slot, mark, unused);
+    if (mark < (state[row + FRESH_MARK] as number)) this.#closeOld(index, mark, unused);
     // The level has not risen since the reservation, so the whole refund fits.
     else state[row + LEVEL] = (state[row + LEVEL] as number) + unused;
   }
 
   /** Reads one of the `FIELDS` of a row. Only for core/bucket/. */
-  at(slot: Slot, field: number): number {
-    return this.#state[(slot << ROW_SHIFT) + field] as number; // The index comes from addRow(), so the row exists.
+  at(index: BucketIndex, field: number): number {
+    return this.#state[(index << ROW_SHIFT) + field] as number; // The index comes from addRow(), so the row exists.
   }
 
   /** Writes one of the `FIELDS` of a row. Only for core/bucket/. */
-  put(slot: Slot, field: number, value: number): void {
-    this.#state[(slot << ROW_SHIFT) + field] = value;
+  put(index: BucketIndex, field: number, value: number): void {
+    this.#state[(index << ROW_SHIFT) + field] = value;
   }
 
   /** Returns a copy of the row to pass to its SideBucket. */
-  rowOf(slot: Slot): BucketRow {
+  rowOf(index: BucketIndex): BucketRow {
     return {
-      level: this.levelOf(slot),
-      capacity: this.capacityOf(slot),
-      limit: this.limitOf(slot),
-      atMs: this.at(slot, UPDATED_AT),
-      mark: this.at(slot, FRESH_MARK),
-      open: (this.#open[slot] as number) - this.at(slot, OPEN_OLD),
+      level: this.levelOf(index),
+      capacity: this.capacityOf(index),
+      limit: this.limitOf(index),
+      atMs: this.at(index, UPDATED_AT),
+      mark: this.at(index, FRESH_MARK),
+      open: (this.#open[index] as number) - this.at(index, OPEN_OLD),
     };
   }
 
   /** The additional state of a window log or session set; undefined for other buckets. */
-  windowOf(slot: Slot): WindowBucket | undefined {
-    const side = this.sides[slot];
+  windowOf(index: BucketIndex): WindowBucket | undefined {
+    const side = this.sides[index];
     return side instanceof WindowBucket ? side : undefined;
   }
 
   /** The sessions of a bucket that counts them; undefined for other buckets. */
-  sessionsOf(slot: Slot): SessionSet | undefined {
-    const side = this.sides[slot];
+  sessionsOf(index: BucketIndex): SessionSet | undefined {
+    const side = this.sides[index];
     return side instanceof SessionSet ? side : undefined;
   }
 
@@ -331,127 +331,127 @@ export class BucketTable {
    *
    * @throws Error if the bucket is not a budget.
    */
-  budgetOf(slot: Slot): Budget {
-    const side = this.sides[slot];
+  budgetOf(index: BucketIndex): Budget {
+    const side = this.sides[index];
     if (side instanceof Budget) return side;
-    throw new Error(`bucket ${slot} is not a budget`);
+    throw new Error(`bucket ${index} is not a budget`);
   }
 
   /** Initializes the bucket for the kind of the given shape. Earlier reservations get no refund. */
-  begin(slot: Slot, { side, windowMs }: BucketShape): void {
-    const row = slot << ROW_SHIFT;
+  begin(index: BucketIndex, { side, windowMs }: BucketShape): void {
+    const row = index << ROW_SHIFT;
     const created = side === undefined ? undefined : createWindow(side, windowMs);
-    this.sides[slot] = created;
+    this.sides[index] = created;
     this.#state[row + FRACTION] = 0;
     this.#state[row + FRESH_MARK] = created?.freshMark(this.#nextMark) ?? this.#nextMark;
-    this.#state[row + OPEN_OLD] = this.#open[slot] as number;
-    this.#history.clear(slot);
+    this.#state[row + OPEN_OLD] = this.#open[index] as number;
+    this.#history.clear(index);
   }
 
   /** Ensures that the reservations that are open now get no refund. */
-  forgetReserved(slot: Slot): void {
-    const row = slot << ROW_SHIFT;
+  forgetReserved(index: BucketIndex): void {
+    const row = index << ROW_SHIFT;
     this.#state[row + FRESH_MARK] = this.#nextMark;
-    this.#state[row + OPEN_OLD] = this.#open[slot] as number;
-    this.#history.clear(slot);
+    this.#state[row + OPEN_OLD] = this.#open[index] as number;
+    this.#history.clear(index);
   }
 
   /** The slow path of `firstShort`: the bucket at `at` needs a refill, or has insufficient units. */
   #firstShortFrom(charged: ChargedBuckets, cost: ArrayLike<number>, nowMs: number, at: number): number {
-    const { slots, chargeAt } = charged;
+    const { rows: indexes, chargeAt } = charged;
     const state = this.#state;
-    const first = (slots[at] as number) << ROW_SHIFT;
+    const first = (indexes[at] as number) << ROW_SHIFT;
     if (nowMs <= (state[first + UPDATED_AT] as number)) {
       const costsNothing = cost[chargeAt[at] as number] === 0;
       return costsNothing ? this.firstShort(charged, cost, nowMs, at + 1) : at;
     }
-    for (let i = at; i < slots.length; i++) {
-      const slot = slots[i] as number;
-      if (nowMs > (state[(slot << ROW_SHIFT) + UPDATED_AT] as number)) this.#advance(slot, nowMs);
+    for (let i = at; i < indexes.length; i++) {
+      const index = indexes[i] as number;
+      if (nowMs > (state[(index << ROW_SHIFT) + UPDATED_AT] as number)) this.#advance(index, nowMs);
     }
     return this.firstShort(charged, cost, nowMs, at);
   }
 
-  #closeOld(slot: Slot, mark: number, unused: number): void {
-    const row = slot << ROW_SHIFT;
-    this.#state[row + OPEN_OLD] = this.at(slot, OPEN_OLD) - 1;
-    const side = this.sides[slot];
+  #closeOld(index: BucketIndex, mark: number, unused: number): void {
+    const row = index << ROW_SHIFT;
+    this.#state[row + OPEN_OLD] = this.at(index, OPEN_OLD) - 1;
+    const side = this.sides[index];
     if (side !== undefined) {
       // Cap the level, because the refund may repay a debt that has since been reset manually.
       this.#state[row + LEVEL] = Math.min(
-        this.levelOf(slot) + side.close(mark, unused),
-        this.capacityOf(slot) - this.undrawnOf(slot),
+        this.levelOf(index) + side.close(mark, unused),
+        this.capacityOf(index) - this.undrawnOf(index),
       );
       return;
     }
-    const windowMs = this.at(slot, WINDOW);
-    if (unused < 0) this.chargeMore(slot, -unused);
-    if (!this.#history.end(slot, mark, Math.max(0, unused), windowMs)) return;
-    const fraction = this.at(slot, FRACTION) - this.#history.refundPart;
-    this.#state[row + LEVEL] = this.levelOf(slot) + this.#history.refundUnits - (fraction < 0 ? 1 : 0);
+    const windowMs = this.at(index, WINDOW);
+    if (unused < 0) this.chargeMore(index, -unused);
+    if (!this.#history.end(index, mark, Math.max(0, unused), windowMs)) return;
+    const fraction = this.at(index, FRACTION) - this.#history.refundPart;
+    this.#state[row + LEVEL] = this.levelOf(index) + this.#history.refundUnits - (fraction < 0 ? 1 : 0);
     this.#state[row + FRACTION] = fraction < 0 ? fraction + windowMs : fraction;
   }
 
   /** Refills the bucket, and records its new headroom in the refund history. */
-  #advance(slot: Slot, nowMs: number): void {
+  #advance(index: BucketIndex, nowMs: number): void {
     const state = this.#state;
-    const row = slot << ROW_SHIFT;
-    const side = this.sides[slot];
+    const row = index << ROW_SHIFT;
+    const side = this.sides[index];
     if (side !== undefined) {
-      this.advanceSide(slot, side, nowMs);
+      this.advanceSide(index, side, nowMs);
       return;
     }
     const elapsedMs = nowMs - (state[row + UPDATED_AT] as number);
     state[row + UPDATED_AT] = nowMs;
     const windowMs = state[row + WINDOW] as number;
     if (windowMs === 0) return;
-    const missing = this.missingOf(slot);
-    if (!this.forgiven.isNone) this.#payForgiven(slot, elapsedMs, missing);
+    const missing = this.missingOf(index);
+    if (!this.forgiven.isNone) this.#payForgiven(index, elapsedMs, missing);
     const refilled = elapsedMs * (state[row + LIMIT] as number) + (state[row + FRACTION] as number);
     // `refilled` may have a floating-point rounding error, but `wanted` is exact.
     const wanted = missing * windowMs;
-    const open = this.#open[slot] as number;
+    const open = this.#open[index] as number;
     if (refilled >= wanted && wanted <= EXACT_PRODUCT) {
       state[row + LEVEL] = (state[row + LEVEL] as number) + missing;
       state[row + FRACTION] = 0;
       state[row + FRESH_MARK] = this.#nextMark;
       state[row + OPEN_OLD] = open;
-      if (open !== 0) this.#history.clear(slot);
+      if (open !== 0) this.#history.clear(index);
       return;
     }
     if (refilled > EXACT_PRODUCT) this.#addLargeRefill(row, elapsedMs, missing);
     else this.#addRefill(row, refilled);
-    if (open !== 0) this.#recordRise(slot, open);
+    if (open !== 0) this.#recordRise(index, open);
   }
 
   /** Uses the refill that overflows a full bucket to pay off its forgiven usage. */
-  #payForgiven(slot: Slot, elapsedMs: number, missing: number): void {
-    const refilled = BigInt(elapsedMs) * BigInt(this.at(slot, LIMIT)) + BigInt(this.at(slot, FRACTION));
-    const surplus = refilled - BigInt(missing) * BigInt(this.at(slot, WINDOW));
-    if (surplus > 0n) this.forgiven.pay(slot, surplus);
+  #payForgiven(index: BucketIndex, elapsedMs: number, missing: number): void {
+    const refilled = BigInt(elapsedMs) * BigInt(this.at(index, LIMIT)) + BigInt(this.at(index, FRACTION));
+    const surplus = refilled - BigInt(missing) * BigInt(this.at(index, WINDOW));
+    if (surplus > 0n) this.forgiven.pay(index, surplus);
   }
 
   /** Advances a bucket with a SideBucket to `nowMs`. */
-  advanceSide(slot: Slot, side: SideBucket, nowMs: number): void {
+  advanceSide(index: BucketIndex, side: SideBucket, nowMs: number): void {
     const state = this.#state;
-    const row = slot << ROW_SHIFT;
-    const before = this.rowOf(slot);
+    const row = index << ROW_SHIFT;
+    const before = this.rowOf(index);
     state[row + LEVEL] = side.advance(before, nowMs);
     // Top-ups expire at the end of the period.
     state[row + CAPACITY] = before.limit;
     state[row + UPDATED_AT] = Math.max(before.atMs, nowMs);
     state[row + FRESH_MARK] = side.freshMark(this.#nextMark);
-    state[row + OPEN_OLD] = this.#open[slot] as number;
+    state[row + OPEN_OLD] = this.#open[index] as number;
   }
 
-  #recordRise(slot: Slot, open: number): void {
+  #recordRise(index: BucketIndex, open: number): void {
     const state = this.#state;
-    const row = slot << ROW_SHIFT;
-    const units = this.missingOf(slot);
+    const row = index << ROW_SHIFT;
+    const units = this.missingOf(index);
     const part = state[row + FRACTION] as number;
     const fresh = open - (state[row + OPEN_OLD] as number);
-    if (fresh > 0) this.#history.add(slot, state[row + FRESH_MARK] as number, fresh);
-    this.#history.recordPeak(slot, units, part);
+    if (fresh > 0) this.#history.add(index, state[row + FRESH_MARK] as number, fresh);
+    this.#history.recordPeak(index, units, part);
     state[row + FRESH_MARK] = this.#nextMark;
     state[row + OPEN_OLD] = open;
   }
@@ -481,14 +481,14 @@ export class BucketTable {
     const larger = new Float64Array(2 * this.#state.length);
     larger.set(this.#state);
     this.#state = larger;
-    const slots = larger.length >> ROW_SHIFT;
-    const open = new Int32Array(slots);
+    const indexes = larger.length >> ROW_SHIFT;
+    const open = new Int32Array(indexes);
     open.set(this.#open);
     this.#open = open;
-    const withheld = new Float64Array(slots);
+    const withheld = new Float64Array(indexes);
     withheld.set(this.withheld);
     this.withheld = withheld;
-    this.#history.grow(slots);
+    this.#history.grow(indexes);
   }
 }
 

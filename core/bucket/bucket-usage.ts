@@ -7,67 +7,67 @@
 // later counts 25 as used, and starts at level 35.
 
 import { forgiveDebt } from './bucket-lifecycle.ts';
-import type { Slot } from './bucket-shape.ts';
+import type { BucketIndex } from './bucket-shape.ts';
 import { type BucketTable, FIELDS } from './bucket-table.ts';
 import { expectReset, setExtras, setIdleEnd } from './budget-rows.ts';
 import { setAccounts, setChunk } from './chunk-rows.ts';
-import { giveBack, shapeOf } from './lease-rows.ts';
-import { regained, type SavedUse } from './saved-use.ts';
+import { returnLeased, shapeOf } from './lease-rows.ts';
+import { regained, type SavedUsage } from './saved-use.ts';
 
 const { LEVEL, WINDOW, FRACTION } = FIELDS;
 
-/** The usage of a budget by other processes: see `useElsewhere`. */
-type ElsewhereUse = {
-  readonly before: SavedUse | undefined;
-  readonly saved: SavedUse | undefined;
+/** The usage of a budget by other processes: see `chargeExternalUsage`. */
+type ExternalUsage = {
+  readonly before: SavedUsage | undefined;
+  readonly saved: SavedUsage | undefined;
   readonly held: number | undefined;
 };
 
 /** Returns the bucket's current usage in its persisted form. Refill the bucket first. */
-export function useOf(table: BucketTable, slot: Slot, nowMs: number): SavedUse {
-  const capacity = table.capacityOf(slot) - table.undrawnOf(slot);
-  const used = capacity - table.levelOf(slot) - (table.leased.get(slot)?.aside ?? 0);
+export function usageOf(table: BucketTable, row: BucketIndex, nowMs: number): SavedUsage {
+  const capacity = table.capacityOf(row) - table.undrawnOf(row);
+  const used = capacity - table.levelOf(row) - (table.leased.get(row)?.aside ?? 0);
   const wallMs = table.wallMs(nowMs);
-  if (table.isBudget(slot)) {
-    const { endMs, lowered, extras, idleEnd, setBack } = table.budgetOf(slot);
-    const [chunk, accounts] = [table.chunks.get(slot), table.accounts.get(slot)];
-    const mostAllowed = table.drawn.has(slot) ? capacity : table.limitOf(slot) + lowered;
-    const use = { used, wallMs, mostAllowed, periodEndMs: endMs };
+  if (table.isBudget(row)) {
+    const { endMs, lowered, extras, idleEnd, setBack } = table.budgetOf(row);
+    const [chunk, accounts] = [table.chunks.get(row), table.accounts.get(row)];
+    const mostAllowed = table.drawn.has(row) ? capacity : table.limitOf(row) + lowered;
+    const usage = { used, wallMs, mostAllowed, periodEndMs: endMs };
     const isPlain = (extras ?? idleEnd ?? setBack ?? chunk ?? accounts) === undefined;
-    return isPlain ? use : { ...use, extras, idleEnd, setBack, chunk, accounts };
+    return isPlain ? usage : { ...usage, extras, idleEnd, setBack, chunk, accounts };
   }
-  const forgiven = table.forgiven.of(slot, table.at(slot, WINDOW));
+  const forgiven = table.forgiven.of(row, table.at(row, WINDOW));
   return { used: used + forgiven, wallMs, mostAllowed: capacity + forgiven, periodEndMs: 0 };
 }
 
 /** Returns the saved usage minus the units regained since it was saved, by wall-clock time. */
-export function usedSince(table: BucketTable, slot: Slot, saved: SavedUse, nowMs: number): number {
+export function usedSince(table: BucketTable, row: BucketIndex, saved: SavedUsage, nowMs: number): number {
   const wallMs = table.wallMs(nowMs);
   return (
-    table.sides[slot]?.usedSince(saved, table.limitOf(slot), wallMs) ??
-    Math.max(0, saved.used - regained(saved, shapeOf(table, slot), wallMs).units)
+    table.sides[row]?.usedSince(saved, table.limitOf(row), wallMs) ??
+    Math.max(0, saved.used - regained(saved, shapeOf(table, row), wallMs).units)
   );
 }
 
 /** True if `saved` is out of date: a process restored from it would lose later charges. */
-export function isStale(table: BucketTable, slot: Slot, saved: SavedUse, nowMs: number): boolean {
-  return table.sides[slot]?.isStale(saved, table.wallMs(nowMs)) === true;
+export function isStale(table: BucketTable, row: BucketIndex, saved: SavedUsage, nowMs: number): boolean {
+  return table.sides[row]?.isStale(saved, table.wallMs(nowMs)) === true;
 }
 
 /** Restores usage that an earlier run, or another process, has saved. */
-export function resumeUsage(table: BucketTable, slot: Slot, saved: SavedUse, nowMs: number): void {
-  const capacity = table.limitOf(slot);
+export function resumeUsage(table: BucketTable, row: BucketIndex, saved: SavedUsage, nowMs: number): void {
+  const capacity = table.limitOf(row);
   // Restore the period first, because after a calendar change the saved period may appear to have ended early.
-  if (table.isBudget(slot)) {
-    table.budgetOf(slot).resume(saved, capacity, nowMs);
-    expectReset(table, table.budgetOf(slot));
+  if (table.isBudget(row)) {
+    table.budgetOf(row).resume(saved, capacity, nowMs);
+    expectReset(table, table.budgetOf(row));
   }
-  const used = usedSince(table, slot, saved, nowMs);
-  if (table.isBudget(slot)) adoptSaved(table, slot, saved, nowMs);
-  table.put(slot, LEVEL, table.capacityOf(slot) - table.undrawnOf(slot) - used);
-  if (table.isEven(slot)) forgiveDebt(table, slot, Math.max(0, saved.mostAllowed - capacity));
-  if (table.sides[slot] === undefined && used > 0)
-    table.put(slot, FRACTION, regained(saved, shapeOf(table, slot), table.wallMs(nowMs)).part);
+  const used = usedSince(table, row, saved, nowMs);
+  if (table.isBudget(row)) adoptSaved(table, row, saved, nowMs);
+  table.put(row, LEVEL, table.capacityOf(row) - table.undrawnOf(row) - used);
+  if (table.isEven(row)) forgiveDebt(table, row, Math.max(0, saved.mostAllowed - capacity));
+  if (table.sides[row] === undefined && used > 0)
+    table.put(row, FRACTION, regained(saved, shapeOf(table, row), table.wallMs(nowMs)).part);
 }
 
 /**
@@ -75,35 +75,40 @@ export function resumeUsage(table: BucketTable, slot: Slot, saved: SavedUse, now
  * `held` is the amount that their open calls may still refund, or undefined if they have no open calls. Returns true if
  * anything changed.
  */
-export function useElsewhere(
+export function chargeExternalUsage(
   table: BucketTable,
-  slot: Slot,
-  { before, saved, held }: ElsewhereUse,
+  row: BucketIndex,
+  { before, saved, held }: ExternalUsage,
   nowMs: number,
 ): boolean {
-  const usedOf = (use: SavedUse | undefined): number =>
-    use === undefined ? 0 : usedSince(table, slot, use, nowMs);
+  const usedOf = (usage: SavedUsage | undefined): number =>
+    usage === undefined ? 0 : usedSince(table, row, usage, nowMs);
   const used = usedOf(saved) - usedOf(before);
-  const capacity = table.capacityOf(slot);
-  adoptSaved(table, slot, saved, nowMs);
-  if (used > 0) table.chargeMore(slot, used);
-  else giveBack(table, slot, -used);
-  const heldBefore = table.heldElsewhere.get(slot);
-  if (held === undefined) table.heldElsewhere.delete(slot);
-  else table.heldElsewhere.set(slot, held);
-  return used !== 0 || held !== heldBefore || capacity !== table.capacityOf(slot);
+  const capacity = table.capacityOf(row);
+  adoptSaved(table, row, saved, nowMs);
+  if (used > 0) table.chargeMore(row, used);
+  else returnLeased(table, row, -used);
+  const heldBefore = table.heldElsewhere.get(row);
+  if (held === undefined) table.heldElsewhere.delete(row);
+  else table.heldElsewhere.set(row, held);
+  return used !== 0 || held !== heldBefore || capacity !== table.capacityOf(row);
 }
 
 /** True if a budget has an open call of its current period, here or in another process. */
-export function isSpending(table: BucketTable, slot: Slot): boolean {
-  return table.isSpendingHere(slot) || table.heldElsewhere.has(slot);
+export function isSpending(table: BucketTable, row: BucketIndex): boolean {
+  return table.isSpendingHere(row) || table.heldElsewhere.has(row);
 }
 
 /** Copies the top-ups, idle expiry, chunk and accounts of a budget from its saved usage. */
-function adoptSaved(table: BucketTable, slot: Slot, saved: SavedUse | undefined, nowMs: number): void {
-  const isRunning = saved !== undefined && table.budgetOf(slot).isRunning(saved, table.wallMs(nowMs));
-  setExtras(table, slot, isRunning ? saved.extras : undefined);
-  setIdleEnd(table, slot, saved?.idleEnd);
-  setChunk(table, slot, saved?.chunk);
-  setAccounts(table, slot, saved?.accounts);
+function adoptSaved(
+  table: BucketTable,
+  row: BucketIndex,
+  saved: SavedUsage | undefined,
+  nowMs: number,
+): void {
+  const isRunning = saved !== undefined && table.budgetOf(row).isRunning(saved, table.wallMs(nowMs));
+  setExtras(table, row, isRunning ? saved.extras : undefined);
+  setIdleEnd(table, row, saved?.idleEnd);
+  setChunk(table, row, saved?.chunk);
+  setAccounts(table, row, saved?.accounts);
 }

@@ -3,9 +3,9 @@
 // stateless, so it is unaffected by restarts and owner changes.
 
 import { type Calendar, periodAt } from '../common/calendar.ts';
-import type { BucketShape, Slot } from './bucket-shape.ts';
+import type { BucketIndex, BucketShape } from './bucket-shape.ts';
 import type { BucketTable } from './bucket-table.ts';
-import { useOf } from './bucket-usage.ts';
+import { usageOf } from './bucket-usage.ts';
 import { periodLeftMs, waitMsFor } from './bucket-waits.ts';
 
 /**
@@ -25,11 +25,11 @@ export class BudgetPace {
   }
 
   /** Units of the current period that may not be spent yet; 0 without a pace. */
-  notDue(rule: PacedRule, slot: Slot, nowMs: number): number {
-    if (rule.headStartPercent === undefined || !this.#buckets.isBudget(slot)) return 0;
-    const { limit, headStartPercent, lengthMs } = periodOf(rule, this.#buckets.periodEndMs(slot) - 1);
+  notDue(rule: PacedRule, row: BucketIndex, nowMs: number): number {
+    if (rule.headStartPercent === undefined || !this.#buckets.isBudget(row)) return 0;
+    const { limit, headStartPercent, lengthMs } = periodOf(rule, this.#buckets.periodEndMs(row) - 1);
     // Clamped, because more than one period can remain after a backward clock jump or a time zone change.
-    const leftMs = BigInt(Math.min(Number(lengthMs), periodLeftMs(this.#buckets, slot, nowMs)));
+    const leftMs = BigInt(Math.min(Number(lengthMs), periodLeftMs(this.#buckets, row, nowMs)));
     const whole = 100n * lengthMs;
     return Math.max(0, Number((limit * (100n * leftMs - headStartPercent * lengthMs) + whole - 1n) / whole));
   }
@@ -39,20 +39,25 @@ export class BudgetPace {
    * Infinity if they never are. If the amount depends on refunds from open calls (`returnable`), those refunds are
    * assumed.
    */
-  waitMs(rule: PacedRule, slot: Slot, wanted: { amount: number; returnable: number }, nowMs: number): number {
+  waitMs(
+    rule: PacedRule,
+    row: BucketIndex,
+    wanted: { amount: number; returnable: number },
+    nowMs: number,
+  ): number {
     const buckets = this.#buckets;
     const { amount, returnable } = wanted;
-    const notDue = this.notDue(rule, slot, nowMs);
-    const level = buckets.levelOf(slot);
+    const notDue = this.notDue(rule, row, nowMs);
+    const level = buckets.levelOf(row);
     if (level - notDue >= amount) return 0;
     const spare = level - amount + (level < amount ? returnable : 0);
     if (spare >= 0 && spare < notDue) {
-      const period = periodOf(rule, buckets.periodEndMs(slot) - 1);
-      return periodLeftMs(buckets, slot, nowMs) - leftMsAt(period, spare);
+      const period = periodOf(rule, buckets.periodEndMs(row) - 1);
+      return periodLeftMs(buckets, row, nowMs) - leftMsAt(period, spare);
     }
-    const resetMs = waitMsFor(buckets, slot, amount, nowMs);
+    const resetMs = waitMsFor(buckets, row, amount, nowMs);
     if (resetMs === Number.POSITIVE_INFINITY) return resetMs;
-    const { used, mostAllowed, extras, wallMs } = useOf(buckets, slot, nowMs);
+    const { used, mostAllowed, extras, wallMs } = usageOf(buckets, row, nowMs);
     const { capacity } = rule.shape;
     // Skip any period in which carried-over debt leaves too few units for the call.
     const afterDebt = capacity - (Math.max(0, used - mostAllowed - (extras?.units ?? 0)) % capacity);

@@ -13,7 +13,7 @@
 // - The wall clock resets no budget before `nextResetWallMs`.
 
 import { type Calendar, periodAt } from '../common/calendar.ts';
-import type { Slot } from './bucket-shape.ts';
+import type { BucketIndex } from './bucket-shape.ts';
 import { type BucketTable, FIELDS } from './bucket-table.ts';
 import { Budget } from './budget.ts';
 import { withholdUndrawn } from './chunk-rows.ts';
@@ -24,12 +24,12 @@ import { JUMP_MS } from './wall-clock.ts';
 const { LEVEL, UPDATED_AT, CAPACITY, FRESH_MARK } = FIELDS;
 
 /** Initializes the row as a budget in the period containing `nowMs`. Its level is unchanged. */
-export function beginBudget(table: BucketTable, slot: Slot, calendar: Calendar, nowMs: number): void {
+export function beginBudget(table: BucketTable, row: BucketIndex, calendar: Calendar, nowMs: number): void {
   const budget = new Budget(calendar, table.clock, nowMs);
-  table.sides[slot] = budget;
-  table.budgetSlots.add(slot);
+  table.sides[row] = budget;
+  table.budgetRows.add(row);
   // Only the wall clock advances a budget, so the decision loop never needs to refill one.
-  table.put(slot, UPDATED_AT, Number.POSITIVE_INFINITY);
+  table.put(row, UPDATED_AT, Number.POSITIVE_INFINITY);
   expectReset(table, budget);
 }
 
@@ -42,85 +42,85 @@ export function expectReset(table: BucketTable, { endMs }: Budget): void {
  * Sets the wall clock, and resets each budget whose period has ended. Until the first call, the wall clock equals
  * `nowMs`. Returns the budgets whose period end moved without a reset.
  */
-export function setWallClock(table: BucketTable, nowMs: number, wallMs: number): readonly Slot[] {
+export function setWallClock(table: BucketTable, nowMs: number, wallMs: number): readonly BucketIndex[] {
   const isSetBack = wallMs < table.wallMs(nowMs) - JUMP_MS;
   table.clock.set(nowMs, wallMs);
-  const moved: Slot[] = [];
+  const moved: BucketIndex[] = [];
   if (wallMs < table.nextResetWallMs && !isSetBack) return moved;
   table.nextResetWallMs = Number.POSITIVE_INFINITY;
-  for (const slot of table.budgetSlots) {
-    const budget = table.budgetOf(slot);
+  for (const row of table.budgetRows) {
+    const budget = table.budgetOf(row);
     const { endMs } = budget;
-    if ((isSetBack || endMs <= wallMs) && budget.follow(nowMs)) beginNextPeriod(table, slot, nowMs);
-    else if (budget.endMs !== endMs) moved.push(slot);
+    if ((isSetBack || endMs <= wallMs) && budget.follow(nowMs)) beginNextPeriod(table, row, nowMs);
+    else if (budget.endMs !== endMs) moved.push(row);
     expectReset(table, budget);
   }
   return moved;
 }
 
-function beginNextPeriod(table: BucketTable, slot: Slot, nowMs: number): void {
-  table.advanceSide(slot, table.budgetOf(slot), nowMs);
-  if (!table.drawn.has(slot)) return;
+function beginNextPeriod(table: BucketTable, row: BucketIndex, nowMs: number): void {
+  table.advanceSide(row, table.budgetOf(row), nowMs);
+  if (!table.drawn.has(row)) return;
   // A new period starts with the full limit, so nothing is withheld.
-  table.withheld[slot] = 0;
-  withholdUndrawn(table, slot);
+  table.withheld[row] = 0;
+  withholdUndrawn(table, row);
 }
 
 /** Resets a budget's usage to zero. Earlier reservations get no refund. Not valid for drawn budgets. */
-export function restartBudget(table: BucketTable, slot: Slot, nowMs: number): void {
-  setExtras(table, slot, undefined);
-  beginBudget(table, slot, table.budgetOf(slot).calendar, nowMs);
-  table.put(slot, LEVEL, table.capacityOf(slot));
-  table.forgetReserved(slot);
+export function restartBudget(table: BucketTable, row: BucketIndex, nowMs: number): void {
+  setExtras(table, row, undefined);
+  beginBudget(table, row, table.budgetOf(row).calendar, nowMs);
+  table.put(row, LEVEL, table.capacityOf(row));
+  table.forgetReserved(row);
 }
 
 /** The top-ups of a budget; undefined for other buckets. */
-export function extrasOf(table: BucketTable, slot: Slot): Extras | undefined {
-  return table.isBudget(slot) ? table.budgetOf(slot).extras : undefined;
+export function extrasOf(table: BucketTable, row: BucketIndex): Extras | undefined {
+  return table.isBudget(row) ? table.budgetOf(row).extras : undefined;
 }
 
 /** Sets the top-ups that enlarge a budget until its period ends. Usage is unchanged. */
-export function setExtras(table: BucketTable, slot: Slot, extras: Extras | undefined): void {
-  const more = table.limitOf(slot) + (extras?.units ?? 0) - table.capacityOf(slot);
-  table.budgetOf(slot).extras = extras;
-  table.put(slot, CAPACITY, table.capacityOf(slot) + more);
-  table.chargeMore(slot, -more);
-  withholdUndrawn(table, slot);
+export function setExtras(table: BucketTable, row: BucketIndex, extras: Extras | undefined): void {
+  const more = table.limitOf(row) + (extras?.units ?? 0) - table.capacityOf(row);
+  table.budgetOf(row).extras = extras;
+  table.put(row, CAPACITY, table.capacityOf(row) + more);
+  table.chargeMore(row, -more);
+  withholdUndrawn(table, row);
 }
 
 /** When a budget resets due to inactivity: see `IdleBudgets`. */
-export function idleEndOf(table: BucketTable, slot: Slot): IdleEnd | undefined {
-  return table.budgetOf(slot).idleEnd;
+export function idleEndOf(table: BucketTable, row: BucketIndex): IdleEnd | undefined {
+  return table.budgetOf(row).idleEnd;
 }
 
 /** Sets the value that {@link idleEndOf} returns. */
-export function setIdleEnd(table: BucketTable, slot: Slot, end: IdleEnd | undefined): void {
-  table.budgetOf(slot).idleEnd = end;
+export function setIdleEnd(table: BucketTable, row: BucketIndex, end: IdleEnd | undefined): void {
+  table.budgetOf(row).idleEnd = end;
 }
 
 /** The start of a budget's current period, in wall-clock time. */
-export function periodStartMs(table: BucketTable, slot: Slot, nowMs: number): number {
-  return periodAt(table.budgetOf(slot).calendar, table.wallMs(nowMs)).startMs;
+export function periodStartMs(table: BucketTable, row: BucketIndex, nowMs: number): number {
+  return periodAt(table.budgetOf(row).calendar, table.wallMs(nowMs)).startMs;
 }
 
 /** True for a budget whose clock was set back in this period or the one before. */
-export function wasSetBack(table: BucketTable, slot: Slot): boolean {
-  return table.isBudget(slot) && table.budgetOf(slot).setBack !== undefined;
+export function wasSetBack(table: BucketTable, row: BucketIndex): boolean {
+  return table.isBudget(row) && table.budgetOf(row).setBack !== undefined;
 }
 
 /** See `Budget.isMoved`. */
-export function isPeriodMoved(table: BucketTable, slot: Slot): boolean {
-  return table.isBudget(slot) && table.budgetOf(slot).isMoved;
+export function isPeriodMoved(table: BucketTable, row: BucketIndex): boolean {
+  return table.isBudget(row) && table.budgetOf(row).isMoved;
 }
 
 /** Whether the reservation with this mark was made in the budget's current period. Always true for other buckets. */
-export function isOfPeriod(table: BucketTable, slot: Slot, mark: number): boolean {
-  return !table.isBudget(slot) || mark >= table.at(slot, FRESH_MARK);
+export function isOfPeriod(table: BucketTable, row: BucketIndex, mark: number): boolean {
+  return !table.isBudget(row) || mark >= table.at(row, FRESH_MARK);
 }
 
 /** Charges a budget `amount` more for an open reservation, in the period of that reservation. */
-export function chargeBudgetMore(table: BucketTable, slot: Slot, mark: number, amount: number): void {
-  const isRunning = mark >= table.at(slot, FRESH_MARK);
-  const change = isRunning ? -amount : table.budgetOf(slot).chargeMore(mark, amount);
-  table.put(slot, LEVEL, table.levelOf(slot) + change);
+export function chargeBudgetMore(table: BucketTable, row: BucketIndex, mark: number, amount: number): void {
+  const isRunning = mark >= table.at(row, FRESH_MARK);
+  const change = isRunning ? -amount : table.budgetOf(row).chargeMore(mark, amount);
+  table.put(row, LEVEL, table.levelOf(row) + change);
 }

@@ -6,7 +6,7 @@
 import { type Calendar, leastPeriodsSince, periodAt } from '../common/calendar.ts';
 import { type BudgetPeriod, followClock, type SetBack } from './budget-period.ts';
 import type { Extras } from './extras.ts';
-import type { IdleEnd, SavedUse } from './saved-use.ts';
+import type { IdleEnd, SavedUsage } from './saved-use.ts';
 import type { BucketRow, SideBucket } from './side-bucket.ts';
 import type { WallClock } from './wall-clock.ts';
 
@@ -74,14 +74,14 @@ export class Budget implements SideBucket {
   }
 
   /** Resumes the period in which the usage was saved, unless it has ended. */
-  resume(saved: SavedUse, limit: number, nowMs: number): void {
+  resume(saved: SavedUsage, limit: number, nowMs: number): void {
     const period = followClock(saved, this.#calendar, this.#clock.at(nowMs));
     this.#enter(period);
     if (!period.isReset) this.#lowered = Math.max(0, saved.mostAllowed - limit);
   }
 
   /** Whether the clock may jump again, in which case a recreated budget would grant the same period's amount twice. */
-  doubtsClock(nowMs: number): boolean {
+  isClockSuspect(nowMs: number): boolean {
     return this.#setBack !== undefined || (Number.isFinite(this.#endMs) && !this.#clock.isSteady(nowMs));
   }
 
@@ -130,7 +130,7 @@ export class Budget implements SideBucket {
     const at = this.#find(mark);
     if (at < 0) return Math.min(0, unused);
     (this.#closed[at] as ClosedPeriod).open -= 1;
-    const change = this.#take(at, -unused);
+    const change = this.#chargeClosed(at, -unused);
     while (this.#closed[0]?.open === 0) this.#closed.shift();
     return change;
   }
@@ -138,7 +138,7 @@ export class Budget implements SideBucket {
   /** Charges more for an open reservation of an ended period. Returns how the level of the current period changes. */
   chargeMore(mark: number, amount: number): number {
     const at = this.#find(mark);
-    return at < 0 ? -amount : this.#take(at, amount);
+    return at < 0 ? -amount : this.#chargeClosed(at, amount);
   }
 
   waitMs({ level, capacity, limit }: BucketRow, amount: number, nowMs: number): number {
@@ -155,7 +155,7 @@ export class Budget implements SideBucket {
   }
 
   /** All saved usage counts during its own period. In later periods, only its unpaid debt counts. */
-  usedSince(saved: SavedUse, limit: number, wallMs: number): number {
+  usedSince(saved: SavedUsage, limit: number, wallMs: number): number {
     if (this.isRunning(saved, wallMs)) return saved.used;
     const begun = leastPeriodsSince(this.#calendar.period, Math.max(0, wallMs - saved.periodEndMs));
     const allowed = saved.mostAllowed + (saved.extras?.units ?? 0);
@@ -163,7 +163,7 @@ export class Budget implements SideBucket {
   }
 
   /** True if the usage was saved in the current period, even if a clock jump has since moved the period's end. */
-  isRunning(saved: SavedUse, wallMs: number): boolean {
+  isRunning(saved: SavedUsage, wallMs: number): boolean {
     if (saved.periodEndMs >= this.#endMs) return true;
     if (saved.setBack === undefined) return false;
     const period = followClock(saved, this.#calendar, wallMs);
@@ -186,7 +186,7 @@ export class Budget implements SideBucket {
   }
 
   /** Charges an ended period, and propagates the change in its debt to the following periods. */
-  #take(from: number, amount: number): number {
+  #chargeClosed(from: number, amount: number): number {
     let change = -amount;
     for (let at = from; at < this.#closed.length && change !== 0; at++) {
       const period = this.#closed[at] as ClosedPeriod;

@@ -2,11 +2,11 @@
 // raising a limit grants no extra units. Forgiven usage counts again if the limit is raised, unless refill overflowing
 // the full bucket has already paid it off.
 
-import type { Slot } from './bucket-shape.ts';
+import type { BucketIndex } from './bucket-shape.ts';
 
 /** The forgiven usage of each bucket, as an exact numerator over its window. */
-export class ForgivenUse {
-  readonly #owed = new Map<Slot, bigint>();
+export class ForgivenUsage {
+  readonly #owed = new Map<BucketIndex, bigint>();
 
   /** True if all forgiven usage is paid off. */
   get isNone(): boolean {
@@ -14,30 +14,30 @@ export class ForgivenUse {
   }
 
   /** The forgiven units that have not been paid off, rounded up. */
-  of(slot: Slot, windowMs: number): number {
-    const owed = this.#owed.get(slot);
+  of(row: BucketIndex, windowMs: number): number {
+    const owed = this.#owed.get(row);
     return owed === undefined ? 0 : Number((owed + BigInt(windowMs) - 1n) / BigInt(windowMs));
   }
 
-  add(slot: Slot, units: number, windowMs: number): void {
-    this.pay(slot, -BigInt(units) * BigInt(windowMs));
+  add(row: BucketIndex, units: number, windowMs: number): void {
+    this.pay(row, -BigInt(units) * BigInt(windowMs));
   }
 
   /** Counts up to `most` forgiven units as used again, and returns how many. */
-  takeBack(slot: Slot, most: number, windowMs: number): number {
-    const units = Math.min(this.of(slot, windowMs), Math.max(0, most));
-    if (units > 0) this.add(slot, -units, windowMs);
+  reinstate(row: BucketIndex, most: number, windowMs: number): number {
+    const units = Math.min(this.of(row, windowMs), Math.max(0, most));
+    if (units > 0) this.add(row, -units, windowMs);
     return units;
   }
 
   /** Pays off forgiven usage with overflowing refill, given as a numerator over the window. */
-  pay(slot: Slot, numerator: bigint): void {
-    const owed = (this.#owed.get(slot) ?? 0n) - numerator;
-    if (owed > 0n) this.#owed.set(slot, owed);
-    else this.#owed.delete(slot);
+  pay(row: BucketIndex, numerator: bigint): void {
+    const owed = (this.#owed.get(row) ?? 0n) - numerator;
+    if (owed > 0n) this.#owed.set(row, owed);
+    else this.#owed.delete(row);
   }
 
-  forget(slot: Slot): void {
-    this.#owed.delete(slot);
+  forget(row: BucketIndex): void {
+    this.#owed.delete(row);
   }
 }

@@ -10,7 +10,7 @@
 // Example: a full bucket of 100 refills 10 a second. A disconnected sidecar refills 3 a second, up to 30. So the owner's
 // bucket refills 7 a second, up to 70. Together they never hold more than 100, or refill more than 10 a second.
 
-import type { BucketShape, Slot } from './bucket-shape.ts';
+import type { BucketIndex, BucketShape } from './bucket-shape.ts';
 import { type BucketTable, type ExpectedUnits, FIELDS, type LeasedBucket } from './bucket-table.ts';
 import { beginBudget } from './budget-rows.ts';
 
@@ -26,112 +26,112 @@ type ShareShape = { readonly milliPerS: number; readonly burst: number };
  * Lowers the level to which a token bucket can refill by `amount`, because a sidecar may still spend units that were
  * deducted from it. A negative `amount` reverses this. A no-op for other kinds of bucket.
  */
-export function withhold(table: BucketTable, slot: Slot, amount: number, nowMs: number): void {
-  if (!table.isEven(slot)) return;
-  table.refill(slot, nowMs);
-  table.withheld[slot] = (table.withheld[slot] as number) + amount;
+export function withhold(table: BucketTable, row: BucketIndex, amount: number, nowMs: number): void {
+  if (!table.isEven(row)) return;
+  table.refill(row, nowMs);
+  table.withheld[row] = (table.withheld[row] as number) + amount;
 }
 
 /** Records how much of a token bucket is leased. Units above the remaining capacity are lost. Refill it first. */
-export function setLeased(table: BucketTable, slot: Slot, leased: LeasedBucket): void {
-  table.put(slot, LIMIT, leased.limit);
-  table.withheld[slot] = (table.withheld[slot] as number) + leased.held - (table.leased.get(slot)?.held ?? 0);
-  table.leased.set(slot, leased);
-  table.put(slot, LEVEL, table.levelOf(slot) + Math.min(0, table.missingOf(slot)));
+export function setLeased(table: BucketTable, row: BucketIndex, leased: LeasedBucket): void {
+  table.put(row, LIMIT, leased.limit);
+  table.withheld[row] = (table.withheld[row] as number) + leased.held - (table.leased.get(row)?.held ?? 0);
+  table.leased.set(row, leased);
+  table.put(row, LEVEL, table.levelOf(row) + Math.min(0, table.missingOf(row)));
 }
 
 /** Returns leased units to the bucket, up to its capacity. */
-export function giveBack(table: BucketTable, slot: Slot, units: number): void {
-  table.put(slot, LEVEL, table.levelOf(slot) + Math.min(units, table.missingOf(slot)));
-  if (table.missingOf(slot) <= 0) roundDown(table, slot);
+export function returnLeased(table: BucketTable, row: BucketIndex, units: number): void {
+  table.put(row, LEVEL, table.levelOf(row) + Math.min(units, table.missingOf(row)));
+  if (table.missingOf(row) <= 0) roundDown(table, row);
 }
 
 /** Discards the fractional unit of refill. Used when the bucket has just been full. */
-export function roundDown(table: BucketTable, slot: Slot): void {
-  table.put(slot, FRACTION, 0);
+export function roundDown(table: BucketTable, row: BucketIndex): void {
+  table.put(row, FRACTION, 0);
 }
 
 /**
  * Configures the bucket as this sidecar's share, with the given rate and capacity. A new share starts empty. An
  * existing share retains its units, up to the new capacity.
  */
-export function setShare(table: BucketTable, slot: Slot, part: ShareShape, nowMs: number): void {
+export function setShare(table: BucketTable, row: BucketIndex, part: ShareShape, nowMs: number): void {
   // A share that does not refill must retain enough capacity to accept refunds from all open calls.
-  const staysWithoutRefill = table.shares.has(slot) && table.at(slot, LIMIT) === 0 && part.milliPerS === 0;
-  if (table.shares.has(slot)) table.refill(slot, nowMs);
+  const staysWithoutRefill = table.shares.has(row) && table.at(row, LIMIT) === 0 && part.milliPerS === 0;
+  if (table.shares.has(row)) table.refill(row, nowMs);
   else {
-    if (table.budgetSlots.delete(slot)) table.sides[slot] = undefined;
-    table.put(slot, LEVEL, 0);
-    table.put(slot, FRACTION, 0);
-    table.put(slot, UPDATED_AT, nowMs);
+    if (table.budgetRows.delete(row)) table.sides[row] = undefined;
+    table.put(row, LEVEL, 0);
+    table.put(row, FRACTION, 0);
+    table.put(row, UPDATED_AT, nowMs);
   }
-  table.shares.add(slot);
-  table.put(slot, CAPACITY, staysWithoutRefill ? Math.max(part.burst, table.capacityOf(slot)) : part.burst);
-  table.put(slot, LIMIT, Math.floor(1_000 * part.milliPerS));
-  table.put(slot, WINDOW, MICRO_WINDOW_MS);
-  if (!staysWithoutRefill) table.forgetReserved(slot);
-  table.forgiven.forget(slot);
-  table.put(slot, LEVEL, Math.min(table.levelOf(slot), part.burst));
+  table.shares.add(row);
+  table.put(row, CAPACITY, staysWithoutRefill ? Math.max(part.burst, table.capacityOf(row)) : part.burst);
+  table.put(row, LIMIT, Math.floor(1_000 * part.milliPerS));
+  table.put(row, WINDOW, MICRO_WINDOW_MS);
+  if (!staysWithoutRefill) table.forgetReserved(row);
+  table.forgiven.forget(row);
+  table.put(row, LEVEL, Math.min(table.levelOf(row), part.burst));
   // The owner counts only the whole units that a share has refilled.
-  if (part.milliPerS === 0) table.put(slot, FRACTION, 0);
+  if (part.milliPerS === 0) table.put(row, FRACTION, 0);
 }
 
 /**
  * Configures a gauge as this sidecar's share of a concurrency limit of `max`. Its level is the number of idle leased
  * slots. A new share starts with no slots and no open reservations.
  */
-export function setSlotShare(table: BucketTable, slot: Slot, max: number): void {
-  if (!table.shares.has(slot)) table.put(slot, LEVEL, 0);
-  table.shares.add(slot);
-  table.put(slot, CAPACITY, max);
+export function setSlotShare(table: BucketTable, row: BucketIndex, max: number): void {
+  if (!table.shares.has(row)) table.put(row, LEVEL, 0);
+  table.shares.add(row);
+  table.put(row, CAPACITY, max);
 }
 
 /**
  * Records the rate at which the owner is expected to lease more units to this share. Reported waits are computed from
  * it.
  */
-export function expectUnits(table: BucketTable, slot: Slot, expected: ExpectedUnits): void {
-  table.expected.set(slot, expected);
+export function expectUnits(table: BucketTable, row: BucketIndex, expected: ExpectedUnits): void {
+  table.expected.set(row, expected);
 }
 
 /** Ends a share. The bucket takes the given shape and reverts to mirroring the owner's bucket. */
 export function endShare(
   table: BucketTable,
-  slot: Slot,
+  row: BucketIndex,
   { capacity, limit, windowMs, calendar }: BucketShape,
 ): void {
-  if (!table.shares.delete(slot)) return;
-  table.expected.delete(slot);
-  table.put(slot, CAPACITY, capacity);
-  table.put(slot, LIMIT, limit);
-  table.put(slot, WINDOW, windowMs);
-  table.put(slot, FRACTION, 0);
-  if (calendar !== undefined) beginBudget(table, slot, calendar, table.at(slot, UPDATED_AT));
+  if (!table.shares.delete(row)) return;
+  table.expected.delete(row);
+  table.put(row, CAPACITY, capacity);
+  table.put(row, LIMIT, limit);
+  table.put(row, WINDOW, windowMs);
+  table.put(row, FRACTION, 0);
+  if (calendar !== undefined) beginBudget(table, row, calendar, table.at(row, UPDATED_AT));
 }
 
 /** Copies the level that the owner has reported. Does nothing while the bucket has open reservations here. */
-export function mirrorLevel(table: BucketTable, slot: Slot, level: number, nowMs: number): void {
-  if (table.isOpen(slot)) return;
-  table.refill(slot, nowMs);
+export function mirrorLevel(table: BucketTable, row: BucketIndex, level: number, nowMs: number): void {
+  if (table.isOpen(row)) return;
+  table.refill(row, nowMs);
   // A window bucket only tracks local charges, so reinitialize it.
-  if (table.windowOf(slot) !== undefined) table.begin(slot, shapeOf(table, slot));
-  table.put(slot, LEVEL, Math.min(level, table.capacityOf(slot)));
+  if (table.windowOf(row) !== undefined) table.begin(row, shapeOf(table, row));
+  table.put(row, LEVEL, Math.min(level, table.capacityOf(row)));
 }
 
 /**
  * This process enforces the bucket from now on, starting at the mirrored level. A gauge without open reservations
  * starts full instead, because the calls of other sidecars would never release their units here.
  */
-export function takeOver(table: BucketTable, slot: Slot): void {
-  if (table.isGauge(slot) && !table.isOpen(slot)) table.put(slot, LEVEL, table.capacityOf(slot));
+export function takeOver(table: BucketTable, row: BucketIndex): void {
+  if (table.isGauge(row) && !table.isOpen(row)) table.put(row, LEVEL, table.capacityOf(row));
 }
 
 /** The whole limit that the bucket enforces, including what is leased. */
-export function shapeOf(table: BucketTable, slot: Slot): BucketShape {
-  const capacity = table.limitOf(slot);
-  const limit = table.leased.get(slot)?.wholeLimit ?? table.at(slot, LIMIT);
-  const shape = { capacity, limit, windowMs: table.at(slot, WINDOW) };
-  if (table.isBudget(slot)) return { ...shape, calendar: table.budgetOf(slot).calendar };
-  const side = table.windowOf(slot)?.kind;
+export function shapeOf(table: BucketTable, row: BucketIndex): BucketShape {
+  const capacity = table.limitOf(row);
+  const limit = table.leased.get(row)?.wholeLimit ?? table.at(row, LIMIT);
+  const shape = { capacity, limit, windowMs: table.at(row, WINDOW) };
+  if (table.isBudget(row)) return { ...shape, calendar: table.budgetOf(row).calendar };
+  const side = table.windowOf(row)?.kind;
   return side === undefined ? shape : { ...shape, side };
 }

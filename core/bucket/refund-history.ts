@@ -46,67 +46,67 @@ export class RefundHistory {
   #rowOf: Int32Array;
   #count: Uint8Array;
 
-  constructor(slots: number) {
-    this.#rowOf = new Int32Array(slots);
-    this.#count = new Uint8Array(slots);
+  constructor(bucketCount: number) {
+    this.#rowOf = new Int32Array(bucketCount);
+    this.#count = new Uint8Array(bucketCount);
   }
 
   /** Grows the storage to the given number of buckets, preserving existing data. */
-  grow(slots: number): void {
-    this.#rowOf = copyInto(this.#rowOf, new Int32Array(slots));
-    this.#count = copyInto(this.#count, new Uint8Array(slots));
+  grow(bucketCount: number): void {
+    this.#rowOf = copyInto(this.#rowOf, new Int32Array(bucketCount));
+    this.#count = copyInto(this.#count, new Uint8Array(bucketCount));
   }
 
   /** Call when the bucket is full, since no open reservation can be refunded after that. */
-  clear(slot: number): void {
-    if (this.#count[slot] === 0) return;
-    this.#count[slot] = 0;
-    this.#freeRows.push(this.#rowOf[slot] as number);
+  clear(bucketRow: number): void {
+    if (this.#count[bucketRow] === 0) return;
+    this.#count[bucketRow] = 0;
+    this.#freeRows.push(this.#rowOf[bucketRow] as number);
   }
 
   /** Starts tracking `open` reservations with this mark or later. Must be followed by `recordPeak`. */
-  add(slot: number, mark: number, open: number): void {
-    if (this.#count[slot] === 0) this.#takeRow(slot);
-    else if (this.#count[slot] === MAX_CLASSES) this.#mergeClosest(slot);
-    const count = this.#count[slot] as number;
-    const added = (this.#rowOf[slot] as number) + count * STRIDE;
+  add(bucketRow: number, mark: number, open: number): void {
+    if (this.#count[bucketRow] === 0) this.#allocateRow(bucketRow);
+    else if (this.#count[bucketRow] === MAX_CLASSES) this.#mergeClosest(bucketRow);
+    const count = this.#count[bucketRow] as number;
+    const added = (this.#rowOf[bucketRow] as number) + count * STRIDE;
     this.#classes[added] = Number.POSITIVE_INFINITY;
     this.#classes[added + PART] = 0;
     this.#classes[added + MARK] = mark;
     this.#classes[added + OPEN] = open;
-    this.#count[slot] = count + 1;
+    this.#count[bucketRow] = count + 1;
   }
 
   /** Records that the level has risen, leaving a positive headroom of `units - part / windowMs`. */
-  recordPeak(slot: number, units: number, part: number): void {
-    const count = this.#count[slot] as number;
+  recordPeak(bucketRow: number, units: number, part: number): void {
+    const count = this.#count[bucketRow] as number;
     if (count === 0) return;
-    const newest = (this.#rowOf[slot] as number) + (count - 1) * STRIDE;
+    const newest = (this.#rowOf[bucketRow] as number) + (count - 1) * STRIDE;
     if (this.#isBelow(newest, units, part)) return;
     this.#classes[newest] = units;
     this.#classes[newest + PART] = part;
-    this.#joinEqual(slot, newest);
+    this.#joinEqual(bucketRow, newest);
   }
 
   /**
    * Ends a reservation that was made before the level last rose. Stores the refundable portion of `unused` in
    * `refundUnits` and `refundPart`. Returns false if there is no refund.
    */
-  end(slot: number, mark: number, unused: number, windowMs: number): boolean {
-    const at = this.#find(slot, mark);
+  end(bucketRow: number, mark: number, unused: number, windowMs: number): boolean {
+    const at = this.#find(bucketRow, mark);
     if (at < 0) return false;
-    if (unused > 0) this.#refund(slot, at, unused, windowMs);
+    if (unused > 0) this.#refund(bucketRow, at, unused, windowMs);
     this.#classes[at + OPEN] = (this.#classes[at + OPEN] as number) - 1;
-    const joined = this.#joinEqual(slot, at);
+    const joined = this.#joinEqual(bucketRow, at);
     // An empty class can be removed: earlier classes have less headroom, and later ones started after it.
-    if (this.#classes[joined + OPEN] === 0) this.#remove(slot, joined, joined + STRIDE);
-    if (this.#count[slot] === 0) this.#freeRows.push(this.#rowOf[slot] as number);
+    if (this.#classes[joined + OPEN] === 0) this.#remove(bucketRow, joined, joined + STRIDE);
+    if (this.#count[bucketRow] === 0) this.#freeRows.push(this.#rowOf[bucketRow] as number);
     return unused > 0;
   }
 
-  #refund(slot: number, at: number, unused: number, windowMs: number): void {
+  #refund(bucketRow: number, at: number, unused: number, windowMs: number): void {
     const classes = this.#classes;
-    const end = (this.#rowOf[slot] as number) + (this.#count[slot] as number) * STRIDE;
+    const end = (this.#rowOf[bucketRow] as number) + (this.#count[bucketRow] as number) * STRIDE;
     const isCut = this.#isBelow(at, unused, 0);
     const units = isCut ? (classes[at] as number) : unused;
     const part = isCut ? (classes[at + PART] as number) : 0;
@@ -120,9 +120,9 @@ export class RefundHistory {
   }
 
   /** Position of the class that holds the mark: the last one that starts at or before it; -1 when there is none. */
-  #find(slot: number, mark: number): number {
-    const row = this.#rowOf[slot] as number;
-    let at = row + ((this.#count[slot] as number) - 1) * STRIDE;
+  #find(bucketRow: number, mark: number): number {
+    const row = this.#rowOf[bucketRow] as number;
+    let at = row + ((this.#count[bucketRow] as number) - 1) * STRIDE;
     while (at >= row && (this.#classes[at + MARK] as number) > mark) at -= STRIDE;
     return at < row ? -1 : at;
   }
@@ -136,9 +136,9 @@ export class RefundHistory {
   /**
    * Merges this class with all earlier classes that have at least its headroom. Returns the merged class's position.
    */
-  #joinEqual(slot: number, at: number): number {
+  #joinEqual(bucketRow: number, at: number): number {
     const classes = this.#classes;
-    const row = this.#rowOf[slot] as number;
+    const row = this.#rowOf[bucketRow] as number;
     const units = classes[at] as number;
     const part = classes[at + PART] as number;
     let first = at;
@@ -151,13 +151,13 @@ export class RefundHistory {
     classes[first] = units;
     classes[first + PART] = part;
     classes[first + OPEN] = open;
-    this.#remove(slot, first + STRIDE, at + STRIDE);
+    this.#remove(bucketRow, first + STRIDE, at + STRIDE);
     return first;
   }
 
-  #mergeClosest(slot: number): void {
+  #mergeClosest(bucketRow: number): void {
     const classes = this.#classes;
-    const row = this.#rowOf[slot] as number;
+    const row = this.#rowOf[bucketRow] as number;
     let closest = row;
     let leastGap = Number.POSITIVE_INFINITY;
     for (let at = row; at < row + ROW - STRIDE; at += STRIDE) {
@@ -166,21 +166,21 @@ export class RefundHistory {
     }
     const next = closest + STRIDE;
     classes[closest + OPEN] = (classes[closest + OPEN] as number) + (classes[next + OPEN] as number);
-    this.#remove(slot, next, next + STRIDE);
+    this.#remove(bucketRow, next, next + STRIDE);
   }
 
   /** Removes the classes in [from, to) from the row. */
-  #remove(slot: number, from: number, to: number): void {
-    const count = this.#count[slot] as number;
-    const end = (this.#rowOf[slot] as number) + count * STRIDE;
+  #remove(bucketRow: number, from: number, to: number): void {
+    const count = this.#count[bucketRow] as number;
+    const end = (this.#rowOf[bucketRow] as number) + count * STRIDE;
     if (to < end) this.#classes.copyWithin(from, to, end);
-    this.#count[slot] = count - (to - from) / STRIDE;
+    this.#count[bucketRow] = count - (to - from) / STRIDE;
   }
 
-  #takeRow(slot: number): void {
+  #allocateRow(bucketRow: number): void {
     const free = this.#freeRows.pop();
     if (free !== undefined) {
-      this.#rowOf[slot] = free;
+      this.#rowOf[bucketRow] = free;
       return;
     }
     const row = this.#rows * ROW;
@@ -190,7 +190,7 @@ export class RefundHistory {
       classes.set(this.#classes);
       this.#classes = classes;
     }
-    this.#rowOf[slot] = row;
+    this.#rowOf[bucketRow] = row;
   }
 }
 

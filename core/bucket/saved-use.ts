@@ -19,7 +19,7 @@ export type IdleEnd = {
 };
 
 /** A snapshot of a bucket's usage. */
-export type SavedUse = {
+export type SavedUsage = {
   readonly used: number;
   /** The wall-clock time at which `used` was measured. */
   readonly wallMs: number;
@@ -42,7 +42,7 @@ export type SavedUse = {
 const STALE_FRACTION = 1 / 16;
 
 /** True if the saved usage of a window bucket is too old to cover a charge that is made now. */
-export function isOutdated({ wallMs }: SavedUse, windowMs: number, nowWallMs: number): boolean {
+export function isOutdated({ wallMs }: SavedUsage, windowMs: number, nowWallMs: number): boolean {
   return nowWallMs - wallMs > windowMs * STALE_FRACTION;
 }
 
@@ -50,7 +50,7 @@ export function isOutdated({ wallMs }: SavedUse, windowMs: number, nowWallMs: nu
  * Whether all saved usage of a window bucket has expired. Per-unit times are not saved, so all units expire together.
  */
 export function hasExpired(
-  { wallMs }: Pick<SavedUse, 'wallMs'>,
+  { wallMs }: Pick<SavedUsage, 'wallMs'>,
   windowMs: number,
   nowWallMs: number,
 ): boolean {
@@ -59,7 +59,7 @@ export function hasExpired(
 
 /** The whole units refilled since the usage was saved, and the numerator of the partial unit. Not valid for budgets. */
 export function regained(
-  saved: Pick<SavedUse, 'wallMs'>,
+  saved: Pick<SavedUsage, 'wallMs'>,
   shape: BucketShape,
   nowWallMs: number,
 ): { readonly units: number; readonly part: number } {

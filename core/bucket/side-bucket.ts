@@ -3,7 +3,7 @@
 //   advances.
 // - Reservations are numbered in ascending order. That number is a reservation's "mark".
 
-import type { SavedUse } from './saved-use.ts';
+import type { SavedUsage } from './saved-use.ts';
 
 /** The view of a bucket's row that is passed to its SideBucket. */
 export type BucketRow = {
@@ -37,7 +37,7 @@ export interface SideBucket {
   /** Milliseconds until the level reaches `amount`, if nothing else is charged; Infinity for never. */
   waitMs(row: BucketRow, amount: number, nowMs: number): number;
   /** The units of saved usage that still count at `wallMs`. */
-  usedSince(saved: SavedUse, limit: number, wallMs: number): number;
+  usedSince(saved: SavedUsage, limit: number, wallMs: number): number;
   /** True if `saved` is out of date: a process restored from it would lose later charges. */
-  isStale(saved: SavedUse, wallMs: number): boolean;
+  isStale(saved: SavedUsage, wallMs: number): boolean;
 }

@@ -2,7 +2,7 @@
 // Invariant: each used unit is released after one window, even if its charge is so far recorded only in the row.
 
 import type { WindowKind } from './bucket-shape.ts';
-import { hasExpired, isOutdated, type SavedUse } from './saved-use.ts';
+import { hasExpired, isOutdated, type SavedUsage } from './saved-use.ts';
 import type { BucketRow, SideBucket } from './side-bucket.ts';
 import { type Release, roomAtMs, type WindowRoom } from './window-room.ts';
 
@@ -38,11 +38,11 @@ export abstract class WindowBucket implements SideBucket {
     return roomAtMs(this.roomOf(row), [], amount) - nowMs;
   }
 
-  usedSince(saved: SavedUse, _limit: number, wallMs: number): number {
+  usedSince(saved: SavedUsage, _limit: number, wallMs: number): number {
     return hasExpired(saved, this.lastsMs, wallMs) ? 0 : Math.max(0, saved.used);
   }
 
-  isStale(saved: SavedUse, wallMs: number): boolean {
+  isStale(saved: SavedUsage, wallMs: number): boolean {
     return isOutdated(saved, this.lastsMs, wallMs);
   }
 

@@ -16,13 +16,13 @@ export type WindowRoom = {
 };
 
 /** A call that is ahead in the queue, and when it is due. */
-export type Ahead = { readonly amount: number; readonly dueMs: number };
+export type CallAhead = { readonly amount: number; readonly dueMs: number };
 
 /**
  * When the bucket has room for `amount` in addition to the calls `ahead`, which are ordered by time; Infinity for
  * never.
  */
-export function roomAtMs(room: WindowRoom, ahead: readonly Ahead[], amount: number): number {
+export function roomAtMs(room: WindowRoom, ahead: readonly CallAhead[], amount: number): number {
   let missing = room.used + amount - room.capacity;
   for (const each of ahead) missing += each.amount;
   if (missing <= 0) return room.nowMs;
@@ -51,7 +51,7 @@ export function roomBehind(room: WindowRoom, amount: number): WindowRoom {
       let left = amount;
       // At most one full capacity is granted per window. The remainder is deferred to the next window.
       for (let lastsMs = room.lastsMs; left > 0; lastsMs += room.lastsMs) {
-        for (const { atMs, units } of servings(room)) {
+        for (const { atMs, units } of availabilityTimes(room)) {
           const served = Math.min(left, units);
           if (served > 0) yield { atMs: atMs + lastsMs, units: served };
           left -= served;
@@ -62,7 +62,7 @@ export function roomBehind(room: WindowRoom, amount: number): WindowRoom {
 }
 
 /** Yields the earliest time at which each unit of the bucket's capacity becomes available. */
-function* servings({ nowMs, capacity, used, releases }: WindowRoom): Iterable<Release> {
+function* availabilityTimes({ nowMs, capacity, used, releases }: WindowRoom): Iterable<Release> {
   let surplus = used - capacity;
   if (surplus < 0) yield { atMs: nowMs, units: -surplus };
   for (const { atMs, units } of releases()) {

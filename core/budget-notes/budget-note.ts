@@ -23,7 +23,7 @@ export type WatchedBudget = {
 };
 
 /** The content of a note sent to a model: the id of a budget's rule, and the units that were left. */
-export type ToldBudget = { readonly id: string; readonly left: number };
+export type AnnouncedBudget = { readonly id: string; readonly left: number };
 
 /**
  * - told: the request has the note.
@@ -69,10 +69,11 @@ export function isNearEnd(budget: WatchedBudget, call: CappedCall): boolean {
  * Whether an earlier note is still accurate. It becomes outdated after a top-up or in a new period. A margin of one
  * call's cost keeps refunds from invalidating it.
  */
-export function isStillTrue(told: ToldBudget, budget: WatchedBudget, call: CappedCall): boolean {
+export function isStillTrue(announced: AnnouncedBudget, budget: WatchedBudget, call: CappedCall): boolean {
   const { rule, balance } = budget;
   return (
-    rule.id === told.id && (balance?.left ?? 0) <= told.left + (call.cost[LEARNED + rule.unitIndex] ?? 0)
+    rule.id === announced.id &&
+    (balance?.left ?? 0) <= announced.left + (call.cost[LEARNED + rule.unitIndex] ?? 0)
   );
 }
 

@@ -1,6 +1,6 @@
 // Manual actions on one key of a budget: add, reset and undo. Actions and results are persisted and sent over the wire.
 
-import { isMap, isWhole } from '../common/plain-value.ts';
+import { isMap, isNonNegativeInteger } from '../common/plain-value.ts';
 import type { BucketName } from '../key/durable-use.ts';
 import { parseBucketName } from './budget-name.ts';
 
@@ -80,7 +80,8 @@ export function parseBudgetAction(data: unknown): BudgetAction | undefined {
   if (!isMap(data)) return undefined;
   const { id, by, reason, atMs } = data;
   const [change, bucket] = [parseChange(data), parseBucketName(data.bucket)];
-  if (change === undefined || bucket === undefined || !isId(id) || !isWhole(atMs)) return undefined;
+  if (change === undefined || bucket === undefined || !isId(id) || !isNonNegativeInteger(atMs))
+    return undefined;
   return typeof by === 'string' && typeof reason === 'string'
     ? { ...change, id, bucket, by, reason, atMs }
     : undefined;
@@ -93,7 +94,12 @@ export function parseBudgetResult(data: unknown): BudgetResult | undefined {
   const failure = FAILURES.find((known) => known === outcome);
   if (failure !== undefined) return { outcome: failure };
   if (outcome !== 'done' && outcome !== 'repeated') return undefined;
-  const isRead = isWhole(units) && isWhole(limit) && isWhole(extra) && isWhole(spent) && isWhole(left);
+  const isRead =
+    isNonNegativeInteger(units) &&
+    isNonNegativeInteger(limit) &&
+    isNonNegativeInteger(extra) &&
+    isNonNegativeInteger(spent) &&
+    isNonNegativeInteger(left);
   return isRead ? { outcome, units, limit, extra, spent, left } : undefined;
 }
 
@@ -105,7 +111,7 @@ export function parseBudgetRecord(data: unknown): BudgetRecord | undefined {
 }
 
 function parseChange({ kind, units, of }: Readonly<Record<string, unknown>>): BudgetChange | undefined {
-  if (kind === 'add') return isWhole(units) && units > 0 ? { kind, units } : undefined;
+  if (kind === 'add') return isNonNegativeInteger(units) && units > 0 ? { kind, units } : undefined;
   if (kind === 'undo') return isId(of) ? { kind, of } : undefined;
   return kind === 'reset' ? { kind } : undefined;
 }

@@ -2,7 +2,7 @@
 // unchanged.
 
 import type { ExtraEntry, Extras } from '../bucket/extras.ts';
-import { isMap, isWhole } from '../common/plain-value.ts';
+import { isMap, isNonNegativeInteger } from '../common/plain-value.ts';
 import { MAX_STEPS } from '../policy/value/amount.ts';
 import type { BudgetAction, BudgetFigures, BudgetResult } from './budget-action.ts';
 
@@ -99,10 +99,10 @@ export function isExtras(data: unknown): data is Extras {
     isMap(entry) &&
     typeof entry.id === 'string' &&
     typeof entry.isReset === 'boolean' &&
-    [entry.atMs, entry.units, entry.kept].every(isWhole);
+    [entry.atMs, entry.units, entry.kept].every(isNonNegativeInteger);
   return (
     isMap(data) &&
-    [data.units, data.resetUnits, data.fromMs].every(isWhole) &&
+    [data.units, data.resetUnits, data.fromMs].every(isNonNegativeInteger) &&
     Array.isArray(data.entries) &&
     data.entries.every(isEntry)
   );

@@ -1,6 +1,6 @@
 // A correction: the difference between what a finished call was charged and what it turned out to cost.
 
-import { isMap, isWhole } from '../common/plain-value.ts';
+import { isMap, isNonNegativeInteger } from '../common/plain-value.ts';
 import type { BucketName } from '../key/durable-use.ts';
 import { parseBucketName } from './budget-name.ts';
 
@@ -17,6 +17,6 @@ export function parseCorrection(data: unknown): Correction | undefined {
   if (!isMap(data)) return undefined;
   const { units, atMs } = data;
   const bucket = parseBucketName(data.bucket);
-  const isValid = typeof units === 'number' && Number.isSafeInteger(units) && isWhole(atMs);
+  const isValid = typeof units === 'number' && Number.isSafeInteger(units) && isNonNegativeInteger(atMs);
   return bucket !== undefined && isValid ? { bucket, units, atMs } : undefined;
 }

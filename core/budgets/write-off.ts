@@ -1,6 +1,6 @@
 // A write-off: units of a budget that count as spent as a precaution, although no call is known to have used them.
 
-import { isMap, isWhole } from '../common/plain-value.ts';
+import { isMap, isNonNegativeInteger } from '../common/plain-value.ts';
 import type { BucketName } from '../key/durable-use.ts';
 import { toAmountOf } from '../policy/value/amount.ts';
 import {
@@ -64,7 +64,7 @@ export function parseWriteOff(data: unknown): WriteOff<string> | undefined {
   const { periodEndMs, cause: given } = data.act;
   const common = parseBudgetAction({ ...data.act, kind: 'reset' });
   const result = parseBudgetResult(data.result);
-  if (common === undefined || result === undefined || !isDone(result) || !isWhole(periodEndMs))
+  if (common === undefined || result === undefined || !isDone(result) || !isNonNegativeInteger(periodEndMs))
     return undefined;
   // Earlier versions wrote off only the shares of lost sidecars.
   const cause = typeof given === 'string' ? given : 'sidecar-lost';

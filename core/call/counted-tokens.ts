@@ -18,6 +18,6 @@ export function countedTokens(usage: Usage): CountedTokens {
 }
 
 /** All input tokens of a call, cached or not. The estimator predicts this number from the request body. */
-export function wholeInputTokens(usage: Usage): number {
+export function totalInputTokens(usage: Usage): number {
   return usage.inputTokens + usage.cacheReadTokens + usage.cacheWriteTokens;
 }

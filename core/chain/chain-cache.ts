@@ -1,6 +1,6 @@
 // Finds the limits and tool rules that apply to a call, and caches the resulting chain.
 
-import type { Slot } from '../bucket/bucket-shape.ts';
+import type { BucketIndex } from '../bucket/bucket-shape.ts';
 import { type Call, type CallKind, type CustomPart, UNREADABLE_MODEL } from '../call/call.ts';
 import { valueOfPart } from '../call/custom-parts.ts';
 import { keyOf } from '../key/key.ts';
@@ -161,11 +161,11 @@ export class ChainCache {
       ({ rule, covers, condition }) =>
         isInScope(rule, call.tenant) && covers(call) && condition?.(call) !== false,
     );
-    const slots = rules.map((rule) => this.#keys.slotOf(rule, call, nowMs));
+    const rows = rules.map((rule) => this.#keys.rowOf(rule, call, nowMs));
     return {
       ...createChain(
-        rules.map((rule, at) => this.#variantOf(rule, slots[at] as Slot, call)),
-        slots,
+        rules.map((rule, at) => this.#variantOf(rule, rows[at] as BucketIndex, call)),
+        rows,
       ),
       forbiddenBy: forbidding.find(({ rule }) => !rule.shadow),
       shadowForbiddenBy: forbidding.find(({ rule }) => rule.shadow),
@@ -176,10 +176,10 @@ export class ChainCache {
    * Returns the rule variant with the limit of the call's bucket. A key whose own limit is 0 may not use an overflow
    * bucket.
    */
-  #variantOf(rule: LimitRule, slot: Slot, call: Call): LimitRule {
+  #variantOf(rule: LimitRule, row: BucketIndex, call: Call): LimitRule {
     if (rule.overrides === undefined) return rule;
-    const own = this.#keys.isOverflow(slot) ? ruleFor(rule, keyOf(rule, call).values) : undefined;
-    const variant = own?.quota === 0 ? own : this.#keys.ruleAt(rule, slot);
+    const own = this.#keys.isOverflow(row) ? ruleFor(rule, keyOf(rule, call).values) : undefined;
+    const variant = own?.quota === 0 ? own : this.#keys.ruleAt(rule, row);
     if (rule.members === undefined || variant === rule) return variant;
     const { members, keyProblem } = rule;
     return { ...variant, members, ...(keyProblem !== undefined && { keyProblem }) };

@@ -10,7 +10,7 @@ export type Chain = {
   /** The complete chain, if this chain contains only the locally decided buckets; otherwise undefined. */
   readonly whole: Chain | undefined;
   readonly rules: readonly LimitRule[];
-  readonly slots: Int32Array;
+  readonly rows: Int32Array;
   /** The unit that each rule counts, as a position in a cost vector. */
   readonly unitAt: Uint8Array;
   /** For each rule, the index of its charge and of its known cost in a CallCost. */
@@ -37,7 +37,7 @@ export type Chain = {
   /** Positions of rules with a `keyProblem`. */
   readonly unkeyed: readonly number[];
   /** True if several members of a list claim share one overflow bucket. */
-  readonly repeatsSlot: boolean;
+  readonly repeatsRow: boolean;
   /** The tool restriction that denies this call regardless of available capacity, if any. */
   readonly forbiddenBy: Restriction | undefined;
   /** Like `forbiddenBy`, for Shadow rules. */
@@ -45,7 +45,7 @@ export type Chain = {
 };
 
 /** A complete chain of these rules, without tool restrictions. */
-export function createChain(rules: readonly LimitRule[], slots: ArrayLike<number>): Chain {
+export function createChain(rules: readonly LimitRule[], rows: ArrayLike<number>): Chain {
   const sums = positionsOf(rules, ({ unit }) => unit === 'ArgumentSum');
   const indexesBy = (indexOf: (rule: LimitRule) => number): Uint16Array =>
     new Uint16Array(
@@ -54,11 +54,11 @@ export function createChain(rules: readonly LimitRule[], slots: ArrayLike<number
   return {
     whole: undefined,
     rules,
-    slots: new Int32Array(slots),
+    rows: new Int32Array(rows),
     unitAt: new Uint8Array(rules.map(({ unitIndex }) => unitIndex)),
     chargeAt: indexesBy(chargeAtOf),
     knownAt: indexesBy(knownAtOf),
-    freedByEnds: positionsOf(rules, isFreedByEnds).map((at) => slots[at] as number),
+    freedByEnds: positionsOf(rules, isFreedByEnds).map((at) => rows[at] as number),
     timed: positionsOf(rules, ({ unit }) => unit === 'ComputeSeconds'),
     paced: positionsOf(rules, ({ headStartPercent }) => headStartPercent !== undefined),
     sessions: positionsOf(rules, ({ unit }) => unit === 'Sessions'),
@@ -68,8 +68,8 @@ export function createChain(rules: readonly LimitRule[], slots: ArrayLike<number
     zeros: positionsOf(rules, (rule) => !rule.shadow && allowsNothing(rule)),
     shadowZeros: positionsOf(rules, (rule) => rule.shadow && allowsNothing(rule)),
     unkeyed: positionsOf(rules, ({ keyProblem }) => keyProblem !== undefined),
-    repeatsSlot:
-      rules.some(({ members }) => members !== undefined) && new Set(Array.from(slots)).size < slots.length,
+    repeatsRow:
+      rules.some(({ members }) => members !== undefined) && new Set(Array.from(rows)).size < rows.length,
     forbiddenBy: undefined,
     shadowForbiddenBy: undefined,
   };
@@ -79,7 +79,7 @@ export function createChain(rules: readonly LimitRule[], slots: ArrayLike<number
 export function chainWithout(whole: Chain, positions: readonly number[]): Chain {
   const isKept = (_: unknown, at: number): boolean => !positions.includes(at);
   const { forbiddenBy, shadowForbiddenBy } = whole;
-  const part = createChain(whole.rules.filter(isKept), whole.slots.filter(isKept));
+  const part = createChain(whole.rules.filter(isKept), whole.rows.filter(isKept));
   return { ...part, whole, forbiddenBy, shadowForbiddenBy };
 }
 
@@ -93,12 +93,12 @@ export function chainUncounted(chain: Chain, counted: readonly string[]): Chain 
  * The positions, excluding `skipped`, that duplicate the bucket of an earlier position. Rules with a limit of 0 are
  * never included.
  */
-export function repeatedPositionsOf({ rules, slots }: Chain, skipped: readonly number[]): number[] {
+export function repeatedPositionsOf({ rules, rows }: Chain, skipped: readonly number[]): number[] {
   const seen = new Set<number>();
   return [...rules.keys()].filter((at) => {
     if (skipped.includes(at) || allowsNothing(rules[at] as LimitRule)) return false;
-    const isRepeated = seen.has(slots[at] as number);
-    seen.add(slots[at] as number);
+    const isRepeated = seen.has(rows[at] as number);
+    seen.add(rows[at] as number);
     return isRepeated;
   });
 }

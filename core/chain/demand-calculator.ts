@@ -2,7 +2,7 @@
 //
 // A call that fits immediately bypasses this module, unless one of its budgets has a pace.
 
-import type { Slot } from '../bucket/bucket-shape.ts';
+import type { BucketIndex } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
 import { isSpending } from '../bucket/bucket-usage.ts';
 import { waitMsFor } from '../bucket/bucket-waits.ts';
@@ -17,7 +17,7 @@ import { NOT_CHARGED, type ReservationTable } from './reservation-table.ts';
 export type Demand = {
   /** Position in the chain. */
   readonly at: number;
-  readonly slot: Slot;
+  readonly row: BucketIndex;
   /** Units the call would have charged. */
   readonly amount: number;
   /** Units that are missing now; 0 or less when the call fits. */
@@ -48,7 +48,7 @@ export class DemandCalculator {
   readonly #reservations: ReservationTable;
   readonly #pace: BudgetPace;
   /** Caches `#returnableHere` by bucket. Valid while `#reservations.changes` equals `#summedAt`. */
-  readonly #returnables = new Map<Slot, number>();
+  readonly #returnables = new Map<BucketIndex, number>();
   #summedAt = 0;
 
   constructor(buckets: BucketTable, reservations: ReservationTable) {
@@ -62,20 +62,20 @@ export class DemandCalculator {
     const shortages: Demand[] = [];
     let kind: Demands['kind'] = 'short';
     for (const at of positions) {
-      const slot = chain.slots[at] as number;
-      this.#buckets.refill(slot, nowMs);
+      const bucketRow = chain.rows[at] as number;
+      this.#buckets.refill(bucketRow, nowMs);
       const isTooLarge = this.#isTooLarge(chain, cost, at);
       if (isTooLarge) kind = 'too-large';
       const amount = isTooLarge ? this.#knownAmount(chain, cost, at) : this.clampedAmount(chain, cost, at);
       if (amount === 0) continue;
       const missing = isTooLarge
-        ? amount - this.#buckets.levelOf(slot)
+        ? amount - this.#buckets.levelOf(bucketRow)
         : this.#missing(chain, cost, at, nowMs);
       const returnable = this.#returnable(chain, cost, at, nowMs);
       const awaited = this.#awaitedAmount(chain, cost, { at, amount }, nowMs);
-      const waitMs = waitMsFor(this.#buckets, slot, awaited, nowMs);
-      const demand = { at, slot, amount, missing, returnable, waitMs };
-      const isPaced = chain.paced.includes(at) && !isTooLarge && this.#buckets.isBudget(slot);
+      const waitMs = waitMsFor(this.#buckets, bucketRow, awaited, nowMs);
+      const demand = { at, row: bucketRow, amount, missing, returnable, waitMs };
+      const isPaced = chain.paced.includes(at) && !isTooLarge && this.#buckets.isBudget(bucketRow);
       shortages.push(isPaced ? this.#pacedDemand(chain, cost, demand, nowMs) : demand);
     }
     return { kind, shortages };
@@ -89,22 +89,22 @@ export class DemandCalculator {
   /** True if the call's worst-case cost fits every strict limit on output. Charges nothing. */
   hasRoom(chain: Chain, cost: CallCost, room: RoomTime, nowMs: number): boolean {
     return chain.capped.every((at) => {
-      const slot = chain.slots[at] as number;
+      const bucketRow = chain.rows[at] as number;
       const amount = cost[chain.chargeAt[at] as number] as number;
-      this.#buckets.refill(slot, nowMs);
+      this.#buckets.refill(bucketRow, nowMs);
       // Units withheld by pacing also become available later.
       const missing =
-        amount - (room === 'now' ? this.#available(chain, at, nowMs) : this.#buckets.levelOf(slot));
-      return missing <= 0 || (room === 'later' && missing <= this.returnableOf(slot));
+        amount - (room === 'now' ? this.#available(chain, at, nowMs) : this.#buckets.levelOf(bucketRow));
+      return missing <= 0 || (room === 'later' && missing <= this.returnableOf(bucketRow));
     });
   }
 
   /** The amount charged at this position: its cost, clamped to the bucket's capacity. */
   clampedAmount(chain: Chain, cost: CallCost, at: number): number {
-    const slot = chain.slots[at] as number;
+    const bucketRow = chain.rows[at] as number;
     // The hub may lease more than the limit in the cluster's own policy.
-    const drawn = this.#buckets.drawn.has(slot) ? this.#buckets.levelOf(slot) : 0;
-    const most = Math.max(this.#buckets.capacityOf(slot), drawn);
+    const drawn = this.#buckets.drawn.has(bucketRow) ? this.#buckets.levelOf(bucketRow) : 0;
+    const most = Math.max(this.#buckets.capacityOf(bucketRow), drawn);
     return Math.min(cost[chain.chargeAt[at] as number] as number, most);
   }
 
@@ -112,35 +112,35 @@ export class DemandCalculator {
   firstAheadOfPace(chain: Chain, cost: CallCost, nowMs: number, from: number): number {
     const isAhead = (at: number): boolean =>
       (cost[chain.chargeAt[at] as number] as number) > Math.max(0, this.#available(chain, at, nowMs));
-    return chain.paced.find((at) => at >= from && isAhead(at)) ?? chain.slots.length;
+    return chain.paced.find((at) => at >= from && isAhead(at)) ?? chain.rows.length;
   }
 
   /** Units that this process's open calls may refund to a budget in its current period; undefined if none is open. */
-  heldOf(slot: Slot): number | undefined {
-    return this.#buckets.isSpendingHere(slot) ? this.#returnableHere(slot) : undefined;
+  refundableOf(bucketRow: BucketIndex): number | undefined {
+    return this.#buckets.isSpendingHere(bucketRow) ? this.#returnableHere(bucketRow) : undefined;
   }
 
   /** Units that open calls may refund to a bucket, including calls of other processes. */
-  returnableOf(slot: Slot): number {
-    return this.#returnableHere(slot) + (this.#buckets.heldElsewhere.get(slot) ?? 0);
+  returnableOf(bucketRow: BucketIndex): number {
+    return this.#returnableHere(bucketRow) + (this.#buckets.heldElsewhere.get(bucketRow) ?? 0);
   }
 
   /** The units that the call lacks. 0 if a learned limit has enough for a typical call and no other call is open. */
   #missing(chain: Chain, cost: CallCost, at: number, nowMs: number): number {
-    const slot = chain.slots[at] as number;
+    const bucketRow = chain.rows[at] as number;
     const missing = this.clampedAmount(chain, cost, at) - this.#available(chain, at, nowMs);
-    const isAlone = missing > 0 && chain.rules[at]?.reserve === 'Learned' && this.#hasNoOpenCall(slot);
+    const isAlone = missing > 0 && chain.rules[at]?.reserve === 'Learned' && this.#hasNoOpenCall(bucketRow);
     return isAlone && this.#fitsTypicalCall(chain, cost, at, nowMs) ? 0 : missing;
   }
 
   /** The bucket's level, minus the units withheld by pacing. */
-  #available({ rules, slots }: Chain, at: number, nowMs: number): number {
-    const slot = slots[at] as number;
-    return this.#buckets.levelOf(slot) - this.#pace.notDue(rules[at] as LimitRule, slot, nowMs);
+  #available({ rules, rows: bucketRows }: Chain, at: number, nowMs: number): number {
+    const bucketRow = bucketRows[at] as number;
+    return this.#buckets.levelOf(bucketRow) - this.#pace.notDue(rules[at] as LimitRule, bucketRow, nowMs);
   }
 
   #isTooLarge(chain: Chain, cost: CallCost, at: number): boolean {
-    return this.#knownAmount(chain, cost, at) > this.#buckets.capacityOf(chain.slots[at] as number);
+    return this.#knownAmount(chain, cost, at) > this.#buckets.capacityOf(chain.rows[at] as number);
   }
 
   /**
@@ -149,21 +149,21 @@ export class DemandCalculator {
    */
   #knownAmount(chain: Chain, cost: CallCost, at: number): number {
     const known = cost[chain.knownAt[at] as number] as number;
-    if (!this.#buckets.isBudget(chain.slots[at] as number)) return known;
+    if (!this.#buckets.isBudget(chain.rows[at] as number)) return known;
     return Math.max(known, cost[PROMPT + (chain.unitAt[at] as number)] as number);
   }
 
   /** The demand on a budget with a pace, with the wait that the pace requires. */
   #pacedDemand(chain: Chain, cost: CallCost, demand: Demand, nowMs: number): Demand {
-    const { at, slot } = demand;
+    const { at, row: bucketRow } = demand;
     const rule = chain.rules[at] as LimitRule;
     const amount = this.#awaitedAmount(chain, cost, demand, nowMs);
-    const returnable = this.returnableOf(slot);
-    const isLeft = amount <= this.#buckets.levelOf(slot) + returnable;
+    const returnable = this.returnableOf(bucketRow);
+    const isLeft = amount <= this.#buckets.levelOf(bucketRow) + returnable;
     return {
       ...demand,
-      waitMs: this.#pace.waitMs(rule, slot, { amount, returnable }, nowMs),
-      isPaced: isLeft && this.#pace.notDue(rule, slot, nowMs) > 0,
+      waitMs: this.#pace.waitMs(rule, bucketRow, { amount, returnable }, nowMs),
+      isPaced: isLeft && this.#pace.notDue(rule, bucketRow, nowMs) > 0,
     };
   }
 
@@ -184,30 +184,30 @@ export class DemandCalculator {
 
   /** True if a typical call would fit assuming maximum refunds from open calls. */
   #fitsTypicalCall(chain: Chain, cost: CallCost, at: number, nowMs: number): boolean {
-    const slot = chain.slots[at] as number;
-    const left = this.#available(chain, at, nowMs) + this.returnableOf(slot);
+    const bucketRow = chain.rows[at] as number;
+    const left = this.#available(chain, at, nowMs) + this.returnableOf(bucketRow);
     return (cost[TYPICAL + (chain.unitAt[at] as number)] as number) <= left;
   }
 
   /** True if no open call holds units of this budget or token bucket. */
-  #hasNoOpenCall(slot: Slot): boolean {
+  #hasNoOpenCall(bucketRow: BucketIndex): boolean {
     const buckets = this.#buckets;
-    return buckets.isBudget(slot)
-      ? !isSpending(buckets, slot)
-      : buckets.isEven(slot) && !buckets.isOpen(slot);
+    return buckets.isBudget(bucketRow)
+      ? !isSpending(buckets, bucketRow)
+      : buckets.isEven(bucketRow) && !buckets.isOpen(bucketRow);
   }
 
   /** See `Demand.returnable`. */
   #returnable(chain: Chain, cost: CallCost, at: number, nowMs: number): number {
-    const slot = chain.slots[at] as number;
-    if (this.#buckets.isGauge(slot)) return Number.POSITIVE_INFINITY;
+    const bucketRow = chain.rows[at] as number;
+    if (this.#buckets.isGauge(bucketRow)) return Number.POSITIVE_INFINITY;
     if (isLearnedBudget(chain, at))
       return this.#fitsTypicalCall(chain, cost, at, nowMs) ? Number.POSITIVE_INFINITY : 0;
     // Request counts are not refunded once a call is made. Skip the sum: an owner may have thousands of open calls.
     const { unit } = chain.rules[at] as LimitRule;
-    if ((unit === 'Requests' || unit === 'ToolCalls') && !this.#buckets.isBudget(slot)) return 0;
-    const returnable = this.returnableOf(slot);
-    const mayFit = this.#buckets.isBudget(slot) && this.#missing(chain, cost, at, nowMs) <= returnable;
+    if ((unit === 'Requests' || unit === 'ToolCalls') && !this.#buckets.isBudget(bucketRow)) return 0;
+    const returnable = this.returnableOf(bucketRow);
+    const mayFit = this.#buckets.isBudget(bucketRow) && this.#missing(chain, cost, at, nowMs) <= returnable;
     return mayFit ? Number.POSITIVE_INFINITY : returnable;
   }
 
@@ -215,23 +215,23 @@ export class DemandCalculator {
    * The maximum refund to a bucket from open calls: their reservations minus their confirmed usage. Computed on demand,
    * so that allowed calls maintain no sum. Cached, because a flood of denied calls needs the same sum.
    */
-  #returnableHere(slot: Slot): number {
+  #returnableHere(bucketRow: BucketIndex): number {
     const reservations = this.#reservations;
     if (this.#summedAt !== reservations.changes) this.#returnables.clear();
     this.#summedAt = reservations.changes;
-    const known = this.#returnables.get(slot);
+    const known = this.#returnables.get(bucketRow);
     if (known !== undefined) return known;
     let sum = 0;
-    reservations.forEachAt(slot, (row, at) => {
+    reservations.forEachAt(bucketRow, (row, at) => {
       const charged = reservations.chargedAt(row, at);
-      if (charged === NOT_CHARGED || !isOfPeriod(this.#buckets, slot, reservations.markOf(row))) return;
+      if (charged === NOT_CHARGED || !isOfPeriod(this.#buckets, bucketRow, reservations.markOf(row))) return;
       if (reservations.chainOf(row).sums.includes(at)) return;
       const unit = reservations.chainOf(row).unitAt[at] as number;
-      const held = charged + (reservations.toppedUpOf(row)?.amounts[at] ?? 0);
+      const reserved = charged + (reservations.toppedUpOf(row)?.amounts[at] ?? 0);
       const used = reservations.usedSoFarOf(row)?.[unit] ?? reservations.costOf(row)[KNOWN_LEARNED + unit];
-      sum += Math.max(0, held - toAmount(used as number, 0));
+      sum += Math.max(0, reserved - toAmount(used as number, 0));
     });
-    this.#returnables.set(slot, sum);
+    this.#returnables.set(bucketRow, sum);
     return sum;
   }
 }

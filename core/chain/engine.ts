@@ -3,7 +3,7 @@
 // A reservation is atomic: every bucket is checked before any is charged. It ends exactly once, in `settle`, which
 // refunds or charges the difference between the estimate and the actual usage.
 
-import type { Slot } from '../bucket/bucket-shape.ts';
+import type { BucketIndex } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
 import { chargeBudgetMore, isOfPeriod } from '../bucket/budget-rows.ts';
 import { withhold } from '../bucket/lease-rows.ts';
@@ -64,7 +64,7 @@ export class Engine {
    */
   tryReserve(chain: Chain, cost: CallCost, nowMs: number): ReservationId {
     const short = this.#firstShort(chain, cost, nowMs, 0);
-    return short === chain.slots.length ? this.#open(chain, cost, nowMs) : NOT_RESERVED;
+    return short === chain.rows.length ? this.#open(chain, cost, nowMs) : NOT_RESERVED;
   }
 
   /**
@@ -73,7 +73,7 @@ export class Engine {
    */
   reserve(chain: Chain, cost: CallCost, nowMs: number): ReserveResult {
     const shadowed: number[] = [];
-    const count = chain.slots.length;
+    const count = chain.rows.length;
     let i = this.#firstShort(chain, cost, nowMs, 0);
     // An insufficient bucket does not block the call if the clamped amount fits, or if its rule is in Shadow mode.
     for (; i < count; i = this.#firstShort(chain, cost, nowMs, i + 1)) {
@@ -108,11 +108,11 @@ export class Engine {
   #openClamped(chain: Chain, cost: CallCost, nowMs: number, shadowed: readonly number[]): ReservationId {
     const row = this.#reservations.open(chain, cost, this.#buckets.nextMark(), nowMs);
     const amounts = this.#reservations.adjust(row);
-    for (let i = 0; i < chain.slots.length; i++) {
+    for (let i = 0; i < chain.rows.length; i++) {
       const isCharged = !shadowed.includes(i);
       const amount = isCharged ? this.#calculator.clampedAmount(chain, cost, i) : 0;
       amounts[i] = isCharged ? amount : NOT_CHARGED;
-      this.#buckets.charge(chain.slots[i] as number, amount);
+      this.#buckets.charge(chain.rows[i] as number, amount);
     }
     return this.#track(row, chain, cost);
   }
@@ -147,19 +147,19 @@ export class Engine {
     const row = reservations.find(reservation);
     if (row === NO_ROW) return false;
     const buckets = this.#buckets;
-    const { slots, unitAt, chargeAt } = reservations.chainOf(row);
+    const { rows: bucketRows, unitAt, chargeAt } = reservations.chainOf(row);
     const cost = reservations.costOf(row);
     const adjusted = reservations.adjustedOf(row);
     const isToppedUp = reservations.toppedUpOf(row) !== undefined;
-    for (let i = 0; i < slots.length; i++) {
-      const slot = slots[i] as number;
+    for (let i = 0; i < bucketRows.length; i++) {
+      const bucketRow = bucketRows[i] as number;
       const amount = (adjusted === undefined ? cost[chargeAt[i] as number] : adjusted[i]) as number;
       const reserved = amount === NOT_CHARGED ? 0 : amount;
       const reported = reportedOf(actual, unitAt[i] as number, chargeAt[i] as number);
-      buckets.refill(slot, nowMs);
+      buckets.refill(bucketRow, nowMs);
       const left = isToppedUp ? this.#closeToppedUp(row, i, reserved, reported) : reported;
       const isAsReserved = amount === NOT_CHARGED || left === UNKNOWN;
-      buckets.close(slot, this.#markAt(row, slot), reserved, isAsReserved ? reserved : left);
+      buckets.close(bucketRow, this.#markAt(row, bucketRow), reserved, isAsReserved ? reserved : left);
     }
     reservations.close(row);
     if (this.#running.size > 0) this.#running.delete(reservation);
@@ -174,16 +174,16 @@ export class Engine {
     const toppedUp = this.#reservations.toppedUpOf(row);
     const added = toppedUp?.amounts[at] ?? 0;
     if (added === 0) return reported;
-    const slot = this.#reservations.chainOf(row).slots[at] as number;
+    const bucketRow = this.#reservations.chainOf(row).rows[at] as number;
     const beyond = reported === UNKNOWN ? added : Math.max(0, reported - reserved);
-    this.#buckets.close(slot, toppedUp?.marks[at] as number, added, beyond);
+    this.#buckets.close(bucketRow, toppedUp?.marks[at] as number, added, beyond);
     return reported === UNKNOWN ? UNKNOWN : Math.min(reported, reserved);
   }
 
   /** The mark (sequence number) under which this bucket recorded the reservation's charge. */
-  #markAt(row: ReservationRow, slot: Slot): number {
+  #markAt(row: ReservationRow, bucketRow: BucketIndex): number {
     const releasedMark = this.#reservations.releasedMarkOf(row);
-    return releasedMark !== undefined && this.#buckets.isEven(slot)
+    return releasedMark !== undefined && this.#buckets.isEven(bucketRow)
       ? releasedMark
       : this.#reservations.markOf(row);
   }
@@ -192,24 +192,25 @@ export class Engine {
 
   /**
    * Reports the progress of an open call: renews its deadline, and immediately charges any usage beyond the
-   * reservation. Learned limits are charged the greater of `usedSoFar` and `held`. Both vectors are cumulative. Returns
+   * reservation. Learned limits are charged the greater of `usedSoFar` and `reserved`. Both vectors are cumulative. Returns
    * false if the reservation has ended.
    */
-  topUp(reservation: ReservationId, usedSoFar: CostVector, nowMs: number, held = usedSoFar): boolean {
+  topUp(reservation: ReservationId, usedSoFar: CostVector, nowMs: number, toReserve = usedSoFar): boolean {
     const reservations = this.#reservations;
     const row = reservations.find(reservation);
     if (row === NO_ROW) return false;
     reservations.renew(row, RESERVATION_DEADLINE_MS, nowMs);
-    const { unitAt, slots, rules } = reservations.chainOf(row);
+    const { unitAt, rows: bucketRows, rules } = reservations.chainOf(row);
     for (let i = 0; i < unitAt.length; i++) {
       if (rules[i]?.unit === 'ArgumentSum') continue;
       const unit = unitAt[i] as number;
       const usedHere = toAmount(usedSoFar[unit] as number, UNKNOWN);
-      const mostHeld = rules[i]?.reserve === 'Learned' ? this.#buckets.capacityOf(slots[i] as number) : 0;
-      const heldHere = Math.min(mostHeld, toAmount(held[unit] as number, UNKNOWN));
-      this.#topUpAt(row, i, Math.max(usedHere, heldHere), nowMs);
+      const maxReserved =
+        rules[i]?.reserve === 'Learned' ? this.#buckets.capacityOf(bucketRows[i] as number) : 0;
+      const reservedHere = Math.min(maxReserved, toAmount(toReserve[unit] as number, UNKNOWN));
+      this.#topUpAt(row, i, Math.max(usedHere, reservedHere), nowMs);
     }
-    reservations.use(row, usedSoFar);
+    reservations.setUsedSoFar(row, usedSoFar);
     return true;
   }
 
@@ -238,22 +239,22 @@ export class Engine {
   /** Charges one bucket of a reservation the part of `used` that was not charged yet. */
   #topUpAt(row: ReservationRow, at: number, used: number, nowMs: number): void {
     const reservations = this.#reservations;
-    const slot = reservations.chainOf(row).slots[at] as number;
+    const bucketRow = reservations.chainOf(row).rows[at] as number;
     const amount = this.#reservations.chargedAt(row, at);
-    if (amount === NOT_CHARGED || this.#buckets.isGauge(slot)) return;
+    if (amount === NOT_CHARGED || this.#buckets.isGauge(bucketRow)) return;
     const added = reservations.toppedUpOf(row)?.amounts[at] ?? 0;
     const more = used - amount - added;
     if (more <= 0) return;
-    if (this.#buckets.isBudget(slot)) {
-      chargeBudgetMore(this.#buckets, slot, reservations.markOf(row), more);
+    if (this.#buckets.isBudget(bucketRow)) {
+      chargeBudgetMore(this.#buckets, bucketRow, reservations.markOf(row), more);
       reservations.raise(row, at, more);
       return;
     }
     const { amounts, marks } = reservations.topUp(row);
-    this.#buckets.refill(slot, nowMs);
-    if (added > 0) this.#buckets.chargeMore(slot, more);
+    this.#buckets.refill(bucketRow, nowMs);
+    if (added > 0) this.#buckets.chargeMore(bucketRow, more);
     else {
-      this.#buckets.charge(slot, more);
+      this.#buckets.charge(bucketRow, more);
       marks[at] = this.#buckets.nextMark();
     }
     amounts[at] = added + more;
@@ -274,23 +275,23 @@ export class Engine {
   release(reservation: ReservationId, nowMs: number): void {
     this.#withhold(reservation, -1, nowMs);
     const row = this.#reservations.find(reservation);
-    const { slots } = this.#reservations.chainOf(row);
-    const even = slots.filter((slot) => this.#buckets.isEven(slot));
-    for (const slot of even) {
-      this.#buckets.refill(slot, nowMs);
-      this.#buckets.close(slot, this.#reservations.markOf(row), 0, 0);
+    const { rows: bucketRows } = this.#reservations.chainOf(row);
+    const even = bucketRows.filter((bucketRow) => this.#buckets.isEven(bucketRow));
+    for (const bucketRow of even) {
+      this.#buckets.refill(bucketRow, nowMs);
+      this.#buckets.close(bucketRow, this.#reservations.markOf(row), 0, 0);
     }
     this.#reservations.release(row, this.#buckets.nextMark());
-    for (const slot of even) this.#buckets.charge(slot, 0);
+    for (const bucketRow of even) this.#buckets.charge(bucketRow, 0);
   }
 
   #withhold(reservation: ReservationId, sign: 1 | -1, nowMs: number): void {
     const row = this.#reservations.find(reservation);
     if (row === NO_ROW) throw new Error('cannot withhold units of a reservation that has ended');
-    const { slots } = this.#reservations.chainOf(row);
-    for (let i = 0; i < slots.length; i++) {
+    const { rows: bucketRows } = this.#reservations.chainOf(row);
+    for (let i = 0; i < bucketRows.length; i++) {
       const amount = this.#reservations.chargedAt(row, i);
-      if (amount !== NOT_CHARGED) withhold(this.#buckets, slots[i] as number, sign * amount, nowMs);
+      if (amount !== NOT_CHARGED) withhold(this.#buckets, bucketRows[i] as number, sign * amount, nowMs);
     }
   }
 
@@ -302,7 +303,7 @@ export class Engine {
    */
   demands(chain: Chain, cost: CallCost, nowMs: number): Demands {
     const enforced: number[] = [];
-    for (let i = 0; i < chain.slots.length; i++) if (!chain.rules[i]?.shadow) enforced.push(i);
+    for (let i = 0; i < chain.rows.length; i++) if (!chain.rules[i]?.shadow) enforced.push(i);
     return this.demandsAt(chain, cost, enforced, nowMs);
   }
 
@@ -316,14 +317,14 @@ export class Engine {
     return this.#calculator.hasRoom(chain, cost, room, nowMs);
   }
 
-  /** See `DemandCalculator.heldOf`. */
-  heldOf(slot: Slot): number | undefined {
-    return this.#calculator.heldOf(slot);
+  /** See `DemandCalculator.leasedOf`. */
+  refundableOf(bucketRow: BucketIndex): number | undefined {
+    return this.#calculator.refundableOf(bucketRow);
   }
 
   /** See `DemandCalculator.returnableOf`. */
-  returnableOf(slot: Slot): number {
-    return this.#calculator.returnableOf(slot);
+  returnableOf(bucketRow: BucketIndex): number {
+    return this.#calculator.returnableOf(bucketRow);
   }
 
   /**
@@ -334,18 +335,18 @@ export class Engine {
     const reservations = this.#reservations;
     const row = reservations.find(reservation);
     if (row === NO_ROW) return 0;
-    const slot = reservations.chainOf(row).slots[at] as number;
+    const bucketRow = reservations.chainOf(row).rows[at] as number;
     const isCharged =
-      this.#buckets.isBudget(slot) && isOfPeriod(this.#buckets, slot, reservations.markOf(row));
+      this.#buckets.isBudget(bucketRow) && isOfPeriod(this.#buckets, bucketRow, reservations.markOf(row));
     return isCharged ? Math.max(0, reservations.chargedAt(row, at)) : 0;
   }
 
   /** The total charged to a bucket by open reservations made since `sinceMs`, including charges added by `topUp`. */
-  reservedOf(slot: Slot, sinceMs: number): number {
+  reservedOf(bucketRow: BucketIndex, sinceMs: number): number {
     const reservations = this.#reservations;
     let units = 0;
-    if (!this.#buckets.isOpen(slot)) return units;
-    reservations.forEachAt(slot, (row, at) => {
+    if (!this.#buckets.isOpen(bucketRow)) return units;
+    reservations.forEachAt(bucketRow, (row, at) => {
       if (reservations.startedAtMs(row) < sinceMs) return;
       units +=
         Math.max(0, reservations.chargedAt(row, at)) + (reservations.toppedUpOf(row)?.amounts[at] ?? 0);

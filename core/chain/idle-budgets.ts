@@ -4,13 +4,13 @@
 // makes the reset earlier.
 
 import { isForgettable } from '../bucket/bucket-lifecycle.ts';
-import type { Slot } from '../bucket/bucket-shape.ts';
+import type { BucketIndex } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
 import { isSpending } from '../bucket/bucket-usage.ts';
 import { idleEndOf, restartBudget, setIdleEnd } from '../bucket/budget-rows.ts';
 import type { IdleEnd } from '../bucket/saved-use.ts';
 import { isMap } from '../common/plain-value.ts';
-import type { DurableUse } from '../key/durable-use.ts';
+import type { DurableUsage } from '../key/durable-use.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import type { Chain } from './chain.ts';
 
@@ -34,27 +34,31 @@ export class IdleBudgets {
   /** Whether some calls may not have been reported to this process yet. No key is reset while this is true. */
   isInDoubt = false;
   readonly #buckets: BucketTable;
-  readonly #durable: DurableUse | undefined;
-  readonly #isInUse: (slot: Slot) => boolean;
+  readonly #durable: DurableUsage | undefined;
+  readonly #isInUse: (row: BucketIndex) => boolean;
   /** The buckets that had a call since the last `catchUp`, with their idle times. */
-  readonly #called = new Map<Slot, number>();
+  readonly #called = new Map<BucketIndex, number>();
 
   /** `isInUse` reports whether a bucket has held calls or leased shares. */
-  constructor(buckets: BucketTable, durable: DurableUse | undefined, isInUse: (slot: Slot) => boolean) {
+  constructor(
+    buckets: BucketTable,
+    durable: DurableUsage | undefined,
+    isInUse: (row: BucketIndex) => boolean,
+  ) {
     this.#buckets = buckets;
     this.#durable = durable;
     this.#isInUse = isInUse;
   }
 
   /** Call this before deciding a call. The call counts as activity regardless of the decision. */
-  called({ rules, slots }: Chain, nowMs: number): void {
-    for (let at = 0; at < slots.length; at++) {
-      const slot = slots[at] as Slot;
+  called({ rules, rows }: Chain, nowMs: number): void {
+    for (let at = 0; at < rows.length; at++) {
+      const row = rows[at] as BucketIndex;
       const { idleMs } = rules[at] as LimitRule;
-      if (idleMs === undefined || !this.#buckets.isBudget(slot)) continue;
-      if (this.#isOver(slot, idleMs, nowMs)) this.#restart(slot, nowMs);
-      this.#keep(slot, idleMs, nowMs);
-      this.#called.set(slot, idleMs);
+      if (idleMs === undefined || !this.#buckets.isBudget(row)) continue;
+      if (this.#isOver(row, idleMs, nowMs)) this.#restart(row, nowMs);
+      this.#keep(row, idleMs, nowMs);
+      this.#called.set(row, idleMs);
     }
   }
 
@@ -62,62 +66,60 @@ export class IdleBudgets {
    * Call this after setting the wall clock. It may have jumped, as after a suspend, so recent calls count as made now.
    */
   catchUp(nowMs: number): void {
-    for (const [slot, idleMs] of this.#called)
-      if (this.#buckets.isBudget(slot)) this.#keep(slot, idleMs, nowMs);
+    for (const [row, idleMs] of this.#called) if (this.#buckets.isBudget(row)) this.#keep(row, idleMs, nowMs);
     this.#called.clear();
   }
 
   /** Resets the bucket if its idle time is over. Editing `resetAfterIdle` restarts the idle time. */
-  sweep(slot: Slot, { idleMs }: LimitRule, nowMs: number): void {
-    if (!this.#buckets.isBudget(slot)) return;
-    const end = idleEndOf(this.#buckets, slot);
+  sweep(row: BucketIndex, { idleMs }: LimitRule, nowMs: number): void {
+    if (!this.#buckets.isBudget(row)) return;
+    const end = idleEndOf(this.#buckets, row);
     if (idleMs === undefined) {
-      if (end !== undefined) this.#set(slot, undefined);
-    } else if (this.#isOver(slot, idleMs, nowMs)) this.#restart(slot, nowMs);
-    else if (this.#isBusy(slot) || (end?.afterMs !== idleMs && !isForgettable(this.#buckets, slot, nowMs)))
-      this.#keep(slot, idleMs, nowMs);
-    else if (end !== undefined && isTooLate(end, this.#buckets.wallMs(nowMs)))
-      this.#keep(slot, idleMs, nowMs);
+      if (end !== undefined) this.#set(row, undefined);
+    } else if (this.#isOver(row, idleMs, nowMs)) this.#restart(row, nowMs);
+    else if (this.#isBusy(row) || (end?.afterMs !== idleMs && !isForgettable(this.#buckets, row, nowMs)))
+      this.#keep(row, idleMs, nowMs);
+    else if (end !== undefined && isTooLate(end, this.#buckets.wallMs(nowMs))) this.#keep(row, idleMs, nowMs);
   }
 
   /** Call when the bucket is evicted. */
-  forget(slot: Slot): void {
-    this.#called.delete(slot);
+  forget(row: BucketIndex): void {
+    this.#called.delete(row);
   }
 
-  #isOver(slot: Slot, idleMs: number, nowMs: number): boolean {
-    const end = idleEndOf(this.#buckets, slot);
+  #isOver(row: BucketIndex, idleMs: number, nowMs: number): boolean {
+    const end = idleEndOf(this.#buckets, row);
     const wallMs = this.#buckets.wallMs(nowMs);
     if (end?.afterMs !== idleMs || wallMs < end.atMs) return false;
     // If the clock merely returned to its time before it was set back, the key has not really been idle.
     const { formerMs = wallMs } = end;
     if (wallMs < formerMs && !isTooLate({ ...end, atMs: formerMs }, wallMs)) return false;
-    const isKnown = !this.isInDoubt && this.#durable?.isUpToDate(slot) !== false;
-    return isKnown && !this.#called.has(slot) && !this.#isBusy(slot);
+    const isKnown = !this.isInDoubt && this.#durable?.isUpToDate(row) !== false;
+    return isKnown && !this.#called.has(row) && !this.#isBusy(row);
   }
 
-  #isBusy(slot: Slot): boolean {
-    return this.#buckets.isOpen(slot) || isSpending(this.#buckets, slot) || this.#isInUse(slot);
+  #isBusy(row: BucketIndex): boolean {
+    return this.#buckets.isOpen(row) || isSpending(this.#buckets, row) || this.#isInUse(row);
   }
 
-  #keep(slot: Slot, afterMs: number, nowMs: number): void {
-    const end = idleEndOf(this.#buckets, slot);
+  #keep(row: BucketIndex, afterMs: number, nowMs: number): void {
+    const end = idleEndOf(this.#buckets, row);
     const wallMs = this.#buckets.wallMs(nowMs);
     const leastMs = wallMs + afterMs;
     const isSetBack = end?.afterMs === afterMs && isTooLate(end, wallMs);
     if (end?.afterMs === afterMs && end.atMs >= leastMs && !isSetBack) return;
     const atMs = Math.ceil(leastMs + AHEAD_SHARE * afterMs);
     const formerMs = (isSetBack ? end.atMs : end?.formerMs) ?? atMs;
-    this.#set(slot, formerMs > atMs ? { afterMs, atMs, formerMs } : { afterMs, atMs });
+    this.#set(row, formerMs > atMs ? { afterMs, atMs, formerMs } : { afterMs, atMs });
   }
 
-  #set(slot: Slot, end: IdleEnd | undefined): void {
-    setIdleEnd(this.#buckets, slot, end);
-    this.#durable?.touch([slot]);
+  #set(row: BucketIndex, end: IdleEnd | undefined): void {
+    setIdleEnd(this.#buckets, row, end);
+    this.#durable?.touch([row]);
   }
 
-  #restart(slot: Slot, nowMs: number): void {
-    restartBudget(this.#buckets, slot, nowMs);
-    this.#durable?.touch([slot]);
+  #restart(row: BucketIndex, nowMs: number): void {
+    restartBudget(this.#buckets, row, nowMs);
+    this.#durable?.touch([row]);
   }
 }

@@ -1,7 +1,7 @@
 // Open reservations as a structure of arrays, so that making one allocates no object.
 // A row is reused after its reservation has ended, under a new id.
 
-import type { Slot } from '../bucket/bucket-shape.ts';
+import type { BucketIndex } from '../bucket/bucket-shape.ts';
 import type { CallCost } from '../call/cost.ts';
 import type { CostVector } from '../call/unit.ts';
 import type { Chain } from './chain.ts';
@@ -58,7 +58,9 @@ export class ReservationTable {
   readonly #free: ReservationRow[] = [];
   #changes = 0;
   /** The number of scans since `changes` was last incremented, and the index that is built to avoid further scans. */
-  #scanned: { readonly changes: number; scans: number; index?: Map<Slot, ReservationRow[]> } | undefined;
+  #scanned:
+    | { readonly changes: number; scans: number; index?: Map<BucketIndex, ReservationRow[]> }
+    | undefined;
 
   /** A counter that increments whenever a reservation is opened, reports usage or ends. */
   get changes(): number {
@@ -127,7 +129,7 @@ export class ReservationTable {
 
   /** Returns an array for the caller to fill with initial charges that differ from the cost. */
   adjust(row: ReservationRow): Float64Array {
-    const amounts = new Float64Array(this.chainOf(row).slots.length);
+    const amounts = new Float64Array(this.chainOf(row).rows.length);
     this.#adjusted[row] = amounts;
     return amounts;
   }
@@ -151,7 +153,7 @@ export class ReservationTable {
   topUp(row: ReservationRow): TopUpCharges {
     const known = this.#toppedUp[row];
     if (known !== undefined) return known;
-    const { length } = this.chainOf(row).slots;
+    const { length } = this.chainOf(row).rows;
     const added = { amounts: new Float64Array(length), marks: new Float64Array(length) };
     this.#toppedUp[row] = added;
     return added;
@@ -163,7 +165,7 @@ export class ReservationTable {
   }
 
   /** Records what the call has used so far. */
-  use(row: ReservationRow, usedSoFar: CostVector): void {
+  setUsedSoFar(row: ReservationRow, usedSoFar: CostVector): void {
     this.#usedSoFar[row] = usedSoFar;
     this.#changes += 1;
   }
@@ -196,16 +198,16 @@ export class ReservationTable {
    * Calls `visit` for every open reservation whose chain includes this bucket, passing the bucket's position in the
    * chain. Calling it for every bucket takes linear time in total.
    */
-  forEachAt(slot: Slot, visit: (row: ReservationRow, at: number) => void): void {
+  forEachAt(bucketRow: BucketIndex, visit: (row: ReservationRow, at: number) => void): void {
     if (this.#scanned?.changes !== this.#changes) this.#scanned = { changes: this.#changes, scans: 0 };
     if (++this.#scanned.scans > SCANS_PER_INDEX) {
       this.#scanned.index ??= this.#indexRows();
-      for (const row of this.#scanned.index.get(slot) ?? [])
-        visit(row, this.chainOf(row).slots.indexOf(slot));
+      for (const row of this.#scanned.index.get(bucketRow) ?? [])
+        visit(row, this.chainOf(row).rows.indexOf(bucketRow));
       return;
     }
     for (let row = 0; row < this.#chains.length; row++) {
-      const at = this.#chains[row]?.slots.indexOf(slot) ?? -1;
+      const at = this.#chains[row]?.rows.indexOf(bucketRow) ?? -1;
       if (at >= 0) visit(row, at);
     }
   }
@@ -217,11 +219,11 @@ export class ReservationTable {
     );
   }
 
-  #indexRows(): Map<Slot, ReservationRow[]> {
-    const index = new Map<Slot, ReservationRow[]>();
+  #indexRows(): Map<BucketIndex, ReservationRow[]> {
+    const index = new Map<BucketIndex, ReservationRow[]>();
     this.#chains.forEach((chain, row) => {
-      for (const slot of chain?.slots ?? []) {
-        const rows = index.getOrInsert(slot, []);
+      for (const bucketRow of chain?.rows ?? []) {
+        const rows = index.getOrInsert(bucketRow, []);
         if (rows.at(-1) !== row) rows.push(row);
       }
     });

@@ -7,7 +7,7 @@ import type { Chain } from './chain.ts';
 /** The chain for a call of this session: limits under which the session is active charge nothing. */
 export function chainOfSession(chain: Chain, session: string, buckets: BucketTable, nowMs: number): Chain {
   const active = chain.sessions.filter((at) =>
-    buckets.sessionsOf(chain.slots[at] as number)?.has(session, nowMs),
+    buckets.sessionsOf(chain.rows[at] as number)?.has(session, nowMs),
   );
   if (active.length === 0) return chain;
   const chargeAt = chain.chargeAt.slice();
@@ -23,6 +23,6 @@ export function addSession(
   { nowMs, shadowed }: { readonly nowMs: number; readonly shadowed: readonly number[] },
 ): void {
   for (const at of chain.sessions) {
-    if (!shadowed.includes(at)) buckets.sessionsOf(chain.slots[at] as number)?.add(session, nowMs);
+    if (!shadowed.includes(at)) buckets.sessionsOf(chain.rows[at] as number)?.add(session, nowMs);
   }
 }

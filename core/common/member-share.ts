@@ -3,24 +3,24 @@
 // A member must leave three units free for each unit that it holds. It therefore gets at most a quarter, and less under
 // contention, while a member that holds nothing can use whatever is free. The number of members need not be known.
 
-const FREE_PER_HELD = 3;
+const FREE_PER_USED = 3;
 
 /** How much more a member may acquire, given that it has `held` units and `free` units are available overall. */
-export function freeForMember(free: number, held: number): number {
-  return Math.max(0, free - FREE_PER_HELD * held);
+export function freeForMember(free: number, usedByMember: number): number {
+  return Math.max(0, free - FREE_PER_USED * usedByMember);
 }
 
 /** One consumer's view of a shared capacity. */
 export type CapacityShare = {
   readonly free: number;
   /** Acquires the amount even if it exceeds the free capacity. A negative amount releases capacity. */
-  take(amount: number): void;
+  acquire(amount: number): void;
 };
 
 /** A fixed capacity that tracks how much each member has acquired. */
 export class SharedCapacity {
   readonly #size: number;
-  readonly #heldBy = new Map<string, number>();
+  readonly #usedBy = new Map<string, number>();
   #used = 0;
 
   constructor(size: number) {
@@ -34,20 +34,20 @@ export class SharedCapacity {
   /** Returns a member's view. `member` is undefined outside a team, where a consumer may use all free capacity. */
   shareOf(member: string | undefined): CapacityShare {
     const freeOf = (): number =>
-      freeForMember(this.#size - this.#used, member === undefined ? 0 : (this.#heldBy.get(member) ?? 0));
+      freeForMember(this.#size - this.#used, member === undefined ? 0 : (this.#usedBy.get(member) ?? 0));
     return {
       get free() {
         return freeOf();
       },
-      take: (amount) => this.#take(member, amount),
+      acquire: (amount) => this.#acquire(member, amount),
     };
   }
 
-  #take(member: string | undefined, amount: number): void {
+  #acquire(member: string | undefined, amount: number): void {
     this.#used += amount;
     if (member === undefined) return;
-    const held = (this.#heldBy.get(member) ?? 0) + amount;
-    if (held === 0) this.#heldBy.delete(member);
-    else this.#heldBy.set(member, held);
+    const usedByMember = (this.#usedBy.get(member) ?? 0) + amount;
+    if (usedByMember === 0) this.#usedBy.delete(member);
+    else this.#usedBy.set(member, usedByMember);
   }
 }

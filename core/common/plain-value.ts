@@ -21,6 +21,6 @@ export function textOf(value: unknown): string {
 }
 
 /** Whether the value is a non-negative safe integer. */
-export function isWhole(value: unknown): value is number {
+export function isNonNegativeInteger(value: unknown): value is number {
   return Number.isSafeInteger(value) && (value as number) >= 0;
 }

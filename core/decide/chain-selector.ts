@@ -41,22 +41,22 @@ export class ChainSelector {
 
   /** The chain of the buckets that this process decides on. `isNew`: this is the call's first attempt. */
   localChainOf(request: ChainRequest, isNew: boolean, nowMs: number): Chain {
-    const whole = this.#wholeChainOf(request, nowMs);
+    const whole = this.#fullChainOf(request, nowMs);
     if (this.#idle.isOn) this.#idle.called(whole, nowMs);
     const remotePositions =
       whole.shared.length === 0 ? whole.shared : this.#positionsAtOwners(whole, request, isNew, nowMs);
-    if (whole.repeatsSlot)
-      return this.#forSession(withDistinctSlots(whole, remotePositions), request.call, nowMs);
+    if (whole.repeatsRow)
+      return this.#forSession(withDistinctRows(whole, remotePositions), request.call, nowMs);
     const chain = remotePositions.length === 0 ? whole : chainWithout(whole, remotePositions);
     return this.#forSession(chain, request.call, nowMs);
   }
 
   /** The chain of all limits of the call, shared ones included: for a dry run. */
   previewChainOf(request: ChainRequest, nowMs: number): Chain {
-    return this.#forSession(this.#wholeChainOf(request, nowMs), request.call, nowMs);
+    return this.#forSession(this.#fullChainOf(request, nowMs), request.call, nowMs);
   }
 
-  #wholeChainOf({ call, terms, countedBy }: ChainRequest, nowMs: number): Chain {
+  #fullChainOf({ call, terms, countedBy }: ChainRequest, nowMs: number): Chain {
     if (terms?.kind === 'requested') return this.#chains.chainOfRules(terms.rules, call, nowMs);
     const chain = this.#chains.chainOf(call, nowMs);
     return countedBy === undefined ? chain : chainUncounted(chain, countedBy);
@@ -64,7 +64,7 @@ export class ChainSelector {
 
   /** Positions of the buckets that owners must decide on: those with neither a usable share nor a local takeover. */
   #positionsAtOwners(
-    { rules, slots, shared }: Chain,
+    { rules, rows, shared }: Chain,
     { call, cost, terms }: ChainRequest,
     isNew: boolean,
     nowMs: number,
@@ -74,15 +74,15 @@ export class ChainSelector {
     const demand = { call, cost, isNew: isNew && terms === undefined };
     return shared.filter((at) => {
       const rule = rules[at] as LimitRule;
-      const slot = slots[at] as number;
+      const row = rows[at] as number;
       if (known?.alone?.has(memberIdOf(rule))) {
-        takeOver(this.#buckets, slot);
-        this.#shared?.takeOver(slot, nowMs);
+        takeOver(this.#buckets, row);
+        this.#shared?.takeOver(row, nowMs);
         return false;
       }
       return (
         known?.rules.has(memberIdOf(rule)) === true ||
-        this.#shared?.isLocal(rule, slot, demand, nowMs) !== true
+        this.#shared?.isLocal(rule, row, demand, nowMs) !== true
       );
     });
   }
@@ -96,7 +96,7 @@ export class ChainSelector {
  * Returns the local chain with duplicate buckets removed, as the engine requires. All `remote` positions remain in its
  * `whole` chain, because list members that share an overflow bucket here may have separate buckets at the owner.
  */
-function withDistinctSlots(whole: Chain, remote: readonly number[]): Chain {
+function withDistinctRows(whole: Chain, remote: readonly number[]): Chain {
   const repeated = repeatedPositionsOf(whole, remote);
   const distinct = { ...chainWithout(whole, repeated), whole: undefined };
   const moved = remote.map((at) => at - repeated.filter((each) => each < at).length);

@@ -22,14 +22,14 @@ import { NO_HOLD } from '../chain/hold-policy.ts';
 import { IdleBudgets } from '../chain/idle-budgets.ts';
 import { addSession } from '../chain/session-chain.ts';
 import type { Denial } from '../denial/denial.ts';
-import { DurableUse, type FindUse, type UseRecord } from '../key/durable-use.ts';
+import { DurableUsage, type FindUsage, type UsageRecord } from '../key/durable-use.ts';
 import type { Trust } from '../key/key.ts';
-import { type KeyBounds, KeyTable, type Past, type SlotUse } from '../key/key-table.ts';
+import { type InheritedState, type KeyBounds, KeyTable, type RowHooks } from '../key/key-table.ts';
 import { memberIdOf } from '../key/member-rules.ts';
 import type { LimitRule, PolicySet } from '../policy/plan.ts';
 import { AdmissionQueue, type Attempt, type HeldAttempt, type Shortage } from '../queue/admission-queue.ts';
 import type { HeldCall } from '../queue/hold-queue.ts';
-import { type KeyStanding, Standings } from '../view/standing.ts';
+import { type KeyStatus, LimitStatusReader } from '../view/standing.ts';
 import { withSums } from './argument-sum.ts';
 import { ChainSelector, ungrantedRulesOf } from './chain-selector.ts';
 import type { Decision, FinalDecision, Preview, Woken } from './decision.ts';
@@ -55,7 +55,7 @@ export type DeciderBounds = KeyBounds & { readonly maxChains: number };
 /**
  * Enforces all limits of one process. Has no I/O and no clock: `nowMs` is integer monotonic milliseconds.
  *
- * Call `wake` at `nextWakeMs`, and after every `settle`, `giveUp`, `sweep` and `apply`. Any other method may change
+ * Call `wake` at `nextWakeMs`, and after every `settle`, `cancelHeld`, `sweep` and `apply`. Any other method may change
  * `nextWakeMs`.
  *
  * @example
@@ -83,9 +83,9 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   /** The wall clock as of the last `setWallClock`. */
   readonly wallClock: Readonly<Pick<PolicyClock, 'wallMs' | 'nextResetWallMs' | 'nextExpiryWallMs'>> =
     this.#clock;
-  readonly standings = new Standings(this.#buckets, {
-    returnableOf: (slot) => this.#engine.returnableOf(slot),
-    isResumed: (slot) => this.durable?.isResumed(slot) === true,
+  readonly statuses = new LimitStatusReader(this.#buckets, {
+    returnableOf: (row) => this.#engine.returnableOf(row),
+    isResumed: (row) => this.durable?.isResumed(row) === true,
   });
   /** The shares leased to this process. If undefined, every call under a shared limit reserves at the limit's owner. */
   readonly shared: Shared | undefined;
@@ -93,25 +93,29 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
    * Tracks usage to persist; undefined if persistence is off. `due` records must be saved atomically before an allowed
    * call is sent.
    */
-  readonly durable: DurableUse | undefined;
+  readonly durable: DurableUsage | undefined;
   #policySet: PolicySet | undefined;
 
   /**
    * `past.saved` is the usage that the previous run saved, empty on the first run. If it is set, the usage of budgets
    * and slow buckets persists across restarts, provided that the caller saves what is due.
    */
-  constructor(bounds: DeciderBounds, past: Past = {}, Shared?: new (tables: LimitTables) => Shared) {
-    const sharing = past.isShared === true ? this.#engine : undefined;
-    this.durable = past.saved && new DurableUse(this.#buckets, sharing);
-    const isInUse = (slot: number): boolean => this.#queue.isPinned(slot) || this.ownerBuckets.isLeased(slot);
+  constructor(
+    bounds: DeciderBounds,
+    inherited: InheritedState = {},
+    Shared?: new (tables: LimitTables) => Shared,
+  ) {
+    const sharing = inherited.isShared === true ? this.#engine : undefined;
+    this.durable = inherited.saved && new DurableUsage(this.#buckets, sharing);
+    const isInUse = (row: number): boolean => this.#queue.isPinned(row) || this.ownerBuckets.isLeased(row);
     this.idle = new IdleBudgets(this.#buckets, this.durable, isInUse);
-    this.#keys = new KeyTable(this.#buckets, bounds, this.#createSlotUse(), past);
+    this.#keys = new KeyTable(this.#buckets, bounds, this.#createRowHooks(), inherited);
     this.#chains = new ChainCache(this.#keys, bounds.maxChains);
     const tables = {
       buckets: this.#buckets,
       keys: this.#keys,
-      standings: this.standings,
-      reservedOf: (slot: number, sinceMs: number) => this.#engine.reservedOf(slot, sinceMs),
+      statuses: this.statuses,
+      reservedOf: (row: number, sinceMs: number) => this.#engine.reservedOf(row, sinceMs),
     };
     this.shared = Shared && new Shared(tables);
     this.#selector = new ChainSelector(this.#buckets, this.#chains, this.idle, this.shared);
@@ -119,18 +123,18 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
       ...tables,
       durable: this.durable,
       engine: this.#engine,
-      changed: (slot, nowMs) => {
-        this.#queue.reshaped(slot);
+      changed: (row, nowMs) => {
+        this.#queue.reshaped(row);
         this.#queue.tryAll(nowMs);
       },
     });
     this.ownerBuckets = new OwnerBuckets({
       ...tables,
-      isAwaited: (slot) => this.#queue.isPinned(slot),
-      freed: (slot, nowMs) => {
-        if (this.#queue.isPinned(slot)) this.#queue.tryAll(nowMs);
+      isAwaited: (row) => this.#queue.isPinned(row),
+      freed: (row, nowMs) => {
+        if (this.#queue.isPinned(row)) this.#queue.tryAll(nowMs);
       },
-      touch: (slot) => this.durable?.touch([slot]),
+      touch: (row) => this.durable?.touch([row]),
     });
   }
 
@@ -169,13 +173,13 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
       return { kind: 'deny', chain: undefined, denial: denyMissingPolicies(request.callerHash()) };
     const chain = this.#selector.previewChainOf(request, nowMs);
     const look = (): Preview => this.#preview(withSums(request, chain), chain, nowMs);
-    return this.shared === undefined ? look() : this.shared.lookAtAll(chain.slots, look);
+    return this.shared === undefined ? look() : this.shared.withRemoteUnits(chain.rows, look);
   }
 
   /** Charges a call that is already running, into debt if necessary. Settle it like an allowed call. */
   resume(request: DecideRequest, nowMs: number): Extract<FinalDecision, { kind: 'allow' }> {
     const chain = this.#selector.localChainOf(request, false, nowMs);
-    this.durable?.touch(chain.slots);
+    this.durable?.touch(chain.rows);
     return {
       kind: 'allow',
       reservation: this.#engine.resume(chain, withSums(request, chain).cost, nowMs),
@@ -242,7 +246,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     reservation: ReservationId,
     shadow: Denial | undefined,
   ): Attempt<FinalDecision> {
-    this.durable?.touch(chain.slots);
+    this.durable?.touch(chain.rows);
     const final = {
       kind: 'allow',
       reservation,
@@ -255,13 +259,13 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
 
   #denyUntil(chain: Chain, shortages: readonly Shortage[], waitMs: number): Denial {
     const [binding] = shortages;
-    const isOverflow = binding !== undefined && this.#keys.isOverflow(binding.slot);
+    const isOverflow = binding !== undefined && this.#keys.isOverflow(binding.row);
     const explained = shortages.map((each) => ({
       ...each,
-      ...this.standings.debtAndReserved(chain.rules[each.at] as LimitRule, each.slot),
+      ...this.statuses.debtAndReserved(chain.rules[each.at] as LimitRule, each.row),
     }));
     const denial = denyUntil(chain, explained, waitMs, isOverflow);
-    if (binding && denial.reason === 'BUDGET_EXHAUSTED') this.standings.denied(binding.slot, binding.amount);
+    if (binding && denial.reason === 'BUDGET_EXHAUSTED') this.statuses.denied(binding.row, binding.amount);
     return denial;
   }
 
@@ -315,8 +319,8 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   }
 
   /** Cancels a held call. False if it was already decided. */
-  giveUp(held: HeldCall): boolean {
-    return this.#queue.giveUp(held);
+  cancelHeld(held: HeldCall): boolean {
+    return this.#queue.cancelHeld(held);
   }
 
   /**
@@ -355,39 +359,39 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     const startedAtMs = this.#engine.startedAtMs(reservation);
     if (chain === undefined || startedAtMs === undefined) return false;
     const shares = chain.shared.length === 0 ? undefined : this.shared;
-    shares?.beforeSettling(chain.slots, nowMs);
-    if (this.durable !== undefined) this.#countBudgetUse(this.durable, reservation, chain, actual);
+    shares?.beforeSettling(chain.rows, nowMs);
+    if (this.durable !== undefined) this.#countBudgetUsage(this.durable, reservation, chain, actual);
     this.#engine.settle(reservation, actual, nowMs);
-    shares?.afterSettling(chain.slots, startedAtMs, nowMs);
+    shares?.afterSettling(chain.rows, startedAtMs, nowMs);
     this.#queue.ended(chain, nowMs - startedAtMs, nowMs);
-    this.durable?.touch(chain.slots);
+    this.durable?.touch(chain.rows);
     return true;
   }
 
-  #countBudgetUse(
-    durable: DurableUse,
+  #countBudgetUsage(
+    durable: DurableUsage,
     reservation: ReservationId,
-    { slots, unitAt, sums }: Chain,
+    { rows, unitAt, sums }: Chain,
     actual: CostVector | undefined,
   ): void {
-    for (let at = 0; at < slots.length; at++) {
-      if (!this.#buckets.isBudget(slots[at] as number)) continue;
+    for (let at = 0; at < rows.length; at++) {
+      if (!this.#buckets.isBudget(rows[at] as number)) continue;
       const reported = sums.includes(at) ? undefined : actual?.[unitAt[at] as number];
       const units = toAmount(reported ?? Number.NaN, this.#engine.budgetChargeAt(reservation, at));
-      durable.countUse(slots[at] as number, units);
+      durable.countUsage(rows[at] as number, units);
     }
   }
 
   /** Reports the progress of an open call. See `Engine.topUp`. */
   topUp(reservation: ReservationId, usedSoFar: CostVector, nowMs: number, held?: CostVector): boolean {
     const chain = this.#engine.chainOf(reservation);
-    if (chain !== undefined) this.durable?.touch(chain.slots);
+    if (chain !== undefined) this.durable?.touch(chain.rows);
     return this.#engine.topUp(reservation, usedSoFar, nowMs, held);
   }
 
   /** Charges running tool calls for their elapsed time. Call it every second. */
   chargeRunning(nowMs: number): void {
-    for (const chain of this.#engine.chargeRunning(nowMs)) this.durable?.touch(chain.slots);
+    for (const chain of this.#engine.chargeRunning(nowMs)) this.durable?.touch(chain.rows);
   }
 
   // Policies and time
@@ -399,7 +403,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
 
   /** Activates a new policy set. Unchanged limits keep their usage. */
   apply(policySet: PolicySet, nowMs: number): void {
-    this.#activate(this.#clock.take(policySet, this.#clock.wallMs(nowMs)), nowMs);
+    this.#activate(this.#clock.apply(policySet, this.#clock.wallMs(nowMs)), nowMs);
   }
 
   #activate(policySet: PolicySet, nowMs: number): void {
@@ -440,24 +444,24 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   }
 
   /** Connects the key table to the other components that store state per bucket row. */
-  #createSlotUse(): SlotUse {
+  #createRowHooks(): RowHooks {
     return {
-      swept: (slot, rule, nowMs) => this.idle.sweep(slot, rule, nowMs),
-      isPinned: (slot) =>
-        this.#queue.isPinned(slot) ||
-        this.shared?.isPinned(slot) === true ||
-        this.ownerBuckets.isLeased(slot) ||
-        this.durable?.isPinned(slot) === true,
-      reshaped: (slot) => {
-        this.#queue.reshaped(slot);
-        this.durable?.reshaped(slot);
+      swept: (row, rule, nowMs) => this.idle.sweep(row, rule, nowMs),
+      isPinned: (row) =>
+        this.#queue.isPinned(row) ||
+        this.shared?.isPinned(row) === true ||
+        this.ownerBuckets.isLeased(row) ||
+        this.durable?.isPinned(row) === true,
+      reshaped: (row) => {
+        this.#queue.reshaped(row);
+        this.durable?.reshaped(row);
       },
-      made: (slot, name, from) => this.durable?.track(slot, name, from),
-      forget: (slot) => {
-        this.#queue.forget(slot);
-        this.standings.forget(slot);
-        this.idle.forget(slot);
-        this.durable?.forget(slot);
+      made: (row, name, from) => this.durable?.track(row, name, from),
+      forget: (row) => {
+        this.#queue.forget(row);
+        this.statuses.forget(row);
+        this.idle.forget(row);
+        this.durable?.forget(row);
       },
     };
   }
@@ -467,7 +471,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   /**
    * Loads the saved usage of budgets shared with other processes. Call it before `apply`, which creates the buckets.
    */
-  remember(saved: readonly UseRecord[]): void {
+  remember(saved: readonly UsageRecord[]): void {
     this.#keys.remember(saved);
   }
 
@@ -475,7 +479,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
    * Loads the saved usage of budgets shared with other processes: all budgets if `isAll`, and any budget created before
    * the next `durable.due`. Other processes must not modify them until this process has saved its usage.
    */
-  adoptUse(find: FindUse, isAll: boolean, nowMs: number): void {
+  adoptUsage(find: FindUsage, isAll: boolean, nowMs: number): void {
     // Held calls also wait for refunds from calls of other processes.
     if (this.durable?.adopt(find, isAll, nowMs)) this.#queue.tryAll(nowMs);
   }
@@ -498,23 +502,23 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
    * and are enforced only if this process takes over a limit under `failureMode: Open`.
    */
   noteShared(call: Call, remaining: ReadonlyMap<string, number>, nowMs: number): void {
-    const { rules, slots, shared } = this.#chains.chainOf(call, nowMs);
+    const { rules, rows, shared } = this.#chains.chainOf(call, nowMs);
     for (const at of shared) {
       const level = remaining.get(memberIdOf(rules[at] as LimitRule));
-      const slot = slots[at] as number;
+      const row = rows[at] as number;
       if (level === undefined) continue;
-      if (!this.#buckets.shares.has(slot)) mirrorLevel(this.#buckets, slot, level, nowMs);
+      if (!this.#buckets.shares.has(row)) mirrorLevel(this.#buckets, row, level, nowMs);
       // Unlike rate shares, leased concurrency slots receive no share reply with each grant, so update their status
       // here.
-      else if (this.#buckets.isGauge(slot))
-        this.standings.setElsewhere(slot, level - this.#buckets.levelOf(slot));
+      else if (this.#buckets.isGauge(row))
+        this.statuses.setElsewhere(row, level - this.#buckets.levelOf(row));
     }
   }
 
   /** The status of every bucket of a rule, or only of those that `call` could use. Charges nothing. */
-  *standingsByKey(rule: LimitRule, nowMs: number, call?: Call): Iterable<KeyStanding> {
+  *statusesByKey(rule: LimitRule, nowMs: number, call?: Call): Iterable<KeyStatus> {
     for (const entry of this.#keys.entriesOf(rule, call))
-      yield this.standings.ofKey(this.#keys.ruleAt(rule, entry.slot), entry, nowMs);
+      yield this.statuses.ofKey(this.#keys.ruleAt(rule, entry.row), entry, nowMs);
   }
 }
 

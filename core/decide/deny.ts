@@ -47,11 +47,11 @@ export function denyUntil(
   isOverflow: boolean,
 ): Denial {
   const violations = toViolations(chain, shortages);
-  const isForGood = waitMs === Number.POSITIVE_INFINITY;
+  const isPermanent = waitMs === Number.POSITIVE_INFINITY;
   return {
-    class: isForGood ? 'EXHAUSTED' : classOfWait(waitMs),
+    class: isPermanent ? 'EXHAUSTED' : classOfWait(waitMs),
     reason: budgetReasonOf(chain, shortages[0]) ?? RATE_REASONS[violations[0]?.unit ?? 'Requests'],
-    waitMs: isForGood ? 0 : waitMs,
+    waitMs: isPermanent ? 0 : waitMs,
     violations,
     detail: isOverflow ? OVERFLOW_DETAIL : '',
   };
@@ -175,7 +175,7 @@ export function quoteModel(model: string): string {
 }
 
 /** The fallback wait when the actual one is unknown: 1 to 5 s, jittered by the caller's hash to spread out retries. */
-function spreadWaitMs(callerHash: number): number {
+function jitteredWaitMs(callerHash: number): number {
   return 1_000 + Math.floor((4_000 * (callerHash >>> 0)) / 2 ** 32);
 }
 
@@ -199,7 +199,7 @@ export function denyOwnerless(rules: readonly LimitRule[], callerHash: number): 
 
 /** A denial of class UNAVAILABLE. The wait is jittered by caller. */
 export function unavailable(reason: Reason, callerHash: number, detail: string): Denial {
-  return { class: 'UNAVAILABLE', reason, waitMs: spreadWaitMs(callerHash), violations: [], detail };
+  return { class: 'UNAVAILABLE', reason, waitMs: jitteredWaitMs(callerHash), violations: [], detail };
 }
 
 /** Denies a call because a policy forbids the tool, or this particular invocation of it. */

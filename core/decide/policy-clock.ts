@@ -27,7 +27,7 @@ export class PolicyClock {
   }
 
   /** Stores new policies, and returns them with expired overrides removed. */
-  take(written: PolicySet, wallMs: number): PolicySet {
+  apply(written: PolicySet, wallMs: number): PolicySet {
     this.#written = written;
     this.#expiries = expiriesOf(written.rules);
     this.nextExpiryWallMs = this.#expiryAfter(wallMs);
@@ -38,7 +38,7 @@ export class PolicyClock {
   /** The policies to activate at this time; undefined if they are the active ones. */
   changeAt(wallMs: number): PolicySet | undefined {
     if (this.#expiryAfter(wallMs) === this.nextExpiryWallMs) return undefined;
-    return this.#written && this.take(this.#written, wallMs);
+    return this.#written && this.apply(this.#written, wallMs);
   }
 
   #expiryAfter(wallMs: number): number {

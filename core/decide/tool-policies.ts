@@ -3,7 +3,7 @@
 import type { Call } from '../call/call.ts';
 import type { Denial, PolicyName } from '../denial/denial.ts';
 import { largestOf } from '../key/overrides.ts';
-import { countsAgentTools, isSpecificGlob, matchesTool, speaksOfTools } from '../policy/agent-tools.ts';
+import { countsAgentTools, isSpecificGlob, matchesTool, targetsTools } from '../policy/agent-tools.ts';
 import { type LimitRule, type PolicySet, policyOf, type ToolRule } from '../policy/plan.ts';
 import type { LongRunning } from '../policy/policy.ts';
 import { type Restriction, restrictionsOf } from '../policy/restriction.ts';
@@ -134,7 +134,7 @@ function restrictsAgentTools(rule: ToolRule): boolean {
 export function isAboutTools(rule: LimitRule): boolean {
   const { when } = rule.match;
   return (
-    speaksOfTools(rule) ||
+    targetsTools(rule) ||
     (when !== undefined && (readsAttribute(when, 'tool') || readsAttribute(when, 'args')))
   );
 }

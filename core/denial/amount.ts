@@ -4,17 +4,17 @@ import type { Unit } from '../call/unit.ts';
 import { toUsd } from '../call/usd.ts';
 
 /** RFC 9651 integers have at most 15 digits. */
-const MAX_WHOLE = 999_999_999_999_999;
+const MAX_INTEGER = 999_999_999_999_999;
 
 /** An amount as an integer that every encoding can carry: rounded down, from 0 to 10^15 - 1. NaN becomes 0. */
-export function toWhole(amount: number): number {
+export function toBoundedInteger(amount: number): number {
   if (!(amount > 0)) return 0;
-  return Math.min(Math.floor(amount), MAX_WHOLE);
+  return Math.min(Math.floor(amount), MAX_INTEGER);
 }
 
 /** Formats an amount for display, converting micro-dollars to dollars and compute milliseconds to seconds. */
 export function toWords(unit: Unit, amount: number): string {
-  const whole = toWhole(amount);
+  const whole = toBoundedInteger(amount);
   if (unit === 'USD') return toUsd(whole);
   if (unit === 'ComputeSeconds') return String(whole / 1000);
   if (unit === 'ArgumentSum') return String(whole / 1_000_000);

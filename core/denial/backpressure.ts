@@ -2,7 +2,7 @@
 // It contains no text from the caller: only fixed words and the names in policies.
 
 import type { FixedPart, KeyPart } from '../call/call.ts';
-import { toWhole } from './amount.ts';
+import { toBoundedInteger } from './amount.ts';
 import type { Denial, DenyClass, Reason, Violation } from './denial.ts';
 import { type AdvisedAction, DENY_CLASS_RULES, executedOf } from './deny-class.ts';
 import { fitDenial } from './fit-denial.ts';
@@ -120,7 +120,7 @@ function toObject(denial: Denial, context: BackpressureContext): Backpressure {
       policy: toPolicyReference(violation),
       limit: toLimitReading(violation),
     })),
-    attempt: Math.max(1, toWhole(context.attempt)),
+    attempt: Math.max(1, toBoundedInteger(context.attempt)),
     alternatives: toAlternatives(denial.class, binding),
   };
 }
@@ -139,10 +139,10 @@ function toPolicyReference(violation: Violation): PolicyReference {
 function toLimitReading(violation: Violation): LimitReading {
   return {
     unit: UNIT_LABELS[violation.unit].wire,
-    quota: toWhole(violation.quota),
-    windowSeconds: toWhole(violation.windowSeconds),
-    remaining: toWhole(violation.remaining),
-    requested: toWhole(Math.ceil(violation.requested)),
+    quota: toBoundedInteger(violation.quota),
+    windowSeconds: toBoundedInteger(violation.windowSeconds),
+    remaining: toBoundedInteger(violation.remaining),
+    requested: toBoundedInteger(Math.ceil(violation.requested)),
   };
 }
 

@@ -6,7 +6,7 @@
 
 import type { Unit } from '../call/unit.ts';
 import { periodWords } from '../common/calendar.ts';
-import { toTenths, toWhole, toWords } from './amount.ts';
+import { toBoundedInteger, toTenths, toWords } from './amount.ts';
 import type { Denial, DenyClass, Reason, Violation, WaitCauses } from './denial.ts';
 import { executedOf, REASON_RULES } from './deny-class.ts';
 import { fitDenial } from './fit-denial.ts';
@@ -133,7 +133,7 @@ function toMemberWords(denyClass: DenyClass, { members = {} }: Violation): strin
 }
 
 function toAheadWords(ahead: number): string {
-  return `${ahead === 1 ? '1 other call is' : `${toWhole(ahead)} other calls are`} ahead of this one`;
+  return `${ahead === 1 ? '1 other call is' : `${toBoundedInteger(ahead)} other calls are`} ahead of this one`;
 }
 
 /** Describes the cause of a denial that is unrelated to a limit's amounts. */
@@ -151,21 +151,21 @@ function toPlainCause(denial: Denial): string {
 function toLimitCause(denyClass: DenyClass, violation: Violation): string {
   const { unit } = violation;
   const name = limitName(violation.policy.name, violation.limit);
-  const asked = `requested ${unit === 'ArgumentSum' ? 'more' : toWords(unit, Math.ceil(violation.requested))}`;
+  const requestedText = `requested ${unit === 'ArgumentSum' ? 'more' : toWords(unit, Math.ceil(violation.requested))}`;
   // A pause's amounts are internal milliseconds, not values from a policy.
   const isPause = violation.limit.endsWith(PAUSED);
   const rate = isPause ? '' : ` (${toRateWords(violation)})`;
   const subject = name + rate;
   const numbers = isPause
     ? PAUSE
-    : `limit ${toWords(unit, violation.quota)}, left ${toWords(unit, violation.remaining)}, ${asked}`;
+    : `limit ${toWords(unit, violation.quota)}, left ${toWords(unit, violation.remaining)}, ${requestedText}`;
   switch (denyClass) {
     case 'THROTTLED':
       return `Rate limit reached for ${STOP_WORDS.test(name) ? `this call${rate}` : subject}: ${numbers}.`;
     case 'EXHAUSTED':
       return `Budget used up for ${subject}: ${numbers}.`;
     case 'TOO_LARGE':
-      return `The call is too large for ${subject}: at most ${toWords(unit, maxPerCallOf(violation))} fit in one call, ${asked}.`;
+      return `The call is too large for ${subject}: at most ${toWords(unit, maxPerCallOf(violation))} fit in one call, ${requestedText}.`;
     case 'FORBIDDEN':
       return `The call is not allowed by ${subject}: its limit is ${toWords(unit, violation.quota)}.`;
     default:
@@ -175,7 +175,7 @@ function toLimitCause(denyClass: DenyClass, violation: Violation): string {
 
 /** `output tokens per 60 s`, `dollars per month` for a budget, or only the unit if there is no window or period. */
 function toRateWords({ unit, windowSeconds, period }: Violation): string {
-  const seconds = toWhole(windowSeconds);
+  const seconds = toBoundedInteger(windowSeconds);
   const { words } = UNIT_LABELS[unit];
   if (period !== undefined) return `${words} ${periodWords(period)}`;
   return seconds === 0 ? words : `${words} per ${seconds} s`;

@@ -3,7 +3,7 @@
 // Every response carries them, so the constant part of a limit is formatted once, and the rest is concatenated.
 
 import type { Unit } from '../call/unit.ts';
-import { toWhole } from './amount.ts';
+import { toBoundedInteger } from './amount.ts';
 import { UNIT_LABELS } from './unit-label.ts';
 
 /** A limit as the fields describe it. */
@@ -45,11 +45,11 @@ export type RateLimitFields = {
 /** The constant text of a limit. Characters of the name that are not printable ASCII become `?`. */
 export function toLimitText(limit: LimitDescription): LimitText {
   const name = toStructuredString(limit.name);
-  const windowSeconds = toWhole(limit.windowSeconds);
+  const windowSeconds = toBoundedInteger(limit.windowSeconds);
   const window = windowSeconds === 0 ? '' : `;w=${windowSeconds}`;
   return {
     name,
-    policy: `${name};q=${toWhole(limit.quota)};qu="${UNIT_LABELS[limit.unit].quotaUnit}"${window}`,
+    policy: `${name};q=${toBoundedInteger(limit.quota)};qu="${UNIT_LABELS[limit.unit].quotaUnit}"${window}`,
   };
 }
 
@@ -65,10 +65,10 @@ export function toRateLimitFields(states: readonly RateLimitState[]): RateLimitF
     const { text, resetSeconds, warnUsedPercent } = state;
     const separator = policy === '' ? '' : ', ';
     policy += separator + text.policy;
-    rateLimit += `${separator}${text.name};r=${toWhole(state.remaining)}`;
-    if (resetSeconds !== undefined) rateLimit += `;t=${toWhole(Math.ceil(resetSeconds))}`;
+    rateLimit += `${separator}${text.name};r=${toBoundedInteger(state.remaining)}`;
+    if (resetSeconds !== undefined) rateLimit += `;t=${toBoundedInteger(Math.ceil(resetSeconds))}`;
     if (warnUsedPercent !== undefined) {
-      warning += `${warning === '' ? '' : ', '}${text.name};used=${toWhole(warnUsedPercent)}`;
+      warning += `${warning === '' ? '' : ', '}${text.name};used=${toBoundedInteger(warnUsedPercent)}`;
     }
   }
   return { policy, rateLimit, warning };

@@ -1,7 +1,7 @@
 // Helpers that all renderings of a violated limit share.
 
 import type { Unit } from '../call/unit.ts';
-import { toWhole } from './amount.ts';
+import { toBoundedInteger } from './amount.ts';
 import type { Denial, Violation, WaitCauses } from './denial.ts';
 import { REASON_RULES } from './deny-class.ts';
 import { UNIT_LABELS } from './unit-label.ts';
@@ -22,9 +22,9 @@ export const ESTIMATED_UNITS: ReadonlySet<Unit> = new Set<Unit>([
 /** Returns the wait causes that apply, as integers. */
 export function waitCausesOf({ ahead = 0, debt = 0, reserved = 0 }: WaitCauses): WaitCauses {
   return {
-    ...(ahead >= 1 && { ahead: toWhole(ahead) }),
-    ...(debt >= 1 && { debt: toWhole(debt) }),
-    ...(reserved >= 1 && { reserved: toWhole(reserved) }),
+    ...(ahead >= 1 && { ahead: toBoundedInteger(ahead) }),
+    ...(debt >= 1 && { debt: toBoundedInteger(debt) }),
+    ...(reserved >= 1 && { reserved: toBoundedInteger(reserved) }),
   };
 }
 
@@ -45,7 +45,7 @@ export function limitName(policy: string, limit: string): string {
 
 /** The most that a single call may cost in the limit's unit. */
 export function maxPerCallOf(violation: Violation): number {
-  return toWhole(violation.maxPerCall ?? violation.quota);
+  return toBoundedInteger(violation.maxPerCall ?? violation.quota);
 }
 
 /**
@@ -54,5 +54,5 @@ export function maxPerCallOf(violation: Violation): number {
  */
 export function toReadingWords({ unit, quota, remaining, requested, windowSeconds }: Violation): string {
   const { wire } = UNIT_LABELS[unit];
-  return `${toWhole(remaining)} of ${toWhole(quota)} ${wire} left in ${toWhole(windowSeconds)} s, ${toWhole(Math.ceil(requested))} asked for`;
+  return `${toBoundedInteger(remaining)} of ${toBoundedInteger(quota)} ${wire} left in ${toBoundedInteger(windowSeconds)} s, ${toBoundedInteger(Math.ceil(requested))} asked for`;
 }

@@ -4,9 +4,9 @@
 const STEPS_PER_OCTAVE = 2;
 
 /** The longest response that the table can represent, which is also the largest model output. */
-export const LONGEST_ANSWER_TOKENS = 2 ** 17;
+export const MAX_RESPONSE_TOKENS = 2 ** 17;
 
-const STEPS = Math.log2(LONGEST_ANSWER_TOKENS) * STEPS_PER_OCTAVE + 1;
+const STEPS = Math.log2(MAX_RESPONSE_TOKENS) * STEPS_PER_OCTAVE + 1;
 
 /** The decay constant: a call's weight falls to 1/e after this many further calls. */
 const MEMORY = 200;
@@ -21,7 +21,7 @@ const PRIOR = { calls: 3, medianTokens: 400 };
 export type LearnedLengths = { readonly reached: readonly number[]; readonly ended: readonly number[] };
 
 /** The learned distribution of response lengths. All lengths are in tokens; results are integers. */
-export class AnswerLengths {
+export class ResponseLengths {
   /** For each step, the calls that reached it and the calls that ended there. Both decay. */
   readonly #reached = new Float64Array(STEPS).fill(PRIOR.calls);
   readonly #ended = Float64Array.from({ length: STEPS }, (_, step) => {
@@ -84,7 +84,7 @@ export class AnswerLengths {
       longer *= 1 - this.#endingShare(step);
       if (longer <= 1 - share) return Math.ceil(lengthAt(step + 0.5));
     }
-    return LONGEST_ANSWER_TOKENS;
+    return MAX_RESPONSE_TOKENS;
   }
 
   /**

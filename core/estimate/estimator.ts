@@ -6,11 +6,11 @@
 // served it.
 
 import { MAX_ID_LENGTH } from '../call/call.ts';
-import { type CountedTokens, type InputTokens, wholeInputTokens } from '../call/counted-tokens.ts';
+import { type CountedTokens, type InputTokens, totalInputTokens } from '../call/counted-tokens.ts';
 import type { TokenEstimate } from '../call/token-estimate.ts';
 import type { Usage } from '../call/usage.ts';
 import { BoundedMap } from '../common/bounded-map.ts';
-import { AnswerLengths, type LearnedLengths } from './answer-lengths.ts';
+import { type LearnedLengths, ResponseLengths } from './answer-lengths.ts';
 import type { InputFeatures } from './features.ts';
 import { InputModel } from './input-model.ts';
 import { modelFamily } from './model-family.ts';
@@ -68,7 +68,7 @@ export type EstimateInput = {
 };
 
 /** The response lengths that an earlier process has learned for one agent and model. */
-export type LearnedAnswers = LearnedLengths & { readonly agent: string; readonly model: string };
+export type LearnedResponses = LearnedLengths & { readonly agent: string; readonly model: string };
 
 /** The learned state for one model name. */
 type ModelEntry = {
@@ -113,21 +113,21 @@ export class Estimator {
   /** The largest p99 of any evicted pair. A strict estimate for a pair without history is never lower. */
   #forgottenOutput = 0;
   /** Never updated: the prior for a pair that was not seen yet. */
-  readonly #unseenAnswers = new AnswerLengths();
+  readonly #priorLengths = new ResponseLengths();
 
   /** A snapshot of the response lengths by agent and model, most recently updated first. */
-  learnedAnswers(): LearnedAnswers[] {
+  learnedResponses(): LearnedResponses[] {
     const pairs = [...this.#models].flatMap(([model, { agents }]) =>
       [...agents].map(([agent, pair]) => ({ agent, model, pair })),
     );
     pairs.sort((a, b) => b.pair.learnedAt - a.pair.learnedAt);
-    return pairs.map(({ agent, model, pair }) => ({ agent, model, ...pair.history.answers.learned }));
+    return pairs.map(({ agent, model, pair }) => ({ agent, model, ...pair.history.responseLengths.learned }));
   }
 
   /** Restores a snapshot. Call it before anything is learned. */
-  resume(answers: readonly LearnedAnswers[]): void {
-    for (const each of answers.toReversed())
-      this.#pairOf(this.#entryOf(each.model), each.agent).history.answers.resume(each);
+  resume(responses: readonly LearnedResponses[]): void {
+    for (const each of responses.toReversed())
+      this.#pairOf(this.#entryOf(each.model), each.agent).history.responseLengths.resume(each);
   }
 
   /**
@@ -156,14 +156,14 @@ export class Estimator {
     const known = leastKnown(call.features, entry?.bytesPerToken ?? mostBytesPerToken(family), pair);
     const strict = Math.max(known, Math.ceil(p99));
     const strictCap = call.maxOutputTokens ?? call.modelMaxOutputTokens;
-    const answers = pair?.answers ?? this.#unseenAnswers;
+    const responses = pair?.responseLengths ?? this.#priorLengths;
     const uncachedShare = pair?.uncachedShare ?? 1;
     const most = mostOutput(call);
     const prompt = plainPrompt(call.features, Math.min(expected, p90), pair);
     const least = Math.max(known, prompt.input);
     return {
-      learned: toCounted(p90, least, uncachedShare, Math.min(REST_FACTOR * answers.mean, most)),
-      typical: toCounted(expected, least, uncachedShare, Math.min(answers.median, most)),
+      learned: toCounted(p90, least, uncachedShare, Math.min(REST_FACTOR * responses.mean, most)),
+      typical: toCounted(expected, least, uncachedShare, Math.min(responses.median, most)),
       strict: { input: strict, cacheReads: 0, output: strictCap ?? this.#unboundedOutput(pair) },
       known: { input: known, cacheReads: 0, output: 0 },
       prompt,
@@ -176,8 +176,8 @@ export class Estimator {
    * The output tokens to reserve for a call that has generated `seen` tokens so far: `seen` plus twice the expected
    * remainder. An integer, capped at the call's maximum output.
    */
-  heldOutput(call: EstimateInput, seen: number): number {
-    const rest = this.#answersOf(call).expected(seen) - seen;
+  outputToReserve(call: EstimateInput, seen: number): number {
+    const rest = this.#responseLengthsOf(call).expected(seen) - seen;
     return Math.max(seen, Math.min(seen + REST_FACTOR * rest, mostOutput(call)));
   }
 
@@ -187,15 +187,15 @@ export class Estimator {
    * - `alone`: 90 % of observed responses fit, and the cap is at least the predicted median.
    */
   usefulOutput(call: EstimateInput, when: 'alone' | 'beside'): number {
-    const answers = this.#answersOf(call);
+    const responses = this.#responseLengthsOf(call);
     const seen = this.#models.get(call.model)?.agents.get(call.agent)?.history.p90 ?? 0;
-    const useful = when === 'beside' ? answers.quantile(0.99) : Math.max(seen, answers.median);
+    const useful = when === 'beside' ? responses.quantile(0.99) : Math.max(seen, responses.median);
     return Math.min(useful, mostOutput(call));
   }
 
   /** The expected output tokens, as an integer capped at the call's maximum. */
   expectedOutput(call: EstimateInput): number {
-    return Math.min(this.#answersOf(call).mean, mostOutput(call));
+    return Math.min(this.#responseLengthsOf(call).mean, mostOutput(call));
   }
 
   /** Estimates the output tokens that a call generated in `ranMs`, when none of its output was observed. */
@@ -230,7 +230,7 @@ export class Estimator {
    */
   learn(call: EstimateInput, usage: Usage, isCut = false): number | undefined {
     if (!isLearnable(usage)) return undefined;
-    const actual = wholeInputTokens(usage);
+    const actual = totalInputTokens(usage);
     const entry = this.#entryOf(call.model);
     readFeatures(call.features, call.bodyBytes, this.#vector);
     const { history } = this.#pairOf(entry, call.agent);
@@ -245,7 +245,7 @@ export class Estimator {
     // Tokens of compaction or of an advisor are not part of the conversation.
     const [message = usage] = usage.parts ?? [];
     if (keptAs !== undefined && keptAs.length <= MAX_ID_LENGTH)
-      this.#conversations.learn(keptAs, wholeInputTokens(message) + message.outputTokens);
+      this.#conversations.learn(keptAs, totalInputTokens(message) + message.outputTokens);
     return predicted / actual;
   }
 
@@ -260,8 +260,8 @@ export class Estimator {
     return references === 1 ? unseen : Math.max(unseen, usual);
   }
 
-  #answersOf({ model, agent }: EstimateInput): AnswerLengths {
-    return this.#models.get(model)?.agents.get(agent)?.history.answers ?? this.#unseenAnswers;
+  #responseLengthsOf({ model, agent }: EstimateInput): ResponseLengths {
+    return this.#models.get(model)?.agents.get(agent)?.history.responseLengths ?? this.#priorLengths;
   }
 
   #unboundedOutput(pair: PairHistory | undefined): number {
@@ -382,7 +382,7 @@ function plainPrompt(
 function isLearnable(usage: Usage): boolean {
   const { inputTokens, cacheReadTokens, cacheWriteTokens, outputTokens } = usage;
   const counts = [inputTokens, cacheReadTokens, cacheWriteTokens, outputTokens];
-  return counts.every((count) => Number.isFinite(count) && count >= 0) && wholeInputTokens(usage) > 0;
+  return counts.every((count) => Number.isFinite(count) && count >= 0) && totalInputTokens(usage) > 0;
 }
 
 /** Maximum number of conversations that are kept. The least recently updated one is evicted. */

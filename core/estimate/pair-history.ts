@@ -1,8 +1,8 @@
 // Usage statistics for one agent and model: output length and the uncached fraction of input.
 
-import { countedTokens, wholeInputTokens } from '../call/counted-tokens.ts';
+import { countedTokens, totalInputTokens } from '../call/counted-tokens.ts';
 import type { Usage } from '../call/usage.ts';
-import { AnswerLengths } from './answer-lengths.ts';
+import { ResponseLengths } from './answer-lengths.ts';
 import { QuantileSketch } from './quantile-sketch.ts';
 
 /** The sketch for output tokens + 1: from 1 to 2^20, in steps of 19 %. It takes 650 bytes per agent and model. */
@@ -26,7 +26,7 @@ const PRIOR_UNCACHED_CALLS = 2;
 /** The learned statistics of one (agent, model) pair. */
 export class PairHistory {
   /** The distribution of response lengths. */
-  readonly answers = new AnswerLengths();
+  readonly responseLengths = new ResponseLengths();
   readonly #outputs = new QuantileSketch(OUTPUT_SHAPE);
   readonly #shares = new QuantileSketch(SHARE_SHAPE);
   #unseen: QuantileSketch | undefined;
@@ -86,13 +86,13 @@ export class PairHistory {
    * off.
    */
   learn(usage: Usage, isCut: boolean): void {
-    this.answers.learn(usage.outputTokens, isCut);
+    this.responseLengths.learn(usage.outputTokens, isCut);
     // The full length of a truncated response is unknown, so assume twice the length.
     this.#outputs.add((isCut ? 2 : 1) * usage.outputTokens + 1, 1);
     this.#p99 = Math.ceil(this.#outputs.quantile(0.99)) - 1;
     this.#readsCache ||= usage.cacheReadTokens > 0;
-    this.#longest = Math.max(this.#longest, wholeInputTokens(usage) + usage.outputTokens);
-    this.#shares.add(countedTokens(usage).input / wholeInputTokens(usage), 1);
+    this.#longest = Math.max(this.#longest, totalInputTokens(usage) + usage.outputTokens);
+    this.#shares.add(countedTokens(usage).input / totalInputTokens(usage), 1);
     this.#uncachedShare = this.#shares.quantile(0.9);
   }
 }

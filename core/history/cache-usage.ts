@@ -1,6 +1,6 @@
 // How much input came from the providers' prompt caches, and what cache misses cost.
 
-import { wholeInputTokens } from '../call/counted-tokens.ts';
+import { totalInputTokens } from '../call/counted-tokens.ts';
 import type { Usage } from '../call/usage.ts';
 import type { CACHE_AMOUNTS } from './hour-sum.ts';
 
@@ -10,7 +10,7 @@ export type CacheAmounts = { readonly [Name in (typeof CACHE_AMOUNTS)[number]]?:
 /** The cache amounts of one call. If the usage is estimated, its cache status is unknown. */
 export function toCacheAmounts(usage: Usage, isEstimated: boolean): CacheAmounts {
   return isEstimated
-    ? { cacheUnknownTokens: wholeInputTokens(usage) }
+    ? { cacheUnknownTokens: totalInputTokens(usage) }
     : { cacheReadTokens: usage.cacheReadTokens };
 }
 

@@ -85,13 +85,13 @@ function* shrink(sums: HourSum[], room: number, order: typeof GIVEN_UP): Generat
   for (let level = 1; level <= order.length; level++) {
     const excess = weightOf(rows) - room;
     if (excess <= 0) break;
-    rows = yield* giveUp(rows, new Set(order.slice(0, level).flat()), excess);
+    rows = yield* mergeAcross(rows, new Set(order.slice(0, level).flat()), excess);
   }
   return rows;
 }
 
 /** Merges rows across `parts`, but only until `wanted` rows are freed. */
-function* giveUp(sums: HourSum[], parts: Parts, wanted: number): Generator<undefined, HourSum[]> {
+function* mergeAcross(sums: HourSum[], parts: Parts, wanted: number): Generator<undefined, HourSum[]> {
   const rows: HourSum[] = [];
   let excess = wanted;
   for (const [at, group] of (yield* toGroups(sums.sort(cheapestFirst), parts)).entries()) {

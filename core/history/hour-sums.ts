@@ -52,7 +52,7 @@ export class HourSums {
   }
 
   /** Returns all sums and empties the buffer. */
-  take(): HourSum[] {
+  drain(): HourSum[] {
     const rows = [...this.#rows.values()];
     this.#rows = new Map();
     this.#last = undefined;

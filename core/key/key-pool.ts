@@ -1,6 +1,6 @@
 // One rule's buckets for either verified or unverified keys: the per-key buckets and the overflow buckets.
 
-import type { Slot } from '../bucket/bucket-shape.ts';
+import type { BucketIndex } from '../bucket/bucket-shape.ts';
 import type { KeyPart } from '../call/call.ts';
 import { keyText, type OwnKey, type Sharer, sharerText, type Trust } from './key.ts';
 import type { BucketAddress } from './key-name.ts';
@@ -11,7 +11,7 @@ export type KeyEntry = {
    * The values of `per`. An overflow bucket has the values that all its keys have in common, and OVERFLOW for the rest.
    */
   readonly key: readonly string[];
-  readonly slot: Slot;
+  readonly row: BucketIndex;
   readonly trust: Trust;
   /** The verified user that this bucket belongs to, if any. */
   readonly verifiedUser: string | undefined;
@@ -21,21 +21,21 @@ export type KeyEntry = {
 /** Placeholder for the values of all keys that share an overflow bucket. */
 export const OVERFLOW = '(overflow)';
 
-type OverflowBucket = { readonly sharer: Sharer; readonly slot: Slot };
+type OverflowBucket = { readonly sharer: Sharer; readonly row: BucketIndex };
 
 /** Tries to evict a bucket, and returns true on success. */
-type Forget = (slot: Slot) => boolean;
+type Forget = (row: BucketIndex) => boolean;
 
 /** Stores buckets by key. key-table.ts decides which keys get one. */
 export class KeyPool {
   readonly #trust: Trust;
-  readonly #own = new Map<string, { readonly key: OwnKey; readonly slot: Slot }>();
+  readonly #own = new Map<string, { readonly key: OwnKey; readonly row: BucketIndex }>();
   readonly #keysOf = new Map<string, number>();
   readonly #overflow = new Map<string, OverflowBucket>();
   /** An iterator positioned where the last sweep stopped. */
   #swept = this.#own.values();
   /** The bucket for all further keys once no more overflow buckets may be created. */
-  lastResort: Slot | undefined;
+  lastResort: BucketIndex | undefined;
 
   constructor(trust: Trust) {
     this.#trust = trust;
@@ -57,8 +57,8 @@ export class KeyPool {
   }
 
   /** The key's own bucket. */
-  own(key: OwnKey): Slot | undefined {
-    return this.#own.get(keyText(key))?.slot;
+  own(key: OwnKey): BucketIndex | undefined {
+    return this.#own.get(keyText(key))?.row;
   }
 
   /** The keys with their own bucket. */
@@ -67,21 +67,21 @@ export class KeyPool {
   }
 
   /** The overflow bucket of this group of keys. */
-  overflow(sharer: Sharer): Slot | undefined {
-    return this.#overflow.get(sharerText(sharer))?.slot;
+  overflow(sharer: Sharer): BucketIndex | undefined {
+    return this.#overflow.get(sharerText(sharer))?.row;
   }
 
   /** The bucket with this address. */
-  find(address: BucketAddress): Slot | undefined {
+  find(address: BucketAddress): BucketIndex | undefined {
     if (address.kind === 'key') return this.own(address.key);
     return address.kind === 'overflow' ? this.overflow(address.sharer) : this.lastResort;
   }
 
   /** Every bucket, with its address. */
-  *addresses(): Iterable<readonly [BucketAddress, Slot]> {
+  *addresses(): Iterable<readonly [BucketAddress, BucketIndex]> {
     const trust = this.#trust;
-    for (const { key, slot } of this.#own.values()) yield [{ kind: 'key', trust, key }, slot];
-    for (const { sharer, slot } of this.#overflow.values()) yield [{ kind: 'overflow', trust, sharer }, slot];
+    for (const { key, row } of this.#own.values()) yield [{ kind: 'key', trust, key }, row];
+    for (const { sharer, row } of this.#overflow.values()) yield [{ kind: 'overflow', trust, sharer }, row];
     if (this.lastResort !== undefined) yield [{ kind: 'last-resort', trust }, this.lastResort];
   }
 
@@ -91,14 +91,14 @@ export class KeyPool {
   }
 
   /** Assigns a dedicated bucket to the key. */
-  add(key: OwnKey, slot: Slot): void {
-    this.#own.set(keyText(key), { key, slot });
+  add(key: OwnKey, row: BucketIndex): void {
+    this.#own.set(keyText(key), { key, row });
     if (key.payer !== undefined) this.#keysOf.set(key.payer, this.keysOf(key.payer) + 1);
   }
 
   /** Assigns an overflow bucket to a group of keys. */
-  share(sharer: Sharer, slot: Slot): void {
-    this.#overflow.set(sharerText(sharer), { sharer, slot });
+  share(sharer: Sharer, row: BucketIndex): void {
+    this.#overflow.set(sharerText(sharer), { sharer, row });
   }
 
   /**
@@ -108,10 +108,10 @@ export class KeyPool {
   sweep(forget: Forget, most: number): number {
     const before = this.#own.size;
     for (let left = Math.min(most, before); left > 0; left--) {
-      const { key, slot } = this.#nextSwept();
-      if (forget(slot)) this.#remove(key);
+      const { key, row } = this.#nextSwept();
+      if (forget(row)) this.#remove(key);
     }
-    for (const [text, { slot }] of this.#overflow) if (forget(slot)) this.#overflow.delete(text);
+    for (const [text, { row }] of this.#overflow) if (forget(row)) this.#overflow.delete(text);
     if (this.lastResort !== undefined && forget(this.lastResort)) this.lastResort = undefined;
     return before - this.#own.size;
   }
@@ -124,22 +124,22 @@ export class KeyPool {
     const trust = this.#trust;
     const one = only && this.#own.get(keyText(only));
     const own = only === undefined ? this.#own.values() : one === undefined ? [] : [one];
-    for (const { key, slot } of own)
-      yield { key: key.values, slot, trust, verifiedUser: key.verifiedUser, isOverflow: false };
-    for (const { sharer, slot } of this.#overflow.values())
-      yield { key: valuesOf(per, sharer), slot, trust, verifiedUser: sharer.verifiedUser, isOverflow: true };
+    for (const { key, row } of own)
+      yield { key: key.values, row, trust, verifiedUser: key.verifiedUser, isOverflow: false };
+    for (const { sharer, row } of this.#overflow.values())
+      yield { key: valuesOf(per, sharer), row, trust, verifiedUser: sharer.verifiedUser, isOverflow: true };
     if (this.lastResort === undefined) return;
     const everybody = { agent: undefined, verifiedUser: undefined };
     const key = valuesOf(per, everybody);
-    yield { key, slot: this.lastResort, trust, verifiedUser: undefined, isOverflow: true };
+    yield { key, row: this.lastResort, trust, verifiedUser: undefined, isOverflow: true };
   }
 
   /** Returns the next key to sweep. The pool must not be empty. */
-  #nextSwept(): { readonly key: OwnKey; readonly slot: Slot } {
+  #nextSwept(): { readonly key: OwnKey; readonly row: BucketIndex } {
     const next = this.#swept.next();
     if (next.done !== true) return next.value;
     this.#swept = this.#own.values();
-    return this.#swept.next().value as { readonly key: OwnKey; readonly slot: Slot };
+    return this.#swept.next().value as { readonly key: OwnKey; readonly row: BucketIndex };
   }
 
   #remove(key: OwnKey): void {

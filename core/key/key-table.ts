@@ -7,13 +7,13 @@
 // - A bucket has the amount of its key (overrides.ts). An overflow bucket has the lowest amount above 0.
 
 import { allocateBucket, isForgettable, reshapeBucket } from '../bucket/bucket-lifecycle.ts';
-import { type BucketShape, isSameShape, type Slot } from '../bucket/bucket-shape.ts';
+import { type BucketIndex, type BucketShape, isSameShape } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
-import { resumeUsage, usedSince, useOf } from '../bucket/bucket-usage.ts';
-import { regained, type SavedUse } from '../bucket/saved-use.ts';
+import { resumeUsage, usageOf, usedSince } from '../bucket/bucket-usage.ts';
+import { regained, type SavedUsage } from '../bucket/saved-use.ts';
 import type { Call } from '../call/call.ts';
 import type { LimitRule } from '../policy/plan.ts';
-import { type BucketName, isRemembered, type UseRecord } from './durable-use.ts';
+import { type BucketName, isRemembered, type UsageRecord } from './durable-use.ts';
 import { type Key, keyOf, TRUSTS, type Trust, toWholeKey } from './key.ts';
 import { type BucketAddress, fromBucketName, toBucketName } from './key-name.ts';
 import { type KeyEntry, KeyPool } from './key-pool.ts';
@@ -34,7 +34,7 @@ export type KeyBounds = {
   readonly maxKeysPerAgent: number;
   /** Buckets of other tables in this process, which count towards `maxBuckets`. */
   readonly bucketsElsewhere?: ((trust: Trust) => number) | undefined;
-  /** Maximum number of keys of one pool that a periodic sweep visits. Default: SWEPT_AT_ONCE. */
+  /** Maximum number of keys of one pool that a periodic sweep visits. Default: SWEEP_BATCH_SIZE. */
   readonly sweptAtOnce?: number;
 };
 
@@ -57,27 +57,27 @@ const KEYS_PER_FREE = 4;
 const OWN_BUCKETS = 2_048;
 
 /** Callbacks for other components that refer to bucket rows, so that no bucket is evicted while it is in use. */
-export type SlotUse = {
+export type RowHooks = {
   /** True if the bucket must not be evicted even when full, for example because it has held calls. */
-  isPinned(slot: Slot): boolean;
+  isPinned(row: BucketIndex): boolean;
   /** Called when a bucket is created. `saved` is its saved usage. */
-  made(slot: Slot, name: BucketName, saved: SavedUse | undefined): void;
+  made(row: BucketIndex, name: BucketName, saved: SavedUsage | undefined): void;
   /** Called before a sweep checks whether the bucket is full and can be evicted. */
-  swept?(slot: Slot, rule: LimitRule, nowMs: number): void;
+  swept?(row: BucketIndex, rule: LimitRule, nowMs: number): void;
   /** Called when the bucket is evicted. Its row may then be reused for another key. */
-  forget(slot: Slot): void;
+  forget(row: BucketIndex): void;
   /** Called when the bucket's limit has changed. */
-  reshaped(slot: Slot): void;
+  reshaped(row: BucketIndex): void;
 };
 
 /** State inherited from before the key table was created. */
-export type Past = {
+export type InheritedState = {
   /** The usage of slow buckets and budgets, as it was saved. */
-  readonly saved?: readonly UseRecord[] | undefined;
-  /** True if the saved budgets are shared with other processes. See `Decider.adoptUse`. */
+  readonly saved?: readonly UsageRecord[] | undefined;
+  /** True if the saved budgets are shared with other processes. See `Decider.adoptUsage`. */
   readonly isShared?: boolean;
   /** The usage of other buckets, if a predecessor handed it over. It is not persisted. */
-  readonly handedOver?: readonly UseRecord[] | undefined;
+  readonly handedOver?: readonly UsageRecord[] | undefined;
   /**
    * The time at which unsaved refilling buckets count as empty, possibly in the future. If undefined, they start full.
    */
@@ -94,10 +94,10 @@ const MAX_SHARERS = 1_000;
 const SWEEP_INTERVAL_MS = 1_000;
 
 /** The keys of one pool that a sweep visits: about two milliseconds of work. */
-const SWEPT_AT_ONCE = 8_192;
+const KEYS_PER_SWEEP = 8_192;
 
 /** A bucket's usage in an earlier run, and its saved usage. */
-type EarlierUse = { readonly use: UseRecord; readonly saved?: SavedUse };
+type EarlierUsage = { readonly use: UsageRecord; readonly saved?: SavedUsage };
 
 type RuleKeys = {
   rule: LimitRule;
@@ -115,15 +115,15 @@ export class KeyTable {
   generation = 0;
   readonly #buckets: BucketTable;
   readonly #bounds: KeyBounds;
-  readonly #use: SlotUse;
+  readonly #hooks: RowHooks;
   readonly #rules = new Map<string, RuleKeys>();
   /** Usage of an earlier run, by rule, until the rule is applied. */
-  readonly #earlier = new Map<string, EarlierUse[]>();
+  readonly #earlier = new Map<string, EarlierUsage[]>();
   /** Keys with their own bucket, over all rules. */
   readonly #sizes: Record<Trust, number> = { trusted: 0, claimed: 0 };
-  readonly #overflowSlots = new Set<Slot>();
+  readonly #overflowRows = new Set<BucketIndex>();
   /** For each bucket with an override: the index of that override in its rule. */
-  readonly #overrides = new Map<Slot, number>();
+  readonly #overrides = new Map<BucketIndex, number>();
   readonly #withheld: WithheldSlots;
   #lastSweepMs = Number.NEGATIVE_INFINITY;
   readonly #emptyAtMs: number | undefined;
@@ -132,19 +132,19 @@ export class KeyTable {
   constructor(
     buckets: BucketTable,
     bounds: KeyBounds,
-    use: SlotUse,
-    { saved = [], handedOver = [], emptyAtMs }: Past = {},
+    use: RowHooks,
+    { saved = [], handedOver = [], emptyAtMs }: InheritedState = {},
   ) {
     this.#buckets = buckets;
     this.#bounds = bounds;
-    this.#use = use;
+    this.#hooks = use;
     this.#withheld = new WithheldSlots(buckets);
     this.#emptyAtMs = emptyAtMs;
     this.#remember([...saved.map((use) => ({ use, saved: use })), ...handedOver.map((use) => ({ use }))]);
   }
 
   /** Replaces the earlier usage with `saved`, for rules that are applied from now on. */
-  remember(saved: readonly UseRecord[]): void {
+  remember(saved: readonly UsageRecord[]): void {
     this.#earlier.clear();
     this.#remember(saved.map((use) => ({ use, saved: use })));
   }
@@ -165,8 +165,8 @@ export class KeyTable {
   }
 
   /** Whether this is an overflow bucket, shared by the keys for which the table had no room. */
-  isOverflow(slot: Slot): boolean {
-    return this.#overflowSlots.has(slot);
+  isOverflow(row: BucketIndex): boolean {
+    return this.#overflowRows.has(row);
   }
 
   /**
@@ -189,7 +189,7 @@ export class KeyTable {
   }
 
   /** The bucket of this call under this rule. Creates it if necessary. */
-  slotOf(rule: LimitRule, call: Call, nowMs: number): Slot {
+  rowOf(rule: LimitRule, call: Call, nowMs: number): BucketIndex {
     const keys = this.#rules.get(rule.id);
     if (keys === undefined) throw new Error(`rule ${rule.id} was never applied`);
     const key = keyOf(rule, call);
@@ -203,11 +203,11 @@ export class KeyTable {
   }
 
   /** Returns the variant of the active `rule` that has this bucket's limit. */
-  ruleAt(rule: LimitRule, slot: Slot): LimitRule {
+  ruleAt(rule: LimitRule, row: BucketIndex): LimitRule {
     if (rule.overrides === undefined) return rule;
     // A view may still read a rule that an edit has replaced.
     const { overrides } = this.#rules.get(rule.id)?.rule ?? rule;
-    return overrides?.[this.#overrides.get(slot) ?? -1]?.rule ?? rule;
+    return overrides?.[this.#overrides.get(row) ?? -1]?.rule ?? rule;
   }
 
   /** The keys that have their own bucket under this rule. */
@@ -219,7 +219,7 @@ export class KeyTable {
   }
 
   /** The bucket with this name. A key's own bucket is created if there is room. */
-  slotOfName(rule: LimitRule, name: BucketName, nowMs: number): Slot | undefined {
+  rowOfName(rule: LimitRule, name: BucketName, nowMs: number): BucketIndex | undefined {
     const keys = this.#rules.get(rule.id);
     if (keys === undefined) return undefined;
     const address = fromBucketName(name);
@@ -228,18 +228,18 @@ export class KeyTable {
   }
 
   /** The overflow bucket of a key that has no room for its own. Returns undefined unless `name` identifies a key. */
-  overflowOfName(rule: LimitRule, name: BucketName, nowMs: number): Slot | undefined {
+  overflowOfName(rule: LimitRule, name: BucketName, nowMs: number): BucketIndex | undefined {
     const [keys, address] = [this.#rules.get(rule.id), fromBucketName(name)];
     if (keys === undefined || address.kind !== 'key') return undefined;
     return this.#overflow(keys, toWholeKey(rule, address.trust, address.key), nowMs);
   }
 
   /** The key's own bucket, created if necessary; undefined if there is no room. */
-  #own(keys: RuleKeys, key: Key, nowMs: number): Slot | undefined {
+  #own(keys: RuleKeys, key: Key, nowMs: number): BucketIndex | undefined {
     const pool = keys.pools[key.trust];
     const known = pool.own(key);
     if (known !== undefined) return known;
-    if (this.#isFull(pool, key)) this.sweep(nowMs, SWEPT_AT_ONCE);
+    if (this.#isFull(pool, key)) this.sweep(nowMs, KEYS_PER_SWEEP);
     if (this.#isFull(pool, key)) return undefined;
     // The agent may have been added to or removed from the listed agents since an earlier run, which moves its key to
     // the other pool. Carry its usage over, except for gauges: their usage may be idle slots leased under the old key,
@@ -248,19 +248,19 @@ export class KeyTable {
     const earlier = keys.rule.shape.windowMs === 0 ? undefined : other.own(key);
     const from = [pool.overflow(key.sharer), pool.lastResort, earlier];
     const address = { kind: 'key', trust: key.trust, key } as const;
-    const slot = this.#allocate(keys, ruleAtAddress(keys.rule, address).shape, from, nowMs);
-    this.#put(keys, slot, address);
-    return slot;
+    const row = this.#allocate(keys, ruleAtAddress(keys.rule, address).shape, from, nowMs);
+    this.#put(keys, row, address);
+    return row;
   }
 
   /** Evicts unused buckets, a batch at a time. Does nothing within a second of the last sweep. */
-  sweep(nowMs: number, sweptAtOnce = this.#bounds.sweptAtOnce ?? SWEPT_AT_ONCE): void {
+  sweep(nowMs: number, sweptAtOnce = this.#bounds.sweptAtOnce ?? KEYS_PER_SWEEP): void {
     if (nowMs - this.#lastSweepMs < SWEEP_INTERVAL_MS) return;
     this.#lastSweepMs = nowMs;
     this.#withheld.release();
     const before = this.#buckets.size;
     for (const [id, keys] of this.#rules) {
-      const forget = (slot: Slot): boolean => this.#forget(slot, keys.rule, nowMs);
+      const forget = (row: BucketIndex): boolean => this.#forget(row, keys.rule, nowMs);
       for (const trust of TRUSTS) this.#sizes[trust] -= keys.pools[trust].sweep(forget, sweptAtOnce);
       if (!keys.live && TRUSTS.every((trust) => keys.pools[trust].isEmpty)) this.#rules.delete(id);
     }
@@ -274,7 +274,7 @@ export class KeyTable {
     if (pools !== undefined) for (const trust of TRUSTS) yield* pools[trust].entries(rule.per, only);
   }
 
-  #remember(earlier: readonly EarlierUse[]): void {
+  #remember(earlier: readonly EarlierUsage[]): void {
     for (const each of earlier) this.#earlier.getOrInsert(each.use.ruleId, []).push(each);
   }
 
@@ -295,26 +295,26 @@ export class KeyTable {
   #allocate(
     { rule }: RuleKeys,
     shape: BucketShape,
-    earlier: readonly (Slot | undefined)[],
+    earlier: readonly (BucketIndex | undefined)[],
     nowMs: number,
-  ): Slot {
+  ): BucketIndex {
     let level = shape.capacity;
     const from = earlier.filter((at) => at !== undefined);
-    for (const slot of from) {
-      this.#buckets.refill(slot, nowMs);
-      const more = Math.max(0, shape.capacity - this.ruleAt(rule, slot).shape.capacity);
-      level = Math.min(level, this.#buckets.levelOf(slot) + more);
+    for (const row of from) {
+      this.#buckets.refill(row, nowMs);
+      const more = Math.max(0, shape.capacity - this.ruleAt(rule, row).shape.capacity);
+      level = Math.min(level, this.#buckets.levelOf(row) + more);
     }
     const refillsFromMs = isRemembered(shape) ? nowMs : Math.max(nowMs, this.#emptyAtMs ?? nowMs);
-    const slot = allocateBucket(
+    const row = allocateBucket(
       this.#buckets,
       shape,
       Math.min(level, this.#mostOf(shape, nowMs)),
       refillsFromMs,
     );
     // The level of a shared limit comes from its owner.
-    if (shape.windowMs === 0 && !rule.shared) this.#withheld.add(slot, from);
-    return slot;
+    if (shape.windowMs === 0 && !rule.shared) this.#withheld.add(row, from);
+    return row;
   }
 
   /** The highest level that a bucket with unknown history can have. */
@@ -327,7 +327,7 @@ export class KeyTable {
    * An existing overflow bucket always takes precedence, so that a key cannot escape an exhausted bucket by moving to a
    * fuller one.
    */
-  #overflow(keys: RuleKeys, key: Key, nowMs: number): Slot {
+  #overflow(keys: RuleKeys, key: Key, nowMs: number): BucketIndex {
     const { trust, sharer } = key;
     const pool = keys.pools[trust];
     const known = pool.overflow(sharer);
@@ -337,9 +337,9 @@ export class KeyTable {
     const address: BucketAddress = hasRoom
       ? { kind: 'overflow', trust, sharer }
       : { kind: 'last-resort', trust };
-    const slot = this.#allocate(keys, ruleAtAddress(keys.rule, address).shape, [pool.lastResort], nowMs);
-    this.#put(keys, slot, address);
-    return slot;
+    const row = this.#allocate(keys, ruleAtAddress(keys.rule, address).shape, [pool.lastResort], nowMs);
+    this.#put(keys, row, address);
+    return row;
   }
 
   /** Adds a new rule, and restores its buckets from an earlier run. */
@@ -349,9 +349,9 @@ export class KeyTable {
     for (const { use, saved } of this.#earlier.get(rule.id) ?? []) {
       const address = fromBucketName(use);
       const shape = ruleAtAddress(rule, address).shape;
-      const slot = allocateBucket(this.#buckets, shape, shape.capacity, nowMs);
-      resumeUsage(this.#buckets, slot, use, nowMs);
-      this.#put(keys, slot, address, saved);
+      const row = allocateBucket(this.#buckets, shape, shape.capacity, nowMs);
+      resumeUsage(this.#buckets, row, use, nowMs);
+      this.#put(keys, row, address, saved);
     }
     this.#earlier.delete(rule.id);
   }
@@ -381,36 +381,36 @@ export class KeyTable {
         // Skip leased shares: the owner carries over the usage of shared buckets.
         if (buckets.shares.has(from) || isForgettable(buckets, from, nowMs)) continue;
         buckets.refill(from, nowMs);
-        const slot = this.#inherit(keys, address, useOf(buckets, from, nowMs), nowMs);
-        buckets.sessionsOf(slot)?.adopt(buckets.sessionsOf(from));
+        const row = this.#inherit(keys, address, usageOf(buckets, from, nowMs), nowMs);
+        buckets.sessionsOf(row)?.adopt(buckets.sessionsOf(from));
       }
   }
 
   /** Raises the bucket's usage to `use`. The bucket already has usage if a policy edit was reverted. */
-  #inherit(keys: RuleKeys, address: BucketAddress, use: SavedUse, nowMs: number): Slot {
+  #inherit(keys: RuleKeys, address: BucketAddress, use: SavedUsage, nowMs: number): BucketIndex {
     const buckets = this.#buckets;
     const shape = ruleAtAddress(keys.rule, address).shape;
     const known = keys.pools[address.trust].find(address);
-    const slot = known ?? allocateBucket(buckets, shape, shape.capacity, nowMs);
-    if (known === undefined) this.#put(keys, slot, address);
-    if (buckets.shares.has(slot)) return slot;
-    buckets.refill(slot, nowMs);
-    const level = shape.capacity - usedSince(buckets, slot, fitUse(use, shape.capacity), nowMs);
-    buckets.chargeMore(slot, Math.max(0, buckets.levelOf(slot) - level));
-    this.#use.reshaped(slot);
-    return slot;
+    const row = known ?? allocateBucket(buckets, shape, shape.capacity, nowMs);
+    if (known === undefined) this.#put(keys, row, address);
+    if (buckets.shares.has(row)) return row;
+    buckets.refill(row, nowMs);
+    const level = shape.capacity - usedSince(buckets, row, fitUsage(use, shape.capacity), nowMs);
+    buckets.chargeMore(row, Math.max(0, buckets.levelOf(row) - level));
+    this.#hooks.reshaped(row);
+    return row;
   }
 
-  #put({ rule, pools }: RuleKeys, slot: Slot, address: BucketAddress, saved?: SavedUse): void {
+  #put({ rule, pools }: RuleKeys, row: BucketIndex, address: BucketAddress, saved?: SavedUsage): void {
     const pool = pools[address.trust];
     if (address.kind === 'key') {
-      pool.add(address.key, slot);
+      pool.add(address.key, row);
       this.#sizes[address.trust] += 1;
-    } else if (address.kind === 'overflow') pool.share(address.sharer, slot);
-    else pool.lastResort = slot;
-    if (address.kind !== 'key') this.#overflowSlots.add(slot);
-    this.#setOverride(slot, overrideAt(rule, address));
-    this.#use.made(slot, toBucketName(rule, address), saved);
+    } else if (address.kind === 'overflow') pool.share(address.sharer, row);
+    else pool.lastResort = row;
+    if (address.kind !== 'key') this.#overflowRows.add(row);
+    this.#setOverride(row, overrideAt(rule, address));
+    this.#hooks.made(row, toBucketName(rule, address), saved);
   }
 
   #renew(keys: RuleKeys, rule: LimitRule, nowMs: number): void {
@@ -419,28 +419,28 @@ export class KeyTable {
     keys.live = true;
     if (hasSameAmounts(before, rule)) return;
     for (const trust of TRUSTS)
-      for (const [address, slot] of keys.pools[trust].addresses()) {
-        const old = before.overrides?.[this.#overrides.get(slot) ?? -1]?.rule ?? before;
-        this.#setOverride(slot, overrideAt(rule, address));
-        const { shape } = this.ruleAt(rule, slot);
+      for (const [address, row] of keys.pools[trust].addresses()) {
+        const old = before.overrides?.[this.#overrides.get(row) ?? -1]?.rule ?? before;
+        this.#setOverride(row, overrideAt(rule, address));
+        const { shape } = this.ruleAt(rule, row);
         if (isSameShape(old.shape, shape)) continue;
-        reshapeBucket(this.#buckets, slot, shape, nowMs);
-        this.#use.reshaped(slot);
+        reshapeBucket(this.#buckets, row, shape, nowMs);
+        this.#hooks.reshaped(row);
       }
   }
 
-  #setOverride(slot: Slot, position: number): void {
-    if (position < 0) this.#overrides.delete(slot);
-    else this.#overrides.set(slot, position);
+  #setOverride(row: BucketIndex, position: number): void {
+    if (position < 0) this.#overrides.delete(row);
+    else this.#overrides.set(row, position);
   }
 
-  #forget(slot: Slot, rule: LimitRule, nowMs: number): boolean {
-    this.#use.swept?.(slot, rule, nowMs);
-    if (this.#use.isPinned(slot) || !isForgettable(this.#buckets, slot, nowMs)) return false;
-    this.#use.forget(slot);
-    this.#overflowSlots.delete(slot);
-    this.#overrides.delete(slot);
-    this.#buckets.release(slot);
+  #forget(row: BucketIndex, rule: LimitRule, nowMs: number): boolean {
+    this.#hooks.swept?.(row, rule, nowMs);
+    if (this.#hooks.isPinned(row) || !isForgettable(this.#buckets, row, nowMs)) return false;
+    this.#hooks.forget(row);
+    this.#overflowRows.delete(row);
+    this.#overrides.delete(row);
+    this.#buckets.release(row);
     return true;
   }
 }
@@ -453,7 +453,7 @@ function hasSameAmounts(a: LimitRule, b: LimitRule): boolean {
 }
 
 /** When the newest of these records was saved; -Infinity if there is none. */
-function newestOf(earlier: readonly EarlierUse[]): number {
+function newestOf(earlier: readonly EarlierUsage[]): number {
   return earlier.reduce((newest, { use }) => Math.max(newest, use.wallMs), Number.NEGATIVE_INFINITY);
 }
 
@@ -493,6 +493,6 @@ class ReplacedRates {
 }
 
 /** The usage that a bucket of this capacity takes over. As with a lowered limit, the edit adds no debt. */
-function fitUse(use: SavedUse, capacity: number): SavedUse {
+function fitUsage(use: SavedUsage, capacity: number): SavedUsage {
   return { ...use, used: Math.min(use.used, capacity + Math.max(0, use.used - use.mostAllowed)) };
 }

@@ -1,27 +1,27 @@
 // Each budget's usage in the last few minutes. It bounds the save-ahead margin, and therefore the cost of a crash.
 // Invariant: nothing that was used more than two windows ago is counted, provided that `advance` is called regularly.
 
-import type { Slot } from '../bucket/bucket-shape.ts';
+import type { BucketIndex } from '../bucket/bucket-shape.ts';
 
 /** Chosen so that two windows plus the sweep interval are under five minutes. */
 const WINDOW_MS = 140_000;
 
 export class RecentUsage {
-  #current = new Map<Slot, number>();
-  #previous = new Map<Slot, number>();
+  #current = new Map<BucketIndex, number>();
+  #previous = new Map<BucketIndex, number>();
   #windowEndMs: number | undefined;
 
   /** Counts units that calls have used. A refund is negative. */
-  add(slot: Slot, units: number): void {
-    this.#current.set(slot, (this.#current.get(slot) ?? 0) + units);
+  add(row: BucketIndex, units: number): void {
+    this.#current.set(row, (this.#current.get(row) ?? 0) + units);
   }
 
-  unitsOf(slot: Slot): number {
-    return Math.max(0, (this.#current.get(slot) ?? 0) + (this.#previous.get(slot) ?? 0));
+  unitsOf(row: BucketIndex): number {
+    return Math.max(0, (this.#current.get(row) ?? 0) + (this.#previous.get(row) ?? 0));
   }
 
   /** Begins a new window if one is due. Returns the buckets whose count has changed. */
-  advance(nowMs: number): readonly Slot[] {
+  advance(nowMs: number): readonly BucketIndex[] {
     this.#windowEndMs ??= nowMs + WINDOW_MS;
     if (nowMs < this.#windowEndMs) return [];
     const changed = [...this.#previous.keys()];
@@ -31,8 +31,8 @@ export class RecentUsage {
     return changed;
   }
 
-  forget(slot: Slot): void {
-    this.#current.delete(slot);
-    this.#previous.delete(slot);
+  forget(row: BucketIndex): void {
+    this.#current.delete(row);
+    this.#previous.delete(row);
   }
 }

@@ -1,7 +1,7 @@
 // The breakdown of the usage in a budget's saved record. With it, the next owner can tell what was spent from what was
 // only saved ahead, leased or reserved. See core/lease/owner/reconciliation.ts.
 
-import { isMap, isWhole } from '../common/plain-value.ts';
+import { isMap, isNonNegativeInteger } from '../common/plain-value.ts';
 
 /**
  * The state of one sidecar's share when the record was written: its number, the `settled` of its last report, and the
@@ -26,11 +26,20 @@ export type SavedBooks = {
 export function isSavedBooks(data: unknown): data is SavedBooks {
   if (!isMap(data)) return false;
   const { settled, marks = [], margin = 0, restored = 0 } = data;
-  return [settled, margin, restored].every(isWhole) && Array.isArray(marks) && marks.every(isShareMark);
+  return (
+    [settled, margin, restored].every(isNonNegativeInteger) &&
+    Array.isArray(marks) &&
+    marks.every(isShareMark)
+  );
 }
 
 function isShareMark(data: unknown): boolean {
   if (!Array.isArray(data)) return false;
   const [sidecar, share, settled, held] = data;
-  return typeof sidecar === 'string' && isWhole(share) && Number.isSafeInteger(settled) && isWhole(held);
+  return (
+    typeof sidecar === 'string' &&
+    isNonNegativeInteger(share) &&
+    Number.isSafeInteger(settled) &&
+    isNonNegativeInteger(held)
+  );
 }

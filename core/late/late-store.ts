@@ -13,7 +13,7 @@ export const LATE_KEY = /^[0-9a-f]{32}$/;
 export const MAX_STORED_BYTES = 256 * 1_024;
 
 /** Maximum number of expired jobs that one call of `capacity` returns. */
-export const EXPIRED_AT_ONCE = 16;
+export const MAX_EXPIRED_PER_CALL = 16;
 
 export type StoredJob = { readonly key: string; readonly job: LateJob };
 

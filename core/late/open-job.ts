@@ -1,7 +1,7 @@
 // An open job as `flyball usage` and the admin API list it.
 
-import { wholeInputTokens } from '../call/counted-tokens.ts';
-import { isWhole, listOf, mapOf } from '../common/plain-value.ts';
+import { totalInputTokens } from '../call/counted-tokens.ts';
+import { isNonNegativeInteger, listOf, mapOf } from '../common/plain-value.ts';
 import { fromEstimate } from './estimate.ts';
 import type { LateJob } from './late-job.ts';
 
@@ -20,7 +20,7 @@ export function toOpenJobs(jobs: readonly LateJob[]): OpenJob[] {
     .flatMap(({ id, startedMs, calls }) =>
       calls.map(({ caller: { tenant: namespace, agent, upstream, model }, estimate }) => {
         const { usage, spendMicros } = fromEstimate(estimate);
-        const tokens = { inputTokens: wholeInputTokens(usage), outputTokens: usage.outputTokens };
+        const tokens = { inputTokens: totalInputTokens(usage), outputTokens: usage.outputTokens };
         return { id, namespace, agent, upstream, model, startedMs, ...tokens, spendMicros };
       }),
     );
@@ -31,7 +31,8 @@ export function parseOpenJobs(data: unknown): OpenJob[] {
   return listOf(data).filter((each): each is OpenJob => {
     const row = mapOf(each);
     return (
-      NAMES.every((name) => typeof row[name] === 'string') && NUMBERS.every((name) => isWhole(row[name]))
+      NAMES.every((name) => typeof row[name] === 'string') &&
+      NUMBERS.every((name) => isNonNegativeInteger(row[name]))
     );
   });
 }

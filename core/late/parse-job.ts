@@ -3,7 +3,7 @@
 import { parseBucketName } from '../budgets/budget-name.ts';
 import { VECTOR_LENGTH } from '../call/unit.ts';
 import { parseJsonText } from '../common/json-text.ts';
-import { isMap, isWhole, listOf, mapOf } from '../common/plain-value.ts';
+import { isMap, isNonNegativeInteger, listOf, mapOf } from '../common/plain-value.ts';
 import { CALLER_FIELDS, LATE_FORMAT, type LateJob } from './late-job.ts';
 
 /** Serializes a job with its format version. */
@@ -19,7 +19,12 @@ export function parseJob(text: string): LateJob | undefined {
 
 function isJob(data: unknown): data is LateJob {
   const { id, startedMs, calls } = mapOf(data);
-  return typeof id === 'string' && isWhole(startedMs) && listOf(calls).length > 0 && isListOf(calls, isCall);
+  return (
+    typeof id === 'string' &&
+    isNonNegativeInteger(startedMs) &&
+    listOf(calls).length > 0 &&
+    isListOf(calls, isCall)
+  );
 }
 
 function isCall(data: unknown): boolean {
@@ -27,7 +32,7 @@ function isCall(data: unknown): boolean {
   return (
     typeof decision === 'string' &&
     isCaller(caller) &&
-    isListOf(estimate, isWhole) &&
+    isListOf(estimate, isNonNegativeInteger) &&
     isListOf(charges, isCharge)
   );
 }
@@ -43,7 +48,7 @@ function isCaller(data: unknown): boolean {
 
 function isCharge(data: unknown): boolean {
   const { bucket, unitIndex, group } = mapOf(data);
-  const isUnit = isWhole(unitIndex) && unitIndex < VECTOR_LENGTH;
+  const isUnit = isNonNegativeInteger(unitIndex) && unitIndex < VECTOR_LENGTH;
   return parseBucketName(bucket) !== undefined && isUnit && (group === undefined || isGroup(group));
 }
 

@@ -22,7 +22,7 @@ export class ActiveNotices {
    * Replaces the active notices. Notices in the `elsewhere` groups are not reported as ended, because another process
    * has taken them over.
    */
-  take(notices: readonly Notice[], elsewhere: ReadonlySet<string>): NoticeChanges {
+  update(notices: readonly Notice[], elsewhere: ReadonlySet<string>): NoticeChanges {
     const before = this.#bySubject;
     const now = new Map(notices.map((notice) => [subjectOf(notice), notice]));
     this.#bySubject = now;

@@ -3,7 +3,7 @@
 import { largestOf } from '../key/overrides.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import type { LimitsSource } from '../view/limit-view.ts';
-import type { KeyStanding } from '../view/standing.ts';
+import type { KeyStatus } from '../view/standing.ts';
 
 /** Keys per step. A step blocks calls for about 1 ms per 1,000 keys. */
 export const KEYS_OF_STEP = 2_000;
@@ -15,15 +15,15 @@ export const KEYS_OF_STEP = 2_000;
  */
 export function* walkBudgets(
   source: LimitsSource,
-  begin: (rule: LimitRule) => (entry: KeyStanding) => void,
+  begin: (rule: LimitRule) => (entry: KeyStatus) => void,
   rules = source.rules.filter(isEnforcedBudget),
 ): Generator<undefined, number> {
   let keys = 0;
   for (const rule of rules) {
     const take = begin(rule);
-    for (const entry of source.standingsByKey(rule)) {
+    for (const entry of source.statusesByKey(rule)) {
       // A limit of 0 forbids calls, but does not count as used up.
-      if (entry.standing.rule.quota > 0) take(entry);
+      if (entry.status.rule.quota > 0) take(entry);
       keys += 1;
       if (keys % KEYS_OF_STEP === 0) yield;
     }

@@ -5,7 +5,7 @@ import { policyLabel } from '../denial/denial.ts';
 import { describeAllowance, describeAmount, withCommas } from '../page/sentences.ts';
 import { type LimitRule, policyOf, ruleLabel } from '../policy/plan.ts';
 import type { LimitsSource } from '../view/limit-view.ts';
-import { type KeyStanding, toKeyByPart } from '../view/standing.ts';
+import { type KeyStatus, toKeyByPart } from '../view/standing.ts';
 import { walkBudgets } from './budget-keys.ts';
 import type { Notice, ToCommand } from './notice.ts';
 import { MAX_SINGLE, stepOf, toExamples } from './storm.ts';
@@ -25,7 +25,7 @@ type Level = {
   readonly rule: LimitRule;
   readonly percent: number;
   count: number;
-  readonly first: KeyStanding[];
+  readonly first: KeyStatus[];
 };
 
 /** Reads every key of every budget in the steps of `walkBudgets`. Returns the notices and the number of keys. */
@@ -58,19 +58,19 @@ function toNotices(levels: readonly Level[], context: BudgetContext): Notice[] {
 }
 
 /** `levels` must be sorted highest first. */
-function countAt(levels: readonly Level[], entry: KeyStanding, wallMs: number): void {
+function countAt(levels: readonly Level[], entry: KeyStatus, wallMs: number): void {
   // The period is over, and the budget is about to reset.
   if (untilOf(entry) <= wallMs) return;
   // Without `warnAt` thresholds, `usedPercent` includes units that open calls may still release, so ignore it.
-  const usedPercent = entry.standing.rule.warnAt.length === 0 ? 0 : entry.standing.usedPercent;
+  const usedPercent = entry.status.rule.warnAt.length === 0 ? 0 : entry.status.usedPercent;
   const level = entry.budget?.isUsedUp ? levels[0] : levels.find(({ percent }) => usedPercent >= percent);
   if (level === undefined) return;
   level.count += 1;
   if (level.first.length < MAX_SINGLE) level.first.push(entry);
 }
 
-function toNotice(entry: KeyStanding, percent: number, context: BudgetContext): Notice {
-  const { rule, remaining, extra = 0 } = entry.standing;
+function toNotice(entry: KeyStatus, percent: number, context: BudgetContext): Notice {
+  const { rule, remaining, extra = 0 } = entry.status;
   const whole = rule.shape.capacity + extra;
   const common = toCommon(entry, percent, context);
   const { verifiedUser } = entry;
@@ -91,7 +91,7 @@ function toNotice(entry: KeyStanding, percent: number, context: BudgetContext): 
   };
 }
 
-function toSummary(first: KeyStanding, level: Level, context: BudgetContext): Notice {
+function toSummary(first: KeyStatus, level: Level, context: BudgetContext): Notice {
   const { rule } = level;
   const common = toCommon(first, level.percent, context);
   const state = level.percent === USED_UP ? 'exhausted' : `reached ${level.percent} % of`;
@@ -107,14 +107,14 @@ function toSummary(first: KeyStanding, level: Level, context: BudgetContext): No
 }
 
 function toCommon(
-  entry: KeyStanding,
+  entry: KeyStatus,
   percent: number,
   { keeper, toCommand }: BudgetContext,
 ): Omit<Notice, 'cause'> {
-  const { rule } = entry.standing;
+  const { rule } = entry.status;
   const untilMs = untilOf(entry);
   const isUsedUp = percent === USED_UP;
-  const held = rule.needsApproval ? 'wait for approval' : 'are denied';
+  const consequence = rule.needsApproval ? 'wait for approval' : 'are denied';
   const end = Number.isFinite(untilMs)
     ? `at ${toTimestamp(untilMs)}, or ${isUsedUp ? 'immediately ' : ''}`
     : '';
@@ -127,13 +127,13 @@ function toCommon(
       ...(!isUsedUp && { band: String(percent) }),
     },
     occasion: `${keeper} ${rule.id} ${untilMs}`,
-    wayOut: `${isUsedUp ? 'Calls' : 'Once the budget is exhausted, calls'} ${held}. They are allowed again ${end}if you top up the budget: \`${toCommand('budget add')}\`.`,
+    wayOut: `${isUsedUp ? 'Calls' : 'Once the budget is exhausted, calls'} ${consequence}. They are allowed again ${end}if you top up the budget: \`${toCommand('budget add')}\`.`,
     untilMs,
     group: rule.id,
   };
 }
 
-function untilOf({ budget }: KeyStanding): number {
+function untilOf({ budget }: KeyStatus): number {
   return budget?.endMs ?? Number.POSITIVE_INFINITY;
 }
 
@@ -142,6 +142,6 @@ function toAllowance({ unit, per, shape }: LimitRule, quota: number): string {
 }
 
 /** Formats a key, such as `agent coder, user ann`. */
-function nameOf({ key, standing }: KeyStanding): string {
-  return standing.rule.per.map((part, at) => `${part} ${key[at]}`).join(', ');
+function nameOf({ key, status }: KeyStatus): string {
+  return status.rule.per.map((part, at) => `${part} ${key[at]}`).join(', ');
 }

@@ -6,18 +6,18 @@ import type { LimitsSource } from '../view/limit-view.ts';
 import { walkBudgets } from './budget-keys.ts';
 
 /** The usage of one rule. `share` is the used fraction of its most used key; 1 if any key is exhausted. */
-export type RuleUse = { readonly rule: LimitRule; readonly policy: string; share: number };
+export type RuleUsage = { readonly rule: LimitRule; readonly policy: string; share: number };
 
 /** Reads the usage of each rule, in the steps of `walkBudgets`. */
-export function* readUse(source: LimitsSource, rules: LimitRule[]): Generator<undefined, RuleUse[]> {
-  const uses: RuleUse[] = [];
+export function* readRuleUsage(source: LimitsSource, rules: LimitRule[]): Generator<undefined, RuleUsage[]> {
+  const uses: RuleUsage[] = [];
   yield* walkBudgets(
     source,
     (rule) => {
-      const use = { rule, policy: policyLabel(policyOf(rule)), share: 0 };
-      uses.push(use);
-      return ({ standing, budget }) => {
-        use.share = Math.max(use.share, standing.usedPercent / 100, budget?.isUsedUp ? 1 : 0);
+      const usage = { rule, policy: policyLabel(policyOf(rule)), share: 0 };
+      uses.push(usage);
+      return ({ status, budget }) => {
+        usage.share = Math.max(usage.share, status.usedPercent / 100, budget?.isUsedUp ? 1 : 0);
       };
     },
     rules,

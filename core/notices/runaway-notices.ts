@@ -3,7 +3,7 @@
 
 import { RUNAWAY_RULES } from '../runaways/runaway-rules.ts';
 import type { Notice } from './notice.ts';
-import { hourOf, sumUpByNamespace } from './storm.ts';
+import { hourOf, summarizeByNamespace } from './storm.ts';
 
 /** `creep`: unusually high usage by many callers together. `cache_misses`: see `CacheMisses`. */
 export const NOTICED_RULES = [...RUNAWAY_RULES, 'creep', 'cache_misses'] as const;
@@ -21,7 +21,7 @@ export const RUNAWAY_NOTICE_MS = 900_000;
 /** Maximum number of reports that are kept per namespace. */
 const MAX_REPORTS = 1_000;
 
-const WAY_OUT = 'Check what the agent is doing, and stop it if the behavior is unintended.';
+const REMEDY = 'Check what the agent is doing, and stop it if the behavior is unintended.';
 
 /** Emits one notice per hour for each agent and rule, regardless of how many conversations and sidecars report it. */
 export class RunawayNotices {
@@ -36,7 +36,7 @@ export class RunawayNotices {
       labels: { namespace, ...(agent !== '' && { agent }), rule },
       occasion: String(hourOf(wallMs)),
       cause: sentences,
-      wayOut: WAY_OUT,
+      wayOut: REMEDY,
       untilMs: wallMs + RUNAWAY_NOTICE_MS,
     });
   }
@@ -48,6 +48,6 @@ export class RunawayNotices {
       if (notices.size === 0) this.#byNamespace.delete(namespace);
     }
     const all = [...this.#byNamespace.values()].flatMap((notices) => [...notices.values()]);
-    return sumUpByNamespace(all, { words: 'runaways were detected', wayOut: WAY_OUT }, wallMs);
+    return summarizeByNamespace(all, { words: 'runaways were detected', wayOut: REMEDY }, wallMs);
   }
 }

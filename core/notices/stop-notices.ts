@@ -4,7 +4,7 @@ import { toTimestamp } from '../common/timestamp.ts';
 import { activeAt, type StopAction } from '../stops/stop-action.ts';
 import { partsOf, targetAsFlags, targetInWords } from '../stops/target-words.ts';
 import type { Notice, ToCommand } from './notice.ts';
-import { sumUpByNamespace } from './storm.ts';
+import { summarizeByNamespace } from './storm.ts';
 
 /** One notice for each active stop. Many quarantines are summarized; manual stops never are. */
 export function toStopNotices(stops: readonly StopAction[], toCommand: ToCommand, wallMs: number): Notice[] {
@@ -13,7 +13,7 @@ export function toStopNotices(stops: readonly StopAction[], toCommand: ToCommand
   const wayOut = `Each stop expires automatically. Run \`${toCommand('stops')}\` to list them.`;
   return [
     ...notices.filter(({ kind }) => kind === 'FlyballStop'),
-    ...sumUpByNamespace(quarantines, { words: 'runaways were stopped', wayOut }, wallMs),
+    ...summarizeByNamespace(quarantines, { words: 'runaways were stopped', wayOut }, wallMs),
   ];
 }
 

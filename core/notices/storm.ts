@@ -29,7 +29,7 @@ export function toExamples(names: readonly string[], count: number): string {
  * In each namespace with many notices, replaces them with one summary. All must be of one kind. `words` is the text
  * after the count.
  */
-export function sumUpByNamespace(
+export function summarizeByNamespace(
   notices: readonly Notice[],
   { words, wayOut }: { readonly words: string; readonly wayOut: string },
   wallMs: number,

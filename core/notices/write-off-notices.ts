@@ -6,7 +6,7 @@ import { toGiveBackWords, type WriteOff } from '../budgets/write-off.ts';
 import { policyLabel } from '../denial/denial.ts';
 import { describeAmount } from '../page/sentences.ts';
 import type { Notice, ToCommand } from './notice.ts';
-import { sumUpByNamespace } from './storm.ts';
+import { summarizeByNamespace } from './storm.ts';
 
 const NOTICE_MS = 900_000;
 
@@ -34,7 +34,7 @@ export function describeLoss(
     cause: `The budget ${label} counts ${describeAmount(unit, units)} as spent${keys}, because ${first.act.reason}.`,
     wayOut:
       words === undefined
-        ? wayOutByHistory(toCommand)
+        ? toHistoryRemedy(toCommand)
         : `If that amount was not actually spent, refund it: \`${toCommand(`budget ${words}`)}\`.`,
   };
 }
@@ -69,11 +69,11 @@ export class WriteOffNotices {
   /** Returns the active notices, and drops the expired ones. */
   at(wallMs: number): Notice[] {
     this.#notices = this.#notices.filter(({ untilMs }) => untilMs > wallMs);
-    const wayOut = wayOutByHistory(this.#toCommand);
-    return sumUpByNamespace(this.#notices, { words: 'budget write-offs occurred', wayOut }, wallMs);
+    const wayOut = toHistoryRemedy(this.#toCommand);
+    return summarizeByNamespace(this.#notices, { words: 'budget write-offs occurred', wayOut }, wallMs);
   }
 }
 
-function wayOutByHistory(toCommand: ToCommand): string {
+function toHistoryRemedy(toCommand: ToCommand): string {
   return `Run \`${toCommand('budget history')}\` to see how to refund the unspent amounts.`;
 }

@@ -27,7 +27,7 @@ type ActionEntry = {
  * agent.
  */
 export function toActionRows(
-  past: ActionHistory,
+  history: ActionHistory,
   context: ViewerContext,
   { offset, count, agent }: { readonly offset: number; readonly count: number; readonly agent?: NamedAgent },
 ): { readonly rows: ActionRow[]; readonly total: number } {
@@ -37,11 +37,13 @@ export function toActionRows(
       (entry.namespace ?? agent.namespace) === agent.namespace &&
       matchesGlob(entry.agent, agent.name));
   const entries = [
-    ...past.policies.map(ofPolicy),
-    ...past.answers.map(ofAnswer),
+    ...history.policies.map(toPolicyEntry),
+    ...history.answers.map(toVerdictEntry),
     // Skip top-ups from approvals: the verdict's own row already shows them.
-    ...past.budgets.filter(({ act: action }) => !action.id.startsWith('approval-')).flatMap(ofBudget),
-    ...past.stops.map((action) => ofStop(action, context)),
+    ...history.budgets
+      .filter(({ act: action }) => !action.id.startsWith('approval-'))
+      .flatMap(toBudgetEntries),
+    ...history.stops.map((action) => toStopEntry(action, context)),
   ]
     // Validate timestamps, because on a single machine an agent can write to the files that these actions are read
     // from.
@@ -55,7 +57,7 @@ export function toActionRows(
   return { rows, total: entries.length };
 }
 
-function ofStop(action: StopAction, context: ViewerContext): ActionEntry {
+function toStopEntry(action: StopAction, context: ViewerContext): ActionEntry {
   const { atMs, target, kind, untilMs, reason, by } = action;
   const toLine = () => {
     const until = Number.isFinite(untilMs) ? ` until ${describeTime(untilMs, context)}` : '';
@@ -67,7 +69,16 @@ function ofStop(action: StopAction, context: ViewerContext): ActionEntry {
   return { atMs, namespace: namespaceOfStop(action), agent: target.agent, toLine };
 }
 
-function ofAnswer({ answeredMs, namespace, agent, by, state, budget, policy, what }: Approval): ActionEntry {
+function toVerdictEntry({
+  answeredMs,
+  namespace,
+  agent,
+  by,
+  state,
+  budget,
+  policy,
+  what,
+}: Approval): ActionEntry {
   const toLine = () => {
     const more =
       budget && (state === 'denied' ? 'more budget' : `${describeAmount(budget.unit, budget.amount)} more`);
@@ -81,7 +92,7 @@ function ofAnswer({ answeredMs, namespace, agent, by, state, budget, policy, wha
   return { atMs: answeredMs, namespace, agent, toLine };
 }
 
-function ofBudget({ act: action, result }: HistoryRecord): ActionEntry[] {
+function toBudgetEntries({ act: action, result }: HistoryRecord): ActionEntry[] {
   if (!isDone(result)) return [];
   const { label, per, unit = 'Requests' } = partsOfRule(action.bucket.ruleId);
   const values = valuesOf(per, action.bucket.key);
@@ -100,7 +111,7 @@ function ofBudget({ act: action, result }: HistoryRecord): ActionEntry[] {
   return [{ atMs: action.atMs, namespace: namespaceOfBucket(action.bucket), agent: values.agent, toLine }];
 }
 
-function ofPolicy({ atMs, by, policy, change, revision }: PolicyEdit): ActionEntry {
+function toPolicyEntry({ atMs, by, policy, change, revision }: PolicyEdit): ActionEntry {
   const line = { who: by || 'Unknown user', what: `${change} a policy (revision ${revision})`, on: policy };
   const toLine = () => ({ ...line, reason: '', way: 'policy' });
   return { atMs, namespace: namespaceOfPolicy(policy), agent: undefined, toLine };

@@ -27,7 +27,12 @@ const SENTENCES: Readonly<Partial<Record<AgentState, string>>> = {
 /** The agent's usage today, by model, tool and session. */
 export type AgentParts = Readonly<Record<'model' | 'tool' | 'session', readonly HistoryRow[]>>;
 
-export function toAgentView(tally: Tally, parts: AgentParts, past: ActionHistory, scene: Scene): AgentReply {
+export function toAgentView(
+  tally: Tally,
+  parts: AgentParts,
+  history: ActionHistory,
+  scene: Scene,
+): AgentReply {
   const { namespace, name } = tally;
   const { context } = scene;
   const row = toSpendRow(tally, 'agent', scene);
@@ -49,7 +54,7 @@ export function toAgentView(tally: Tally, parts: AgentParts, past: ActionHistory
     tools: toParts(parts, 'tool'),
     sessions: toParts(parts, 'session'),
     decisions: decisions.slice(0, MAX_LINES).map(toDecisionRow),
-    acts: toActionRows(past, context, { offset: 0, count: MAX_LINES, agent: tally }).rows,
+    acts: toActionRows(history, context, { offset: 0, count: MAX_LINES, agent: tally }).rows,
   };
 }
 

@@ -8,16 +8,16 @@ import {
   type BlockCause,
   groupOfRequest,
   idOfTarget,
-  isWhole,
   namespaceOfRequest,
   namespaceOfStop,
+  stopsAllCalls,
 } from './causes.ts';
 import type { Blocked } from './page-api.ts';
 import {
   describeTarget,
   fromAuthor,
   type SentenceContext,
-  toAsksSentence,
+  toApprovalSentence,
   toDeniedSentence,
   toStoppedSentence,
 } from './sentences.ts';
@@ -34,7 +34,7 @@ const NOTHING = {
 };
 
 type Line = Omit<Blocked, 'agents' | 'count' | 'state'>;
-type Of<State> = Extract<BlockCause, { readonly state: State }>;
+type CauseInState<State> = Extract<BlockCause, { readonly state: State }>;
 
 export function toBlocked(cause: BlockCause, context: ViewerContext): Blocked {
   const { agents, state } = cause;
@@ -77,13 +77,16 @@ function toLine(cause: BlockCause, context: ViewerContext & SentenceContext): Li
     case 'stopped':
       return toStopped(cause, context);
     case 'asks':
-      return toAsks(cause, context);
+      return toApprovalLine(cause, context);
     case 'denied':
       return toDenied(cause, context);
   }
 }
 
-function toStopped({ stop, agents }: Of<'stopped'>, context: ViewerContext & SentenceContext): Line {
+function toStopped(
+  { stop, agents }: CauseInState<'stopped'>,
+  context: ViewerContext & SentenceContext,
+): Line {
   const { by, target } = stop;
   const id = idOfTarget(target, context);
   const line = {
@@ -91,7 +94,7 @@ function toStopped({ stop, agents }: Of<'stopped'>, context: ViewerContext & Sen
     reason: 'STOPPED',
     until: toIso(stop.untilMs),
     target: describeTarget(target),
-    sentence: toStoppedSentence(stop, isWhole(target) && agents.length > 0, context),
+    sentence: toStoppedSentence(stop, stopsAllCalls(target) && agents.length > 0, context),
   };
   if (typeof by !== 'string')
     return {
@@ -109,11 +112,14 @@ function toStopped({ stop, agents }: Of<'stopped'>, context: ViewerContext & Sen
   };
 }
 
-function toAsks({ requests, limit, untilMs }: Of<'asks'>, context: ViewerContext & SentenceContext): Line {
+function toApprovalLine(
+  { requests, limit, untilMs }: CauseInState<'asks'>,
+  context: ViewerContext & SentenceContext,
+): Line {
   const [first] = requests;
   const { budget } = first;
-  const asked = requests.map(({ askedMs }) => askedMs);
-  const [fromMs, toMs] = [Math.min(...asked), Math.max(...asked)];
+  const requestTimesMs = requests.map(({ askedMs }) => askedMs);
+  const [fromMs, toMs] = [Math.min(...requestTimesMs), Math.max(...requestTimesMs)];
   const scope = scopesOf(first).find((own) => requests.every((each) => scopesOf(each).includes(own))) ?? '';
   const per = budget === undefined ? [] : partsOfRule(budget.rule).per;
   const amount = requests.reduce((sum, each) => sum + (each.budget?.amount ?? 0), 0);
@@ -123,7 +129,7 @@ function toAsks({ requests, limit, untilMs }: Of<'asks'>, context: ViewerContext
     since: toIso(fromMs),
     answerBy: toIso(untilMs),
     id: requests.length === 1 ? first.id : [context.toId(scope), fromMs, toMs].join('.'),
-    sentence: toAsksSentence(first, limit && { ...limit.row, per }, context),
+    sentence: toApprovalSentence(first, limit && { ...limit.row, per }, context),
     limit: limit?.row ?? null,
     asks: budget === undefined ? null : { unit: budget.unit, amount },
     // The sidecar has already escaped the arguments, but a replica cannot rely on that.
@@ -133,7 +139,7 @@ function toAsks({ requests, limit, untilMs }: Of<'asks'>, context: ViewerContext
 }
 
 function toDenied(
-  { denial, limit, untilMs, hasOneKey }: Of<'denied'>,
+  { denial, limit, untilMs, hasOneKey }: CauseInState<'denied'>,
   context: ViewerContext & SentenceContext,
 ): Line {
   const { violation, reason = 'BUDGET_EXHAUSTED' } = denial;

@@ -89,7 +89,7 @@ export function idOfTarget(target: StopTarget, { toId }: Pick<ViewerContext, 'to
 }
 
 /** Whether a target stops every call of the agents that it names. */
-export function isWhole({ user, session, tool, key, runaway }: StopTarget): boolean {
+export function stopsAllCalls({ user, session, tool, key, runaway }: StopTarget): boolean {
   return (user ?? session ?? tool ?? key ?? runaway) === undefined;
 }
 
@@ -99,10 +99,10 @@ function findStops({ stops, agents }: CauseInputs, context: ViewerContext): Bloc
   const found = activeAt(stops, context.wallMs).flatMap((stop) => {
     const { agent: glob = '*' } = stop.target;
     const namespace = namespaceOfStop(stop);
-    const pool = isWhole(stop.target) ? agents : denied;
+    const pool = stopsAllCalls(stop.target) ? agents : denied;
     const met = (hasWildcard(glob) ? pool : (byName.get(glob) ?? [])).filter((each) => meets(stop, each));
     if (met.length === 0 && !sees(context, namespace)) return [];
-    const isOfOne = met.length === 0 && isWhole(stop.target) && !hasWildcard(glob) && namespace;
+    const isOfOne = met.length === 0 && stopsAllCalls(stop.target) && !hasWildcard(glob) && namespace;
     const named = isOfOne ? [{ name: glob, namespace }] : met.map(toNamed);
     return [{ stop, named }];
   });
@@ -119,7 +119,7 @@ function findStops({ stops, agents }: CauseInputs, context: ViewerContext): Bloc
 
 /** Groups equal stops. The stop of a policy with a selector arrives as one stop per agent. */
 function groupOfStop({ by, target, untilMs, reason }: Stop): string {
-  const isPart = typeof by !== 'string' && isWhole(target);
+  const isPart = typeof by !== 'string' && stopsAllCalls(target);
   return JSON.stringify([by, untilMs, reason, isPart || TARGET_PARTS.map((part) => target[part])]);
 }
 
@@ -132,7 +132,7 @@ function meets(stop: Stop, { namespace, agent, decisions: [last], lastAllowedMs 
   const isNamed =
     matchesGlob(namespaceOfStop(stop) ?? target.namespace ?? '*', namespace) &&
     matchesGlob(target.agent ?? '*', agent);
-  if (!isNamed || isWhole(target)) return isNamed;
+  if (!isNamed || stopsAllCalls(target)) return isNamed;
   if (target.tool !== undefined || last?.reason !== 'STOPPED' || last.atMs < lastAllowedMs) return false;
   return (
     matchesGlob(target.user ?? '*', last.user) &&

@@ -258,7 +258,7 @@ export type AgentReply = SpendRow & {
 };
 
 /** `POST answers/ID`. Without `amount`, an approval adds the requested amount. */
-export type AnswerRequest = { readonly allow: boolean; readonly amount?: number };
+export type VerdictRequest = { readonly allow: boolean; readonly amount?: number };
 
 /** `POST stops`. */
 export type StopRequest = {

@@ -15,7 +15,7 @@ export type SidecarCounts = { readonly connected: number; readonly silent: numbe
 export type PageLimit = KeyView & {
   /** The limit's key parts. Unlike `key`, they are also set for an unused limit. */
   readonly per?: readonly string[];
-  /** For a budget: its recent spending per minute, in the unit's smallest denomination. See `UseTrend`. */
+  /** For a budget: its recent spending per minute, in the unit's smallest denomination. See `UsageTrend`. */
   readonly stepsPerMinute?: number;
 };
 

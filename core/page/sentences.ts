@@ -125,7 +125,7 @@ function toLimitSentence(
 }
 
 /** The sentence for an open approval request. It never contains the arguments of a tool call. */
-export function toAsksSentence(
+export function toApprovalSentence(
   { what, user, budget, askedMs }: Pick<Approval, 'what' | 'user' | 'budget' | 'askedMs'>,
   limit: Allowance | undefined,
   context: SentenceContext,

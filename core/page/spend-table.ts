@@ -21,7 +21,7 @@ export type PastSpend = {
 };
 
 /** A row's usage in one time span. */
-export type SpanUse = Pick<SpendRow, 'namespace' | 'name' | 'calls' | 'denied'> & {
+export type SpanUsage = Pick<SpendRow, 'namespace' | 'name' | 'calls' | 'denied'> & {
   readonly spent: number;
   readonly guessed: number;
 };
@@ -54,10 +54,10 @@ const STATES: readonly AgentState[] = ['asks', 'stopped', 'denied', 'held', 'run
  */
 export function addPast(
   rows: Map<string, PastSpend>,
-  uses: readonly SpanUse[],
+  usages: readonly SpanUsage[],
   { day, isInMonth }: { readonly day: number | undefined; readonly isInMonth: boolean },
 ): void {
-  for (const { namespace, name, spent, guessed } of uses) {
+  for (const { namespace, name, spent, guessed } of usages) {
     const place = toNameKey(namespace, name);
     const row = rows.getOrInsertComputed(place, () => ({
       namespace,
@@ -77,31 +77,31 @@ export function addPast(
 /** One tally for each name in `past` or `today`. */
 export function toTallies(
   past: ReadonlyMap<string, PastSpend>,
-  today: readonly SpanUse[],
+  today: readonly SpanUsage[],
 ): Map<string, Tally> {
   const tallies = new Map<string, Tally>();
-  for (const use of today) {
-    const place = toNameKey(use.namespace, use.name);
-    tallies.set(place, toTally(use, past.get(place)));
+  for (const usage of today) {
+    const place = toNameKey(usage.namespace, usage.name);
+    tallies.set(place, toTally(usage, past.get(place)));
   }
   for (const [place, row] of past) if (!tallies.has(place)) tallies.set(place, toTally(toUnused(row), row));
   return tallies;
 }
 
 /** The empty usage of a name that has none today. */
-export function toUnused({ namespace, name }: Pick<SpanUse, 'namespace' | 'name'>): SpanUse {
+export function toUnused({ namespace, name }: Pick<SpanUsage, 'namespace' | 'name'>): SpanUsage {
   return { namespace, name, spent: 0, guessed: 0, calls: 0, denied: 0 };
 }
 
-export function toTally(use: SpanUse, before?: PastSpend): Tally {
-  const { namespace, name, spent, calls, denied } = use;
+export function toTally(usage: SpanUsage, before?: PastSpend): Tally {
+  const { namespace, name, spent, calls, denied } = usage;
   const past = before?.days ?? NO_DAYS;
   let week = spent;
   for (let day = WEEK_START; day < PAST_DAYS; day++) week += past[day] ?? 0;
   const guessed = toGuessed(
-    use.guessed,
-    use.guessed + (before?.guessedInWeek ?? 0),
-    use.guessed + (before?.guessedInMonth ?? 0),
+    usage.guessed,
+    usage.guessed + (before?.guessedInWeek ?? 0),
+    usage.guessed + (before?.guessedInMonth ?? 0),
   );
   return {
     namespace,

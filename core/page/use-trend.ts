@@ -3,7 +3,7 @@
 
 import type { LimitRule } from '../policy/plan.ts';
 import { type KeySelection, type LimitsSource, selectMostUsed, toKeyView } from '../view/limit-view.ts';
-import type { KeyStanding } from '../view/standing.ts';
+import type { KeyStatus } from '../view/standing.ts';
 import type { PageLimit, PageLimits } from './page-source.ts';
 
 /** The interval between the samples of one key. */
@@ -15,7 +15,7 @@ const TREND_MS = 15 * MINUTE_MS;
 type Sample = { readonly atMs: number; readonly spent: number };
 
 /** Keeps 15 minutes of samples for the most used keys, which bounds its memory. Times are monotonic. */
-export class UseTrend {
+export class UsageTrend {
   #samples = new Map<string, Sample[]>();
   /** For each rule whose keys were all in the last sample: the time since which every sample has been complete. */
   #completeSinceMs = new Map<string, number>();
@@ -44,12 +44,12 @@ export class UseTrend {
       if (entry?.budget === undefined) return view;
       const now = { atMs: nowMs, spent: spentOf(entry) };
       const samples = this.#samplesWith(now, rule, entry);
-      return { ...view, stepsPerMinute: paceOf(samples, now, entry.standing.remaining) };
+      return { ...view, stepsPerMinute: paceOf(samples, now, entry.status.remaining) };
     });
     return { limits, omittedKeys };
   }
 
-  #samplesWith(now: Sample, rule: LimitRule, entry: KeyStanding): Sample[] {
+  #samplesWith(now: Sample, rule: LimitRule, entry: KeyStatus): Sample[] {
     return withSample(this.#samples.get(idOf(rule, entry)) ?? this.#beforeFirstCall(rule, entry), now);
   }
 
@@ -57,7 +57,7 @@ export class UseTrend {
    * A new key under a known rule is assumed to have had zero usage, unless it inherited usage from another process, the
    * shard's previous owner or other clusters. The history of any other new key is unknown.
    */
-  #beforeFirstCall(rule: LimitRule, { budget }: KeyStanding): Sample[] {
+  #beforeFirstCall(rule: LimitRule, { budget }: KeyStatus): Sample[] {
     const sinceMs = this.#completeSinceMs.get(rule.id);
     if (sinceMs === undefined || budget?.isResumed || rule.spansClusters) return [];
     const times = [
@@ -69,12 +69,12 @@ export class UseTrend {
   }
 }
 
-function idOf(rule: LimitRule, { trust, verifiedUser, key }: KeyStanding): string {
+function idOf(rule: LimitRule, { trust, verifiedUser, key }: KeyStatus): string {
   return JSON.stringify([rule.id, trust, verifiedUser, key]);
 }
 
 /** The spent amount, excluding refundable reservations, so that one large reservation does not look like a runaway. */
-function spentOf({ standing: { rule, remaining, extra = 0 }, budget }: KeyStanding): number {
+function spentOf({ status: { rule, remaining, extra = 0 }, budget }: KeyStatus): number {
   return rule.shape.capacity + extra - remaining - (budget?.reserved ?? 0);
 }
 

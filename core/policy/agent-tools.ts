@@ -31,7 +31,7 @@ export function coversTool(globs: readonly string[], agentTools: AgentTools, cal
 type Counting = Pick<Limit, 'unit' | 'per' | 'match'>;
 
 /** Whether the limit targets tools, rather than calls of every kind. */
-export function speaksOfTools({ unit, per, match: { tools, kinds } }: Counting): boolean {
+export function targetsTools({ unit, per, match: { tools, kinds } }: Counting): boolean {
   const isToolUnit = unit === 'ToolCalls' || unit === 'ComputeSeconds';
   return isToolUnit || tools !== undefined || kinds?.includes('Tool') === true || per.includes('tool');
 }
@@ -40,7 +40,7 @@ export function speaksOfTools({ unit, per, match: { tools, kinds } }: Counting):
 export function matchesAgentTools(limit: Counting, agentTools: AgentTools): boolean {
   const { tools, kinds, models } = limit.match;
   if (models !== undefined || kinds?.includes('Tool') === false) return false;
-  return agentTools === 'All' ? speaksOfTools(limit) : tools?.some(isSpecificGlob) === true;
+  return agentTools === 'All' ? targetsTools(limit) : tools?.some(isSpecificGlob) === true;
 }
 
 /**

@@ -1,7 +1,7 @@
 // Caches the parsed documents of the last revision, since most revisions change only a few.
 
 /** The number of characters to parse per step, which takes a few milliseconds. */
-const CHARACTERS_AT_ONCE = 4_096;
+const CHARACTERS_PER_STEP = 4_096;
 
 /** The cost of a cache lookup, expressed in parsed characters. */
 const LOOKUP_CHARACTERS = 2;
@@ -24,7 +24,7 @@ export class DocumentCache<Parsed extends object> {
     const all: Parsed[] = [];
     let characters = 0;
     for (const text of texts) {
-      if (characters >= CHARACTERS_AT_ONCE) {
+      if (characters >= CHARACTERS_PER_STEP) {
         characters = 0;
         yield;
       }

@@ -34,7 +34,7 @@ export function outdated(path: Path, message: string, meanwhile: string): Findin
 }
 
 /** Creates a finding for a value that is valid, but probably unintended. */
-export function doubtful(path: Path, message: string): Finding {
+export function suspicious(path: Path, message: string): Finding {
   return { path, message, isDoubt: true };
 }
 

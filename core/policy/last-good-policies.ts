@@ -8,14 +8,14 @@ import type { Policy, PolicyProblem } from './policy.ts';
 import type { PolicyLoad, SourceProblem } from './policy-source.ts';
 import { describeOutdated } from './problem.ts';
 
-type Good = { readonly policy: Policy; readonly text: string; readonly warnings: readonly string[] };
+type ValidPolicy = { readonly policy: Policy; readonly text: string; readonly warnings: readonly string[] };
 
-type Read = { readonly identity: string | undefined } & (
-  | Good
+type ReadResult = { readonly identity: string | undefined } & (
+  | ValidPolicy
   | { readonly problems: readonly PolicyProblem[] }
 );
 
-function readDocument(text: string): Read {
+function readDocument(text: string): ReadResult {
   const document = parseJsonText(text);
   const [identity, parsed] = [identityOf(document), parsePolicy(document, 'stored')];
   if (parsed.kind === 'invalid') return { identity, problems: parsed.problems };
@@ -27,7 +27,7 @@ function readDocument(text: string): Read {
 /** Remembers the last valid version of each policy. */
 export class LastGoodPolicies {
   /** Keyed by identity; undefined before the first load. */
-  #good: ReadonlyMap<string | undefined, Good> | undefined;
+  #good: ReadonlyMap<string | undefined, ValidPolicy> | undefined;
   readonly #documents = new DocumentCache(readDocument);
 
   /**
@@ -37,7 +37,7 @@ export class LastGoodPolicies {
    * label. Only changed documents are parsed, in short steps.
    */
   *read(revision: number, documents: readonly string[]): Generator<undefined, PolicyLoad> {
-    const good = new Map<string | undefined, Good>();
+    const good = new Map<string | undefined, ValidPolicy>();
     const unread: SourceProblem[] = [];
     const missed: (string | undefined)[] = [];
     for (const [at, read] of (yield* this.#documents.mapAll(documents)).entries()) {
@@ -55,7 +55,7 @@ export class LastGoodPolicies {
   }
 
   #conclude(
-    good: Map<string | undefined, Good>,
+    good: Map<string | undefined, ValidPolicy>,
     missed: readonly (string | undefined)[],
     unread: readonly SourceProblem[],
   ): PolicyLoad {

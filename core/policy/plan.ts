@@ -24,7 +24,7 @@ import { type Priorities, type PriorityRule, prioritiesOf, priorityRulesOf } fro
 import type { Stop } from './stop-rule.ts';
 import { isLogged } from './strict.ts';
 import type { TenantScope } from './tenant-scope.ts';
-import { holdsFor, type LabelSet, NAMESPACE_NAME_LABEL } from './value/selector.ts';
+import { type LabelSet, matchesLabels, NAMESPACE_NAME_LABEL } from './value/selector.ts';
 
 /** One rate, budget or `max` of a limit, with one bucket per key. A limit with two rates makes two rules. */
 export type LimitRule = TenantScope & {
@@ -143,14 +143,14 @@ export type PolicySet = {
 export type Selectable = { readonly labels: LabelSet; readonly namespaceLabels: LabelSet };
 
 /** The scope of limits: one process, or all processes of the same control plane. */
-export type Reach = 'process' | 'cluster';
+export type LimitScope = 'process' | 'cluster';
 
 /** The rules of all policies that select this agent, in the order given. */
 export function planPolicySet(
   policies: readonly Policy[],
   agent: Selectable,
   revision: number,
-  reach: Reach = 'process',
+  reach: LimitScope = 'process',
 ): PolicySet {
   const selected = policies.filter((policy) => selects(policy, agent, reach));
   return {
@@ -173,7 +173,7 @@ export function planStops(
   policies: readonly Policy[],
   agent: Selectable,
   revision: number,
-  reach: Reach,
+  reach: LimitScope,
 ): Stop[] {
   return policies
     .filter((policy) => selects(policy, agent, reach))
@@ -197,11 +197,11 @@ export function isShareable({ per, bound }: Limit): boolean {
 export function selects(
   { namespace, selector, namespaceSelector }: Policy,
   { labels, namespaceLabels }: Selectable,
-  reach: Reach,
+  reach: LimitScope,
 ): boolean {
   const isNear =
     reach === 'process' || namespace === undefined || namespaceLabels[NAMESPACE_NAME_LABEL] === namespace;
-  return isNear && holdsFor(selector, labels) && holdsFor(namespaceSelector, namespaceLabels);
+  return isNear && matchesLabels(selector, labels) && matchesLabels(namespaceSelector, namespaceLabels);
 }
 
 /** The namespace whose limit has this id; undefined for one of a ClusterRateLimitPolicy. */

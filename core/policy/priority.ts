@@ -1,7 +1,7 @@
 // The priority of an agent: how its sidecar derives it, and the highest that an owner accepts from that sidecar.
 
 import type { Policy, Priority } from './policy.ts';
-import { holdsFor, NAMESPACE_NAME_LABEL } from './value/selector.ts';
+import { matchesLabels, NAMESPACE_NAME_LABEL } from './value/selector.ts';
 
 /** When demand exceeds a shared limit, the parties are served in this ratio. */
 export const WEIGHTS: Readonly<Record<Priority, number>> = {
@@ -53,7 +53,7 @@ export function highestIn(namespace: string, rules: readonly PriorityRule[]): Pr
   const near = rules.filter(
     (rule) =>
       (rule.namespace ?? namespace) === namespace &&
-      holdsFor(rule.namespaceSelector.filter(byName), { [NAMESPACE_NAME_LABEL]: namespace }),
+      matchesLabels(rule.namespaceSelector.filter(byName), { [NAMESPACE_NAME_LABEL]: namespace }),
   );
   const highestOf = (some: readonly PriorityRule[]): Priority => {
     const ofAll = some.filter((rule) => rule.selector.length === 0 && rule.namespaceSelector.every(byName));

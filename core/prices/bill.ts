@@ -1,6 +1,6 @@
 // Computes a call's cost from the reported tokens and searches, at the prices for how the call was served.
 
-import { wholeInputTokens } from '../call/counted-tokens.ts';
+import { totalInputTokens } from '../call/counted-tokens.ts';
 import type { Usage } from '../call/usage.ts';
 import { soldMicros, splitMedia } from './media-bill.ts';
 import { type Price, type Rates, scaleRates } from './price.ts';
@@ -86,7 +86,7 @@ export function billMicros(
 
 function ratesOf(price: Price, usage: Usage): Rates {
   const tier = (usage.tier === undefined ? undefined : price.tiers.get(usage.tier)) ?? price;
-  const inputTokens = wholeInputTokens(usage);
+  const inputTokens = totalInputTokens(usage);
   let rates: Rates = tier;
   for (const step of tier.longContext) if (inputTokens > step.aboveInputTokens) rates = step;
   if (!usage.isRegional || price.regionalSurchargePercent === 0) return rates;

@@ -45,10 +45,10 @@ export function splitMedia(rates: Rates, usage: Usage): { readonly text: Usage; 
  * Attributes the output of an estimated usage to the model's most expensive medium, and the input too if
  * `hasMediaInput`. Returns it unchanged if text is the most expensive.
  */
-export function inDearestMedia(price: Price, usage: Usage, hasMediaInput: boolean): Usage {
+export function inCostliestMedia(price: Price, usage: Usage, hasMediaInput: boolean): Usage {
   if (price.media === undefined) return usage;
-  const input = hasMediaInput ? dearestMedium(price, 'inputMicrosPerMTok') : undefined;
-  const output = dearestMedium(price, 'outputMicrosPerMTok');
+  const input = hasMediaInput ? costliestMedium(price, 'inputMicrosPerMTok') : undefined;
+  const output = costliestMedium(price, 'outputMicrosPerMTok');
   if (input === undefined && output === undefined) return usage;
   const media: { [Name in Medium]?: MediaTokens | undefined } = { ...usage.media };
   const { inputTokens, cacheReadTokens, outputTokens } = usage;
@@ -58,12 +58,12 @@ export function inDearestMedia(price: Price, usage: Usage, hasMediaInput: boolea
   return { ...usage, media };
 }
 
-function dearestMedium(price: Price, rate: keyof MediumRates): Medium | undefined {
-  let dearest: Medium | undefined;
+function costliestMedium(price: Price, rate: keyof MediumRates): Medium | undefined {
+  let costliest: Medium | undefined;
   let most = price[rate];
   for (const medium of MEDIA) {
     const micros = price.media?.[medium]?.[rate] ?? 0;
-    if (micros > most) [dearest, most] = [medium, micros];
+    if (micros > most) [costliest, most] = [medium, micros];
   }
-  return dearest;
+  return costliest;
 }

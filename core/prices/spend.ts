@@ -5,7 +5,7 @@ import type { InputTokens } from '../call/counted-tokens.ts';
 import { knownStrictOutput, type TokenEstimate } from '../call/token-estimate.ts';
 import type { Usage } from '../call/usage.ts';
 import { costMicros } from './bill.ts';
-import { inDearestMedia } from './media-bill.ts';
+import { inCostliestMedia } from './media-bill.ts';
 import type { Price } from './price.ts';
 
 /** How a call is expected to be served. */
@@ -25,7 +25,7 @@ export type ServiceClass = Pick<Usage, 'tier' | 'isRegional'> & {
  */
 export function spendOf(price: Price, estimate: TokenEstimate, service: ServiceClass = {}): SpendEstimate {
   const { learned, strict, known, typical } = estimate;
-  const dearest = dearestOf(price);
+  const dearest = costliestInputOf(price);
   const cheapest = price.cachedInputMicrosPerMTok < price.inputMicrosPerMTok ? cached : plain;
   const isDear = (price.tiers.get(service.tier ?? '')?.inputMicrosPerMTok ?? 0) > price.inputMicrosPerMTok;
   const least = isDear ? { isRegional: service.isRegional } : service;
@@ -45,7 +45,7 @@ export function strictPriceOf(
   { strict }: TokenEstimate,
   service: ServiceClass = {},
 ): OutputPrice {
-  const dearest = dearestOf(price);
+  const dearest = costliestInputOf(price);
   const inputMicros = estimatedMicros(price, dearest(strict.input, 0, service), service);
   const outputMicrosPerMTok =
     estimatedMicros(price, dearest(strict.input, 1e6, service), service) - inputMicros;
@@ -60,18 +60,18 @@ export function strictUsageOf(
   service: ServiceClass,
 ): Usage {
   if (price === undefined) return plain(inputTokens, outputTokens, service);
-  const usage = dearestOf(price)(inputTokens, outputTokens, service);
-  return inDearestMedia(price, usage, service.hasMediaInput ?? false);
+  const usage = costliestInputOf(price)(inputTokens, outputTokens, service);
+  return inCostliestMedia(price, usage, service.hasMediaInput ?? false);
 }
 
 const TEXT: ServiceClass = {};
 
 function estimatedMicros(price: Price, usage: Usage, { hasMediaInput = false }: ServiceClass): number {
-  return costMicros(price, inDearestMedia(price, usage, hasMediaInput));
+  return costMicros(price, inCostliestMedia(price, usage, hasMediaInput));
 }
 
 /** The most expensive kind of input. Any input may be written to a one-hour cache. */
-function dearestOf(price: Price): typeof plain {
+function costliestInputOf(price: Price): typeof plain {
   return price.hourCacheWriteMicrosPerMTok > price.inputMicrosPerMTok ? written : plain;
 }
 

@@ -1,7 +1,7 @@
 // Handles a call that does not fit now. It is held if its limits allow that and the wait is short enough
 // (hold-queue.ts). Otherwise it is denied with a retry time, which is its position in the retry queue (retry-queue.ts).
 
-import type { Slot } from '../bucket/bucket-shape.ts';
+import type { BucketIndex } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
 import type { CallCost } from '../call/cost.ts';
 import { subjectOf } from '../call/subject.ts';
@@ -11,7 +11,7 @@ import type { Demand } from '../chain/demand-calculator.ts';
 import { longestWaitMs } from '../chain/hold-policy.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import { type HeldCall, HoldQueue } from './hold-queue.ts';
-import { NewCallWait, spreadMs } from './new-call-wait.ts';
+import { NewCallWait, retryJitterMs } from './new-call-wait.ts';
 import { RetryQueue } from './retry-queue.ts';
 
 /** A bucket that a denied call must wait for, and how many calls are ahead of it there: held, or expected to retry. */
@@ -78,7 +78,7 @@ export type WokenCall<Final> = { readonly held: HeldCall; readonly decision: Fin
 export class AdmissionQueue {
   readonly #retries = new RetryQueue();
   readonly #holds = new HoldQueue();
-  readonly #turns = new WeakMap<HeldCall, Map<Slot, Turn>>();
+  readonly #turns = new WeakMap<HeldCall, Map<BucketIndex, Turn>>();
   readonly #buckets: BucketTable;
   readonly #newCalls: NewCallWait;
 
@@ -93,30 +93,30 @@ export class AdmissionQueue {
   }
 
   /** True if calls are held on the bucket. It must not be evicted then. */
-  isPinned(slot: Slot): boolean {
-    return this.#holds.hasQueue(slot);
+  isPinned(row: BucketIndex): boolean {
+    return this.#holds.hasQueue(row);
   }
 
   /** Call when the bucket is evicted. */
-  forget(slot: Slot): void {
-    this.#retries.forget(slot);
-    this.#newCalls.forget(slot);
+  forget(row: BucketIndex): void {
+    this.#retries.forget(row);
+    this.#newCalls.forget(row);
   }
 
   /**
    * Call when the bucket's limit has changed. Its promised retry times are dropped, so those retries count as new
    * calls.
    */
-  reshaped(slot: Slot): void {
-    this.#retries.forget(slot);
+  reshaped(row: BucketIndex): void {
+    this.#retries.forget(row);
   }
 
   /** True if calls are held on an enforced bucket in which this call has a cost. It must then queue even if it fits. */
   isAheadOf(chain: Chain, cost: CallCost): boolean {
     if (this.#holds.size === 0) return false;
-    return chain.slots.some(
-      (slot, at) =>
-        this.#holds.hasQueue(slot) &&
+    return chain.rows.some(
+      (row, at) =>
+        this.#holds.hasQueue(row) &&
         !chain.rules[at]?.shadow &&
         (cost[chain.chargeAt[at] as number] as number) > 0,
     );
@@ -131,8 +131,8 @@ export class AdmissionQueue {
     if (plan.isHeld) return { kind: 'hold', held: this.#hold(request, chain, plan, nowMs) };
     const hash = request.callerHash();
     return this.#toRetry(plan.waiting, hash, nowMs, (demand) =>
-      this.#newCalls.dueMs(hash, demand, nowMs, (slot, wanted) =>
-        this.#retries.promise(slot, { ...wanted, latestMs: latestMs(chain, demand, hash, nowMs) }, nowMs),
+      this.#newCalls.dueMs(hash, demand, nowMs, (row, wanted) =>
+        this.#retries.promise(row, { ...wanted, latestMs: latestMs(chain, demand, hash, nowMs) }, nowMs),
       ),
     );
   }
@@ -143,8 +143,8 @@ export class AdmissionQueue {
     if (isHeld) return { kind: 'hold', waitMs };
     const hash = request.callerHash();
     return this.#toRetry(waiting, hash, nowMs, (demand) =>
-      this.#newCalls.dueMs(hash, demand, nowMs, (slot, wanted) =>
-        this.#retries.preview(slot, { ...wanted, latestMs: latestMs(chain, demand, hash, nowMs) }, nowMs),
+      this.#newCalls.dueMs(hash, demand, nowMs, (row, wanted) =>
+        this.#retries.preview(row, { ...wanted, latestMs: latestMs(chain, demand, hash, nowMs) }, nowMs),
       ),
     );
   }
@@ -157,19 +157,19 @@ export class AdmissionQueue {
   /** Call when a call is allowed, to release its caller's positions in the retry queues. */
   allowed(chain: Chain, request: Pick<DecideRequest, 'callerHash'>, nowMs: number): void {
     if (this.#retries.size === 0) return;
-    for (const slot of chain.slots)
-      if (this.#retries.has(slot)) this.#retries.keep(slot, request.callerHash(), nowMs);
+    for (const row of chain.rows)
+      if (this.#retries.has(row)) this.#retries.keep(row, request.callerHash(), nowMs);
   }
 
   /** Records that a call under this chain has ended. Calls that wait for its buckets are tried at the next `wake`. */
   ended(chain: Chain, tookMs: number, nowMs: number): void {
-    for (const slot of chain.freedByEnds) this.#newCalls.learn(slot, tookMs);
-    if (this.#holds.size > 0) for (const slot of chain.slots) this.#holds.tryAt(slot, nowMs);
+    for (const row of chain.freedByEnds) this.#newCalls.learn(row, tookMs);
+    if (this.#holds.size > 0) for (const row of chain.rows) this.#holds.tryAt(row, nowMs);
   }
 
   /** Schedules every queue to be retried at the next `wake`. Call it when any bucket level may have changed. */
   tryAll(nowMs: number): void {
-    for (const slot of this.#holds.slots()) this.#holds.tryAt(slot, nowMs);
+    for (const row of this.#holds.rows()) this.#holds.tryAt(row, nowMs);
   }
 
   /**
@@ -187,8 +187,8 @@ export class AdmissionQueue {
       woken.push({ held, decision: decideFinally(held) });
     };
     for (;;) {
-      for (const slot of this.#holds.dueSlots(nowMs)) {
-        for (const held of this.#serve(slot, attempt, woken, nowMs)) dismiss(held);
+      for (const row of this.#holds.dueRows(nowMs)) {
+        for (const held of this.#serve(row, attempt, woken, nowMs)) dismiss(held);
       }
       // Removing an expired call may unblock the calls behind it.
       const expired = this.#holds.expired(nowMs);
@@ -203,7 +203,7 @@ export class AdmissionQueue {
   }
 
   /** Cancels a held call. False if it was already decided. */
-  giveUp(held: HeldCall): boolean {
+  cancelHeld(held: HeldCall): boolean {
     return this.#holds.abandon(held);
   }
 
@@ -214,16 +214,16 @@ export class AdmissionQueue {
 
   /** Serves the heads of a queue while they fit. Removes and returns the calls that may no longer be held. */
   #serve<Final>(
-    slot: Slot,
+    row: BucketIndex,
     attempt: (held: HeldCall) => HeldAttempt<Final>,
     woken: WokenCall<Final>[],
     nowMs: number,
   ): HeldCall[] {
     const unholdable: HeldCall[] = [];
-    for (let held = this.#holds.head(slot); held !== undefined; held = this.#holds.head(slot)) {
+    for (let held = this.#holds.head(row); held !== undefined; held = this.#holds.head(row)) {
       const tried = attempt(held);
       if (tried.kind === 'short') {
-        if (this.#keepWaiting(slot, held, tried, nowMs)) break;
+        if (this.#keepWaiting(row, held, tried, nowMs)) break;
         continue;
       }
       if (tried.kind === 'final') {
@@ -239,7 +239,7 @@ export class AdmissionQueue {
 
   #hold(
     request: DecideRequest,
-    { rules, slots }: Chain,
+    { rules, rows }: Chain,
     { binding, maxHoldMs, isReturning }: WaitPlan,
     nowMs: number,
   ): HeldCall {
@@ -261,8 +261,8 @@ export class AdmissionQueue {
       joinedAtMs: nowMs,
       deadlineMs: nowMs + maxHoldMs,
     };
-    if (this.#retries.size > 0) for (const slot of slots) this.#retries.noteHeld(slot, held.callerHash);
-    this.#holds.join(binding.slot, held, binding.amount, weightOf(held, rules[binding.at] as LimitRule));
+    if (this.#retries.size > 0) for (const row of rows) this.#retries.noteHeld(row, held.callerHash);
+    this.#holds.join(binding.row, held, binding.amount, weightOf(held, rules[binding.at] as LimitRule));
     this.#tryHeadAt(held, binding, nowMs);
     return held;
   }
@@ -274,43 +274,43 @@ export class AdmissionQueue {
    * if it has already had its turn there. In the latter case it also keeps blocking this queue, or it might never fit
    * both buckets simultaneously.
    */
-  #keepWaiting(slot: Slot, held: HeldCall, { shortages, chain }: StillShort, nowMs: number): boolean {
+  #keepWaiting(row: BucketIndex, held: HeldCall, { shortages, chain }: StillShort, nowMs: number): boolean {
     const holds = this.#holds;
     const binding = shortages.reduce((a, b) => (b.waitMs > a.waitMs ? b : a));
-    if (holds.slotOf(held) !== slot) return this.#keepBlocking(slot, held, binding, nowMs);
-    if (binding.slot !== slot) {
-      const turns = this.#turns.get(held) ?? new Map<Slot, Turn>();
-      const waitedMs = (turns.get(slot)?.waitedMs ?? 0) + holds.headWaits(slot, nowMs);
-      this.#turns.set(held, turns.set(slot, { waitedMs, keptUntilMs: nowMs + waitedMs }));
+    if (holds.rowOf(held) !== row) return this.#keepBlocking(row, held, binding, nowMs);
+    if (binding.row !== row) {
+      const turns = this.#turns.get(held) ?? new Map<BucketIndex, Turn>();
+      const waitedMs = (turns.get(row)?.waitedMs ?? 0) + holds.headWaits(row, nowMs);
+      this.#turns.set(held, turns.set(row, { waitedMs, keptUntilMs: nowMs + waitedMs }));
       const weight = weightOf(held, chain.rules[binding.at] as LimitRule);
-      if (turns.has(binding.slot) && holds.mayJump(binding.slot, held))
-        holds.jump(binding.slot, held, binding.amount, weight);
-      else holds.move(binding.slot, held, binding.amount, weight);
+      if (turns.has(binding.row) && holds.mayJump(binding.row, held))
+        holds.jump(binding.row, held, binding.amount, weight);
+      else holds.move(binding.row, held, binding.amount, weight);
     }
     this.#tryHeadAt(held, binding, nowMs);
-    return binding.slot === slot;
+    return binding.row === row;
   }
 
   /**
    * Decides whether a queue stays blocked by a head that has jumped to another queue. Unblocks it and returns false if
    * that call cannot fit in time.
    */
-  #keepBlocking(slot: Slot, held: HeldCall, { waitMs }: Demand, nowMs: number): boolean {
-    const untilMs = this.#turns.get(held)?.get(slot)?.keptUntilMs ?? nowMs;
+  #keepBlocking(row: BucketIndex, held: HeldCall, { waitMs }: Demand, nowMs: number): boolean {
+    const untilMs = this.#turns.get(held)?.get(row)?.keptUntilMs ?? nowMs;
     // An unknown wait counts as the minimum, because a running call may end at any time.
     const soonestMs = nowMs + (waitMs === Number.POSITIVE_INFINITY ? 1 : Math.max(1, waitMs));
-    if (soonestMs <= untilMs) this.#holds.tryAt(slot, untilMs);
-    else this.#holds.release(slot);
+    if (soonestMs <= untilMs) this.#holds.tryAt(row, untilMs);
+    else this.#holds.release(row);
     return soonestMs <= untilMs;
   }
 
   /**
    * Schedules the next try if the call is the head. A token bucket refills at a known time, a gauge when a call ends.
    */
-  #tryHeadAt(held: HeldCall, { slot, waitMs }: Demand, nowMs: number): void {
-    if (this.#holds.head(slot) !== held) return;
-    this.#holds.headWaits(slot, nowMs);
-    this.#holds.tryAt(slot, nowMs + waitMs);
+  #tryHeadAt(held: HeldCall, { row, waitMs }: Demand, nowMs: number): void {
+    if (this.#holds.head(row) !== held) return;
+    this.#holds.headWaits(row, nowMs);
+    this.#holds.tryAt(row, nowMs + waitMs);
   }
 
   /**
@@ -326,13 +326,13 @@ export class AdmissionQueue {
     const dues = waiting.map((demand) => ({ demand, dueMs: dueMsOf(demand) }));
     dues.sort((a, b) => Number(b.demand.missing > 0) - Number(a.demand.missing > 0) || b.dueMs - a.dueMs);
     // A queue whose only call has jumped to another queue is still blocked by it.
-    const heldAt = (slot: Slot): number =>
-      Math.max(this.#holds.length(slot), Number(this.#holds.hasQueue(slot)));
+    const heldAt = (row: BucketIndex): number =>
+      Math.max(this.#holds.length(row), Number(this.#holds.hasQueue(row)));
     return {
       kind: 'retry',
       shortages: dues.map(({ demand }) => ({
         ...demand,
-        ahead: heldAt(demand.slot) + this.#retries.aheadOf(demand.slot, callerHash),
+        ahead: heldAt(demand.row) + this.#retries.aheadOf(demand.row, callerHash),
       })),
       waitMs: Math.max(1, ...dues.map(({ dueMs }) => dueMs - nowMs)),
     };
@@ -340,9 +340,9 @@ export class AdmissionQueue {
 
   /** Chooses between holding and denying. Has no side effects. */
   #plan(request: DecideRequest, chain: Chain, demands: readonly Demand[], nowMs: number): WaitPlan {
-    const waiting = demands.filter(({ slot, missing }) => missing > 0 || this.#holds.hasQueue(slot));
+    const waiting = demands.filter(({ row, missing }) => missing > 0 || this.#holds.hasQueue(row));
     const isReturning = waiting.some(
-      ({ slot }) => this.#retries.has(slot) && this.#retries.isExpected(slot, request.callerHash(), nowMs),
+      ({ row }) => this.#retries.has(row) && this.#retries.isExpected(row, request.callerHash(), nowMs),
     );
     const waits = waiting.map((demand) => {
       const rule = chain.rules[demand.at] as LimitRule;
@@ -353,19 +353,19 @@ export class AdmissionQueue {
     const { demand: binding, waitMs, share } = others.reduce((a, b) => (b.waitMs > a.waitMs ? b : a), first);
     const maxHoldMs = Math.min(request.hold.maxHoldMs, ...waits.map((each) => each.maxHoldMs));
     const isSoon = waits.every(({ knownMs }) => knownMs <= maxHoldMs);
-    const isHeld = maxHoldMs > 0 && isSoon && this.#holds.hasRoom(binding.slot, share);
+    const isHeld = maxHoldMs > 0 && isSoon && this.#holds.hasRoom(binding.row, share);
     return { waiting, binding, waitMs, maxHoldMs, isReturning, isHeld };
   }
 
   #waitAt(demand: Demand, rule: LimitRule, request: DecideRequest, isReturning: boolean): BucketWait {
-    const { slot, missing, returnable } = demand;
+    const { row, missing, returnable } = demand;
     const { call, hold } = request;
-    const share = this.#holds.shareBefore(slot, subjectOf(call), weightOf(request, rule));
+    const share = this.#holds.shareBefore(row, subjectOf(call), weightOf(request, rule));
     const waitMs = this.#newCalls.waitMs(demand, share);
-    const isForEnds = missing + share * this.#holds.heldAmount(slot) <= returnable;
+    const isForEnds = missing + share * this.#holds.heldAmount(row) <= returnable;
     // For tokens and dollars, the time and size of refunds are unknown, so the mere possibility of a refund justifies a
     // hold.
-    const isUnknown = isForEnds && !this.#buckets.isGauge(slot);
+    const isUnknown = isForEnds && !this.#buckets.isGauge(row);
     // A retry that arrives on time goes first, so it does not wait for held calls.
     const ownMs = isReturning ? Math.min(waitMs, demand.waitMs) : waitMs;
     const isExtended =
@@ -387,5 +387,5 @@ function latestMs(
 ): number | undefined {
   const { maxWaitMs, shape } = rules[at] as LimitRule;
   if (maxWaitMs === 0 || shape.windowMs === 0 || shape.side !== undefined) return undefined;
-  return nowMs + Math.max(waitMs, shape.windowMs - spreadMs(callerHash, shape.windowMs));
+  return nowMs + Math.max(waitMs, shape.windowMs - retryJitterMs(callerHash, shape.windowMs));
 }

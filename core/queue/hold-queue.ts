@@ -1,7 +1,7 @@
 // The calls that are held, in a sidecar or at an owner. Keeps one fair queue for each bucket that is short, the time to
 // try each queue again, and the deadline of each call.
 
-import type { Slot } from '../bucket/bucket-shape.ts';
+import type { BucketIndex } from '../bucket/bucket-shape.ts';
 import type { FairnessSubject } from '../call/subject.ts';
 import type { DecideRequest } from '../chain/decide-request.ts';
 import type { LimitRule } from '../policy/plan.ts';
@@ -38,13 +38,13 @@ export type HeldCall = Pick<
 };
 
 type BucketQueue = {
-  readonly slot: Slot;
+  readonly row: BucketIndex;
   readonly calls: FairQueue<HeldCall>;
   /** The queue's creation order. Older queues are tried first. */
   readonly order: number;
   /** The largest call that has waited since the queue was last empty. */
   largestAmount: number;
-  nextTry: Tag<Slot> | undefined;
+  nextTry: Tag<BucketIndex> | undefined;
   /** A call that has already had its turn here, and goes before `calls`. It may be waiting in another queue. */
   leader: HeldCall | undefined;
   /** True if a call has jumped to the front, and no call has been served in fair order since. */
@@ -62,15 +62,15 @@ type HeldEntry = {
 };
 
 /** Marks a queue to be tried at the next opportunity. */
-const AT_ONCE = Number.NEGATIVE_INFINITY;
+const IMMEDIATELY = Number.NEGATIVE_INFINITY;
 
 /** Queues of held calls, by the bucket that they wait for. Operations on one call take O(log n) time. */
 export class HoldQueue {
-  readonly #queues = new Map<Slot, BucketQueue>();
+  readonly #queues = new Map<BucketIndex, BucketQueue>();
   readonly #entries = new Map<HeldCall, HeldEntry>();
   /** The queues in which a call is the `leader`. */
   readonly #ledBy = new Map<HeldCall, Set<BucketQueue>>();
-  readonly #tries = new TagTree<Slot>();
+  readonly #tries = new TagTree<BucketIndex>();
   readonly #deadlines = new TagTree<HeldCall>();
   #arrivals = 0;
 
@@ -80,28 +80,28 @@ export class HoldQueue {
   }
 
   /** The buckets that calls wait for. */
-  slots(): Slot[] {
+  rows(): BucketIndex[] {
     return [...this.#queues.keys()];
   }
 
   /** True if calls wait for this bucket. A new call then queues behind them, even if its own cost would fit. */
-  hasQueue(slot: Slot): boolean {
-    return this.#queues.has(slot);
+  hasQueue(row: BucketIndex): boolean {
+    return this.#queues.has(row);
   }
 
   /** The number of calls that wait for this bucket. */
-  length(slot: Slot): number {
-    return this.#queues.get(slot)?.calls.length ?? 0;
+  length(row: BucketIndex): number {
+    return this.#queues.get(row)?.calls.length ?? 0;
   }
 
   /** The total units of the calls that wait for this bucket. */
-  heldAmount(slot: Slot): number {
-    return this.#queues.get(slot)?.calls.amount ?? 0;
+  heldAmount(row: BucketIndex): number {
+    return this.#queues.get(row)?.calls.amount ?? 0;
   }
 
   /** The fraction of `heldAmount` that is served before a new call of this subject. */
-  shareBefore(slot: Slot, subject: FairnessSubject, weight: number): number {
-    const calls = this.#queues.get(slot)?.calls;
+  shareBefore(row: BucketIndex, subject: FairnessSubject, weight: number): number {
+    const calls = this.#queues.get(row)?.calls;
     return calls === undefined || calls.amount === 0 ? 1 : calls.amountBefore(subject, weight) / calls.amount;
   }
 
@@ -109,50 +109,50 @@ export class HoldQueue {
    * True if there is room for a call behind this fraction of the queue. Even during a flood, room remains for calls
    * that would be served earlier.
    */
-  hasRoom(slot: Slot, share: number): boolean {
-    return (1 + share) * this.length(slot) < 2 * MAX_HELD;
+  hasRoom(row: BucketIndex, share: number): boolean {
+    return (1 + share) * this.length(row) < 2 * MAX_HELD;
   }
 
   /** An upper bound of the units of any call that waits for this bucket; 0 if none waits. */
-  largestAmount(slot: Slot): number {
-    return this.#queues.get(slot)?.largestAmount ?? 0;
+  largestAmount(row: BucketIndex): number {
+    return this.#queues.get(row)?.largestAmount ?? 0;
   }
 
   /** Adds a call to a bucket's queue, with its party's weight. A queue whose head changes is tried immediately. */
-  join(slot: Slot, held: HeldCall, amount: number, weight: number): void {
-    this.#insert(slot, held, { amount, weight, order: this.#arrivals++, hasJumped: false });
+  join(row: BucketIndex, held: HeldCall, amount: number, weight: number): void {
+    this.#insert(row, held, { amount, weight, order: this.#arrivals++, hasJumped: false });
   }
 
   /** Moves a held call to the queue of another bucket. It keeps its arrival number, which breaks ties. */
-  move(slot: Slot, held: HeldCall, amount: number, weight: number): void {
+  move(row: BucketIndex, held: HeldCall, amount: number, weight: number): void {
     const { order } = this.#entryOf(held).deadline;
     this.leave(held);
-    this.#insert(slot, held, { amount, weight, order, hasJumped: false });
+    this.#insert(row, held, { amount, weight, order, hasJumped: false });
   }
 
   /**
    * True if the call may jump to the front of the queue. Only one call may do so at a time, and never two in a row, so
    * at least half of the turns follow the fair order.
    */
-  mayJump(slot: Slot, held: HeldCall): boolean {
-    const queue = this.#queues.get(slot);
+  mayJump(row: BucketIndex, held: HeldCall): boolean {
+    const queue = this.#queues.get(row);
     return queue === undefined || queue.leader === held || (queue.leader === undefined && !queue.wasJumped);
   }
 
   /**
    * Moves a head to the front of another queue, if it `mayJump`. It remains the head of its old queues until `release`.
    */
-  jump(slot: Slot, held: HeldCall, amount: number, weight: number): void {
+  jump(row: BucketIndex, held: HeldCall, amount: number, weight: number): void {
     const entry = this.#entryOf(held);
     this.#lead(entry.queue, held);
     entry.queue.headSinceMs = undefined;
     this.#dequeue(held, entry, true);
-    this.#insert(slot, held, { amount, weight, order: entry.deadline.order, hasJumped: true });
+    this.#insert(row, held, { amount, weight, order: entry.deadline.order, hasJumped: true });
   }
 
   /** Unblocks a queue whose head has jumped to another queue. */
-  release(slot: Slot): void {
-    const queue = this.#queues.get(slot);
+  release(row: BucketIndex): void {
+    const queue = this.#queues.get(row);
     if (queue?.leader === undefined) return;
     const before = queue.leader;
     this.#ledBy.get(before)?.delete(queue);
@@ -161,19 +161,19 @@ export class HoldQueue {
   }
 
   /** The bucket in whose queue a held call waits. */
-  slotOf(held: HeldCall): Slot {
-    return this.#entryOf(held).queue.slot;
+  rowOf(held: HeldCall): BucketIndex {
+    return this.#entryOf(held).queue.row;
   }
 
   /** The call whose turn it is. */
-  head(slot: Slot): HeldCall | undefined {
-    const queue = this.#queues.get(slot);
+  head(row: BucketIndex): HeldCall | undefined {
+    const queue = this.#queues.get(row);
     return queue && headOf(queue);
   }
 
   /** Records that the head of this queue waits. Returns the time since that was first recorded for this head. */
-  headWaits(slot: Slot, nowMs: number): number {
-    const queue = this.#queues.get(slot);
+  headWaits(row: BucketIndex, nowMs: number): number {
+    const queue = this.#queues.get(row);
     if (queue === undefined) return 0;
     queue.headSinceMs ??= nowMs;
     return nowMs - queue.headSinceMs;
@@ -181,24 +181,24 @@ export class HoldQueue {
 
   /** Removes a call that was served. False if it is not held. */
   leave(held: HeldCall): boolean {
-    return this.#take(held, true);
+    return this.#remove(held, true);
   }
 
   /** Removes a call that was not served: it was cancelled or has timed out. False if it is not held. */
   abandon(held: HeldCall): boolean {
-    return this.#take(held, false);
+    return this.#remove(held, false);
   }
 
   /** Sets when to try the head of this queue again. Infinity: only when the bucket changes. */
-  tryAt(slot: Slot, atMs: number): void {
-    const queue = this.#queues.get(slot);
+  tryAt(row: BucketIndex, atMs: number): void {
+    const queue = this.#queues.get(row);
     if (queue === undefined) return;
     this.#tries.remove(queue.nextTry);
-    queue.nextTry = this.#tries.add(slot, { at: atMs, order: queue.order });
+    queue.nextTry = this.#tries.add(row, { at: atMs, order: queue.order });
   }
 
   /** The buckets whose heads should be tried now. */
-  dueSlots(nowMs: number): Slot[] {
+  dueRows(nowMs: number): BucketIndex[] {
     return this.#tries.upTo(nowMs);
   }
 
@@ -220,12 +220,12 @@ export class HoldQueue {
   }
 
   #insert(
-    slot: Slot,
+    row: BucketIndex,
     held: HeldCall,
     joining: { amount: number; weight: number; order: number; hasJumped: boolean },
   ): void {
     const { amount, weight, order, hasJumped } = joining;
-    const queue = this.#queues.get(slot) ?? this.#open(slot);
+    const queue = this.#queues.get(row) ?? this.#open(row);
     const { subject, isReturning = false } = held;
     const before = headOf(queue);
     const position = queue.calls.join(held, { subject, weight, amount, order, isReturning });
@@ -239,10 +239,10 @@ export class HoldQueue {
     this.#changed(queue, before);
   }
 
-  #open(slot: Slot): BucketQueue {
+  #open(row: BucketIndex): BucketQueue {
     const calls = new FairQueue<HeldCall>();
     const queue = {
-      slot,
+      row,
       calls,
       order: this.#arrivals++,
       largestAmount: 0,
@@ -251,7 +251,7 @@ export class HoldQueue {
       wasJumped: false,
       headSinceMs: undefined,
     };
-    this.#queues.set(slot, queue);
+    this.#queues.set(row, queue);
     return queue;
   }
 
@@ -260,11 +260,11 @@ export class HoldQueue {
     this.#ledBy.set(held, (this.#ledBy.get(held) ?? new Set<BucketQueue>()).add(queue));
   }
 
-  #take(held: HeldCall, wasServed: boolean): boolean {
+  #remove(held: HeldCall, wasServed: boolean): boolean {
     const entry = this.#entries.get(held);
     if (entry === undefined) return false;
     this.#dequeue(held, entry, wasServed);
-    for (const { slot } of this.#ledBy.get(held) ?? []) this.release(slot);
+    for (const { row } of this.#ledBy.get(held) ?? []) this.release(row);
     this.#ledBy.delete(held);
     return true;
   }
@@ -283,11 +283,11 @@ export class HoldQueue {
   #changed(queue: BucketQueue, before: HeldCall | undefined): void {
     const head = headOf(queue);
     if (head === undefined) {
-      this.#queues.delete(queue.slot);
+      this.#queues.delete(queue.row);
       this.#tries.remove(queue.nextTry);
     } else if (head !== before) {
       queue.headSinceMs = undefined;
-      this.tryAt(queue.slot, AT_ONCE);
+      this.tryAt(queue.row, IMMEDIATELY);
     }
   }
 }

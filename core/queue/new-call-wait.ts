@@ -1,7 +1,7 @@
 // Estimates how long a new call must wait for one bucket, behind the held calls. Each kind of bucket has its own
 // formula.
 
-import type { Slot } from '../bucket/bucket-shape.ts';
+import type { BucketIndex } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
 import { emptyAtMs, refillMsFor, roomOf } from '../bucket/bucket-waits.ts';
 import { roomAtMs, roomBehind, type WindowRoom } from '../bucket/window-room.ts';
@@ -13,12 +13,12 @@ import type { RetryRequest } from './retry-time.ts';
 const LONGEST_END_MS = 30_000;
 
 /** The maximum jitter added to a wait. */
-const MAX_SPREAD_MS = 5_000;
+const MAX_RETRY_JITTER_MS = 5_000;
 
 /** Jitter that keeps callers with the same wait from retrying together. It is deterministic for each caller. */
-export function spreadMs(callerHash: number, waitMs: number): number {
+export function retryJitterMs(callerHash: number, waitMs: number): number {
   if (waitMs === Number.POSITIVE_INFINITY) return 0;
-  return Math.floor(Math.min(MAX_SPREAD_MS, waitMs / 10) * ((callerHash >>> 0) / 2 ** 32));
+  return Math.floor(Math.min(MAX_RETRY_JITTER_MS, waitMs / 10) * ((callerHash >>> 0) / 2 ** 32));
 }
 
 /** Estimates waits for all buckets. Ignores the promises in the retry queue. */
@@ -33,30 +33,30 @@ export class NewCallWait {
   }
 
   /** Records how long a call ran under this bucket, to estimate waits for open calls to end. */
-  learn(slot: Slot, tookMs: number): void {
-    this.#serviceTime.learn(slot, tookMs);
+  learn(row: BucketIndex, tookMs: number): void {
+    this.#serviceTime.learn(row, tookMs);
   }
 
   /** Call when the bucket is evicted. */
-  forget(slot: Slot): void {
-    this.#serviceTime.forget(slot);
+  forget(row: BucketIndex): void {
+    this.#serviceTime.forget(row);
   }
 
   /**
    * The wait of a new call behind the fraction `share` of the held calls, if no other call arrives; Infinity for never.
    */
-  waitMs({ slot, amount, waitMs, missing, returnable }: Demand, share = 1): number {
-    const room = this.#roomOf(slot, share);
+  waitMs({ row, amount, waitMs, missing, returnable }: Demand, share = 1): number {
+    const room = this.#roomOf(row, share);
     if (room !== undefined) return Math.max(waitMs, roomAtMs(room, [], amount) - room.nowMs);
-    if (this.#buckets.isGauge(slot)) {
-      return Math.ceil(this.#endIntervalMs(slot) * (share * this.#holds.length(slot) + 1));
+    if (this.#buckets.isGauge(row)) {
+      return Math.ceil(this.#endIntervalMs(row) * (share * this.#holds.length(row) + 1));
     }
     // A new period restores the whole budget at once. Before that, a call that ends may refund enough.
-    if (this.#buckets.isBudget(slot))
+    if (this.#buckets.isBudget(row))
       return missing <= returnable
-        ? Math.min(waitMs, LONGEST_END_MS, Math.ceil(this.#serviceTime.ofMs(slot)))
+        ? Math.min(waitMs, LONGEST_END_MS, Math.ceil(this.#serviceTime.expectedMs(row)))
         : waitMs;
-    return waitMs + Math.ceil(share * this.#heldMs(slot));
+    return waitMs + Math.ceil(share * this.#heldMs(row));
   }
 
   /**
@@ -67,16 +67,16 @@ export class NewCallWait {
     callerHash: number,
     demand: Demand,
     nowMs: number,
-    enqueue: (slot: Slot, wanted: RetryRequest) => number,
+    enqueue: (row: BucketIndex, wanted: RetryRequest) => number,
   ): number {
-    const { slot, amount } = demand;
+    const { row, amount } = demand;
     const earliestMs = nowMs + this.waitMs(demand);
-    if (this.#buckets.isBudget(slot)) return earliestMs + spreadMs(callerHash, earliestMs - nowMs);
-    if (this.#buckets.isGauge(slot)) {
-      const msPerUnit = this.#endIntervalMs(slot);
+    if (this.#buckets.isBudget(row)) return earliestMs + retryJitterMs(callerHash, earliestMs - nowMs);
+    if (this.#buckets.isGauge(row)) {
+      const msPerUnit = this.#endIntervalMs(row);
       const emptyAtMs = earliestMs - msPerUnit;
       const capacityMs = Number.POSITIVE_INFINITY;
-      return enqueue(slot, {
+      return enqueue(row, {
         callerHash,
         amount,
         leastMs: nowMs,
@@ -87,20 +87,20 @@ export class NewCallWait {
       });
     }
     const leastMs = nowMs + demand.waitMs;
-    const room = this.#roomOf(slot, 1);
+    const room = this.#roomOf(row, 1);
     if (room !== undefined) {
       const msPerUnit = room.lastsMs / Math.max(1, room.capacity);
-      return enqueue(slot, { callerHash, amount, leastMs, earliestMs, room, msPerUnit });
+      return enqueue(row, { callerHash, amount, leastMs, earliestMs, room, msPerUnit });
     }
-    const capacity = this.#buckets.capacityOf(slot);
-    return enqueue(slot, {
+    const capacity = this.#buckets.capacityOf(row);
+    return enqueue(row, {
       callerHash,
       amount,
       leastMs,
       earliestMs,
-      emptyAtMs: emptyAtMs(this.#buckets, slot, nowMs) + this.#heldMs(slot),
-      msPerUnit: refillMsFor(this.#buckets, slot, 1),
-      capacityMs: refillMsFor(this.#buckets, slot, capacity),
+      emptyAtMs: emptyAtMs(this.#buckets, row, nowMs) + this.#heldMs(row),
+      msPerUnit: refillMsFor(this.#buckets, row, 1),
+      capacityMs: refillMsFor(this.#buckets, row, capacity),
     });
   }
 
@@ -108,23 +108,23 @@ export class NewCallWait {
    * An upper bound on the time to serve the held calls. Each is served on a millisecond boundary, and a bucket that
    * fills before then loses the refill in between.
    */
-  #heldMs(slot: Slot): number {
-    const refillMs = refillMsFor(this.#buckets, slot, this.#holds.heldAmount(slot));
-    const spare = this.#buckets.capacityOf(slot) - this.#holds.largestAmount(slot);
-    const isFullEarly = refillMsFor(this.#buckets, slot, spare) < 1;
-    const isRefilledInWholeMs = Number.isInteger(refillMsFor(this.#buckets, slot, 1));
-    return isFullEarly && !isRefilledInWholeMs ? refillMs + this.#holds.length(slot) : refillMs;
+  #heldMs(row: BucketIndex): number {
+    const refillMs = refillMsFor(this.#buckets, row, this.#holds.heldAmount(row));
+    const spare = this.#buckets.capacityOf(row) - this.#holds.largestAmount(row);
+    const isFullEarly = refillMsFor(this.#buckets, row, spare) < 1;
+    const isRefilledInWholeMs = Number.isInteger(refillMsFor(this.#buckets, row, 1));
+    return isFullEarly && !isRefilledInWholeMs ? refillMs + this.#holds.length(row) : refillMs;
   }
 
   /** For a window log or session set: its free capacity after serving the fraction `share` of the held calls. */
-  #roomOf(slot: Slot, share: number): WindowRoom | undefined {
-    const room = roomOf(this.#buckets, slot);
-    return room && roomBehind(room, Math.ceil(share * this.#holds.heldAmount(slot)));
+  #roomOf(row: BucketIndex, share: number): WindowRoom | undefined {
+    const room = roomOf(this.#buckets, row);
+    return room && roomBehind(room, Math.ceil(share * this.#holds.heldAmount(row)));
   }
 
   /** The mean time between the ends of calls under a gauge that is fully in use. */
-  #endIntervalMs(slot: Slot): number {
-    return this.#serviceTime.ofMs(slot) / Math.max(1, this.#buckets.capacityOf(slot));
+  #endIntervalMs(row: BucketIndex): number {
+    return this.#serviceTime.expectedMs(row) / Math.max(1, this.#buckets.capacityOf(row));
   }
 }
 
@@ -136,21 +136,21 @@ const ALPHA = 0.2;
 
 /** Exponentially weighted mean of service times, by gauge. */
 class ServiceTime {
-  readonly #meanMs = new Map<Slot, number>();
+  readonly #meanMs = new Map<BucketIndex, number>();
 
   /** Records the duration of a call under this gauge. */
-  learn(slot: Slot, tookMs: number): void {
-    const mean = this.#meanMs.get(slot);
-    this.#meanMs.set(slot, mean === undefined ? tookMs : mean + ALPHA * (tookMs - mean));
+  learn(row: BucketIndex, tookMs: number): void {
+    const mean = this.#meanMs.get(row);
+    this.#meanMs.set(row, mean === undefined ? tookMs : mean + ALPHA * (tookMs - mean));
   }
 
   /** Expected milliseconds of the next call. */
-  ofMs(slot: Slot): number {
-    return this.#meanMs.get(slot) ?? INITIAL_MS;
+  expectedMs(row: BucketIndex): number {
+    return this.#meanMs.get(row) ?? INITIAL_MS;
   }
 
   /** Call when the gauge is evicted. */
-  forget(slot: Slot): void {
-    this.#meanMs.delete(slot);
+  forget(row: BucketIndex): void {
+    this.#meanMs.delete(row);
   }
 }

@@ -6,8 +6,14 @@
 // gets a position only after it has retried once. Until then its promise is tentative: it has a time, but does not
 // delay other callers.
 
-import type { Slot } from '../bucket/bucket-shape.ts';
-import { isKept, nextDueMs, type PromiseList, type RetryPromise, type RetryRequest } from './retry-time.ts';
+import type { BucketIndex } from '../bucket/bucket-shape.ts';
+import {
+  keepsPromisedTime,
+  nextDueMs,
+  type PromiseList,
+  type RetryPromise,
+  type RetryRequest,
+} from './retry-time.ts';
 
 /**
  * Maximum number of promised retry times per bucket. Further callers all get the time at the end of the queue, without
@@ -34,7 +40,7 @@ const DECAY = 63 / 64;
 
 /** The retry times promised to denied callers, by bucket. */
 export class RetryQueue {
-  readonly #queues = new Map<Slot, BucketQueue>();
+  readonly #queues = new Map<BucketIndex, BucketQueue>();
   #promises = 0;
 
   /**
@@ -44,12 +50,12 @@ export class RetryQueue {
    * denied, if a call without a promise took the units. It then gets the first time at which the other promises leave
    * it enough.
    */
-  promise(slot: Slot, wanted: RetryRequest, nowMs: number): number {
-    const queue = this.#queues.getOrInsertComputed(slot, () => new BucketQueue());
+  promise(row: BucketIndex, wanted: RetryRequest, nowMs: number): number {
+    const queue = this.#queues.getOrInsertComputed(row, () => new BucketQueue());
     this.#counted(queue, () => queue.dropExpired(nowMs));
     const { callerHash, amount } = wanted;
     const promised = queue.byCaller.get(callerHash);
-    if (promised !== undefined && isKept(promised, wanted, nowMs)) {
+    if (promised !== undefined && keepsPromisedTime(promised, wanted, nowMs)) {
       promised.hasCome ||= nowMs >= promised.announcedMs;
       promised.announcedMs = announcedMs(promised, wanted, nowMs);
       return promised.announcedMs;
@@ -67,11 +73,11 @@ export class RetryQueue {
   }
 
   /** A dry run of `promise`. */
-  preview(slot: Slot, wanted: RetryRequest, nowMs: number): number {
-    const queue = this.#queues.get(slot);
+  preview(row: BucketIndex, wanted: RetryRequest, nowMs: number): number {
+    const queue = this.#queues.get(row);
     const known = queue?.byCaller.get(wanted.callerHash);
     const promised = known === undefined || isExpired(known, nowMs) ? undefined : known;
-    if (promised !== undefined && isKept(promised, wanted, nowMs))
+    if (promised !== undefined && keepsPromisedTime(promised, wanted, nowMs))
       return announcedMs(promised, wanted, nowMs);
     const others = (queue?.promises ?? []).filter((each) => each !== promised && !isExpired(each, nowMs));
     const dueMs = nextDueMs({ promises: others, end: undefined }, wanted, promised !== undefined, nowMs);
@@ -79,16 +85,16 @@ export class RetryQueue {
   }
 
   /** The number of positions before this caller's promise, or all of them if it has none. */
-  aheadOf(slot: Slot, callerHash: number): number {
-    const queue = this.#queues.get(slot);
+  aheadOf(row: BucketIndex, callerHash: number): number {
+    const queue = this.#queues.get(row);
     if (queue === undefined) return 0;
     const ownMs = queue.byCaller.get(callerHash)?.dueMs ?? Number.POSITIVE_INFINITY;
     return 1 + queue.promises.findLastIndex(({ dueMs }) => dueMs < ownMs);
   }
 
   /** True if this caller has a promise that is due and has not expired. */
-  isExpected(slot: Slot, callerHash: number, nowMs: number): boolean {
-    const promised = this.#queues.get(slot)?.byCaller.get(callerHash);
+  isExpected(row: BucketIndex, callerHash: number, nowMs: number): boolean {
+    const promised = this.#queues.get(row)?.byCaller.get(callerHash);
     return promised !== undefined && promised.announcedMs <= nowMs && !isExpired(promised, nowMs);
   }
 
@@ -103,19 +109,19 @@ export class RetryQueue {
   }
 
   /** True if any caller has a promise for this bucket. */
-  has(slot: Slot): boolean {
-    return this.#queues.has(slot);
+  has(row: BucketIndex): boolean {
+    return this.#queues.has(row);
   }
 
   /** Records that the caller has retried and is held, so that it does not count as a no-show if its promise expires. */
-  noteHeld(slot: Slot, callerHash: number): void {
-    const promised = this.#queues.get(slot)?.byCaller.get(callerHash);
+  noteHeld(row: BucketIndex, callerHash: number): void {
+    const promised = this.#queues.get(row)?.byCaller.get(callerHash);
     if (promised !== undefined) promised.hasCome = true;
   }
 
   /** Fulfils the caller's promise. Its next call is a new call. */
-  keep(slot: Slot, callerHash: number, nowMs: number): void {
-    const queue = this.#queues.get(slot);
+  keep(row: BucketIndex, callerHash: number, nowMs: number): void {
+    const queue = this.#queues.get(row);
     const promised = queue?.byCaller.get(callerHash);
     if (queue === undefined || promised === undefined) return;
     this.#counted(queue, () => {
@@ -123,20 +129,20 @@ export class RetryQueue {
       // Drop expired promises now. The next sweep would count the no-shows consecutively, and overestimate their share.
       queue.dropExpired(nowMs);
     });
-    if (queue.size === 0) this.#queues.delete(slot);
+    if (queue.size === 0) this.#queues.delete(row);
   }
 
   /** Drops the promises of a bucket that was evicted, or whose limit has changed. */
-  forget(slot: Slot): void {
-    this.#promises -= this.#queues.get(slot)?.size ?? 0;
-    this.#queues.delete(slot);
+  forget(row: BucketIndex): void {
+    this.#promises -= this.#queues.get(row)?.size ?? 0;
+    this.#queues.delete(row);
   }
 
   /** Drops promises that have expired. */
   sweep(nowMs: number): void {
-    for (const [slot, queue] of this.#queues) {
+    for (const [row, queue] of this.#queues) {
       this.#counted(queue, () => queue.dropExpired(nowMs));
-      if (queue.size === 0) this.#queues.delete(slot);
+      if (queue.size === 0) this.#queues.delete(row);
     }
   }
 

@@ -91,7 +91,11 @@ export type PromiseList = {
 };
 
 /** True if a caller that retries early keeps its promised time, which it does unless the call cannot pass by then. */
-export function isKept({ dueMs }: RetryPromise, { leastMs }: RetryRequest, nowMs: number): boolean {
+export function keepsPromisedTime(
+  { dueMs }: RetryPromise,
+  { leastMs }: RetryRequest,
+  nowMs: number,
+): boolean {
   return nowMs < dueMs && leastMs <= dueMs;
 }
 

@@ -1,7 +1,7 @@
 // Finds the `anomaly` action that applies to an agent.
 
 import type { PolicyName } from '../denial/denial.ts';
-import { type Reach, type Selectable, selects } from '../policy/plan.ts';
+import { type LimitScope, type Selectable, selects } from '../policy/plan.ts';
 import type { AnomalyAction, Policy } from '../policy/policy.ts';
 
 export type AnomalyPlan = { readonly action: Exclude<AnomalyAction, 'None'>; readonly policy: PolicyName };
@@ -16,7 +16,7 @@ export function planAnomaly(
   policies: readonly Policy[],
   agent: Selectable,
   revision: number,
-  reach: Reach,
+  reach: LimitScope,
 ): AnomalyPlan | undefined {
   const watching = policies.filter((policy) => policy.anomaly !== 'None' && selects(policy, agent, reach));
   for (const action of STRONGEST_FIRST) {

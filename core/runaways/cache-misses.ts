@@ -4,7 +4,7 @@
 // A call repeats the whole prompt of the previous call, and should read that much from the provider's cache. The rule
 // compares the two usage reports, so it detects a miss regardless of its cause.
 
-import { wholeInputTokens } from '../call/counted-tokens.ts';
+import { totalInputTokens } from '../call/counted-tokens.ts';
 import type { Usage } from '../call/usage.ts';
 import { hashString, mix } from '../common/hash-string.ts';
 import type { InputFeatures } from '../estimate/features.ts';
@@ -86,7 +86,7 @@ export class CacheMisses {
    * undefined.
    */
   count({ scope, link, sentMs, usage, price }: ReportedCall): CacheLoss | undefined {
-    const tokens = wholeInputTokens(usage);
+    const tokens = totalInputTokens(usage);
     if (tokens < MIN_MISSED_TOKENS || !isOnePrompt(usage) || !hasCachePrice(price)) return undefined;
     const before = link.previous === undefined ? undefined : this.#prompts.get(mix(scope, link.previous));
     const misses = before && (before.misses ?? new Misses());

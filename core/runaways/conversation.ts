@@ -69,7 +69,7 @@ export class Conversation {
    * A shorter history indicates a new run of the same task, and clears the remembered results. Returns the longest
    * streak of calls that may be a loop.
    */
-  take({ length, news }: ConversationTurn, nowMs: number): number {
+  recordTurn({ length, news }: ConversationTurn, nowMs: number): number {
     if (length < this.#length) this.#seen.fill(UNUSED);
     if (length !== this.#length) this.sinceMs = nowMs;
     const hasGrown = length > this.#length;

@@ -42,7 +42,7 @@ export const MAX_TARGETS = 1_024;
 export type Creep = { readonly calls: number; readonly usualCalls: number };
 
 /** The calls of one tool or model. Its days begin at the time of its first call; days without calls are skipped. */
-class DailyUse {
+class DailyUsage {
   readonly #cells: number[] = Array(2 ** CELL_BITS).fill(0);
   #week: readonly number[] = [];
   #usual = 0;
@@ -96,7 +96,7 @@ export function targetOf({ kind, model, tool }: Call): string {
 
 /** Watches all tools and models of a process. It keeps only hashes and sums. */
 export class CreepWatch {
-  readonly #targets = new RecentTable<DailyUse>(MAX_TARGETS);
+  readonly #targets = new RecentTable<DailyUsage>(MAX_TARGETS);
 
   /**
    * Counts an allowed call against its subject: its user, verified or not, or else its agent. Returns a detection at
@@ -104,9 +104,9 @@ export class CreepWatch {
    */
   count(call: Call, nowMs: number): Creep | undefined {
     const key = mix(hashString(call.upstream), hashString(targetOf(call)));
-    const use = this.#targets.get(key) ?? this.#targets.set(key, new DailyUse(nowMs));
+    const usage = this.#targets.get(key) ?? this.#targets.set(key, new DailyUsage(nowMs));
     const subject = hashString(call.user === UNKNOWN ? call.agent : call.user);
     // Fibonacci hashing: FNV alone hardly carries the last characters into the high bits.
-    return use.count(Math.imul(subject, 0x9e3779b1) >>> (32 - CELL_BITS), nowMs);
+    return usage.count(Math.imul(subject, 0x9e3779b1) >>> (32 - CELL_BITS), nowMs);
   }
 }

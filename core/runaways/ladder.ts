@@ -65,7 +65,7 @@ export class Ladder {
       steps.ignoredMs = [];
     }
     if (nowMs < Math.max(steps.heldUntilMs, steps.crowdUntilMs)) return undefined;
-    const earlyMs = takeWait(steps, nowMs);
+    const earlyMs = consumeWait(steps, nowMs);
     if (earlyMs === undefined) return undefined;
     steps.ignoredMs = steps.ignoredMs.filter((atMs) => nowMs - atMs <= WINDOW_MS).concat(nowMs);
     const calls = steps.ignoredMs.length;
@@ -92,7 +92,7 @@ export class Ladder {
  * Returns how many milliseconds early a retry is. Returns undefined if there is no pending wait, or if the earliest one
  * has elapsed, in which case that wait is removed.
  */
-function takeWait(steps: Steps, nowMs: number): number | undefined {
+function consumeWait(steps: Steps, nowMs: number): number | undefined {
   steps.duesMs = steps.duesMs.filter((dueMs) => nowMs <= dueMs + EXPIRY_MS);
   const earlyMs = (steps.duesMs[0] ?? nowMs) - nowMs;
   if (earlyMs > SLACK_MS) return earlyMs;

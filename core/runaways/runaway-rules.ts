@@ -86,19 +86,21 @@ export class RunawayRules {
 
   /** Counts a call that is not stopped, and returns the strongest verdict. A `stop` resets its subject's count. */
   judge(call: HashedCall, nowMs: number, mayStop: boolean): RuleVerdict | undefined {
-    const ofFamily = call.lineage && this.#judgeFamily(call.lineage, nowMs, mayStop);
-    if (ofFamily?.act === 'stop') return ofFamily;
-    const ofPause = this.#judgePause(call, nowMs);
-    if (ofPause !== undefined) return ofPause;
-    const ofTurn = call.turn && this.#judgeTurn(call.conversation, call.turn, nowMs, mayStop);
-    return ofTurn === undefined || ofTurn.act === 'note' ? (ofFamily ?? ofTurn) : ofTurn;
+    const familyVerdict = call.lineage && this.#judgeFamily(call.lineage, nowMs, mayStop);
+    if (familyVerdict?.act === 'stop') return familyVerdict;
+    const pauseVerdict = this.#judgePause(call, nowMs);
+    if (pauseVerdict !== undefined) return pauseVerdict;
+    const turnVerdict = call.turn && this.#judgeTurn(call.conversation, call.turn, nowMs, mayStop);
+    return turnVerdict === undefined || turnVerdict.act === 'note'
+      ? (familyVerdict ?? turnVerdict)
+      : turnVerdict;
   }
 
   /**
    * Records the provider's response status. Only 429 and 5xx count towards the "hammering" rule, because other errors
    * are client errors.
    */
-  answered(call: HashedCall, status: number, retryAfterMs: number | undefined, nowMs: number): void {
+  recordResponse(call: HashedCall, status: number, retryAfterMs: number | undefined, nowMs: number): void {
     const key = mix(call.conversation, call.target);
     if (status === 429 || status >= 500) {
       const run = this.#errorRuns.get(key) ?? this.#errorRuns.set(key, new UpstreamErrorRun());
@@ -120,7 +122,7 @@ export class RunawayRules {
   ): RuleVerdict | undefined {
     const conversation =
       this.#conversations.get(subject) ?? this.#conversations.set(subject, new Conversation());
-    const doubts = conversation.take(turn, nowMs);
+    const doubts = conversation.recordTurn(turn, nowMs);
     const { score, spentMicros, isNotified, sinceMs } = conversation;
     const isCertain = score >= NOTE_AT;
     if (!isCertain && (doubts === 0 || doubts % DOUBT_EVERY !== 0)) return undefined;

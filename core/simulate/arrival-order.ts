@@ -3,10 +3,14 @@
 
 import type { Call } from '../call/call.ts';
 import { Agenda } from './agenda.ts';
-import type { SimulatedUse } from './simulated-call.ts';
+import type { SimulatedUsage } from './simulated-call.ts';
 
 /** `use` is undefined if the log does not have it. Timestamps are wall-clock times. */
-export type Arrival = { readonly atMs: number; readonly call: Call; readonly use: SimulatedUse | undefined };
+export type Arrival = {
+  readonly atMs: number;
+  readonly call: Call;
+  readonly use: SimulatedUsage | undefined;
+};
 
 /** The maximum time that a call waits for its decision, which is the wait for an approval. */
 const MAX_HELD_MS = 10 * 60_000;
@@ -16,24 +20,24 @@ const MAX_CALL_MS = 24 * 60 * 60_000;
 
 /** How long to wait for the end of a call, and how many calls to buffer meanwhile, at about 1 KiB each. */
 export const MAX_OPEN_MS = 60 * 60_000;
-export const MAX_KEPT_CALLS = 100_000;
+export const MAX_BUFFERED_CALLS = 100_000;
 
 type BufferedCall = {
   readonly id: string;
   readonly atMs: number;
   readonly decidedMs: number;
   readonly call: Call;
-  use: SimulatedUse | undefined;
+  use: SimulatedUsage | undefined;
 };
 
 /** Takes lines in log order, and emits calls in arrival order as far as its bounds allow. */
 export class ArrivalOrder {
-  readonly #take: (arrival: Arrival) => void;
+  readonly #onArrival: (arrival: Arrival) => void;
   readonly #byId = new Map<string, BufferedCall>();
   readonly #arrivals = new Agenda<BufferedCall>();
 
-  constructor(take: (arrival: Arrival) => void) {
-    this.#take = take;
+  constructor(onArrival: (arrival: Arrival) => void) {
+    this.#onArrival = onArrival;
   }
 
   /** Records a call that was allowed after `waitedMs`. False for a duplicate, since files may overlap. */
@@ -47,7 +51,7 @@ export class ArrivalOrder {
   }
 
   /** Records the end of a call. Ignores a call that is not buffered. */
-  ended(id: string, endMs: number, use: Omit<SimulatedUse, 'durationMs'>): void {
+  ended(id: string, endMs: number, use: Omit<SimulatedUsage, 'durationMs'>): void {
     const kept = this.#byId.get(id);
     if (kept === undefined) return;
     const { usage, costMicros, isSent } = use;
@@ -67,10 +71,10 @@ export class ArrivalOrder {
   #release(nowMs: number): void {
     for (let first = this.#arrivals.first; first !== undefined; first = this.#arrivals.first) {
       const keptMs = first.use === undefined ? MAX_OPEN_MS : MAX_HELD_MS;
-      if (nowMs - first.atMs <= keptMs && this.#byId.size <= MAX_KEPT_CALLS) return;
+      if (nowMs - first.atMs <= keptMs && this.#byId.size <= MAX_BUFFERED_CALLS) return;
       this.#arrivals.take();
       this.#byId.delete(first.id);
-      this.#take(first);
+      this.#onArrival(first);
     }
   }
 }

@@ -68,9 +68,9 @@ export class OutcomeSums {
   add({ call, use }: SimulatedCall, atMs: number, outcome: SimulatedOutcome): void {
     const row = this.#rowOf({ namespace: call.tenant, agent: call.agent });
     const counting = new Set([this.total, row.all]);
-    for (const rule of outcome.rules) counting.add(ofRule(row, rule));
+    for (const rule of outcome.rules) counting.add(figuresOfRule(row, rule));
     const mark = (cause: OutcomeCause, change: (figures: Figures) => void): void => {
-      const own = ofCause(row, cause);
+      const own = figuresOfCause(row, cause);
       counting.add(own);
       for (const figures of [this.total, row.all, own]) {
         figures.firstMs = Math.min(figures.firstMs ?? atMs, atMs);
@@ -115,11 +115,11 @@ function addHold(figures: Figures, heldMs: number): void {
 }
 
 /** All rates of one limit share one set of figures. */
-function ofRule(row: Row, rule: LimitRule): Figures {
-  return row.byRule.getOrInsertComputed(rule, () => ofCause(row, causeOfRule(rule)));
+function figuresOfRule(row: Row, rule: LimitRule): Figures {
+  return row.byRule.getOrInsertComputed(rule, () => figuresOfCause(row, causeOfRule(rule)));
 }
 
-function ofCause({ byCause }: Row, cause: OutcomeCause): Figures {
+function figuresOfCause({ byCause }: Row, cause: OutcomeCause): Figures {
   const key = `${cause.policy}\n${cause.limit}`;
   return byCause.getOrInsertComputed(key, () => ({ ...cause, ...createFigures() }));
 }

@@ -6,7 +6,7 @@ import { type Denial, type PolicyName, policyLabel, type Reason } from '../denia
 import type { LimitRule } from '../policy/plan.ts';
 
 /** A call's usage if it is allowed unchanged. */
-export type SimulatedUse = {
+export type SimulatedUsage = {
   /** The token usage, or undefined if the call uses no tokens. */
   readonly usage: Usage | undefined;
   readonly costMicros: number;
@@ -15,7 +15,7 @@ export type SimulatedUse = {
   readonly isSent: boolean;
 };
 
-export type SimulatedCall = { readonly call: Call; readonly use: SimulatedUse };
+export type SimulatedCall = { readonly call: Call; readonly use: SimulatedUsage };
 
 /** The rule that held, denied or changed a call: a limit by its name, or another part of a policy in brackets. */
 export type OutcomeCause = { readonly policy: string; readonly limit: string };

@@ -2,7 +2,7 @@
 // dropped.
 
 import { type Call, type CustomValues, UNKNOWN } from '../call/call.ts';
-import { type PolicySet, planPolicySet, planStops, type Reach, selects } from '../policy/plan.ts';
+import { type LimitScope, type PolicySet, planPolicySet, planStops, selects } from '../policy/plan.ts';
 import type { Limit, OnLimit, Policy } from '../policy/policy.ts';
 import type { Stop } from '../policy/stop-rule.ts';
 import { EVERYTHING, NAMESPACE_NAME_LABEL } from '../policy/value/selector.ts';
@@ -22,7 +22,7 @@ export function unloggedIn(when: string | undefined): string | undefined {
 }
 
 /** The attribute that this limit needs but that is not logged, if any. */
-export function lackOf({ unit, match }: Limit): string | undefined {
+export function missingAttributeOf({ unit, match }: Limit): string | undefined {
   return unit === 'ArgumentSum' ? 'call.args' : unloggedIn(match.when);
 }
 
@@ -40,7 +40,7 @@ export function toJudged(policy: Policy): Policy {
     selector: EVERYTHING,
     namespaceSelector: policy.namespaceSelector.filter(({ key }) => key === NAMESPACE_NAME_LABEL),
     limits: policy.limits
-      .filter((limit) => lackOf(limit) === undefined)
+      .filter((limit) => missingAttributeOf(limit) === undefined)
       .map((limit) => ({
         ...limit,
         mode: 'Enforce',
@@ -53,7 +53,7 @@ export function toJudged(policy: Policy): Policy {
 }
 
 /** Whether the policy applies to calls of this namespace. */
-export function holdsIn(policy: Policy, tenant: string, reach: Reach): boolean {
+export function appliesIn(policy: Policy, tenant: string, reach: LimitScope): boolean {
   return selects(policy, { labels: {}, namespaceLabels: { [NAMESPACE_NAME_LABEL]: tenant } }, reach);
 }
 
@@ -73,12 +73,12 @@ export class SimulationPlan {
   readonly #missing: CustomValues | undefined;
 
   /** With `reach` `process`, a policy also applies outside its namespace. */
-  constructor(policies: readonly Policy[], reach: Reach, traffic: Traffic) {
+  constructor(policies: readonly Policy[], reach: LimitScope, traffic: Traffic) {
     const judged = policies.map(toJudged);
     const plans = judged.map((policy) => {
       const forAll = [{ ...policy, namespaceSelector: EVERYTHING }];
       const { rules, tools, sessions = [] } = planPolicySet(forAll, NO_LABELS, 1);
-      const appliesToTenant = (tenant: string): boolean => holdsIn(policy, tenant, reach);
+      const appliesToTenant = (tenant: string): boolean => appliesIn(policy, tenant, reach);
       const scoped = <Rule>(all: readonly Rule[]): Rule[] =>
         all.map((rule) => ({ ...rule, appliesToTenant }));
       const stops = planStops(forAll, NO_LABELS, 1, 'process');

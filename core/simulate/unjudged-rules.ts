@@ -3,7 +3,7 @@
 import { policyLabel } from '../denial/denial.ts';
 import type { Policy } from '../policy/policy.ts';
 import { NAMESPACE_NAME_LABEL } from '../policy/value/selector.ts';
-import { lackOf, type Traffic, unloggedIn } from './simulation-plan.ts';
+import { missingAttributeOf, type Traffic, unloggedIn } from './simulation-plan.ts';
 
 export type UnjudgedRule = {
   readonly policy: string;
@@ -15,7 +15,7 @@ export type UnjudgedRule = {
 
 type Part = readonly [rule: string, isThere: (policy: Policy) => boolean, why: string];
 
-const OF_ALL: readonly Part[] = [
+const ALWAYS_UNJUDGED: readonly Part[] = [
   [
     'selector',
     ({ selector }) => selector.length > 0,
@@ -33,7 +33,7 @@ const OF_ALL: readonly Part[] = [
   ],
 ];
 
-const OF_LOGS: readonly Part[] = [
+const UNJUDGED_IN_LOGS: readonly Part[] = [
   [
     'restrictedActions',
     ({ restrictedActions }) => restrictedActions.length > 0,
@@ -59,7 +59,7 @@ const OF_LOGS: readonly Part[] = [
 
 /** Lists the rules that are not simulated, in policy order. */
 export function unjudgedRules(policies: readonly Policy[], traffic: Traffic): UnjudgedRule[] {
-  const parts = traffic === 'logged' ? [...OF_ALL, ...OF_LOGS] : OF_ALL;
+  const parts = traffic === 'logged' ? [...ALWAYS_UNJUDGED, ...UNJUDGED_IN_LOGS] : ALWAYS_UNJUDGED;
   const lacking = traffic === 'logged' ? 'Logs do not contain' : 'Synthetic calls do not have';
   return policies.flatMap((policy) => {
     const unjudged = (rule: string, why: string): UnjudgedRule => ({
@@ -71,7 +71,7 @@ export function unjudgedRules(policies: readonly Policy[], traffic: Traffic): Un
       lack === undefined ? [] : [unjudged(rule, `${lacking} ${lack}, so this rule was skipped.`)];
     const restricted = traffic === 'logged' ? policy.restrictedCalls : [];
     return [
-      ...policy.limits.flatMap((limit) => leftOut(`limits[${limit.name}]`, lackOf(limit))),
+      ...policy.limits.flatMap((limit) => leftOut(`limits[${limit.name}]`, missingAttributeOf(limit))),
       ...policy.limits
         .filter(({ onLimit }) => onLimit.kind === 'Ask')
         .map(({ name }) =>

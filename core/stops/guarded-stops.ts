@@ -26,10 +26,10 @@ export class GuardedStops {
     if (firstNew < 0) return;
     this.#lines = lines;
     for (const action of actions.slice(firstNew)) {
-      const held = this.#stops.find(({ target }) => isSameTarget(target, action.target));
+      const existing = this.#stops.find(({ target }) => isSameTarget(target, action.target));
       // Do not use `applyAction`: a line with a future timestamp would expire the other stops.
-      if (action.kind === 'stop' && action.untilMs >= (held?.untilMs ?? 0))
-        this.#stops = [...this.#stops.filter((stop) => stop !== held), action];
+      if (action.kind === 'stop' && action.untilMs >= (existing?.untilMs ?? 0))
+        this.#stops = [...this.#stops.filter((stop) => stop !== existing), action];
     }
   }
 

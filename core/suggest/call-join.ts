@@ -1,13 +1,13 @@
 // Joins the two log lines of a call: its decision, and its usage at the end. Calls are emitted in the order in which
 // they were allowed, because that is when a limit counts them.
 
-import { hasKey, KEY_KINDS, keyOf, type ObservedCall, type ObservedUse } from './observed-call.ts';
+import { hasKey, KEY_KINDS, keyOf, type ObservedCall, type ObservedUsage } from './observed-call.ts';
 
 /** A call whose usage is known, or is no longer expected. */
 export type JoinedCall = {
   readonly call: ObservedCall;
   /** The call's usage, or undefined if it is missing from the log. */
-  readonly use: ObservedUse | undefined;
+  readonly use: ObservedUsage | undefined;
   /** For each of KEY_KINDS: the key's concurrent calls when this call was allowed, itself included; 0 without a key. */
   readonly atOnce: readonly number[];
 };
@@ -17,23 +17,23 @@ export type JoinBounds = { readonly maxCalls: number; readonly maxMs: number };
 
 type Pending = {
   readonly id: string;
-  readonly joined: { use: ObservedUse | undefined } & JoinedCall;
+  readonly joined: { use: ObservedUsage | undefined } & JoinedCall;
   isOver: boolean;
 };
 
 /** Joins the lines of one log in the order in which they come. */
 export class CallJoin {
   readonly #bounds: JoinBounds;
-  readonly #take: (joined: JoinedCall) => void;
+  readonly #onJoined: (joined: JoinedCall) => void;
   readonly #byId = new Map<string, Pending>();
   readonly #inProgress = new Map<string, number>();
   #queue: Pending[] = [];
   #head = 0;
 
   /** `take` is called once for each call. */
-  constructor(bounds: JoinBounds, take: (joined: JoinedCall) => void) {
+  constructor(bounds: JoinBounds, onJoined: (joined: JoinedCall) => void) {
     this.#bounds = bounds;
-    this.#take = take;
+    this.#onJoined = onJoined;
   }
 
   /** The number of unfinished calls. */
@@ -51,7 +51,7 @@ export class CallJoin {
   }
 
   /** Records the end of a call. Ignores a call that is unknown, or no longer awaited. */
-  ended(id: string, use: ObservedUse): void {
+  ended(id: string, use: ObservedUsage): void {
     const pending = this.#byId.get(id);
     if (pending === undefined) return;
     pending.joined.use = use;
@@ -72,7 +72,7 @@ export class CallJoin {
       if (!oldest.isOver && !isTooMany && oldest.joined.call.atMs >= beforeMs) break;
       if (!oldest.isOver) this.#close(oldest);
       this.#head += 1;
-      this.#take(oldest.joined);
+      this.#onJoined(oldest.joined);
     }
     if (this.#head > this.#queue.length / 2) {
       this.#queue = this.#queue.slice(this.#head);

@@ -9,7 +9,7 @@ export type ObservedCall = Pick<Call, 'kind' | 'tenant' | 'agent' | 'user' | 'to
 };
 
 /** A call's actual usage. Tokens are those that limits count. */
-export type ObservedUse = {
+export type ObservedUsage = {
   readonly inputTokens: number;
   readonly outputTokens: number;
   readonly costMicros: number;

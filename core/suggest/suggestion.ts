@@ -6,7 +6,7 @@ import type { CallKind } from '../call/call.ts';
 import { METERED_UNITS, UNITS, type Unit } from '../call/unit.ts';
 import { KEY_KINDS, type KeyKind } from './observed-call.ts';
 import { roundUp } from './readable-amount.ts';
-import type { UseDistribution, UseProfile, WindowMs } from './use-profile.ts';
+import type { UsageDistribution, UsageProfile, WindowMs } from './use-profile.ts';
 
 /** One rate, in the smallest steps of its unit. */
 export type SuggestedRate = {
@@ -14,7 +14,7 @@ export type SuggestedRate = {
   readonly limit: number;
   /** The burst. If undefined, it equals the limit. */
   readonly burst: number | undefined;
-  readonly seen: UseDistribution;
+  readonly seen: UsageDistribution;
 };
 
 export type SuggestedLimit = {
@@ -25,7 +25,7 @@ export type SuggestedLimit = {
   readonly unit: Unit;
   readonly bound:
     | { readonly kind: 'rates'; readonly rates: readonly SuggestedRate[] }
-    | { readonly kind: 'max'; readonly max: number; readonly seen: UseDistribution };
+    | { readonly kind: 'max'; readonly max: number; readonly seen: UsageDistribution };
 };
 
 /** Options for suggesting limits. */
@@ -56,14 +56,14 @@ const DENIED_SHARE = 0.01;
  * The units that would deny more than 1 % of calls at any limit: dollars if models have no price, and all metered units
  * if calls cannot be parsed.
  */
-export function unitsLeftOut({ counts }: UseProfile): ReadonlySet<Unit> {
+export function unitsLeftOut({ counts }: UsageProfile): ReadonlySet<Unit> {
   const most = counts.calls * DENIED_SHARE;
   if (counts.unreadable > most) return METERED_UNITS;
   return new Set(counts.unpriced > most ? ['USD'] : []);
 }
 
 /** The limits of one tenant's profile, agents first. */
-export function suggestLimits(profile: UseProfile, options: SuggestOptions): SuggestedLimit[] {
+export function suggestLimits(profile: UsageProfile, options: SuggestOptions): SuggestedLimit[] {
   const leftOut = unitsLeftOut(profile);
   const units = UNITS.filter((unit) => options.units.includes(unit) && !leftOut.has(unit));
   return KEY_KINDS.filter((kind) => kind === 'agent' || profile.divides(kind)).flatMap((kind) =>
@@ -76,7 +76,7 @@ export function suggestLimits(profile: UseProfile, options: SuggestOptions): Sug
 type Counted = { readonly kind: KeyKind; readonly unit: Unit };
 
 function suggestLimit(
-  profile: UseProfile,
+  profile: UsageProfile,
   { kind, unit }: Counted,
   options: SuggestOptions,
 ): SuggestedLimit | undefined {
@@ -98,7 +98,7 @@ function suggestLimit(
 }
 
 function suggestRates(
-  profile: UseProfile,
+  profile: UsageProfile,
   { kind, unit }: Counted,
   { headroom, spanMs }: SuggestOptions,
 ): SuggestedRate[] {
@@ -121,7 +121,7 @@ function suggestRates(
   return rates;
 }
 
-function burstOf(profile: UseProfile, { kind, unit }: Counted, headroom: number): number {
+function burstOf(profile: UsageProfile, { kind, unit }: Counted, headroom: number): number {
   return roundUp(profile.quantileOf(kind, unit, BURST_WINDOW_MS, BURST_SHARE) * headroom);
 }
 

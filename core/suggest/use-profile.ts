@@ -13,7 +13,7 @@ import {
   type KeyKind,
   keyOf,
   type ObservedCall,
-  type ObservedUse,
+  type ObservedUsage,
 } from './observed-call.ts';
 
 /** The window lengths, in milliseconds. The first is for bursts. */
@@ -21,7 +21,7 @@ export const WINDOWS_MS = [10_000, 60_000, 3_600_000, 86_400_000] as const;
 export type WindowMs = (typeof WINDOWS_MS)[number];
 
 /** The distribution of per-key usage for one agent, over the windows in which the key was active. */
-export type UseDistribution = {
+export type UsageDistribution = {
   readonly agent: string;
   readonly windows: number;
   /** Distinct keys, counted up to 100. */
@@ -74,14 +74,14 @@ class Distribution {
     return Math.min(this.max, this.#sketch.quantile(share));
   }
 
-  seen(agent: string): UseDistribution {
+  seen(agent: string): UsageDistribution {
     const { windows, keys, max } = this;
     return { agent, windows, keys: keys.size, p50: this.quantile(0.5), p99: this.quantile(0.99), max };
   }
 }
 
 /** The profile of one tenant. */
-export class UseProfile {
+export class UsageProfile {
   readonly #agents = new Map<string, Map<string, Distribution>>();
   readonly #kinds: readonly { readonly kind: KeyKind; readonly windows: readonly WindowSums[] }[];
   readonly #largest = createCostVector();
@@ -92,7 +92,7 @@ export class UseProfile {
     this.#kinds = KEY_KINDS.map((kind) => ({
       kind,
       windows: WINDOWS_MS.map((windowMs) => {
-        const take = (use: WindowUse): void => this.#take(kind, windowMs, use);
+        const take = (use: WindowUsage): void => this.#addWindow(kind, windowMs, use);
         return new WindowSums(windowMs, MAX_KEYS_PER_WINDOW, take);
       }),
     }));
@@ -137,8 +137,8 @@ export class UseProfile {
   }
 
   /** The distribution of the agent with the largest p99; undefined if no key of this kind used this unit. */
-  mostOf(kind: KeyKind, unit: Unit, windowMs: WindowMs): UseDistribution | undefined {
-    let most: UseDistribution | undefined;
+  mostOf(kind: KeyKind, unit: Unit, windowMs: WindowMs): UsageDistribution | undefined {
+    let most: UsageDistribution | undefined;
     for (const [agentKey, distributions] of this.#agents) {
       const seen = distributions
         .get(nameOf(kind, unit, windowMs))
@@ -160,7 +160,7 @@ export class UseProfile {
     return [...this.#agents.values()].some((distributions) => (distributions.get(name)?.keys.size ?? 0) > 1);
   }
 
-  #countCall(call: ObservedCall, use: ObservedUse | undefined): void {
+  #countCall(call: ObservedCall, use: ObservedUsage | undefined): void {
     this.#counts.calls += 1;
     this.#callKinds.add(call.kind);
     if (use === undefined) this.#counts.unsettled += 1;
@@ -169,7 +169,7 @@ export class UseProfile {
     if (call.model === UNREADABLE_MODEL) this.#counts.unreadable += 1;
   }
 
-  #take(kind: KeyKind, windowMs: WindowMs, { group, key, used }: WindowUse): void {
+  #addWindow(kind: KeyKind, windowMs: WindowMs, { group, key, used }: WindowUsage): void {
     const distributions = this.#agents.get(group);
     if (distributions === undefined)
       throw new Error('found a usage window for an agent that was never added');
@@ -184,7 +184,7 @@ export class UseProfile {
 }
 
 /** A call with unknown usage still counts as one request. */
-function toCost(use: ObservedUse | undefined): CostVector {
+function toCost(use: ObservedUsage | undefined): CostVector {
   const cost = createCostVector();
   cost[UNIT_INDEX.Requests] = 1;
   cost[UNIT_INDEX.InputTokens] = use?.inputTokens ?? 0;
@@ -199,7 +199,7 @@ function nameOf(kind: KeyKind, unit: Unit, windowMs: WindowMs): string {
 }
 
 /** One key's usage in one window: sums by unit, and the peak for Concurrency. */
-export type WindowUse = { readonly group: string; readonly key: string; readonly used: CostVector };
+export type WindowUsage = { readonly group: string; readonly key: string; readonly used: CostVector };
 
 // Sums each key's usage per time window. Only the current window is kept; a finished one is emitted.
 
@@ -207,23 +207,23 @@ export type WindowUse = { readonly group: string; readonly key: string; readonly
 export class WindowSums {
   readonly #windowMs: number;
   readonly #maxKeys: number;
-  readonly #take: (use: WindowUse) => void;
-  readonly #keys = new Map<string, WindowUse>();
+  readonly #addWindow: (use: WindowUsage) => void;
+  readonly #keys = new Map<string, WindowUsage>();
   #window = Number.NEGATIVE_INFINITY;
 
   /**
    * `take` gets the usage of every key that was active in a window. Beyond `maxKeys` in one window, keys are omitted.
    */
-  constructor(windowMs: number, maxKeys: number, take: (use: WindowUse) => void) {
+  constructor(windowMs: number, maxKeys: number, take: (use: WindowUsage) => void) {
     this.#windowMs = windowMs;
     this.#maxKeys = maxKeys;
-    this.#take = take;
+    this.#addWindow = take;
   }
 
   /**
    * Adds a call's usage to its key. A call of an earlier window counts in the current one. False if the key is omitted.
    */
-  add({ group, key }: Omit<WindowUse, 'used'>, atMs: number, cost: CostVector): boolean {
+  add({ group, key }: Omit<WindowUsage, 'used'>, atMs: number, cost: CostVector): boolean {
     const window = Math.floor(atMs / this.#windowMs);
     if (window > this.#window) {
       this.finish();
@@ -241,7 +241,7 @@ export class WindowSums {
 
   /** Emits the current window. */
   finish(): void {
-    for (const use of this.#keys.values()) this.#take(use);
+    for (const use of this.#keys.values()) this.#addWindow(use);
     this.#keys.clear();
   }
 }

@@ -57,9 +57,9 @@ export function fits(used: StoreSize, added: StoreSize, bounds: StoreSize): bool
 }
 
 /** Like `fits`, for a team member whose portion of `used` is `held`. */
-export function fitsShare(used: StoreSize, held: StoreSize, added: StoreSize): boolean {
+export function fitsShare(used: StoreSize, own: StoreSize, added: StoreSize): boolean {
   return (['tasks', 'bytes'] as const).every(
-    (of) => added[of] <= freeForMember(NAMESPACE_BOUNDS[of] - used[of], held[of]),
+    (of) => added[of] <= freeForMember(NAMESPACE_BOUNDS[of] - used[of], own[of]),
   );
 }
 

@@ -5,7 +5,7 @@ import type { Call } from '../call/call.ts';
 import { policyLabel } from '../denial/denial.ts';
 import { type LimitRule, policyOf } from '../policy/plan.ts';
 import { toAmountOf } from '../policy/value/amount.ts';
-import { type KeyStanding, type Standing, toKeyByPart } from './standing.ts';
+import { type KeyStatus, type LimitStatus, toKeyByPart } from './standing.ts';
 
 /** One limit for one key. Amounts in the unit, as in a policy; dollars as decimal strings. */
 export type LimitView = {
@@ -57,14 +57,14 @@ export interface LimitsSource {
   readonly revision: number;
   readonly rules: readonly LimitRule[];
   /** The status of every bucket of a rule, or only of those that `call` could use. An unused key has no bucket. */
-  standingsByKey(rule: LimitRule, call?: Call): Iterable<KeyStanding>;
+  statusesByKey(rule: LimitRule, call?: Call): Iterable<KeyStatus>;
 }
 
 /** Maximum number of keys that a view shows. */
 export const MAX_KEYS = 500;
 
 /** One key of a rule. `entry` is undefined for a rule that has no key yet. */
-export type LimitEntry = { readonly rule: LimitRule; readonly entry: KeyStanding | undefined };
+export type LimitEntry = { readonly rule: LimitRule; readonly entry: KeyStatus | undefined };
 
 /** The limits of every key. */
 export function toAllLimits(source: LimitsSource): MostUsed {
@@ -85,7 +85,7 @@ export class MostUsedKeys {
   }
 
   select(): KeySelection {
-    const used = ({ entry }: LimitEntry): number => entry?.standing.usedPercent ?? -1;
+    const used = ({ entry }: LimitEntry): number => entry?.status.usedPercent ?? -1;
     this.#omittedKeys += this.#entries.sort((a, b) => used(b) - used(a)).splice(MAX_KEYS).length;
     return { entries: this.#entries, omittedKeys: this.#omittedKeys };
   }
@@ -96,7 +96,7 @@ export function selectMostUsed(source: LimitsSource): KeySelection {
   const keys = new MostUsedKeys();
   for (const rule of source.rules) {
     let hasKeys = false;
-    for (const entry of source.standingsByKey(rule)) {
+    for (const entry of source.statusesByKey(rule)) {
       keys.add({ rule, entry });
       hasKeys = true;
     }
@@ -108,7 +108,7 @@ export function selectMostUsed(source: LimitsSource): KeySelection {
 export function toKeyView({ rule, entry }: LimitEntry): KeyView {
   const { verifiedUser, usedPerS = 0 } = entry ?? {};
   return {
-    ...toView(rule, entry?.key, entry?.standing),
+    ...toView(rule, entry?.key, entry?.status),
     ...(verifiedUser !== undefined && { verifiedUser }),
     ...(usedPerS > 0 && { usedPerSecond: toRate(rule, usedPerS) }),
   };
@@ -120,9 +120,9 @@ export function toKeyView({ rule, entry }: LimitEntry): KeyView {
 export function toFullestLimits(source: LimitsSource): MostUsed {
   const fullest = new Map<string, LimitView>();
   for (const rule of source.rules) {
-    let most: Standing | undefined;
-    for (const { standing } of source.standingsByKey(rule))
-      if (standing.usedPercent > (most?.usedPercent ?? -1)) most = standing;
+    let most: LimitStatus | undefined;
+    for (const { status } of source.statusesByKey(rule))
+      if (status.usedPercent > (most?.usedPercent ?? -1)) most = status;
     const view = toView(rule, undefined, most);
     if (view.usedPercent > (fullest.get(view.policy)?.usedPercent ?? -1)) fullest.set(view.policy, view);
   }
@@ -133,9 +133,9 @@ export function toFullestLimits(source: LimitsSource): MostUsed {
 export function toView(
   written: LimitRule,
   key: readonly string[] | undefined,
-  standing: Standing | undefined,
+  status: LimitStatus | undefined,
 ): LimitView {
-  const rule = standing?.rule ?? written;
+  const rule = status?.rule ?? written;
   const { capacity, calendar } = rule.shape;
   const amount = (steps: number): number | string => toAmountOf(rule.unit, steps);
   return {
@@ -150,13 +150,13 @@ export function toView(
     ...(calendar === undefined ? {} : { period: calendar.period, timeZone: calendar.timeZone }),
     ...(rule.shape.side !== undefined && { strict: true }),
     burst: amount(capacity),
-    remaining: amount(standing?.remaining ?? capacity),
-    ...(standing?.extra !== undefined && {
-      extra: amount(standing.extra),
-      used: amount(capacity + standing.extra - standing.remaining),
+    remaining: amount(status?.remaining ?? capacity),
+    ...(status?.extra !== undefined && {
+      extra: amount(status.extra),
+      used: amount(capacity + status.extra - status.remaining),
     }),
-    usedPercent: standing?.usedPercent ?? 0,
-    resetSeconds: toSeconds(standing?.resetMs ?? 0),
+    usedPercent: status?.usedPercent ?? 0,
+    resetSeconds: toSeconds(status?.resetMs ?? 0),
   };
 }
 

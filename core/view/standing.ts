@@ -1,6 +1,6 @@
 // Reads the status of limits from their buckets, for headers, views and warnings. Charges nothing.
 
-import type { Slot } from '../bucket/bucket-shape.ts';
+import type { BucketIndex } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
 import { isSpending } from '../bucket/bucket-usage.ts';
 import { periodLeftMs, waitMsFor } from '../bucket/bucket-waits.ts';
@@ -10,8 +10,8 @@ import { ESTIMATED_UNITS } from '../denial/violation.ts';
 import type { KeyEntry } from '../key/key-pool.ts';
 import type { LimitRule } from '../policy/plan.ts';
 
-/** A standing is the status of one limit for one key. The gRPC API calls it LimitStanding. */
-export type Standing = {
+/** The status of one limit for one key. The gRPC API calls it LimitStanding. */
+export type LimitStatus = {
   readonly rule: LimitRule;
   /** Whole units left; below 0 is debt. */
   readonly remaining: number;
@@ -27,8 +27,8 @@ export type Standing = {
 };
 
 /** The status of one limit for one key, or for the keys that share an overflow bucket. */
-export type KeyStanding = Omit<KeyEntry, 'slot'> & {
-  readonly standing: Standing;
+export type KeyStatus = Omit<KeyEntry, 'row'> & {
+  readonly status: LimitStatus;
   /** The recent usage in units per second. Only owners measure it. */
   readonly usedPerS: number;
   /** Set for a budget managed by this process. */
@@ -49,16 +49,16 @@ type BudgetDetails = {
 /** Bucket data that is not stored in the bucket table. */
 type BucketFacts = {
   /** The units that open calls may refund. */
-  readonly returnableOf: (slot: Slot) => number;
+  readonly returnableOf: (row: BucketIndex) => number;
   /** True if the bucket was restored from saved usage. */
-  readonly isResumed: (slot: Slot) => boolean;
+  readonly isResumed: (row: BucketIndex) => boolean;
 };
 
 /** The size of a budget, and its remaining units assuming maximum refunds from open calls. */
 export type Balance = { readonly capacity: number; readonly left: number };
 
 /** A limit that has just reached one of its `warnAt` thresholds. `band` is that threshold, in percent. */
-export type Warning = { readonly band: number; readonly standing: Standing };
+export type Warning = { readonly band: number; readonly status: LimitStatus };
 
 /** The values of a key, named by the parts of its rule's `per`. */
 export function toKeyByPart({ per }: LimitRule, key: readonly string[]): Record<string, string> {
@@ -66,20 +66,20 @@ export function toKeyByPart({ per }: LimitRule, key: readonly string[]): Record<
 }
 
 /** Reads the status of the buckets in one table. */
-export class Standings {
+export class LimitStatusReader {
   readonly #buckets: BucketTable;
   readonly #returnableOf: BucketFacts['returnableOf'];
   readonly #isResumed: BucketFacts['isResumed'];
   readonly #bands = new WarningBands();
   /** For shared buckets: the units that other processes hold. */
-  readonly #elsewhere = new Map<Slot, number | 'unknown'>();
+  readonly #elsewhere = new Map<BucketIndex, number | 'unknown'>();
   /** For drawn budgets: the units that the hub and other clusters have left. */
-  readonly #outside = new Map<Slot, number>();
+  readonly #outside = new Map<BucketIndex, number>();
   /** For budgets at their owner: the units that are charged until sidecars have reported. */
-  readonly #unconfirmed = new Map<Slot, number>();
-  readonly #use = new UseRateMeter();
+  readonly #unconfirmed = new Map<BucketIndex, number>();
+  readonly #usage = new UsageRateMeter();
   /** For each budget, the last call that it denied as used up: the call's amount, and the end of that period. */
-  readonly #denied = new Map<Slot, { readonly amount: number; readonly endMs: number }>();
+  readonly #denied = new Map<BucketIndex, { readonly amount: number; readonly endMs: number }>();
 
   constructor(buckets: BucketTable, { returnableOf, isResumed }: BucketFacts) {
     this.#buckets = buckets;
@@ -88,20 +88,20 @@ export class Standings {
   }
 
   /** Sets how many units of this bucket other processes hold. Undefined: this process holds all of them. */
-  setElsewhere(slot: Slot, units: number | 'unknown' | undefined): void {
-    if (units === undefined) this.#elsewhere.delete(slot);
-    else this.#elsewhere.set(slot, units);
+  setElsewhere(row: BucketIndex, units: number | 'unknown' | undefined): void {
+    if (units === undefined) this.#elsewhere.delete(row);
+    else this.#elsewhere.set(row, units);
   }
 
   /** Records that this process has returned unused units to other processes. */
-  addElsewhere(slot: Slot, units: number): void {
-    const before = this.#elsewhere.get(slot);
-    if (typeof before === 'number') this.#elsewhere.set(slot, before + units);
+  addElsewhere(row: BucketIndex, units: number): void {
+    const before = this.#elsewhere.get(row);
+    if (typeof before === 'number') this.#elsewhere.set(row, before + units);
   }
 
   /** The units that other processes hold; 0 if unknown. */
-  elsewhereOf(slot: Slot): number {
-    const units = this.#elsewhere.get(slot);
+  elsewhereOf(row: BucketIndex): number {
+    const units = this.#elsewhere.get(row);
     return typeof units === 'number' ? units : 0;
   }
 
@@ -109,135 +109,131 @@ export class Standings {
    * Sets how many units of a drawn budget remain outside this cluster. Undefined means that the hub has not reported
    * it.
    */
-  setOutside(slot: Slot, units: number | undefined): void {
-    if (units === undefined) this.#outside.delete(slot);
-    else this.#outside.set(slot, units);
+  setOutside(row: BucketIndex, units: number | undefined): void {
+    if (units === undefined) this.#outside.delete(row);
+    else this.#outside.set(row, units);
   }
 
   /**
    * The units left outside this cluster; 0 unless the budget is drawn. Until the hub reports them, this is the undrawn
    * amount.
    */
-  outsideOf(slot: Slot): number {
-    if (!this.#buckets.drawn.has(slot)) return 0;
-    return this.#outside.get(slot) ?? Math.max(0, this.#buckets.undrawnOf(slot));
+  outsideOf(row: BucketIndex): number {
+    if (!this.#buckets.drawn.has(row)) return 0;
+    return this.#outside.get(row) ?? Math.max(0, this.#buckets.undrawnOf(row));
   }
 
   /** Sets how many units of a budget are unconfirmed: see core/lease/owner/reconciliation.ts. They count as left. */
-  setUnconfirmed(slot: Slot, units: number): void {
-    if (units === 0) this.#unconfirmed.delete(slot);
-    else this.#unconfirmed.set(slot, units);
+  setUnconfirmed(row: BucketIndex, units: number): void {
+    if (units === 0) this.#unconfirmed.delete(row);
+    else this.#unconfirmed.set(row, units);
   }
 
-  unconfirmedOf(slot: Slot): number {
-    return this.#unconfirmed.get(slot) ?? 0;
+  unconfirmedOf(row: BucketIndex): number {
+    return this.#unconfirmed.get(row) ?? 0;
   }
 
   /** Counts units that calls have used towards `usedPerS`. */
-  countUse(slot: Slot, units: number, nowMs: number): void {
-    this.#use.add(slot, units, nowMs);
+  countUsage(row: BucketIndex, units: number, nowMs: number): void {
+    this.#usage.add(row, units, nowMs);
   }
 
-  /** The recent usage in units per second, from `countUse`. */
-  usedPerS(slot: Slot, nowMs: number): number {
-    return this.#use.perS(slot, nowMs);
+  /** The recent usage in units per second, from `countUsage`. */
+  usedPerS(row: BucketIndex, nowMs: number): number {
+    return this.#usage.perS(row, nowMs);
   }
 
   /** The status of the rule in this bucket, including the units that other processes hold. */
-  of(rule: LimitRule, slot: Slot, nowMs: number): Standing {
-    this.#buckets.refill(slot, nowMs);
-    const remaining = this.#leftOf(rule, slot);
-    const extra = this.#extraOf(slot);
+  of(rule: LimitRule, row: BucketIndex, nowMs: number): LimitStatus {
+    this.#buckets.refill(row, nowMs);
+    const remaining = this.#leftOf(rule, row);
+    const extra = this.#extraOf(row);
     return {
       rule,
       remaining,
-      usedPercent: this.#usedPercent(rule, slot),
-      resetMs: this.#resetMs(rule, slot, nowMs),
+      usedPercent: this.#usedPercent(rule, row),
+      resetMs: this.#resetMs(rule, row, nowMs),
       ...(extra > 0 && { extra }),
     };
   }
 
   /** The status of each limit of the chain. */
-  ofChain({ rules, slots }: Chain, nowMs: number): Standing[] {
-    return rules.map((rule, at) => this.of(rule, slots[at] as Slot, nowMs));
+  ofChain({ rules, rows }: Chain, nowMs: number): LimitStatus[] {
+    return rules.map((rule, at) => this.of(rule, rows[at] as BucketIndex, nowMs));
   }
 
   /** The status of the rule for one key, with its rate of usage and its budget details. */
-  ofKey(
-    rule: LimitRule,
-    { slot, key, trust, verifiedUser, isOverflow }: KeyEntry,
-    nowMs: number,
-  ): KeyStanding {
-    const standing = this.of(rule, slot, nowMs);
-    const usedPerS = this.usedPerS(slot, nowMs);
+  ofKey(rule: LimitRule, { row, key, trust, verifiedUser, isOverflow }: KeyEntry, nowMs: number): KeyStatus {
+    const status = this.of(rule, row, nowMs);
+    const usedPerS = this.usedPerS(row, nowMs);
     return {
       key,
       trust,
       verifiedUser,
       isOverflow,
-      standing,
+      status,
       usedPerS,
-      budget: this.budgetOf(slot, standing),
+      budget: this.budgetOf(row, status),
     };
   }
 
   /** Records that this budget has denied a call of this amount as used up. */
-  denied(slot: Slot, amount: number): void {
-    this.#denied.set(slot, { amount, endMs: this.#buckets.periodEndMs(slot) });
+  denied(row: BucketIndex, amount: number): void {
+    this.#denied.set(row, { amount, endMs: this.#buckets.periodEndMs(row) });
   }
 
   /**
    * The debt and reservations that explain a low level. Empty for concurrency, sessions and sums, whose arguments are
    * private.
    */
-  debtAndReserved({ unit }: LimitRule, slot: Slot): WaitCauses {
+  debtAndReserved({ unit }: LimitRule, row: BucketIndex): WaitCauses {
     if (unit === 'Concurrency' || unit === 'Sessions' || unit === 'ArgumentSum') return {};
-    const reserved = ESTIMATED_UNITS.has(unit) ? this.#returnableOf(slot) : 0;
+    const reserved = ESTIMATED_UNITS.has(unit) ? this.#returnableOf(row) : 0;
     // Usage allowed by an expired override or an earlier, higher limit is not deducted from the next period.
-    const lowered = this.#buckets.isBudget(slot) ? this.#buckets.budgetOf(slot).lowered : 0;
-    const left = this.#buckets.levelOf(slot) + this.elsewhereOf(slot) + this.unconfirmedOf(slot);
+    const lowered = this.#buckets.isBudget(row) ? this.#buckets.budgetOf(row).lowered : 0;
+    const left = this.#buckets.levelOf(row) + this.elsewhereOf(row) + this.unconfirmedOf(row);
     return { reserved, debt: -(left + reserved + lowered) };
   }
 
   /** The budget details of a bucket with this status; undefined unless it is a budget managed by this process. */
-  budgetOf(slot: Slot, { remaining, usedPercent }: Standing): BudgetDetails | undefined {
-    if (!this.#buckets.isBudget(slot)) return undefined;
-    const endMs = this.#buckets.periodEndMs(slot);
-    const denied = this.#denied.get(slot);
+  budgetOf(row: BucketIndex, { remaining, usedPercent }: LimitStatus): BudgetDetails | undefined {
+    if (!this.#buckets.isBudget(row)) return undefined;
+    const endMs = this.#buckets.periodEndMs(row);
+    const denied = this.#denied.get(row);
     return {
       endMs: endMs === Number.MAX_SAFE_INTEGER ? Number.POSITIVE_INFINITY : endMs,
       isUsedUp: denied?.endMs === endMs && remaining < denied.amount && usedPercent >= 50,
-      reserved: isSpending(this.#buckets, slot) ? this.#returnableOf(slot) : 0,
-      isResumed: this.#isResumed(slot),
+      reserved: isSpending(this.#buckets, row) ? this.#returnableOf(row) : 0,
+      isResumed: this.#isResumed(row),
     };
   }
 
   /** The limit of the chain with the highest usage in percent, and its position; undefined if no limit applies. */
-  tightest(chain: Chain, nowMs: number): { readonly at: number; readonly standing: Standing } | undefined {
+  tightest(chain: Chain, nowMs: number): { readonly at: number; readonly status: LimitStatus } | undefined {
     let at = -1;
     let least = Number.POSITIVE_INFINITY;
-    for (let i = 0; i < chain.slots.length; i++) {
-      const slot = chain.slots[i] as number;
-      this.#buckets.refill(slot, nowMs);
+    for (let i = 0; i < chain.rows.length; i++) {
+      const row = chain.rows[i] as number;
+      this.#buckets.refill(row, nowMs);
       const rule = chain.rules[i] as LimitRule;
-      const share = this.#leftOf(rule, slot) / this.#capacityOf(rule, slot);
+      const share = this.#leftOf(rule, row) / this.#capacityOf(rule, row);
       if (share < least) [at, least] = [i, share];
     }
     const rule = chain.rules[at];
-    return rule === undefined ? undefined : { at, standing: this.of(rule, chain.slots[at] as number, nowMs) };
+    return rule === undefined ? undefined : { at, status: this.of(rule, chain.rows[at] as number, nowMs) };
   }
 
   /** The limits of the chain that have just reached a `warnAt` threshold. Each threshold is reported once. */
   warnings(chain: Chain, nowMs: number): Warning[] {
     const warnings: Warning[] = [];
-    for (let at = 0; at < chain.slots.length; at++) {
+    for (let at = 0; at < chain.rows.length; at++) {
       const rule = chain.rules[at];
       if (rule === undefined || rule.warnAt.length === 0) continue;
-      const slot = chain.slots[at] as number;
+      const row = chain.rows[at] as number;
       // This runs for every allowed call and rarely finds a threshold, so the full status is built only when it does.
-      this.#buckets.refill(slot, nowMs);
-      const band = this.#bands.reach(slot, rule.warnAt, this.#usedPercent(rule, slot));
-      if (band !== undefined) warnings.push({ band, standing: this.of(rule, slot, nowMs) });
+      this.#buckets.refill(row, nowMs);
+      const band = this.#bands.reach(row, rule.warnAt, this.#usedPercent(rule, row));
+      if (band !== undefined) warnings.push({ band, status: this.of(rule, row, nowMs) });
     }
     return warnings;
   }
@@ -255,70 +251,70 @@ export class Standings {
    * it. `granted` is the amount that the owner reserved for this call, which the level that it just reported already
    * excludes.
    */
-  balance({ rules, slots }: Chain, at: number, granted?: number): Balance | undefined {
-    const [rule, slot] = [rules[at] as LimitRule, slots[at] as Slot];
-    const isLeased = this.#buckets.shares.has(slot);
+  balance({ rules, rows }: Chain, at: number, granted?: number): Balance | undefined {
+    const [rule, row] = [rules[at] as LimitRule, rows[at] as BucketIndex];
+    const isLeased = this.#buckets.shares.has(row);
     // The owner's level is not mirrored into a bucket with open calls, so the balance is unknown in that case.
     const isKnown = isLeased
-      ? this.#elsewhere.get(slot) !== 'unknown'
-      : granted !== undefined && !this.#buckets.isOpen(slot);
+      ? this.#elsewhere.get(row) !== 'unknown'
+      : granted !== undefined && !this.#buckets.isOpen(row);
     if (rule.shared && !isKnown) return undefined;
-    const left = this.#leftOf(rule, slot) + this.#returnableOf(slot) + (granted ?? 0);
-    return { capacity: this.#capacityOf(rule, slot), left };
+    const left = this.#leftOf(rule, row) + this.#returnableOf(row) + (granted ?? 0);
+    return { capacity: this.#capacityOf(rule, row), left };
   }
 
   /** Call when the bucket is evicted, so that the next key in this row gets its own warnings. */
-  forget(slot: Slot): void {
-    this.#bands.forget(slot);
-    this.#elsewhere.delete(slot);
-    this.#outside.delete(slot);
-    this.#unconfirmed.delete(slot);
-    this.#use.forget(slot);
-    this.#denied.delete(slot);
+  forget(row: BucketIndex): void {
+    this.#bands.forget(row);
+    this.#elsewhere.delete(row);
+    this.#outside.delete(row);
+    this.#unconfirmed.delete(row);
+    this.#usage.forget(row);
+    this.#denied.delete(row);
   }
 
-  #leftOf({ shape, spansClusters }: LimitRule, slot: Slot): number {
+  #leftOf({ shape, spansClusters }: LimitRule, row: BucketIndex): number {
     const level =
-      this.#buckets.levelOf(slot) + this.unconfirmedOf(slot) + (spansClusters ? this.outsideOf(slot) : 0);
-    const elsewhere = this.#elsewhere.get(slot);
+      this.#buckets.levelOf(row) + this.unconfirmedOf(row) + (spansClusters ? this.outsideOf(row) : 0);
+    const elsewhere = this.#elsewhere.get(row);
     return typeof elsewhere !== 'number'
       ? level
-      : Math.min(shape.capacity + this.#extraOf(slot), level + elsewhere);
+      : Math.min(shape.capacity + this.#extraOf(row), level + elsewhere);
   }
 
-  #extraOf(slot: Slot): number {
-    return this.#buckets.capacityOf(slot) - this.#buckets.limitOf(slot);
+  #extraOf(row: BucketIndex): number {
+    return this.#buckets.capacityOf(row) - this.#buckets.limitOf(row);
   }
 
   /** A share has its own capacity, but the status is relative to the whole limit. */
-  #capacityOf({ shape }: LimitRule, slot: Slot): number {
-    return this.#elsewhere.has(slot) ? shape.capacity : this.#buckets.limitOf(slot);
+  #capacityOf({ shape }: LimitRule, row: BucketIndex): number {
+    return this.#elsewhere.has(row) ? shape.capacity : this.#buckets.limitOf(row);
   }
 
-  #usedPercent(rule: LimitRule, slot: Slot): number {
-    const capacity = this.#capacityOf(rule, slot);
+  #usedPercent(rule: LimitRule, row: BucketIndex): number {
+    const capacity = this.#capacityOf(rule, row);
     if (capacity === 0) return 100;
-    const taken = Math.max(0, capacity - this.#leftOf(rule, slot));
+    const taken = Math.max(0, capacity - this.#leftOf(rule, row));
     const percentOf = (units: number): number => Math.floor((100 * units) / capacity);
     const percent = percentOf(taken);
     const first = rule.warnAt[0] ?? Number.POSITIVE_INFINITY;
     // Summing up the open calls is expensive, so do it only near a warning.
-    if (percent < first || this.#buckets.isGauge(slot)) return percent;
+    if (percent < first || this.#buckets.isGauge(row)) return percent;
     // If only the local share is known, do not warn: a small share does not mean that the whole limit is nearly
     // exhausted.
-    if (this.#elsewhere.get(slot) === 'unknown') return first - 1;
-    return Math.max(percentOf(taken - this.#returnableOf(slot)), first - 1);
+    if (this.#elsewhere.get(row) === 'unknown') return first - 1;
+    return Math.max(percentOf(taken - this.#returnableOf(row)), first - 1);
   }
 
-  #resetMs(rule: LimitRule, slot: Slot, nowMs: number): number {
-    if (this.#buckets.isGauge(slot)) return 0;
-    if (!this.#elsewhere.has(slot)) return waitMsFor(this.#buckets, slot, this.#buckets.limitOf(slot), nowMs);
+  #resetMs(rule: LimitRule, row: BucketIndex, nowMs: number): number {
+    if (this.#buckets.isGauge(row)) return 0;
+    if (!this.#elsewhere.has(row)) return waitMsFor(this.#buckets, row, this.#buckets.limitOf(row), nowMs);
     const { capacity, limit, windowMs, calendar } = rule.shape;
-    const used = capacity - this.#leftOf(rule, slot);
+    const used = capacity - this.#leftOf(rule, row);
     if (used <= 0) return 0;
     return calendar === undefined
       ? Math.ceil((used * windowMs) / limit)
-      : periodLeftMs(this.#buckets, slot, nowMs);
+      : periodLeftMs(this.#buckets, row, nowMs);
   }
 }
 
@@ -328,23 +324,23 @@ const MEMORY_MS = 10_000;
 type Flow = { readonly perS: number; readonly atMs: number };
 
 /** Exponentially weighted units per second, by bucket. */
-class UseRateMeter {
-  readonly #flows = new Map<Slot, Flow>();
+class UsageRateMeter {
+  readonly #flows = new Map<BucketIndex, Flow>();
 
   /** Records units that were used just now. */
-  add(slot: Slot, units: number, nowMs: number): void {
-    this.#flows.set(slot, { perS: this.perS(slot, nowMs) + (1_000 * units) / MEMORY_MS, atMs: nowMs });
+  add(row: BucketIndex, units: number, nowMs: number): void {
+    this.#flows.set(row, { perS: this.perS(row, nowMs) + (1_000 * units) / MEMORY_MS, atMs: nowMs });
   }
 
   /** The current rate; 0 for a bucket without recorded usage. */
-  perS(slot: Slot, nowMs: number): number {
-    const flow = this.#flows.get(slot);
+  perS(row: BucketIndex, nowMs: number): number {
+    const flow = this.#flows.get(row);
     return flow === undefined ? 0 : flow.perS * Math.exp((flow.atMs - nowMs) / MEMORY_MS);
   }
 
   /** Call when the bucket is evicted. */
-  forget(slot: Slot): void {
-    this.#flows.delete(slot);
+  forget(row: BucketIndex): void {
+    this.#flows.delete(row);
   }
 }
 
@@ -353,24 +349,24 @@ class UseRateMeter {
 
 /** The bands reached so far, by bucket. */
 export class WarningBands {
-  readonly #reached = new Map<Slot, number>();
+  readonly #reached = new Map<BucketIndex, number>();
 
   /**
    * The highest band that this usage newly reaches; undefined when there is none. `bands` are ascending percentages. A
    * bucket below its first band is not remembered.
    */
-  reach(slot: Slot, bands: readonly number[], usedPercent: number): number | undefined {
+  reach(row: BucketIndex, bands: readonly number[], usedPercent: number): number | undefined {
     let band = 0;
     for (const each of bands) if (usedPercent >= each) band = each;
-    const reached = this.#reached.get(slot) ?? 0;
+    const reached = this.#reached.get(row) ?? 0;
     if (band === reached) return undefined;
-    if (band === 0) this.#reached.delete(slot);
-    else this.#reached.set(slot, band);
+    if (band === 0) this.#reached.delete(row);
+    else this.#reached.set(row, band);
     return band > reached ? band : undefined;
   }
 
   /** Call when the bucket is evicted. */
-  forget(slot: Slot): void {
-    this.#reached.delete(slot);
+  forget(row: BucketIndex): void {
+    this.#reached.delete(row);
   }
 }

@@ -4,8 +4,8 @@
 // it through `adminClient`. A row of `ROUTES` defines both the client and server side of a route, so that they cannot
 // drift apart.
 
-import type { Approval, PersonAnswer } from '../../core/approvals/approval.ts';
-import type { AnswerOutcome } from '../../core/approvals/approval-list.ts';
+import type { Approval, ApproverVerdict } from '../../core/approvals/approval.ts';
+import type { VerdictOutcome } from '../../core/approvals/approval-list.ts';
 import { parseApprovals } from '../../core/approvals/parse-approval.ts';
 import {
   type BudgetAction,
@@ -64,7 +64,7 @@ export interface Admin {
    * Records a verdict. With `isOnlyFirst` (not available over HTTP), an existing verdict is kept and the outcome is
    * `unchanged`.
    */
-  answer(answer: PersonAnswer, isOnlyFirst?: boolean): Promise<AnswerOutcome>;
+  answer(answer: ApproverVerdict, isOnlyFirst?: boolean): Promise<VerdictOutcome>;
   /**
    * Searches for budgets. A sidecar also returns the `folder` in which it saves its budgets, or '' if it does not save
    * them.
@@ -145,11 +145,11 @@ export const ROUTES: { readonly [Action in AdminAction]: Route<InputOf<Action>, 
       input: {
         isYes: path.endsWith('/approve'),
         id: query.get('id') ?? '',
-        by: toAnswerer(query.get('by')),
+        by: toApproverName(query.get('by')),
         amount: query.get('amount') ?? undefined,
       },
     }),
-    parseBody: parseAnswerOutcome,
+    parseBody: parseVerdictOutcome,
   },
   findBudgets: {
     method: 'GET',
@@ -228,7 +228,7 @@ function toHandlers<Action extends AdminAction>(admin: Handlers, action: Action)
 const MAX_NAME = 128;
 
 /** Sanitizes the approver's name for the audit record. */
-export function toAnswerer(name: unknown): string {
+export function toApproverName(name: unknown): string {
   return (typeof name === 'string' && toPrintable(name, MAX_NAME)) || 'unknown';
 }
 
@@ -277,7 +277,7 @@ function postStop(path: string): Route<StopAction, StopResult> {
   };
 }
 
-function parseAnswerOutcome(body: unknown): AnswerOutcome {
+function parseVerdictOutcome(body: unknown): VerdictOutcome {
   const { outcome, problem, approval: data } = mapOf(body);
   if (outcome === 'invalid' || outcome === 'failed') return { outcome, problem: String(problem) };
   const [approval] = parseApprovals([data]);

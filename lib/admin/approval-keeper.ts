@@ -2,14 +2,14 @@
 // each replica.
 
 import { randomBytes } from 'node:crypto';
-import type { Approval, ApprovalVerdict, PersonAnswer, Question } from '../../core/approvals/approval.ts';
+import type { Approval, ApprovalVerdict, ApproverVerdict, Question } from '../../core/approvals/approval.ts';
 import {
-  type AnswerOutcome,
   type ApprovalList,
   type ApprovalStep,
-  answer,
+  applyVerdict,
   consult,
-  giveBack,
+  releaseApproval,
+  type VerdictOutcome,
   withoutEnded,
 } from '../../core/approvals/approval-list.ts';
 import { describeBudget, toExtraAmount } from '../../core/approvals/budget-question.ts';
@@ -30,7 +30,7 @@ export interface ApprovalService {
   /** See `consult`. */
   consult(question: Question, claim: string): Promise<ApprovalVerdict>;
   /** See `giveBack`. */
-  giveBack(namespace: string, claim: string): Promise<void>;
+  release(namespace: string, claim: string): Promise<void>;
 }
 
 /**
@@ -54,7 +54,7 @@ export type KeeperParts = AdminListener & {
   /** Adds the amount of an approval to its budget. */
   readonly budgets: { act(action: BudgetAction): BudgetResult | Promise<BudgetResult> };
   /** Called for each verdict once it is stored. */
-  answered(approval: Approval): void;
+  onVerdict(approval: Approval): void;
 };
 
 /**
@@ -107,26 +107,26 @@ export class ApprovalKeeper implements ApprovalService {
     return verdict;
   }
 
-  giveBack(namespace: string, claim: string): Promise<void> {
+  release(namespace: string, claim: string): Promise<void> {
     return this.#parts.store.update(namespace, (list) => ({
-      list: giveBack(list, claim),
+      list: releaseApproval(list, claim),
       result: undefined,
     }));
   }
 
   /** Records a person's verdict. With `isOnlyFirst`, an earlier verdict is not replaced. */
-  async answer(given: PersonAnswer, isOnlyFirst = false): Promise<AnswerOutcome> {
-    const { store, budgets, answered } = this.#parts;
+  async recordVerdict(given: ApproverVerdict, isOnlyFirst = false): Promise<VerdictOutcome> {
+    const { store, budgets, onVerdict } = this.#parts;
     const [name] = [...(await store.all())].find(([, list]) => list.some(({ id }) => id === given.id)) ?? [];
     if (name === undefined) return { outcome: 'unknown' };
-    const result = await store.update(name, (list): ApprovalStep<AnswerOutcome> => {
+    const result = await store.update(name, (list): ApprovalStep<VerdictOutcome> => {
       const approval = list.find(({ id, state }) => id === given.id && state !== 'open');
       return isOnlyFirst && approval
         ? { list, result: { outcome: 'unchanged', approval } }
-        : answer(list, given, this.#wallMs);
+        : applyVerdict(list, given, this.#wallMs);
     });
     if (result.outcome !== 'done') return result;
-    answered(result.approval);
+    onVerdict(result.approval);
     this.#parts.onAdminEvent?.({ kind: 'approval', approval: result.approval });
     // Add the amount only after the verdict is stored, so that a denial cannot race with it. If adding fails, the calls
     // open a new request.

@@ -9,7 +9,7 @@ const USAGE_TIMEOUT_MS = 60_000;
 
 const ASK_FOR_LESS = 'group by fewer fields, or use a shorter time range';
 
-const NO_ANSWER =
+const NO_RESPONSE =
   'is not responding: check that the replica and its etcd are running, and that this is its --health address';
 
 /**
@@ -95,5 +95,5 @@ function replicaBody(fetched: ViewResponse, { origin }: URL, topic: string): unk
     500: `failed to read or write the ${topic}: check that etcd is available and not full, then try again`,
   };
   const cause = fetched.kind === 'rejected' ? causes[fetched.status] : undefined;
-  throw new Problem('UNAVAILABLE', `${origin} ${cause ?? NO_ANSWER}`);
+  throw new Problem('UNAVAILABLE', `${origin} ${cause ?? NO_RESPONSE}`);
 }

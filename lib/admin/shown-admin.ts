@@ -8,13 +8,13 @@ import { matchesGlob } from '../../core/policy/value/glob.ts';
 import type { StopAction } from '../../core/stops/stop-action.ts';
 import type { ReplicaAdmin } from './admin.ts';
 
-type Shown = Pick<ViewerContext, 'reads' | 'shown'>;
+type Visibility = Pick<ViewerContext, 'reads' | 'shown'>;
 
 /**
  * Wraps `admin` with filtered lists. Hidden approval requests cannot be approved or denied. Other methods delegate to
  * `admin`.
  */
-export function shownAdmin<Whole extends ReplicaAdmin>(admin: Whole, context: Shown): Whole {
+export function filteredAdmin<Whole extends ReplicaAdmin>(admin: Whole, context: Visibility): Whole {
   if (context.shown === 'all') return admin;
   const isStopShown = (stop: StopAction): boolean =>
     sees(context, namespaceOfStop(stop)) || isGeneral(stop, context);
@@ -25,9 +25,9 @@ export function shownAdmin<Whole extends ReplicaAdmin>(admin: Whole, context: Sh
     stopHistory: async () => (await admin.stopHistory()).filter(isStopShown),
     approvals,
     approvalHistory: async () => (await admin.approvalHistory()).filter(isRequestShown),
-    answer: async (answer, isOnlyFirst) =>
-      (await approvals()).some(({ id }) => id === answer.id)
-        ? admin.answer(answer, isOnlyFirst)
+    answer: async (verdict, isOnlyFirst) =>
+      (await approvals()).some(({ id }) => id === verdict.id)
+        ? admin.answer(verdict, isOnlyFirst)
         : { outcome: 'unknown' },
     budgetHistory: async () =>
       (await admin.budgetHistory()).filter(({ act }) => sees(context, namespaceOfBucket(act.bucket))),
@@ -41,7 +41,7 @@ export function shownAdmin<Whole extends ReplicaAdmin>(admin: Whole, context: Sh
  * Whether a multi-namespace stop applies to a visible namespace and names no agent, user or key, which could belong to
  * another tenant.
  */
-function isGeneral({ target }: StopAction, { shown }: Shown): boolean {
+function isGeneral({ target }: StopAction, { shown }: Visibility): boolean {
   const { namespace = '*', agent, user, session, key, runaway } = target;
   if ((agent ?? user ?? session ?? key ?? runaway) !== undefined) return false;
   return shown === 'all' || [...shown].some((name) => matchesGlob(namespace, name));

@@ -108,7 +108,7 @@ function serve(openFile: typeof open, runSteps: typeof transact): void {
     database?.close();
     database = undefined;
   };
-  const answer = (transaction: Transaction): SqlResult => {
+  const execute = (transaction: Transaction): SqlResult => {
     const opened = database ?? openFile({ ...file, waitMs });
     if ('kind' in opened) return opened;
     database = opened;
@@ -123,7 +123,7 @@ function serve(openFile: typeof open, runSteps: typeof transact): void {
   };
   parentPort?.on('message', (transaction: Transaction) => {
     try {
-      parentPort.postMessage(answer(transaction));
+      parentPort.postMessage(execute(transaction));
     } catch (error) {
       // Close the file so that it is reopened, because it may have been replaced.
       if (file.path !== ':memory:') close();

@@ -24,7 +24,7 @@ import { type SqlFailure, type SqlRow, type SqlStep, SqlThread } from './sql-thr
 export const HISTORY_FILE = 'usage.db';
 
 /** The retention period, which keeps all of last year readable until the end of this year. */
-const KEPT_DAYS = 800;
+const RETENTION_DAYS = 800;
 
 /** A gap of this many days since the previous day may come from a wrong clock. */
 const JUMP_DAYS = 100;
@@ -86,7 +86,7 @@ class SqliteHistory implements OpenHistory {
     const all = (await this.#run(false, [DAYS])) as Day[];
     const beforeMs = all.findLast(({ dayMs }) => dayMs + DAY_MS <= wallMs)?.dayMs ?? wallMs;
     const nowMs = wallMs - beforeMs > JUMP_DAYS * DAY_MS ? beforeMs : wallMs;
-    const days = (await this.#run(true, [...toForgetting(nowMs - KEPT_DAYS * DAY_MS), DAYS])) as Day[];
+    const days = (await this.#run(true, [...toForgetting(nowMs - RETENTION_DAYS * DAY_MS), DAYS])) as Day[];
     const coarsen = (day: Day, grain: number): Promise<unknown> => {
       day.grain = grain;
       return this.#run(true, toCoarsening(day.dayMs, grain));

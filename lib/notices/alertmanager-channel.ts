@@ -37,7 +37,7 @@ export class AlertmanagerChannel implements Channel {
     this.#parts = parts;
   }
 
-  take({ begun, ended, replaced }: NoticeChanges, active: readonly Notice[]): void {
+  accept({ begun, ended, replaced }: NoticeChanges, active: readonly Notice[]): void {
     const wallMs = this.#parts.clock.wallMs();
     this.#active = active;
     for (const [subject, { untilMs }] of this.#ended)

@@ -6,7 +6,7 @@ import { digestOf } from '../wire/digest.ts';
 
 export interface Channel {
   /** Accepts the changes and all currently active notices. */
-  take(changes: NoticeChanges, active: readonly Notice[]): void;
+  accept(changes: NoticeChanges, active: readonly Notice[]): void;
   /**
    * Makes one attempt if one is due. With `isLast`, continues while attempts succeed. Must not be called concurrently.
    * Never rejects.

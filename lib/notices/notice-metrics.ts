@@ -2,7 +2,7 @@
 
 import { largestOf } from '../../core/key/overrides.ts';
 import { isEnforcedBudget } from '../../core/notices/budget-keys.ts';
-import { type RuleUse, readUse } from '../../core/notices/budget-use.ts';
+import { type RuleUsage, readRuleUsage } from '../../core/notices/budget-use.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { LimitsSource } from '../../core/view/limit-view.ts';
 import { inSteps } from '../runtime/in-steps.ts';
@@ -35,7 +35,7 @@ export const NOTICE_METRICS = {
 export type NoticeMetrics = Instruments<typeof NOTICE_METRICS>;
 
 /** Registers the usage gauges. `isKept` is false for limits that another process tracks and reports. */
-export function observeBudgetUse(
+export function observeBudgetUsage(
   { budgetUse, limitUse }: Pick<NoticeMetrics, 'budgetUse' | 'limitUse'>,
   source: LimitsSource,
   isKept: (rule: LimitRule) => boolean = () => true,
@@ -51,7 +51,7 @@ export function observeBudgetUse(
   );
   limitUse.observe((set) => {
     const fullestLast = others().toSorted((a, b) => a.share - b.share);
-    const byLimit = new Map(fullestLast.map((use) => [`${use.policy} ${use.rule.limit}`, use]));
+    const byLimit = new Map(fullestLast.map((usage) => [`${usage.policy} ${usage.rule.limit}`, usage]));
     for (const { rule, policy, share } of byLimit.values())
       set({ policy, limit: rule.limit, mode: rule.shadow ? 'Shadow' : 'Enforce' }, share);
   });
@@ -64,13 +64,13 @@ export function observeBudgetUse(
 function createReading(
   source: LimitsSource,
   isWanted: (rule: LimitRule) => boolean,
-): () => readonly RuleUse[] {
-  let uses: readonly RuleUse[] = [];
+): () => readonly RuleUsage[] {
+  let uses: readonly RuleUsage[] = [];
   let isReading = false;
   function* renew(): Generator<undefined, void> {
     isReading = true;
     try {
-      uses = yield* readUse(source, source.rules.filter(isWanted));
+      uses = yield* readRuleUsage(source, source.rules.filter(isWanted));
     } finally {
       isReading = false;
     }

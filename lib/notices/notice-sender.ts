@@ -161,7 +161,7 @@ export class NoticeSender {
       ...this.#writeOffs.at(wallMs),
       ...this.#budgets.notices,
     ];
-    const changes = this.#board.take(all, this.#budgets.elsewhere);
-    for (const channel of this.#channels) channel.take(changes, this.#board.active);
+    const changes = this.#board.update(all, this.#budgets.elsewhere);
+    for (const channel of this.#channels) channel.accept(changes, this.#board.active);
   }
 }

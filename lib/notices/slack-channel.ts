@@ -37,7 +37,7 @@ export class SlackChannel implements Channel {
     this.#parts = parts;
   }
 
-  take({ begun, ended, replaced }: NoticeChanges): void {
+  accept({ begun, ended, replaced }: NoticeChanges): void {
     const origin = this.#parts;
     const from = `Flyball (${origin.source}):`;
     for (const notice of replaced) this.#waiting.delete(idOf(notice, origin));

@@ -5,7 +5,7 @@ import type { Clock } from '../runtime/clock.ts';
 import type { Log } from '../runtime/log.ts';
 import type { Egress } from '../runtime/outbound/egress.ts';
 import { type PriceUpdate, unlessOutdated } from './price-update.ts';
-import { nameOfSource, takePrices } from './take-prices.ts';
+import { fetchPrices, nameOfSource } from './take-prices.ts';
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
@@ -55,7 +55,7 @@ export async function fetchIfDue(
     // A fetch time in the future means that the clock was wrong.
     if (saved?.source === source && Math.abs(clock.wallMs() - saved.takenMs) < DAY_MS) return;
     if (!(await keeper.claim(source))) return;
-    const { update, changes } = await takePrices(url, saved, { wallMs: clock.wallMs(), egress, signal });
+    const { update, changes } = await fetchPrices(url, saved, { wallMs: clock.wallMs(), egress, signal });
     await keeper.save(update);
     logChanges(changes, log);
   } catch (error) {

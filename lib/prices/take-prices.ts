@@ -14,13 +14,13 @@ import { MAX_PRICE_BYTES, type PriceUpdate, toPriceUpdate, unlessOutdated } from
 const TIMEOUT_MS = 60_000;
 const MAX_REDIRECTS = 5;
 
-export type TakeOptions = {
+export type FetchOptions = {
   readonly wallMs: number;
   readonly egress: Egress;
   readonly signal?: AbortSignal;
 };
 
-export type TakenPrices = { readonly update: PriceUpdate; readonly changes: readonly PriceChange[] };
+export type FetchedPrices = { readonly update: PriceUpdate; readonly changes: readonly PriceChange[] };
 
 /**
  * The name of a source in messages and in saved prices. The query string is omitted, because it may contain a secret.
@@ -34,11 +34,11 @@ export function nameOfSource(source: URL | string): string {
  *
  * @throws Problem (UNAVAILABLE) if the source cannot be read, or (INVALID) if its content is rejected.
  */
-export async function takePrices(
+export async function fetchPrices(
   from: URL | string,
   saved: PriceUpdate | undefined,
-  options: TakeOptions,
-): Promise<TakenPrices> {
+  options: FetchOptions,
+): Promise<FetchedPrices> {
   const source = nameOfSource(from);
   const current = unlessOutdated(saved);
   const known = current?.source === source ? current.etag : '';
@@ -72,7 +72,7 @@ function parseJson(bytes: Buffer, source: string): unknown {
 async function read(
   from: URL | string,
   etag: string,
-  { egress, signal: closed }: TakeOptions,
+  { egress, signal: closed }: FetchOptions,
 ): Promise<{ readonly bytes: Buffer | undefined; readonly etag: string }> {
   const signal = AbortSignal.any([AbortSignal.timeout(TIMEOUT_MS), ...(closed ? [closed] : [])]);
   if (typeof from === 'string')

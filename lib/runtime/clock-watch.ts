@@ -26,12 +26,12 @@ export function watchClock(clock: Clock, log: Pick<Log, 'info' | 'warn'>): () =>
 /**
  * Warns if usage was saved later than `wallMs`, which means that the clock was set back since the previous process ran.
  */
-export function warnOfLaterUse(
+export function warnOfFutureUsage(
   saved: readonly { readonly wallMs: number }[],
   wallMs: number,
   log: Pick<Log, 'warn'>,
 ): void {
-  const durationMs = saved.reduce((most, use) => Math.max(most, use.wallMs - wallMs), 0);
+  const durationMs = saved.reduce((most, usage) => Math.max(most, usage.wallMs - wallMs), 0);
   if (durationMs > NOTABLE_MS)
     log.warn(`the clock is earlier than the timestamp of the saved usage: ${EFFECT}`, { durationMs });
 }

@@ -110,7 +110,7 @@ type HealthResponse = {
 };
 
 /** A route for programs on this machine only. */
-type PrivatePath = { readonly methods: readonly string[]; answer(query: URLSearchParams): unknown };
+type PrivatePath = { readonly methods: readonly string[]; respond(query: URLSearchParams): unknown };
 
 type Sources = Pick<HealthServerOptions, 'readiness' | 'scrape'> & {
   readonly private: ReadonlyMap<string, PrivatePath>;
@@ -120,8 +120,8 @@ const READ = ['GET', 'HEAD'];
 
 function toPrivatePaths({ views = {}, actions = {} }: HealthServerOptions): Sources['private'] {
   return new Map<string, PrivatePath>([
-    ...Object.entries(views).map(([path, answer]) => [path, { methods: READ, answer }] as const),
-    ...Object.entries(actions).map(([path, answer]) => [path, { methods: ['POST'], answer }] as const),
+    ...Object.entries(views).map(([path, respond]) => [path, { methods: READ, respond }] as const),
+    ...Object.entries(actions).map(([path, respond]) => [path, { methods: ['POST'], respond }] as const),
   ]);
 }
 
@@ -146,15 +146,15 @@ async function toReply(
       allow: methods.join(', '),
     };
   if (hasBody(request)) return errorResponse(400, 'the request must not have a body');
-  if (own !== undefined) return toPrivate(request, () => own.answer(new URLSearchParams(query)));
-  if (path === '/healthz') return answer(200, TEXT, 'ok\n');
-  if (path === '/metrics') return answer(200, PROMETHEUS, await scrape());
+  if (own !== undefined) return toPrivate(request, () => own.respond(new URLSearchParams(query)));
+  if (path === '/healthz') return respond(200, TEXT, 'ok\n');
+  if (path === '/metrics') return respond(200, PROMETHEUS, await scrape());
   return toReadinessReply(readiness());
 }
 
 function toReadinessReply(checks: readonly ReadinessCheck[]): HealthResponse {
   const lines = checks.map((check) => `${JSON.stringify(check)}\n`).join('');
-  return answer(checks.every(({ ok, advisory }) => ok || advisory) ? 200 : 503, JSON_LINES, lines);
+  return respond(checks.every(({ ok, advisory }) => ok || advisory) ? 200 : 503, JSON_LINES, lines);
 }
 
 async function toPrivate(request: IncomingMessage, read: () => unknown): Promise<HealthResponse> {
@@ -162,13 +162,13 @@ async function toPrivate(request: IncomingMessage, read: () => unknown): Promise
   const isOwnProgram =
     /^(?:::ffff:)?127\.|^::1$/.test(remoteAddress) && requestProblem(request.rawHeaders) === undefined;
   return isOwnProgram
-    ? answer(200, JSON_TYPE, `${JSON.stringify(await read())}\n`)
+    ? respond(200, JSON_TYPE, `${JSON.stringify(await read())}\n`)
     : errorResponse(403, FOREIGN);
 }
 
 const FOREIGN = 'only local requests to localhost or 127.0.0.1 are allowed';
 
-function answer(status: number, contentType: string, body: string): HealthResponse {
+function respond(status: number, contentType: string, body: string): HealthResponse {
   return { status, contentType, body, isError: false };
 }
 

@@ -9,7 +9,7 @@ const SLICE_MS = 1;
 /** After this many slices, work is classed as long and no longer delays shorter work. */
 const SHORT_SLICES = 32;
 
-type Paused = {
+type PausedWork = {
   /** Runs one slice. Returns true if the work is finished. */
   readonly advance: () => boolean;
   slices: number;
@@ -17,13 +17,13 @@ type Paused = {
 
 // The queues of paused work. Only the head of each queue advances, so few results are partly built at a time. The
 // queues alternate, with one slice per event loop iteration, so more work does not block the loop for longer.
-const short: Paused[] = [];
-const long: Paused[] = [];
+const short: PausedWork[] = [];
+const long: PausedWork[] = [];
 let servedLast = long;
 let isScheduled = false;
 
 /** Runs all steps synchronously. */
-export function atOnce<Result>(steps: Steps<Result>): Result {
+export function runToCompletion<Result>(steps: Steps<Result>): Result {
   for (;;) {
     const step = steps.next();
     if (step.done) return step.value;

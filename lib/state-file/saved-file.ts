@@ -23,11 +23,11 @@ export class SavedFile {
   }
 
   /**
-   * Passes the saved text to `use`. If reading fails or `use` throws, the file is logged and ignored. Never rejects.
+   * Passes the saved text to `callback`. If reading fails or `callback` throws, the file is logged and ignored. Never rejects.
    */
-  async resume(use: (text: string) => unknown): Promise<void> {
+  async resume(callback: (text: string) => unknown): Promise<void> {
     try {
-      use(await readFile(this.path, 'utf8'));
+      callback(await readFile(this.path, 'utf8'));
     } catch (error) {
       if (!isMissing(error))
         this.#log.warn(`failed to load saved ${this.#what}: ignoring them`, { file: this.path, error });

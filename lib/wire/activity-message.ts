@@ -109,11 +109,11 @@ export function readActivity(text: string, namespace: string): AgentActivity[] {
     const given = data.decisions.slice(0, Math.min(left, MAX_DECISIONS));
     left -= given.length;
     const decisions = given.flatMap((decision) => DECISION.safeParse(decision).data ?? []);
-    return { ...data, namespace, decisions: decisions.filter((each) => isOf(namespace, each)) };
+    return { ...data, namespace, decisions: decisions.filter((each) => belongsToNamespace(namespace, each)) };
   });
 }
 
-function isOf(namespace: string, { policy, violation }: LimitedDecision): boolean {
+function belongsToNamespace(namespace: string, { policy, violation }: LimitedDecision): boolean {
   const owners = [policy.slice(0, Math.max(0, policy.lastIndexOf('/'))), violation?.policy.namespace ?? ''];
   return owners.every((owner) => owner === '' || owner === namespace);
 }

@@ -3,20 +3,20 @@
 import { parseBucketName } from '../../core/budgets/budget-name.ts';
 import type { BucketName } from '../../core/key/durable-use.ts';
 import {
-  type ChunkAnswer,
+  type ChunkReply,
   type Draw,
   type DrawReply,
-  MOST_CHUNKS,
+  MAX_CHUNKS,
 } from '../../core/lease/protocol/chunk-messages.ts';
 import type { DrawRequest, DrawResponse } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import { Problem } from '../runtime/problem.ts';
-import { readId, readList, readWhole } from './field.ts';
+import { readId, readInteger, readList } from './field.ts';
 
 /** The maximum name length, which is several times the longest name that a call can have. */
 const MAX_NAME = 16_384;
 
 /** The maximum message size. It must fit any `Draw` request, because an oversized request would be retried forever. */
-export const MAX_DRAW_BYTES = MOST_CHUNKS * 4 * MAX_NAME;
+export const MAX_DRAW_BYTES = MAX_CHUNKS * 4 * MAX_NAME;
 
 /** Encodes a report or a reply. */
 export function toChunkMessage<Part extends { readonly name: BucketName }>({ name, ...rest }: Part) {
@@ -29,9 +29,9 @@ export function toChunkMessage<Part extends { readonly name: BucketName }>({ nam
  * @throws Problem (INVALID, TOO_LARGE) that names the first invalid field.
  */
 export function readDraw({ shard, session, isComplete, chunks }: DrawRequest): Draw {
-  const reports = readList('chunks', chunks, MOST_CHUNKS).map((chunk) => ({
+  const reports = readList('chunks', chunks, MAX_CHUNKS).map((chunk) => ({
     ...readChunk(chunk),
-    ...readWholes(chunk, ['level', 'debt', 'wanted', 'lacking']),
+    ...readIntegers(chunk, ['level', 'debt', 'wanted', 'lacking']),
   }));
   return { shard, session, isComplete, chunks: reports };
 }
@@ -42,17 +42,17 @@ export function readDraw({ shard, session, isComplete, chunks }: DrawRequest): D
  * @throws Problem (INVALID) that names the first invalid field.
  */
 export function readDrawReply({ session, chunks }: DrawResponse): DrawReply {
-  const answers = chunks.map((chunk) => ({
+  const replies = chunks.map((chunk) => ({
     ...readChunk(chunk),
-    ...readWholes(chunk, ['leasedBefore', 'share', 'elsewhere']),
-    ...(chunk.untilMs !== undefined && { untilMs: readWhole('chunks.until_ms', chunk.untilMs) }),
-    ...(chunk.refusal !== '' && { refusal: readRefusal(chunk.refusal) }),
+    ...readIntegers(chunk, ['leasedBefore', 'share', 'elsewhere']),
+    ...(chunk.untilMs !== undefined && { untilMs: readInteger('chunks.until_ms', chunk.untilMs) }),
+    ...(chunk.refusal !== '' && { refusal: readDenialReason(chunk.refusal) }),
   }));
-  return { session, chunks: answers };
+  return { session, chunks: replies };
 }
 
 /** Decodes the reason for a denial. A newer hub may send reasons that this version does not recognize. */
-function readRefusal(text: string): NonNullable<ChunkAnswer['refusal']> {
+function readDenialReason(text: string): NonNullable<ChunkReply['refusal']> {
   return text === 'period' || text === 'overflow' ? text : 'unknown';
 }
 
@@ -63,14 +63,14 @@ function readChunk(chunk: (DrawRequest | DrawResponse)['chunks'][number]) {
     throw new Problem('INVALID', 'chunks.name is not a valid bucket name, or is too long');
   if (chunk.returned > chunk.leasedTotal)
     throw new Problem('INVALID', 'chunks.returned must not exceed chunks.leased_total');
-  const totals = readWholes(chunk, ['periodEndMs', 'leasedTotal', 'returned', 'most']);
+  const totals = readIntegers(chunk, ['periodEndMs', 'leasedTotal', 'returned', 'most']);
   return { name, holder: readId('chunks.holder', chunk.holder), ...totals };
 }
 
-function readWholes<Field extends string>(
+function readIntegers<Field extends string>(
   chunk: NoInfer<Record<Field, number>>,
   fields: readonly Field[],
 ): Record<Field, number> {
-  const entries = fields.map((field) => [field, readWhole(`chunks.${field}`, chunk[field])]);
+  const entries = fields.map((field) => [field, readInteger(`chunks.${field}`, chunk[field])]);
   return Object.fromEntries(entries) as Record<Field, number>; // The cast is safe: there is one entry for each field.
 }

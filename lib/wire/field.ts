@@ -10,7 +10,7 @@ import { Problem } from '../runtime/problem.ts';
  *
  * @throws Problem (INVALID) if validation fails.
  */
-export function readWhole(field: string, value: bigint | number, least = 0): number {
+export function readInteger(field: string, value: bigint | number, least = 0): number {
   const whole = Number(value);
   if (Number.isSafeInteger(whole) && whole >= least) return whole;
   throw new Problem('INVALID', `${field} must be an integer from ${least} to 2^53 - 1`);

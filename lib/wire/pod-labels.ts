@@ -6,7 +6,7 @@ import type { LabelSet } from '../../core/policy/value/selector.ts';
 import type { LabelsApplied, LabelsAppliedSchema } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import { Problem } from '../runtime/problem.ts';
 import { digestOf } from './digest.ts';
-import { readWhole } from './field.ts';
+import { readInteger } from './field.ts';
 
 /** The labels of one resource, as they were at a resource version of the API server. */
 export type VersionedLabels = { readonly labels: LabelSet; readonly version: bigint };
@@ -39,5 +39,5 @@ export function toAppliedMessage(applied: AppliedLabels): MessageInitShape<typeo
 export function readAppliedLabels({ digest, changedAtMs }: LabelsApplied): AppliedLabels {
   if (!/^[0-9a-f]{64}$/.test(digest))
     throw new Problem('INVALID', 'labels_applied.digest must be a SHA-256 digest');
-  return { digest, changedAtMs: readWhole('labels_applied.changed_at_ms', changedAtMs) };
+  return { digest, changedAtMs: readInteger('labels_applied.changed_at_ms', changedAtMs) };
 }

@@ -6,13 +6,13 @@ import type {
   PodTrafficSchema,
 } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import { toPrintable } from '../runtime/printable.ts';
-import { readWhole } from './field.ts';
+import { readInteger } from './field.ts';
 
 /** A bypass is reported until none of its connections has been seen for this long. */
-export const PAST_MEMORY_MS = 600_000;
+export const BYPASS_MEMORY_MS = 600_000;
 
 /** A connection to an upstream that bypasses the sidecar. */
-export type Sighting = {
+export type BypassConnection = {
   readonly upstream: string;
   /** The address, including the port. */
   readonly address: string;
@@ -23,9 +23,9 @@ export type PodTraffic = {
   /** The time of the last change. It increases with every change. */
   readonly changedAtMs: number;
   /** A definite bypass: only the upstream is at that address. */
-  readonly past?: Sighting;
+  readonly past?: BypassConnection;
   /** A possible bypass: other sites may share that address. */
-  readonly mayGoPast?: Sighting;
+  readonly mayGoPast?: BypassConnection;
   /** When the sidecar first started in the pod. Omitted once it has received a call. */
   readonly unusedSinceMs?: number;
 };
@@ -48,15 +48,15 @@ export function toTrafficMessage({
  */
 export function readTraffic(message: PodTrafficMessage): PodTraffic {
   const { past, mayGoPast } = message;
-  const unusedSinceMs = readWhole('pod_traffic.unused_since_ms', message.unusedSinceMs);
+  const unusedSinceMs = readInteger('pod_traffic.unused_since_ms', message.unusedSinceMs);
   return {
-    changedAtMs: readWhole('pod_traffic.changed_at_ms', message.changedAtMs),
-    ...(past && { past: readSighting(past) }),
-    ...(mayGoPast && { mayGoPast: readSighting(mayGoPast) }),
+    changedAtMs: readInteger('pod_traffic.changed_at_ms', message.changedAtMs),
+    ...(past && { past: readBypassConnection(past) }),
+    ...(mayGoPast && { mayGoPast: readBypassConnection(mayGoPast) }),
     ...(unusedSinceMs > 0 && { unusedSinceMs }),
   };
 }
 
-function readSighting({ upstream, address }: Sighting): Sighting {
+function readBypassConnection({ upstream, address }: BypassConnection): BypassConnection {
   return { upstream: toPrintable(upstream, MAX_TEXT), address: toPrintable(address, MAX_TEXT) };
 }

@@ -4,7 +4,7 @@ import { create } from '@bufbuild/protobuf';
 import { type Policies, PoliciesSchema } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import { Problem } from '../runtime/problem.ts';
 import { digestOf } from './digest.ts';
-import { readWhole } from './field.ts';
+import { readInteger } from './field.ts';
 
 /** All policies that are active together. */
 export type PolicyRevision = {
@@ -45,5 +45,5 @@ export function toPoliciesMessage({ revision, documents }: PolicyRevision): Poli
  */
 export function readPolicies({ revision, digest, documents }: Policies): PolicyRevision {
   if (digest !== digestOf(documents)) throw new Problem('INVALID', 'digest does not match the documents');
-  return { revision: readWhole('revision', revision, 1), documents };
+  return { revision: readInteger('revision', revision, 1), documents };
 }

@@ -11,14 +11,14 @@ import {
   type ShardReply,
   ShardReplySchema,
 } from '../../proto/gen/flyball/v1/control_service_pb.ts';
-import { readAmount, readWhole } from './field.ts';
+import { readAmount, readInteger } from './field.ts';
 import {
   readEqualAllowance,
   readShare,
-  readSlotAnswer,
+  readSlotReply,
   toEqualAllowanceMessage,
   toShareMessage,
-  toSlotAnswerMessage,
+  toSlotReplyMessage,
 } from './share-message.ts';
 
 /** Encodes a reply. */
@@ -28,22 +28,22 @@ export function toReplyMessage(reply: OwnerReply): ShardReply {
     epoch: BigInt(reply.epoch),
     session: reply.session,
     inReplyTo: BigInt(reply.inReplyTo),
-    answers: reply.answers.map(toAnswerMessage),
+    answers: reply.answers.map(toReserveReplyMessage),
     ended: reply.ended.map(BigInt),
     shares: reply.shares.map(toShareMessage),
     equalParts: reply.equalParts.map(toEqualAllowanceMessage),
     closed: reply.closed.map(BigInt),
     spreads: reply.spreads,
     leasesSlots: reply.leasesSlots === true,
-    slotShares: reply.slotShares?.map(toSlotAnswerMessage) ?? [],
+    slotShares: reply.slotShares?.map(toSlotReplyMessage) ?? [],
     holdsMs: reply.holdsMs ?? 0,
   });
 }
 
-function toAnswerMessage(answer: ReserveReply): MessageInitShape<typeof AskAnswerSchema> {
-  const given = { id: BigInt(answer.id), heldMs: BigInt(answer.heldMs) };
-  if (answer.kind === 'refused') return { ...given, ...toDenialFields(answer) };
-  const { asOf, limits, outputCap, shadow } = answer;
+function toReserveReplyMessage(reserveReply: ReserveReply): MessageInitShape<typeof AskAnswerSchema> {
+  const given = { id: BigInt(reserveReply.id), heldMs: BigInt(reserveReply.heldMs) };
+  if (reserveReply.kind === 'refused') return { ...given, ...toDenialFields(reserveReply) };
+  const { asOf, limits, outputCap, shadow } = reserveReply;
   return {
     ...given,
     asOf: BigInt(asOf),
@@ -72,29 +72,29 @@ function toDenialFields(denial: SharedDenial) {
 export function readReply(message: ShardReply): OwnerReply {
   return {
     shard: message.shard,
-    epoch: readWhole('epoch', message.epoch),
+    epoch: readInteger('epoch', message.epoch),
     session: message.session,
-    inReplyTo: readWhole('in_reply_to', message.inReplyTo),
-    answers: message.answers.map(readAnswer),
-    ended: message.ended.map((id) => readWhole('ended', id)),
+    inReplyTo: readInteger('in_reply_to', message.inReplyTo),
+    answers: message.answers.map(readReserveReply),
+    ended: message.ended.map((id) => readInteger('ended', id)),
     shares: message.shares.map(readShare),
     equalParts: message.equalParts.map(readEqualAllowance),
-    closed: message.closed.map((number) => readWhole('closed', number)),
+    closed: message.closed.map((number) => readInteger('closed', number)),
     spreads: message.spreads,
     ...(message.leasesSlots && { leasesSlots: true }),
-    ...(message.slotShares.length > 0 && { slotShares: message.slotShares.map(readSlotAnswer) }),
+    ...(message.slotShares.length > 0 && { slotShares: message.slotShares.map(readSlotReply) }),
     ...(message.holdsMs > 0 && { holdsMs: message.holdsMs }),
   };
 }
 
-function readAnswer(answer: AskAnswer): ReserveReply {
-  const { id, heldMs, refusedClass, limits, asOf, outputCap, shadow } = answer;
-  const given = { id: readWhole('answers.id', id), heldMs: readWhole('answers.held_ms', heldMs) };
-  if (refusedClass !== '') return { ...given, kind: 'refused', ...readDenial(answer) };
+function readReserveReply(reserveReply: AskAnswer): ReserveReply {
+  const { id, heldMs, refusedClass, limits, asOf, outputCap, shadow } = reserveReply;
+  const given = { id: readInteger('answers.id', id), heldMs: readInteger('answers.held_ms', heldMs) };
+  if (refusedClass !== '') return { ...given, kind: 'refused', ...readDenial(reserveReply) };
   return {
     ...given,
     kind: 'granted',
-    asOf: readWhole('answers.as_of', asOf),
+    asOf: readInteger('answers.as_of', asOf),
     limits: limits.map(({ rule, remaining, charged, periodEndMs }) => ({
       rule,
       remaining,
@@ -114,7 +114,7 @@ function readDenial({
 }: AskAnswer | ShadowDenial): SharedDenial {
   return {
     ...readCause(refusedClass, reason),
-    waitMs: readWhole('answers.wait_ms', waitMs),
+    waitMs: readInteger('answers.wait_ms', waitMs),
     shorts: limits.map((limit) => ({
       rule: limit.rule,
       remaining: limit.remaining,

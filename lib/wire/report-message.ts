@@ -20,7 +20,7 @@ import {
   WITH_CACHE_READS,
 } from '../../core/call/unit.ts';
 import type { Sums } from '../../core/chain/decide-request.ts';
-import type { BucketPart, HeldLease, LeaseReport } from '../../core/lease/protocol/old-lease-messages.ts';
+import type { BucketPart, LeaseReport, PreviousLease } from '../../core/lease/protocol/old-lease-messages.ts';
 import {
   REPORT_BOUNDS,
   type ReserveEnd,
@@ -49,7 +49,7 @@ import {
 } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import { Problem } from '../runtime/problem.ts';
 import { readCall, readRules, toBucketFields } from './call-message.ts';
-import { readAmount, readList, readWhole } from './field.ts';
+import { readAmount, readInteger, readList } from './field.ts';
 import {
   readEqualAllowanceReport,
   readShareReport,
@@ -79,7 +79,7 @@ export function toReportMessage(report: SidecarReport): ShardReport {
     seq: BigInt(report.seq),
     decided: report.decided.map(BigInt),
     endedBelow: BigInt(report.endedBelow),
-    asks: report.asks.map(toAskMessage),
+    asks: report.asks.map(toReserveRequestMessage),
     ends: report.ends.map(({ id, used = [] }) => ({ id: BigInt(id), used })),
     topUps: report.topUps.map(({ id, usedSoFar, held = [] }) => ({ id: BigInt(id), usedSoFar, held })),
     leases: report.leases.map(toLeaseMessage),
@@ -98,7 +98,7 @@ function toPriorityWord(priority: Priority = 'Normal'): string {
   return priority === 'Normal' ? '' : priority;
 }
 
-function toAskMessage({
+function toReserveRequestMessage({
   id,
   rules,
   call,
@@ -191,14 +191,14 @@ export function readReport(message: ShardReport): SidecarReport {
   if (message.shard >= SHARDS) throw new Problem('INVALID', `shard must be less than ${SHARDS}`);
   return {
     shard: message.shard,
-    epoch: readWhole('epoch', message.epoch),
+    epoch: readInteger('epoch', message.epoch),
     session: message.session,
-    seq: readWhole('seq', message.seq, 1),
+    seq: readInteger('seq', message.seq, 1),
     decided: readList('decided', message.decided, REPORT_BOUNDS.decided).map((id) =>
-      readWhole('decided', id, 1),
+      readInteger('decided', id, 1),
     ),
-    endedBelow: readWhole('ended_below', message.endedBelow),
-    asks: readList('asks', message.asks, REPORT_BOUNDS.asks).map(readAsk),
+    endedBelow: readInteger('ended_below', message.endedBelow),
+    asks: readList('asks', message.asks, REPORT_BOUNDS.asks).map(readReserveRequest),
     ends: readList('ends', message.ends, REPORT_BOUNDS.ends).map(readEnd),
     topUps: readList('top_ups', message.topUps, REPORT_BOUNDS.topUps).map(readTopUp),
     leases: readList('leases', message.leases, REPORT_BOUNDS.shares).map(readLease),
@@ -211,7 +211,7 @@ export function readReport(message: ShardReport): SidecarReport {
     }),
     leaving: message.leaving,
     toldRunning: message.toldRunning,
-    revision: readWhole('revision', message.revision),
+    revision: readInteger('revision', message.revision),
     ...(message.priority + message.clusterPriority !== '' && {
       priorities: {
         namespace: readPriority(message.priority),
@@ -226,9 +226,9 @@ function readPriority(word: string): Priority {
   return isPriority(word) ? word : 'Normal';
 }
 
-function readAsk(message: AskMessage): ReserveRequest {
+function readReserveRequest(message: AskMessage): ReserveRequest {
   return {
-    id: readWhole('asks.id', message.id, 1),
+    id: readInteger('asks.id', message.id, 1),
     rules: readRules('asks.rules', message.rules),
     call: readCall('asks', message),
     cost: readCost(message),
@@ -265,7 +265,7 @@ function readCost({ costAt, costAmounts }: AskMessage): CallCost {
 function readSums({ rules, sums }: AskMessage): Sums {
   if (sums.length !== rules.length)
     throw new Problem('INVALID', 'asks.sums must have the same length as asks.rules');
-  return Object.fromEntries(rules.map((rule, at) => [rule, readWhole('asks.sums', sums[at] ?? 0)]));
+  return Object.fromEntries(rules.map((rule, at) => [rule, readInteger('asks.sums', sums[at] ?? 0)]));
 }
 
 function readOutput(message: OutputCapMessage): OutputCap {
@@ -291,14 +291,14 @@ function readMetering(word: string): Metering {
 
 function readEnd({ id, used }: AskEnd): ReserveEnd {
   return {
-    id: readWhole('ends.id', id, 1),
+    id: readInteger('ends.id', id, 1),
     used: used.length === 0 ? undefined : readVector('ends.used', used, readUsed),
   };
 }
 
 function readTopUp({ id, usedSoFar, held }: AskTopUp): ReserveTopUp {
   return {
-    id: readWhole('top_ups.id', id, 1),
+    id: readInteger('top_ups.id', id, 1),
     usedSoFar: readVector('top_ups.used_so_far', usedSoFar),
     held: held.length === 0 ? undefined : readVector('top_ups.held', held),
   };
@@ -328,18 +328,18 @@ function countInput(cost: number[], block: number): void {
 
 function readLease(message: LeaseReportMessage): LeaseReport {
   return {
-    bucket: readWhole('leases.bucket', message.bucket),
-    before: message.before && readHeld(message.before),
-    leaseSeq: readWhole('leases.lease_seq', message.leaseSeq),
-    returned: readWhole('leases.returned', message.returned),
-    demandMilliPerS: readWhole('leases.demand_milli_per_s', message.demandMilliPerS),
-    sureMilliPerS: readWhole('leases.sure_milli_per_s', message.sureMilliPerS),
-    callSize: readWhole('leases.call_size', message.callSize),
-    level: readWhole('leases.level', message.level),
+    bucket: readInteger('leases.bucket', message.bucket),
+    before: message.before && readPreviousLease(message.before),
+    leaseSeq: readInteger('leases.lease_seq', message.leaseSeq),
+    returned: readInteger('leases.returned', message.returned),
+    demandMilliPerS: readInteger('leases.demand_milli_per_s', message.demandMilliPerS),
+    sureMilliPerS: readInteger('leases.sure_milli_per_s', message.sureMilliPerS),
+    callSize: readInteger('leases.call_size', message.callSize),
+    level: readInteger('leases.level', message.level),
   };
 }
 
-function readHeld({ call, part, floor }: HeldLeaseMessage): HeldLease {
+function readPreviousLease({ call, part, floor }: HeldLeaseMessage): PreviousLease {
   if (call === undefined) throw new Problem('INVALID', 'leases.before.call is missing');
   const [rule = ''] = readRules('leases.before.call.rules', call.rules);
   return {
@@ -358,7 +358,7 @@ function toPartMessage({ milliPerS, burst }: BucketPart): MessageInitShape<typeo
 /** Decodes a `BucketPart`; a missing message gives zeros. Throws a Problem (INVALID). */
 function readPart(field: string, message: PartMessage | undefined): BucketPart {
   return {
-    milliPerS: readWhole(`${field}.milli_per_s`, message?.milliPerS ?? 0),
-    burst: readWhole(`${field}.burst`, message?.burst ?? 0),
+    milliPerS: readInteger(`${field}.milli_per_s`, message?.milliPerS ?? 0),
+    burst: readInteger(`${field}.burst`, message?.burst ?? 0),
   };
 }

@@ -2,12 +2,12 @@
 
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import {
-  type EqualAllowanceAnswer,
+  type EqualAllowanceReply,
   type EqualAllowanceReport,
-  MOST_SLOTS,
-  type ShareAnswer,
+  MAX_SLOTS,
+  type ShareReply,
   type ShareReport,
-  type SlotAnswer,
+  type SlotReply,
   type SlotReport,
 } from '../../core/lease/protocol/share-messages.ts';
 import type {
@@ -22,7 +22,7 @@ import type {
 } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import { Problem } from '../runtime/problem.ts';
 import { readCall, readRules, toBucketFields } from './call-message.ts';
-import { readAmount, readWhole } from './field.ts';
+import { readAmount, readInteger } from './field.ts';
 
 /** Encodes a sidecar's report of one share. */
 export function toShareReportMessage(report: ShareReport): MessageInitShape<typeof ShareReportSchema> {
@@ -60,38 +60,38 @@ export function toShareReportMessage(report: ShareReport): MessageInitShape<type
 export function readShareReport(message: ReportMessage): ShareReport {
   const { call } = message;
   return {
-    bucket: readWhole('shares.bucket', message.bucket),
+    bucket: readInteger('shares.bucket', message.bucket),
     of: call && {
       rule: readRules('shares.call.rules', call.rules)[0] ?? '',
       call: readCall('shares.call', call),
     },
-    session: readWhole('shares.session', message.session),
-    acked: readWhole('shares.acked', message.acked),
-    leasedTotal: readWhole('shares.leased_total', message.leasedTotal),
-    returned: readWhole('shares.returned', message.returned),
-    level: readWhole('shares.level', message.level, Number.MIN_SAFE_INTEGER),
-    refunded: readWhole('shares.refunded', message.refunded),
-    refundAgeMs: readWhole('shares.refund_age_ms', message.refundAgeMs),
+    session: readInteger('shares.session', message.session),
+    acked: readInteger('shares.acked', message.acked),
+    leasedTotal: readInteger('shares.leased_total', message.leasedTotal),
+    returned: readInteger('shares.returned', message.returned),
+    level: readInteger('shares.level', message.level, Number.MIN_SAFE_INTEGER),
+    refunded: readInteger('shares.refunded', message.refunded),
+    refundAgeMs: readInteger('shares.refund_age_ms', message.refundAgeMs),
     part: readAllowance('shares.part', message.part),
-    seq: readWhole('shares.seq', message.seq),
-    refilled: readWhole('shares.refilled', message.refilled),
-    refilledKnown: readWhole('shares.refilled_known', message.refilledKnown),
-    spentUnknown: readWhole('shares.spent_unknown', message.spentUnknown),
+    seq: readInteger('shares.seq', message.seq),
+    refilled: readInteger('shares.refilled', message.refilled),
+    refilledKnown: readInteger('shares.refilled_known', message.refilledKnown),
+    spentUnknown: readInteger('shares.spent_unknown', message.spentUnknown),
     ...(message.settled !== undefined && {
-      settled: readWhole('shares.settled', message.settled, Number.MIN_SAFE_INTEGER),
-      open: readWhole('shares.open', message.open),
+      settled: readInteger('shares.settled', message.settled, Number.MIN_SAFE_INTEGER),
+      open: readInteger('shares.open', message.open),
     }),
     typical: readAmount('shares.typical', message.typical),
     isIdle: message.idle,
     largest: readAmount('shares.largest', message.largest),
-    periodEndMs: readWhole('shares.period_end_ms', message.periodEndMs),
+    periodEndMs: readInteger('shares.period_end_ms', message.periodEndMs),
     persists: message.persists,
     isOver: message.over,
   };
 }
 
 /** Encodes an owner's reply about one share. */
-export function toShareMessage(share: ShareAnswer): MessageInitShape<typeof ShareSchema> {
+export function toShareMessage(share: ShareReply): MessageInitShape<typeof ShareSchema> {
   return {
     bucket: BigInt(share.bucket),
     session: BigInt(share.session),
@@ -115,22 +115,22 @@ export function toShareMessage(share: ShareAnswer): MessageInitShape<typeof Shar
  *
  * @throws Problem (INVALID) that names the first invalid field.
  */
-export function readShare(message: Share): ShareAnswer {
+export function readShare(message: Share): ShareReply {
   return {
-    bucket: readWhole('shares.bucket', message.bucket),
-    session: readWhole('shares.session', message.session),
-    number: readWhole('shares.number', message.number),
-    asOf: readWhole('shares.as_of', message.asOf),
-    leasedTotal: readWhole('shares.leased_total', message.leasedTotal),
+    bucket: readInteger('shares.bucket', message.bucket),
+    session: readInteger('shares.session', message.session),
+    number: readInteger('shares.number', message.number),
+    asOf: readInteger('shares.as_of', message.asOf),
+    leasedTotal: readInteger('shares.leased_total', message.leasedTotal),
     part: readAllowance('shares.part', message.part),
-    share: readWhole('shares.share', message.share),
+    share: readInteger('shares.share', message.share),
     isCalm: message.calm,
-    goodMs: readWhole('shares.good_ms', message.goodMs),
-    elsewhere: readWhole('shares.elsewhere', message.elsewhere),
-    deniedUnits: readWhole('shares.denied_units', message.deniedUnits),
-    denyMs: readWhole('shares.deny_ms', message.denyMs),
-    turnMs: readWhole('shares.turn_ms', message.turnMs),
-    periodEndMs: readWhole('shares.period_end_ms', message.periodEndMs),
+    goodMs: readInteger('shares.good_ms', message.goodMs),
+    elsewhere: readInteger('shares.elsewhere', message.elsewhere),
+    deniedUnits: readInteger('shares.denied_units', message.deniedUnits),
+    denyMs: readInteger('shares.deny_ms', message.denyMs),
+    turnMs: readInteger('shares.turn_ms', message.turnMs),
+    periodEndMs: readInteger('shares.period_end_ms', message.periodEndMs),
   };
 }
 
@@ -157,24 +157,24 @@ export function toSlotReportMessage(report: SlotReport): MessageInitShape<typeof
  */
 export function readSlotReport(message: ReportMessage): SlotReport {
   const { bucket, of, seq, acked, leasedTotal, returned, level, largest, isOver } = readShareReport(message);
-  const held = leasedTotal - returned;
-  if (level < 0 || level > held || held > MOST_SLOTS)
+  const leased = leasedTotal - returned;
+  if (level < 0 || level > leased || leased > MAX_SLOTS)
     throw new Problem(
       'INVALID',
-      `slot_shares must satisfy 0 <= level <= leased_total - returned <= ${MOST_SLOTS}`,
+      `slot_shares must satisfy 0 <= level <= leased_total - returned <= ${MAX_SLOTS}`,
     );
   return { bucket, of, seq, acked, leasedTotal, returned, level, largest, isOver };
 }
 
 /** Encodes an owner's reply about a share of slots. */
-export function toSlotAnswerMessage(answer: SlotAnswer): MessageInitShape<typeof ShareSchema> {
+export function toSlotReplyMessage(reply: SlotReply): MessageInitShape<typeof ShareSchema> {
   return {
-    bucket: BigInt(answer.bucket),
-    number: BigInt(answer.number),
-    asOf: BigInt(answer.asOf),
-    leasedTotal: BigInt(answer.leasedTotal),
-    share: BigInt(answer.share),
-    elsewhere: BigInt(answer.elsewhere),
+    bucket: BigInt(reply.bucket),
+    number: BigInt(reply.number),
+    asOf: BigInt(reply.asOf),
+    leasedTotal: BigInt(reply.leasedTotal),
+    share: BigInt(reply.share),
+    elsewhere: BigInt(reply.elsewhere),
   };
 }
 
@@ -183,7 +183,7 @@ export function toSlotAnswerMessage(answer: SlotAnswer): MessageInitShape<typeof
  *
  * @throws Problem (INVALID) that names the first invalid field.
  */
-export function readSlotAnswer(message: Share): SlotAnswer {
+export function readSlotReply(message: Share): SlotReply {
   const { bucket, number, asOf, leasedTotal, share, elsewhere } = readShare(message);
   return { bucket, number, asOf, leasedTotal, share, elsewhere };
 }
@@ -211,27 +211,27 @@ export function toEqualAllowanceReportMessage(
 export function readEqualAllowanceReport(message: EqualPartReportMessage): EqualAllowanceReport {
   return {
     rule: readRules('equal_parts.rule', [message.rule])[0] ?? '',
-    session: readWhole('equal_parts.session', message.session),
-    acked: readWhole('equal_parts.acked', message.acked),
+    session: readInteger('equal_parts.session', message.session),
+    acked: readInteger('equal_parts.acked', message.acked),
     part: readAllowance('equal_parts.part', message.part),
     isIdle: message.idle,
-    silentMs: readWhole('equal_parts.silent_ms', message.silentMs),
-    spentBefore: readWhole('equal_parts.spent_before', message.spentBefore),
+    silentMs: readInteger('equal_parts.silent_ms', message.silentMs),
+    spentBefore: readInteger('equal_parts.spent_before', message.spentBefore),
   };
 }
 
 /** Encodes an owner's reply about an equal allowance. */
 export function toEqualAllowanceMessage(
-  answer: EqualAllowanceAnswer,
+  reply: EqualAllowanceReply,
 ): MessageInitShape<typeof EqualPartSchema> {
   return {
-    rule: answer.rule,
-    session: BigInt(answer.session),
-    number: BigInt(answer.number),
-    part: answer.part,
-    goodMs: BigInt(answer.goodMs),
-    calm: answer.isCalm,
-    silentMs: BigInt(answer.silentMs),
+    rule: reply.rule,
+    session: BigInt(reply.session),
+    number: BigInt(reply.number),
+    part: reply.part,
+    goodMs: BigInt(reply.goodMs),
+    calm: reply.isCalm,
+    silentMs: BigInt(reply.silentMs),
   };
 }
 
@@ -240,15 +240,15 @@ export function toEqualAllowanceMessage(
  *
  * @throws Problem (INVALID) that names the first invalid field.
  */
-export function readEqualAllowance(message: EqualPart): EqualAllowanceAnswer {
+export function readEqualAllowance(message: EqualPart): EqualAllowanceReply {
   return {
     rule: message.rule,
-    session: readWhole('equal_parts.session', message.session),
-    number: readWhole('equal_parts.number', message.number),
+    session: readInteger('equal_parts.session', message.session),
+    number: readInteger('equal_parts.number', message.number),
     part: readAllowance('equal_parts.part', message.part),
-    goodMs: readWhole('equal_parts.good_ms', message.goodMs),
+    goodMs: readInteger('equal_parts.good_ms', message.goodMs),
     isCalm: message.calm,
-    silentMs: readWhole('equal_parts.silent_ms', message.silentMs),
+    silentMs: readInteger('equal_parts.silent_ms', message.silentMs),
   };
 }
 

@@ -16,7 +16,7 @@ import {
 import { toPrintable } from '../runtime/printable.ts';
 import { Problem } from '../runtime/problem.ts';
 import type { Steps } from '../runtime/slices.ts';
-import { readJsonList, readWhole } from './field.ts';
+import { readInteger, readJsonList } from './field.ts';
 
 export const MAX_REPORT_ROWS = 1_000;
 const MAX_REPORT_BYTES = 2 ** 18;
@@ -46,7 +46,7 @@ export type UsageMessage = { readonly seq: bigint; readonly sums: string };
 export type ReceivedUsage = { readonly seq: number; readonly sums: readonly HourSum[] };
 
 /** Moves sums that are older than MAX_AGE_MS, or in the future, to the nearest valid hour. */
-export function withinReach(sums: readonly HourSum[], wallMs: number): HourSum[] {
+export function clampToValidHours(sums: readonly HourSum[], wallMs: number): HourSum[] {
   const newestMs = wallMs - (wallMs % HOUR_MS);
   return sums.map((sum) => ({
     ...sum,
@@ -62,7 +62,7 @@ export function* toUsageMessageInSteps(
 ): Steps<UsageMessage> {
   let sums: HourSum[] = [];
   for (let at = 0; at < given.length; at += STEP_ROWS) {
-    for (const sum of withinReach(given.slice(at, at + STEP_ROWS), wallMs))
+    for (const sum of clampToValidHours(given.slice(at, at + STEP_ROWS), wallMs))
       sums.push({ ...sum, namespace: '' });
     yield;
   }
@@ -93,7 +93,7 @@ function toRow(sum: HourSum): (string | number)[] {
  */
 export function readUsage({ seq, sums }: UsageMessage): ReceivedUsage {
   const rows = readJsonList('usage.sums', sums, { entries: MAX_REPORT_ROWS, bytes: MAX_REPORT_BYTES });
-  return { seq: readWhole('usage.seq', seq, 1), sums: rows.map(readRow) };
+  return { seq: readInteger('usage.seq', seq, 1), sums: rows.map(readRow) };
 }
 
 /**
@@ -102,7 +102,7 @@ export function readUsage({ seq, sums }: UsageMessage): ReceivedUsage {
 function readRow(row: unknown): HourSum {
   const values: readonly unknown[] = Array.isArray(row) ? row : [];
   const whole = (at: number, name: string): number =>
-    readWhole(`usage.sums: ${name}`, typeof values[at] === 'number' ? values[at] : -1);
+    readInteger(`usage.sums: ${name}`, typeof values[at] === 'number' ? values[at] : -1);
   const sum = { ...NO_NAMES, ...NO_AMOUNTS, hourMs: whole(0, 'the hour') * HOUR_MS };
   for (const [at, name] of NAMED.entries()) {
     const text = values[1 + at];

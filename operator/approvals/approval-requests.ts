@@ -1,7 +1,7 @@
 // Serves a sidecar's approval requests. The namespace always comes from the stream, never from the request.
 
 import { create } from '@bufbuild/protobuf';
-import type { ApprovalVerdict, AskedBudget } from '../../core/approvals/approval.ts';
+import type { ApprovalVerdict, ExhaustedBudget } from '../../core/approvals/approval.ts';
 import { parseQuestion } from '../../core/approvals/parse-approval.ts';
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { valuesOf } from '../../core/budgets/budget-search.ts';
@@ -21,7 +21,7 @@ const CLAIM = /^[\w-]{16,64}$/;
 const MAX_QUESTION_BYTES = 6_000;
 
 /** Handles one approval request from a sidecar. Never rejects. */
-export async function answerApprovalRequest(
+export async function handleApprovalRequest(
   service: ApprovalService,
   namespace: string,
   request: ApprovalRequest,
@@ -39,7 +39,7 @@ async function perform(
   { question: json, claim }: ApprovalRequest,
 ): Promise<ApprovalVerdict | undefined> {
   if (!CLAIM.test(claim)) throw new Problem('INVALID', 'claim must be 16 to 64 letters, digits or dashes');
-  if (json === '') return service.giveBack(namespace, claim).then(() => undefined);
+  if (json === '') return service.release(namespace, claim).then(() => undefined);
   const question =
     Buffer.byteLength(json) > MAX_QUESTION_BYTES ? undefined : parseQuestion(parseJsonMap(json));
   if (question === undefined)
@@ -52,7 +52,7 @@ async function perform(
  * Checks that the budget belongs to this namespace, and that an approval would add the amount shown to the approver.
  * Throws a Problem if either check fails.
  */
-function checkBudget({ rule, key, unit }: AskedBudget, namespace: string): void {
+function checkBudget({ rule, key, unit }: ExhaustedBudget, namespace: string): void {
   const parts = partsOfRule(rule);
   const owners = [parts.namespace, valuesOf(parts.per, key).tenant];
   if (owners.some((owner) => owner !== undefined && owner !== namespace))

@@ -13,7 +13,7 @@ import { parseJsonMap } from '../store/json-map.ts';
 import { isAsRead, KEY_PREFIX, type Store, type StoreChange, type StoreEntry } from '../store/store.ts';
 
 export const BOOKS = `${KEY_PREFIX}v1/approvals/books/`;
-export const ANSWERS = `${KEY_PREFIX}v1/approvals/answers/`;
+export const VERDICTS_PREFIX = `${KEY_PREFIX}v1/approvals/answers/`;
 
 /** Terminates each name, so that no key is a prefix of another. */
 const END = '/';
@@ -72,7 +72,7 @@ export class EtcdApprovalStore implements ApprovalStore {
   }
 
   async history(): Promise<readonly Approval[]> {
-    const { entries } = await this.#store.read(ANSWERS);
+    const { entries } = await this.#store.read(VERDICTS_PREFIX);
     return parseApprovals(entries.map(({ value }) => parseJsonMap(value)));
   }
 
@@ -108,7 +108,7 @@ export class EtcdApprovalStore implements ApprovalStore {
  */
 function toChanges(answered: Approval): StoreChange[] {
   const { answeredMs, id, state } = answered;
-  const key = `${ANSWERS}${String(answeredMs).padStart(15, '0')}-${id}-${state}`;
+  const key = `${VERDICTS_PREFIX}${String(answeredMs).padStart(15, '0')}-${id}-${state}`;
   const extra = toExtraAmount(answered);
   return [{ kind: 'put', key, value: JSON.stringify(answered) }, ...(extra ? [toPendingWrite(extra)] : [])];
 }

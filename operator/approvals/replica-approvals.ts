@@ -3,8 +3,8 @@
 import type { IncomingMessage, Server } from 'node:http';
 import { text } from 'node:stream/consumers';
 import type { Approval } from '../../core/approvals/approval.ts';
-import type { AnswerOutcome } from '../../core/approvals/approval-list.ts';
-import { toAnswerer } from '../../lib/admin/admin.ts';
+import type { VerdictOutcome } from '../../core/approvals/approval-list.ts';
+import { toApproverName } from '../../lib/admin/admin.ts';
 import { ApprovalKeeper, type KeeperParts } from '../../lib/admin/approval-keeper.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import { closeServer } from '../../lib/runtime/close-server.ts';
@@ -49,13 +49,13 @@ export class ReplicaApprovals {
   readonly #store: EtcdApprovalStore;
 
   constructor(parts: ApprovalParts) {
-    const answered = ({ id, state, by, policy }: Approval): void => {
+    const onVerdict = ({ id, state, by, policy }: Approval): void => {
       const command = state === 'denied' ? 'deny' : 'approve';
       parts.log.warn('an approval request received a verdict', { command, policy, name: by, value: id });
     };
     this.#parts = parts;
     this.#store = new EtcdApprovalStore(parts.store);
-    this.keeper = new ApprovalKeeper({ ...parts, store: this.#store, answered });
+    this.keeper = new ApprovalKeeper({ ...parts, store: this.#store, onVerdict });
   }
 
   /**
@@ -94,7 +94,7 @@ export class ReplicaApprovals {
     const notifier = url && new Notifier({ ...this.#parts, store: this.#store, url, signer });
     lifecycle.onStop('approval notifier', () => notifier?.close(), 0);
     if (address === undefined) return undefined;
-    const server = createAnswerServer({ keeper: this.keeper, signer, log });
+    const server = createVerdictServer({ keeper: this.keeper, signer, log });
     const port = await listen(server, address.host, address.port).catch(() => {
       throw new Problem(
         'UNAVAILABLE',
@@ -110,7 +110,7 @@ export class ReplicaApprovals {
 // The HTTP server for signed verdicts on approval requests. Only the first verdict counts, so a replay changes nothing.
 
 /** Creates the server without listening. */
-function createAnswerServer(parts: Parts): Server {
+function createVerdictServer(parts: Parts): Server {
   const limits = {
     headersTimeout: TIMEOUT_MS,
     requestTimeout: TIMEOUT_MS,
@@ -146,11 +146,11 @@ async function toReply(request: IncomingMessage, { keeper, signer }: Parts): Pro
       400,
       'The body must be {"id": "...", "answer": "approve" or "deny", "by": "..."}; "amount" must be a string.',
     ];
-  const givenAnswer = { id, amount, isYes: answer === 'approve', by: `${toAnswerer(by)} (webhook)` };
-  return describe(await keeper.answer(givenAnswer, true));
+  const verdict = { id, amount, isYes: answer === 'approve', by: `${toApproverName(by)} (webhook)` };
+  return describe(await keeper.recordVerdict(verdict, true));
 }
 
-function describe(result: AnswerOutcome): HttpReply {
+function describe(result: VerdictOutcome): HttpReply {
   switch (result.outcome) {
     case 'done':
       return [200, 'The verdict was recorded.'];

@@ -7,7 +7,7 @@ import { BOOKS } from '../approvals/etcd-approval-store.ts';
 import { OUTAGES_PREFIX } from '../clusters/outage-exchange.ts';
 import { CLUSTER_PREFIX, readCluster } from '../membership/cluster-layout.ts';
 import { HEAD_KEY, readHead } from '../registry/registry-layout.ts';
-import { HELD_SHARES_PREFIX } from '../shards/held-shares-table.ts';
+import { SHARE_RECORDS_PREFIX } from '../shards/held-shares-table.ts';
 import { AWAITED_PREFIX } from '../shards/shard-draws.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import { KEY_PREFIX, type Store, type StoreEntry } from '../store/store.ts';
@@ -33,7 +33,7 @@ export const RESTORE_HOLDER = 'unfinished-restore';
 const TRANSIENT = [
   CLUSTER_PREFIX,
   `${KEY_PREFIX}v1/page/`,
-  HELD_SHARES_PREFIX,
+  SHARE_RECORDS_PREFIX,
   BOOKS,
   AWAITED_PREFIX,
   OUTAGES_PREFIX,

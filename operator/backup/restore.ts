@@ -23,7 +23,7 @@ import { parseDocuments } from '../registry/policy-document.ts';
 import { toNewest } from '../registry/publication.ts';
 import { type AuditEntry, revisionAfter } from '../registry/registry-layout.ts';
 import { RegistryReader, type RegistryReading } from '../registry/registry-reader.ts';
-import { UseTable } from '../shards/use-table.ts';
+import { UsageTable } from '../shards/use-table.ts';
 import { toRecoveryStart } from '../stops/stop-layout.ts';
 import { isAsRead, KEY_PREFIX, type Reading, type Store, type StoreChange } from '../store/store.ts';
 import { toWriteParts } from '../store/write-parts.ts';
@@ -82,14 +82,14 @@ export async function restore(options: RestoreOptions): Promise<Restored> {
   const cluster = await untilStopped(options);
   const registry = await readRegistry('entries' in from ? toReadable(from) : store);
   const policies = toPolicies(registry);
-  const epoch = await takeClaims(store, cluster, clock.wallMs());
+  const epoch = await acquireClaims(store, cluster, clock.wallMs());
   const write = toWrite(store, epoch);
   if ('entries' in from) await loadBackup(store, write, from);
   await dropTransient(store, write);
   let budgetKeys = 0;
   for (let shard = 0; shard < SHARDS; shard++) {
     const wallMs = Math.floor(clock.wallMs());
-    const table = new UseTable(store, { shard, epoch });
+    const table = new UsageTable(store, { shard, epoch });
     // This also deletes the previous owner's handover state, which is stale.
     const { saved } = await table.load(wallMs);
     const { rules } = planShard(policies, shard, registry.head.revision);
@@ -153,7 +153,7 @@ function toPolicies({ policies: { documents } }: RegistryReading): Policy[] {
 }
 
 /** Acquires every claim. Resolves to their common epoch. */
-async function takeClaims(store: Store, cluster: Reading, wallMs: number): Promise<number> {
+async function acquireClaims(store: Store, cluster: Reading, wallMs: number): Promise<number> {
   const keys = CLAIMS.map(claimKey);
   const entries = new Map(cluster.entries.map((entry) => [entry.key, entry]));
   const offset = Math.max(Math.floor(wallMs) * EPOCHS_PER_MS, readCluster(cluster).offset ?? 0);

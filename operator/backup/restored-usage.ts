@@ -5,7 +5,7 @@
 import { Budget } from '../../core/bucket/budget.ts';
 import { WallClock } from '../../core/bucket/wall-clock.ts';
 import { periodAt } from '../../core/common/calendar.ts';
-import type { UseRecord } from '../../core/key/durable-use.ts';
+import type { UsageRecord } from '../../core/key/durable-use.ts';
 import { fromBucketName, toBucketName } from '../../core/key/key-name.ts';
 import { ruleAtAddress, unexpiredAt } from '../../core/key/overrides.ts';
 import { SLACK } from '../../core/lease/protocol/safety.ts';
@@ -22,10 +22,10 @@ const ONLY_KEY = { values: [], verifiedUser: undefined, payer: undefined };
  */
 export function toRestoredUsage(
   rule: LimitRule,
-  saved: readonly UseRecord[],
+  saved: readonly UsageRecord[],
   percent: number,
   wallMs: number,
-): UseRecord[] {
+): UsageRecord[] {
   const { calendar } = rule.shape;
   if (calendar === undefined) return [];
   const { endMs } = periodAt(calendar, wallMs);
@@ -59,13 +59,13 @@ export function toRestoredUsage(
 
 /** Adds the amount that may have been spent or leased since the backup, capped at the remaining budget. */
 function withGap(
-  record: UseRecord,
+  record: UsageRecord,
   {
     allowed,
     spent,
     mostHeld,
   }: { readonly allowed: number; readonly spent: number; readonly mostHeld: number },
-): UseRecord {
+): UsageRecord {
   const left = Math.max(0, allowed - record.used);
   const restored = Math.min(left, Math.ceil(spent));
   const margin = Math.max(0, Math.min(left - restored, Math.ceil(mostHeld)));

@@ -115,7 +115,7 @@ export class BudgetRegister {
    * Records the result of a pending change. Returns false if `fence` does not hold, or another replica recorded it
    * first.
    */
-  async answer(
+  async recordResult(
     { act: action, entry }: PendingAction,
     result: BudgetResult,
     fence: WriteCondition,

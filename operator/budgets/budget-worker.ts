@@ -40,7 +40,7 @@ async function apply(pending: PendingAction, options: BudgetWorkerOptions): Prom
   // An earlier attempt applied the change, but could not record the result.
   const result = changed.outcome === 'repeated' ? ({ ...changed, outcome: 'done' } as const) : changed;
   const fence = { kind: 'unchanged', key: claimKey(shard), modRevision: owned.epoch } as const;
-  if (!(await register.answer(pending, result, fence)) || result.outcome !== 'done') return;
+  if (!(await register.recordResult(pending, result, fence)) || result.outcome !== 'done') return;
   options.onAdminEvent?.({ kind: 'budget', action, units: result.units });
   metrics.budgetActs.at({ act: action.kind }).add(1);
   log.warn('a budget was changed', {

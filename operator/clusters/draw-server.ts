@@ -36,9 +36,9 @@ export async function serveDraw(
     if (owner !== undefined) return respond(null, create(DrawResponseSchema, { owner }));
     const reply = await server.shardAt(draw.shard)?.draw(cluster, draw);
     if (reply === undefined) throw new Problem('CONFLICT', 'no hub replica currently owns the shard');
-    const chunks = reply.chunks.map((answer) => ({
-      ...toChunkMessage(answer),
-      refusal: answer.refusal ?? '',
+    const chunks = reply.chunks.map((chunkReply) => ({
+      ...toChunkMessage(chunkReply),
+      refusal: chunkReply.refusal ?? '',
     }));
     respond(null, create(DrawResponseSchema, { session: reply.session, chunks }));
   } catch (error) {

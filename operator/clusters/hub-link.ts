@@ -30,7 +30,7 @@ const REOPEN_MS = 1_000;
 /** The same warning is logged at most this often. */
 const QUIET_MS = 60_000;
 
-const REFUSALS = {
+const DENIAL_MESSAGES = {
   unknown: 'budget not found on the hub: use the same names, unit, per, period and scope on both sides',
   period: "a budget's period ends at a different time on the hub: check timeZone and both clocks",
   overflow: 'the hub has reached its maximum number of budget keys',
@@ -110,7 +110,7 @@ export class HubLink {
       this.#owners.set(draw.shard, address);
       const reply = readDrawReply(response);
       for (const { name, refusal } of reply.chunks)
-        if (refusal !== undefined) this.#warn(REFUSALS[refusal], { limit: name.ruleId });
+        if (refusal !== undefined) this.#warn(DENIAL_MESSAGES[refusal], { limit: name.ruleId });
       this.#failures.succeeded(draw.shard);
       return reply;
     } catch (error) {

@@ -41,7 +41,7 @@ export async function prepareMember(flags: MemberFlags, log: Log): Promise<Clust
   const self = flagOf(flags, 'initial-advertise-peer-urls');
   const all = flagOf(flags, 'initial-cluster').split(',');
   const peers = all.map((member) => member.slice(member.indexOf('=') + 1)).filter((url) => url !== self);
-  const stopAnswering = await answerAsEmpty(new URL(flagOf(flags, 'listen-peer-urls')), tls);
+  const stopServing = await serveAsEmpty(new URL(flagOf(flags, 'listen-peer-urls')), tls);
   try {
     const clients = await untilDone(() => findCluster(peers, tls), log, NO_RESPONSE);
     if (clients.length === 0) return 'new';
@@ -52,7 +52,7 @@ export async function prepareMember(flags: MemberFlags, log: Log): Promise<Clust
     await untilDone(() => replace(client, self, log), log, NO_MAJORITY).finally(() => client.close());
     return 'existing';
   } finally {
-    await stopAnswering();
+    await stopServing();
   }
 }
 
@@ -74,9 +74,9 @@ async function hasData(folder: string): Promise<boolean> {
  * Rejects if this cannot be determined yet.
  */
 async function findCluster(peers: readonly string[], tls: PeerTls): Promise<readonly string[]> {
-  const answers = await Promise.allSettled(peers.map((peer) => readPeerMembers(peer, tls)));
-  const urls = new Set(answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : [])));
-  const failed = answers.find((answer) => answer.status === 'rejected');
+  const results = await Promise.allSettled(peers.map((peer) => readPeerMembers(peer, tls)));
+  const urls = new Set(results.flatMap((result) => (result.status === 'fulfilled' ? result.value : [])));
+  const failed = results.find((result) => result.status === 'rejected');
   if (urls.size === 0 && failed !== undefined)
     throw new Problem('UNAVAILABLE', 'an etcd member is not responding', failed.reason);
   return [...urls];
@@ -131,7 +131,7 @@ export async function readPeerMembers(peer: string, tls: PeerTls): Promise<reado
 }
 
 /** Reports to peers that this member has no data. Resolves to a function that stops the server. */
-export async function answerAsEmpty({ hostname, port }: URL, tls: PeerTls): Promise<() => Promise<void>> {
+export async function serveAsEmpty({ hostname, port }: URL, tls: PeerTls): Promise<() => Promise<void>> {
   const server = createServer({ ...tls, requestCert: true }, ({ url }, response) =>
     url === '/members' ? response.end('[]') : response.writeHead(503).end(),
   );

@@ -22,10 +22,10 @@ export const JOURNAL_PREFIX = `${OPEN_PREFIX}journal/`;
 export const MARKS_KEY = `${OPEN_PREFIX}marks`;
 
 /** The capacity of the journal, which is small enough for one transaction to delete all entries. */
-export const JOURNAL_SLOTS = 120;
+export const JOURNAL_CAPACITY = 120;
 
 export function journalKey(count: number): string {
-  return JOURNAL_PREFIX + String(count % JOURNAL_SLOTS).padStart(3, '0');
+  return JOURNAL_PREFIX + String(count % JOURNAL_CAPACITY).padStart(3, '0');
 }
 
 export function pieceKey({ id }: Pick<HistoryPiece, 'id'>): string {

@@ -21,7 +21,7 @@ import {
 } from './history-layout.ts';
 import { JournalReader } from './journal.ts';
 import { pack, unpack } from './packed.ts';
-import { toKeptMarks } from './report-marks.ts';
+import { toRetainedMarks } from './report-marks.ts';
 import { type SumTable, toSums, toTable } from './sum-table.ts';
 
 /**
@@ -64,7 +64,7 @@ export async function foldJournal(store: Store, wallMs: number, rooms = ROOMS): 
   if (isWaiting || (entryOf(ends, TAIL_KEY)?.modRevision ?? 0) === folded) return;
   const open = await store.read(OPEN_PREFIX);
   const fold = new Fold(store, open, wallMs, rooms);
-  if ((await fold.takeJournal(open)) && (await fold.joinDays())) await fold.shrinkDays();
+  if ((await fold.consumeJournal(open)) && (await fold.joinDays())) await fold.shrinkDays();
 }
 
 type PackedPiece = { readonly piece: HistoryPiece; readonly value: string };
@@ -86,7 +86,7 @@ class Fold {
     this.#asRead = entryOf(open, HEAD_KEY);
   }
 
-  async takeJournal(open: Reading): Promise<boolean> {
+  async consumeJournal(open: Reading): Promise<boolean> {
     const revision = this.#head.folding?.revision ?? entryOf(open, TAIL_KEY)?.modRevision ?? 0;
     const { entries, marks } = await new JournalReader().read(open, revision);
     const all = entries.flatMap(({ sums }) => sums);
@@ -96,7 +96,7 @@ class Fold {
       if (!(await this.#replace(old, await this.#make('hour', hourMs, old, sums), { folding }))) return false;
     }
     return this.#write({ folding: undefined, folded: revision }, [
-      { kind: 'put', key: MARKS_KEY, value: await pack([...toKeptMarks(marks, this.#wallMs)]) },
+      { kind: 'put', key: MARKS_KEY, value: await pack([...toRetainedMarks(marks, this.#wallMs)]) },
       ...entries.map(({ key }): StoreChange => ({ kind: 'delete', key })),
     ]);
   }

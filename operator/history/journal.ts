@@ -9,7 +9,7 @@ import { type Marks, mark } from './report-marks.ts';
 import { type SumTable, toSums, toTable } from './sum-table.ts';
 
 /** A usage report received from a sidecar. `sender` is the id from `senderOf`. */
-export type TakenReport = {
+export type ReceivedReport = {
   readonly sender: string;
   readonly seq: number;
   readonly sums: readonly HourSum[];
@@ -32,7 +32,7 @@ const TRIES = 3;
  */
 export async function addToJournal(
   store: Store,
-  reports: readonly TakenReport[],
+  reports: readonly ReceivedReport[],
   atMs: number,
 ): Promise<number> {
   const value = await pack({

@@ -4,10 +4,10 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { weightOf } from '../../core/history/coarse-sums.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
-import { MAX_REPORT_ROWS, type ReceivedUsage, withinReach } from '../../lib/wire/usage-message.ts';
+import { clampToValidHours, MAX_REPORT_ROWS, type ReceivedUsage } from '../../lib/wire/usage-message.ts';
 import type { SidecarIdentity } from '../sidecars/sidecar-hello.ts';
 import type { Store } from '../store/store.ts';
-import { addToJournal, type TakenReport } from './journal.ts';
+import { addToJournal, type ReceivedReport } from './journal.ts';
 import { FOLD_MS, foldJournal } from './journal-fold.ts';
 import { senderOf } from './report-marks.ts';
 import { StoredHistory } from './stored-history.ts';
@@ -44,8 +44,8 @@ export class ReplicaHistory {
   }
 
   /** Queues a sidecar's usage report: see `UsageIntake.take`. */
-  take(sidecar: SidecarIdentity, report: ReceivedUsage, stored: () => void): void {
-    this.#intake.take(sidecar, report, stored);
+  enqueue(sidecar: SidecarIdentity, report: ReceivedUsage, stored: () => void): void {
+    this.#intake.enqueue(sidecar, report, stored);
     if (!this.#intake.isEmpty && !this.#closed.signal.aborted) this.#writing ??= this.#writeAll();
   }
 
@@ -95,7 +95,7 @@ const MAX_WAITING = 5 * MAX_OF_NAMESPACE;
 /** The maximum number of rows in a journal entry, so that it fits in one write however long the names are. */
 const ENTRY_ROWS = MAX_REPORT_ROWS;
 
-type QueuedReport = TakenReport & { readonly weight: number; stored(): void };
+type QueuedReport = ReceivedReport & { readonly weight: number; stored(): void };
 
 /** The queued reports of one namespace, by sender and number, in order of arrival. */
 type ReportQueue = { readonly reports: Map<string, QueuedReport>; weight: number };
@@ -123,7 +123,7 @@ export class UsageIntake {
   /**
    * Queues a report for the sidecar's namespace. If the report is queued already, only the newer `stored` is called.
    */
-  take(
+  enqueue(
     sidecar: Pick<SidecarIdentity, 'namespace' | 'instance'>,
     report: ReceivedUsage,
     stored: () => void,
@@ -136,7 +136,7 @@ export class UsageIntake {
       known.stored = stored;
       return;
     }
-    const sums = withinReach(report.sums, this.#clock.wallMs()).map((sum) => ({ ...sum, namespace }));
+    const sums = clampToValidHours(report.sums, this.#clock.wallMs()).map((sum) => ({ ...sum, namespace }));
     const weight = Math.max(1, weightOf(sums));
     if (queue.weight + weight > MAX_OF_NAMESPACE || this.#weight + weight > MAX_WAITING) return;
     queue.reports.set(`${sender} ${seq}`, { sender, seq, sums, weight, stored });

@@ -34,7 +34,7 @@ export function mark(marks: Marks, sender: string, seq: number, atMs: number): b
  * Returns the high-water marks to retain: those from the last week or, if there are too many, the newest in each
  * namespace.
  */
-export function toKeptMarks(marks: Marks, wallMs: number): Marks {
+export function toRetainedMarks(marks: Marks, wallMs: number): Marks {
   const recent = [...marks].filter(([, [, hour]]) => (hour + 1) * HOUR_MS > wallMs - MAX_AGE_MS);
   const namespaces = [...Map.groupBy(recent, ([sender]) => sender.slice(0, NAMESPACE_LENGTH)).values()];
   const share = equalShare(

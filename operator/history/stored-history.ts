@@ -24,11 +24,11 @@ import { type SumTable, toSums } from './sum-table.ts';
 const MAX_ROWS = 250_000;
 
 /** The maximum number of rows of unpacked pieces in the cache. The newest hours have priority. */
-const KEPT_ROWS = 500_000;
+const MAX_CACHED_ROWS = 500_000;
 
 /** The maximum number of rows in the result cache, and the per-result overhead in rows. */
-const ANSWER_ROWS = 100_000;
-const ROWS_OF_QUESTION = 1_000;
+const MAX_RESULT_ROWS = 100_000;
+const RESULT_OVERHEAD_ROWS = 1_000;
 
 /** Attempts for a query whose pieces are replaced while it reads them. */
 const TRIES = 5;
@@ -52,8 +52,8 @@ export class StoredHistory implements HistoryReader {
   readonly #tables = new Map<string, SumTable>();
   /** Cached results by query. `top` and the web UI repeat the same queries. */
   readonly #results = new BoundedMap<CachedResult>(
-    ANSWER_ROWS,
-    ({ groups }) => ROWS_OF_QUESTION + groups.size,
+    MAX_RESULT_ROWS,
+    ({ groups }) => RESULT_OVERHEAD_ROWS + groups.size,
   );
   #wasQueried = false;
   /** Queries are serialized, which bounds memory and avoids unpacking the same data twice. */
@@ -69,7 +69,7 @@ export class StoredHistory implements HistoryReader {
    * @throws Problem (TOO_LARGE) if the result would have more than 250,000 rows.
    */
   query(query: HistoryQuery): Promise<HistoryRow[]> {
-    return this.#inTurn(async (first) => {
+    return this.#runSerially(async (first) => {
       let snapshot = first;
       for (let tries = 0; tries < TRIES; tries++) {
         const { rows, missing } = await this.#sum(snapshot, query);
@@ -83,7 +83,7 @@ export class StoredHistory implements HistoryReader {
   }
 
   revisions(spans: readonly Span[]): Promise<number[]> {
-    return this.#inTurn(async ({ pieces, entries }) =>
+    return this.#runSerially(async ({ pieces, entries }) =>
       spans.map((span) => {
         const parts = [
           ...pieces.filter((piece) => touches(piece, span)).map(({ id }) => id),
@@ -105,7 +105,7 @@ export class StoredHistory implements HistoryReader {
     this.#wasQueried = false;
   }
 
-  #inTurn<Result>(work: (snapshot: Snapshot) => Promise<Result>): Promise<Result> {
+  #runSerially<Result>(work: (snapshot: Snapshot) => Promise<Result>): Promise<Result> {
     this.#wasQueried = true;
     // Start the read immediately, so that all queued queries time out together if the store is unavailable.
     const result = Promise.all([this.#store.read(ENDS_PREFIX), this.#last]).then(async ([ends]) =>
@@ -158,7 +158,7 @@ export class StoredHistory implements HistoryReader {
     for (const { id } of pieces) {
       const kept = tables.get(id);
       rows += kept?.columns.hour.length ?? 0;
-      if (kept !== undefined && rows <= KEPT_ROWS) this.#tables.set(id, kept);
+      if (kept !== undefined && rows <= MAX_CACHED_ROWS) this.#tables.set(id, kept);
     }
     return table;
   }

@@ -45,7 +45,7 @@ export function governedVariables(
     Object.entries(baseUrls(providers, base, addresses, { env: namedVariables(container), named })),
   );
   variables.set('FLYBALL_GRPC', `127.0.0.1:${GRPC_PORT}`);
-  const unled = isKept ? [] : describeUnled(container);
+  const unled = isKept ? [] : warnAboutIgnoredBaseUrls(container);
   const hosts = withoutProxy(container);
   if (hosts === undefined) {
     const warning = `the container ${container.name} gets NO_PROXY from an external source: if a proxy is used, NO_PROXY must include 127.0.0.1`;
@@ -66,7 +66,7 @@ function hasOwnRun(env: Container['env']): boolean {
  * Warns about a known agent that ignores the base URL variables, unless its command line already passes the sidecar's
  * address.
  */
-function describeUnled({ name, command, args }: Container): string[] {
+function warnAboutIgnoredBaseUrls({ name, command, args }: Container): string[] {
   const words = [...(command ?? []), ...(args ?? [])];
   const lead = setupHintOf(words);
   return lead === undefined || words.some((word) => word.includes('OPENAI_BASE_URL'))

@@ -13,7 +13,7 @@ import { captureAdditions, planCapture } from './capture.ts';
 import { ContainerVariables, type PodChoices, patchContainers, placesOf } from './container-patches.ts';
 import type { InjectionSettings } from './injection-settings.ts';
 import { type JsonPatchOperation, pointer } from './json-patch.ts';
-import { takeKeys } from './key-custody.ts';
+import { mountKeys } from './key-custody.ts';
 import { patchLateContainers } from './late-containers.ts';
 import { type NamespaceBounds, NO_BOUNDS } from './namespace-bounds.ts';
 import type { EnvVariable, Pod } from './pod.ts';
@@ -25,7 +25,7 @@ import {
   readPodKeys,
   settingVariables,
 } from './pod-keys.ts';
-import { takeCas } from './private-cas.ts';
+import { mountCas } from './private-cas.ts';
 import { joinAdditions, NO_ADDITIONS } from './sidecar-additions.ts';
 import { SIDECAR, sidecarContainer, sidecarVolumes, webhookVariables } from './sidecar-container.ts';
 import { fitSidecar } from './sidecar-resources.ts';
@@ -262,9 +262,9 @@ function patchAllContainers(
   const places = [...placesOf('containers', spec.containers), ...inits];
   const volumes = spec.volumes ?? [];
   const { keys, ...patches } = patchContainers(places, choices, originals, (containers) =>
-    takeKeys({ entries, providers, containers, volumes }),
+    mountKeys({ entries, providers, containers, volumes }),
   );
-  const cas = takeCas(
+  const cas = mountCas(
     places.map(({ container }) => container),
     volumes,
     choices.upstreamCa,

@@ -52,7 +52,7 @@ export type KeyRequest = {
  * Mounts the providers' API keys into the sidecar. The Secrets are optional: the pod starts without them, and the
  * sidecar gets the keys once they exist.
  */
-export function takeKeys(request: KeyRequest): KeyCustody {
+export function mountKeys(request: KeyRequest): KeyCustody {
   const { containers, volumes } = request;
   const keys = keysOf(request).map((key) => ({ ...key, route: routeOf(key, containers) }));
   if (keys.length === 0) return { ...NO_ADDITIONS, placeholdersOf: () => [] };
@@ -161,7 +161,8 @@ function describeLeak(
   const { name } = key.provider;
   const keeps = `the container ${container.name} still has the key for ${name}`;
   const mounted = volumes.find(
-    (volume) => holds(volume, key) && container.volumeMounts?.some((mount) => mount.name === volume.name),
+    (volume) =>
+      containsKey(volume, key) && container.volumeMounts?.some((mount) => mount.name === volume.name),
   );
   if (mounted !== undefined)
     return [`${keeps}, in the volume ${mounted.name}; remove the Secret ${key.secret} from that volume`];
@@ -170,7 +171,7 @@ function describeLeak(
     : [];
 }
 
-function holds({ secret, projected }: Volume, key: Key): boolean {
+function containsKey({ secret, projected }: Volume, key: Key): boolean {
   const sources = [
     ...(secret == null ? [] : [{ name: secret.secretName, items: secret.items }]),
     ...(projected?.sources ?? []).flatMap((source) => source.secret ?? []),

@@ -10,7 +10,7 @@ import { shareKeys } from './key-custody.ts';
 import { namedVariables } from './own-variables.ts';
 import type { Container, EnvVariable, Pod, VolumeMount } from './pod.ts';
 import type { PodKeyValues } from './pod-keys.ts';
-import { takeCas } from './private-cas.ts';
+import { mountCas } from './private-cas.ts';
 
 /**
  * Matches service mesh containers, which are skipped: the sidecar's own traffic passes through the mesh proxy, so that
@@ -53,7 +53,7 @@ export function patchLateContainers(
   const { keys, patch, ungoverned, warnings } = patchContainers(places, choices, originals, (containers) =>
     shareKeys({ ...request, containers }, own.FLYBALL_PROVIDER_KEYS ?? ''),
   );
-  const cas = takeCas(
+  const cas = mountCas(
     places.map(({ container }) => container),
     request.volumes,
     undefined,

@@ -35,7 +35,7 @@ type CaPlace = { readonly volume: string | undefined; readonly path: string };
  * Passes the containers' CAs to the sidecar. `named` is the ConfigMap from the annotation. If it is set, there are no
  * warnings about CAs that cannot be passed on.
  */
-export function takeCas(
+export function mountCas(
   containers: readonly Container[],
   volumes: readonly Volume[],
   named: EntryReference | undefined,

@@ -75,17 +75,21 @@ function sparesBestEffort({ resourceQuotas }: NamespaceBounds): boolean {
   );
 }
 
-type Situation = {
+type FitContext = {
   readonly resource: ComputeResource;
   readonly pod: PodAmounts;
   readonly bounds: NamespaceBounds;
   readonly isGuaranteed: boolean;
 };
 
-type Own = ResourceAmounts & { readonly request: number };
-type Fitted = { readonly kind: 'fitted'; readonly sidecar: Own; readonly podLevel: ResourceAmounts };
+type SidecarAmounts = ResourceAmounts & { readonly request: number };
+type Fitted = {
+  readonly kind: 'fitted';
+  readonly sidecar: SidecarAmounts;
+  readonly podLevel: ResourceAmounts;
+};
 
-function wantedMemory({ memory, memoryLimit }: WantedResources): Own {
+function wantedMemory({ memory, memoryLimit }: WantedResources): SidecarAmounts {
   return { request: readAmount('memory', memory) ?? 0, limit: readAmount('memory', memoryLimit) };
 }
 
@@ -93,7 +97,7 @@ function wantedMemory({ memory, memoryLimit }: WantedResources): Own {
  * Returns the sidecar's preferred CPU. If all containers have a CPU limit, the sidecar gets one too, because a quota,
  * LimitRange or policy engine may require it.
  */
-function wantedCpu({ cpu, cpuLimit }: WantedResources, { pod, isGuaranteed }: Situation): Own {
+function wantedCpu({ cpu, cpuLimit }: WantedResources, { pod, isGuaranteed }: FitContext): SidecarAmounts {
   const request = readAmount('cpu', cpu) ?? 0;
   if (cpuLimit !== undefined) return { request, limit: readAmount('cpu', cpuLimit) };
   const limits = pod.containers.flatMap(({ limit }) => limit ?? []);
@@ -104,7 +108,7 @@ function wantedCpu({ cpu, cpuLimit }: WantedResources, { pod, isGuaranteed }: Si
 }
 
 /** The strictest LimitRange values for containers, or for pods. */
-function rangeOf({ bounds, resource }: Situation, type: 'Container' | 'Pod') {
+function rangeOf({ bounds, resource }: FitContext, type: 'Container' | 'Pod') {
   const [maxAt] = rangeAmounts(bounds, type, 'max', resource);
   const [ratio] = rangeAmounts(bounds, type, 'maxLimitRequestRatio', resource);
   return {
@@ -126,7 +130,7 @@ function leastRequest(resource: ComputeResource, limit: number, ratioThousandths
   return Math.min(limit, (limit / request) * 1_000 > ratioThousandths ? request + step : request);
 }
 
-function fitResource(wanted: Own, situation: Situation): Fitted | NoRoom {
+function fitResource(wanted: SidecarAmounts, situation: FitContext): Fitted | NoRoom {
   const { resource, pod } = situation;
   const [each, whole] = [rangeOf(situation, 'Container'), rangeOf(situation, 'Pod')];
   const used = Math.max(pod.total.request, pod.total.limit);
@@ -146,7 +150,11 @@ function fitResource(wanted: Own, situation: Situation): Fitted | NoRoom {
 }
 
 /** Adjusts a request that is valid for one container so that the whole pod is valid too. */
-function fitRequest({ request, limit }: Own, podLevel: ResourceAmounts, situation: Situation): number {
+function fitRequest(
+  { request, limit }: SidecarAmounts,
+  podLevel: ResourceAmounts,
+  situation: FitContext,
+): number {
   const { sum } = situation.pod;
   const whole = rangeOf(situation, 'Pod');
   if (podLevel.request !== undefined) return Math.max(0, Math.min(request, podLevel.request - sum.request));
@@ -155,7 +163,7 @@ function fitRequest({ request, limit }: Own, podLevel: ResourceAmounts, situatio
   return Math.min(raised, limit ?? request, whole.max - sum.request);
 }
 
-function fitLimit({ limit }: Own, situation: Situation): number | undefined {
+function fitLimit({ limit }: SidecarAmounts, situation: FitContext): number | undefined {
   if (limit === undefined) return undefined;
   const { podLevel, sum } = situation.pod;
   const [each, whole] = [rangeOf(situation, 'Container'), rangeOf(situation, 'Pod')];
@@ -168,7 +176,7 @@ function fitLimit({ limit }: Own, situation: Situation): number | undefined {
 /**
  * Raises the pod-level resources by those of the sidecar, as far as allowed. Beyond that, agent and sidecar share them.
  */
-function growPod({ request, limit }: Own, situation: Situation): ResourceAmounts {
+function growPod({ request, limit }: SidecarAmounts, situation: FitContext): ResourceAmounts {
   const { podLevel, sum } = situation.pod;
   const whole = rangeOf(situation, 'Pod');
   const grow = (own: number, more: number, max: number): number => Math.max(own, Math.min(own + more, max));

@@ -81,7 +81,10 @@ export async function startOperator(
     lifecycle.onStop('API client', () => client.close(), CLOSE_GRACE_MS);
     const onBusy = (durationMs: number): void =>
       parts.log.warn('the API server is busy: delaying startup', { durationMs });
-    return { address: await client.patiently(() => start(parts, client, lifecycle), onBusy), close };
+    return {
+      address: await client.withUnlimitedRetries(() => start(parts, client, lifecycle), onBusy),
+      close,
+    };
   } catch (error) {
     await close();
     throw error;

@@ -31,7 +31,7 @@ export async function serveLateRequest(
   namespace: string,
   { number, operation }: LateStoreRequest,
 ): Promise<LateStoreReply> {
-  const reply = await perform(jobs.of(namespace), namespace, operation).catch((error: unknown) => ({
+  const reply = await perform(jobs.forNamespace(namespace), namespace, operation).catch((error: unknown) => ({
     problem: toProblem(error).message,
   }));
   return create(LateStoreReplySchema, { ...reply, number });

@@ -7,7 +7,12 @@ import {
   type LateJob,
   NOTE_LIFETIME_MS,
 } from '../../core/late/late-job.ts';
-import { type Closing, EXPIRED_AT_ONCE, type LateStore, type PutResult } from '../../core/late/late-store.ts';
+import {
+  type Closing,
+  type LateStore,
+  MAX_EXPIRED_PER_CALL,
+  type PutResult,
+} from '../../core/late/late-store.ts';
 import { type OpenJob, toOpenJobs } from '../../core/late/open-job.ts';
 import { formatJob, parseJob } from '../../core/late/parse-job.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
@@ -58,7 +63,7 @@ export class SharedJobs {
   }
 
   /** The store of one namespace. Keys must match LATE_KEY. */
-  of(namespace: string): LateStore {
+  forNamespace(namespace: string): LateStore {
     const read = (kind: LateKind, key: string) => this.#read(prefixOf(kind, namespace) + key);
     const entriesOf = async (key: string): Promise<JobEntries> => {
       // Order matters: a job that is closed between the two reads must be seen as closed.
@@ -119,7 +124,7 @@ export class SharedJobs {
     const untilMs = this.#clock.wallMs() - JOB_LIFETIME_MS;
     const keys = [...this.#started]
       .filter(([key, { startedMs }]) => startedMs <= untilMs && key.startsWith(prefix))
-      .slice(0, EXPIRED_AT_ONCE);
+      .slice(0, MAX_EXPIRED_PER_CALL);
     const found = await Promise.all(keys.map(([key]) => this.#read(key)));
     const expired = found.flatMap(({ key, entry }) => {
       const job = parseJob(entry?.value ?? '');

@@ -122,7 +122,7 @@ export class InstallationStore implements Store {
     const [entry] = (await this.#store.read(INSTALLATION_KEY)).entries;
     if (entry === undefined) return this.#claim();
     if (entry.value === this.#installation.id) return this.#open();
-    this.#refuse(entry.value);
+    this.#reject(entry.value);
     await this.close();
   }
 
@@ -132,7 +132,7 @@ export class InstallationStore implements Store {
       // Do not give up permanently: a replica of this installation stays listed for several seconds after it was
       // killed.
       if (replicas.length > 0 && !(await this.#installation.mayInclude(replicas)))
-        return this.#refuse(`replica ${replicas[0]}`);
+        return this.#reject(`replica ${replicas[0]}`);
     }
     const key = INSTALLATION_KEY;
     const written = await this.#store
@@ -152,7 +152,7 @@ export class InstallationStore implements Store {
     this.#waiting.clear();
   }
 
-  #refuse(owner: string): void {
+  #reject(owner: string): void {
     const problem = `etcd belongs to another installation (${owner}): ${FIX}`;
     if (problem !== this.#problem) this.#log.error('this replica may not use this etcd', { problem });
     this.#problem = problem;

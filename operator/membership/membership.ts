@@ -89,7 +89,7 @@ export class Membership {
   /** Claims of this replica with their epochs. */
   readonly #own = new Map<ReplicaClaim, number>();
   /** Shards that were acquired while some replica did not support shares. */
-  readonly #unspread = new Set<ReplicaClaim>();
+  readonly #withoutShares = new Set<ReplicaClaim>();
   /** Epochs of released claims. A stale read may still show them. */
   readonly #released = new Set<number>();
   #policies = '';
@@ -174,10 +174,10 @@ export class Membership {
     const held = new Set([...others.map(([claim]) => claim), ...own]);
     const view = { self: this.#options.name, members: this.#known, held, own };
     const { take, give } = planClaims(view, nowMs);
-    for (const claim of take) this.#start(claim, () => this.#take(claim, lease));
+    for (const claim of take) this.#start(claim, () => this.#acquire(claim, lease));
     // Release shards that were acquired with shares disabled, so that they are reacquired with shares enabled.
-    const old = allSupportShares(cluster) ? this.#unspread : [];
-    for (const claim of [...give, ...old]) this.#start(claim, () => this.#give(claim));
+    const old = allSupportShares(cluster) ? this.#withoutShares : [];
+    for (const claim of [...give, ...old]) this.#start(claim, () => this.#release(claim));
   }
 
   /**
@@ -237,7 +237,7 @@ export class Membership {
     await store.write([isOurs], [{ kind: 'put', key, value, lease }]);
   }
 
-  async #take(claim: ReplicaClaim, lease: StoreLease): Promise<void> {
+  async #acquire(claim: ReplicaClaim, lease: StoreLease): Promise<void> {
     const key = claimKey(claim);
     const value = JSON.stringify({ replica: this.#options.name, lease: lease.id });
     const written = await this.#options.store.write(
@@ -247,7 +247,7 @@ export class Membership {
     if (written.kind === 'written' && this.#lease === lease) this.#win(claim, written.revision);
   }
 
-  async #give(claim: ReplicaClaim): Promise<void> {
+  async #release(claim: ReplicaClaim): Promise<void> {
     const epoch = this.#own.get(claim);
     if (epoch === undefined) return;
     await this.#options.user.release(claim);
@@ -266,20 +266,20 @@ export class Membership {
     }
     this.#released.add(epoch);
     this.#own.delete(claim);
-    this.#unspread.delete(claim);
+    this.#withoutShares.delete(claim);
   }
 
   #win(claim: ReplicaClaim, epoch: number): void {
     if (this.#own.has(claim) || this.#released.has(epoch)) return;
     const supportsShares = this.#cluster !== undefined && allSupportShares(this.#cluster);
     this.#own.set(claim, epoch);
-    if (!supportsShares && claim !== 'publisher') this.#unspread.add(claim);
+    if (!supportsShares && claim !== 'publisher') this.#withoutShares.add(claim);
     this.#options.user.won(claim, epoch, supportsShares);
   }
 
   #lose(claim: ReplicaClaim): void {
     this.#own.delete(claim);
-    this.#unspread.delete(claim);
+    this.#withoutShares.delete(claim);
     this.#options.user.lost(claim);
   }
 

@@ -4,7 +4,7 @@ import type { ToCommand } from '../../core/notices/notice.ts';
 import type { RunawayReport } from '../../core/notices/runaway-notices.ts';
 import type { BudgetLoss } from '../../core/notices/write-off-notices.ts';
 import type { StopAction } from '../../core/stops/stop-action.ts';
-import { observeBudgetUse } from '../../lib/notices/notice-metrics.ts';
+import { observeBudgetUsage } from '../../lib/notices/notice-metrics.ts';
 import { NoticeSender } from '../../lib/notices/notice-sender.ts';
 import { hasReceivers, type NoticeSettings } from '../../lib/notices/notice-settings.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
@@ -32,7 +32,7 @@ export class ReplicaNotices {
   constructor(parts: NoticeParts, shards: OwnedShards) {
     this.#parts = parts;
     this.#shards = shards;
-    observeBudgetUse(parts.metrics, shards);
+    observeBudgetUsage(parts.metrics, shards);
   }
 
   start(settings: NoticeSettings, toCommand: ToCommand, lifecycle: Lifecycle): void {

@@ -8,7 +8,7 @@ import type { SidecarIdentity } from '../sidecars/sidecar-hello.ts';
 const ROOM = 48 * 2 ** 20;
 const CHARACTERS_OF_ENTRY = 200;
 
-type Posted = {
+type PostedActivity = {
   readonly namespace: string;
   readonly by: object;
   readonly size: number;
@@ -18,7 +18,7 @@ type Posted = {
 export class ActivityBoard {
   readonly #room: number;
   /** The latest report of each sidecar, by instance id. */
-  readonly #posted = new Map<string, Posted>();
+  readonly #posted = new Map<string, PostedActivity>();
   readonly #sizes = new Map<string, number>();
   #size = 0;
   #merged: readonly AgentActivity[] | undefined;

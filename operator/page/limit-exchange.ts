@@ -36,7 +36,7 @@ export type ExchangeParts = {
 
 export class LimitExchange {
   readonly #parts: ExchangeParts;
-  readonly #askKey: string;
+  readonly #requestKey: string;
   readonly #limitsPrefix: string;
   #own: { readonly limits: PageLimits; readonly untilMs: number } | undefined;
   /** Replicas that did not respond last time and are therefore not waited for. */
@@ -44,16 +44,16 @@ export class LimitExchange {
 
   constructor(parts: ExchangeParts) {
     this.#parts = parts;
-    this.#askKey = `${KEY_PREFIX}v1/page/${parts.folder}ask`;
+    this.#requestKey = `${KEY_PREFIX}v1/page/${parts.folder}ask`;
     this.#limitsPrefix = `${KEY_PREFIX}v1/page/${parts.folder}limits/`;
   }
 
   /** Starts responding to the other replicas. Returns a function that stops it. */
   begin(): () => void {
     const { name, store, log } = this.#parts;
-    return store.watch(this.#askKey, ({ entries: [ask] }) => {
-      if (ask === undefined || ask.value === name) return;
-      this.#answer().catch((error: unknown) =>
+    return store.watch(this.#requestKey, ({ entries: [request] }) => {
+      if (request === undefined || request.value === name) return;
+      this.#reply().catch((error: unknown) =>
         log.debug('failed to send limit usage to another replica', { error }),
       );
     });
@@ -67,8 +67,8 @@ export class LimitExchange {
   async read(): Promise<PageLimits> {
     const { name, members } = this.#parts;
     const others = members().filter((member) => member !== name);
-    const answers = others.length === 0 ? [] : await this.#request(others);
-    const newestLast = answers.toSorted((a, b) => a.modRevision - b.modRevision);
+    const replies = others.length === 0 ? [] : await this.#request(others);
+    const newestLast = replies.toSorted((a, b) => a.modRevision - b.modRevision);
     const received = await Promise.all(newestLast.map(({ value }) => unpack<PageLimits>(value)));
     return join([...received.filter((each) => each !== undefined), this.#readOwn()]);
   }
@@ -81,7 +81,7 @@ export class LimitExchange {
     return this.#own.limits;
   }
 
-  async #answer(): Promise<void> {
+  async #reply(): Promise<void> {
     const { name, store } = this.#parts;
     await store.write(
       [],
@@ -91,8 +91,8 @@ export class LimitExchange {
 
   async #request(others: readonly string[]): Promise<StoreEntry[]> {
     const { name, store, clock } = this.#parts;
-    const asked = await store.write([], [{ kind: 'put', key: this.#askKey, value: name }]);
-    const revision = asked.kind === 'written' ? asked.revision : 0;
+    const requested = await store.write([], [{ kind: 'put', key: this.#requestKey, value: name }]);
+    const revision = requested.kind === 'written' ? requested.revision : 0;
     const untilMs = clock.nowMs() + WAIT_MS;
     const replicaOf = ({ key }: StoreEntry): string => key.slice(this.#limitsPrefix.length);
     for (;;) {

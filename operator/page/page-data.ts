@@ -24,7 +24,7 @@ export class PageData {
   readonly #board = new ActivityBoard();
   readonly #sampler: LimitSampler;
   readonly #limits: LimitExchange;
-  #endAnswers: (() => void) | undefined;
+  #stopReplying: (() => void) | undefined;
 
   constructor(
     replica: ShownReplica,
@@ -65,7 +65,7 @@ export class PageData {
   begin(): void {
     this.#history.begin();
     this.#sampler.start();
-    this.#endAnswers = this.#limits.begin();
+    this.#stopReplying = this.#limits.begin();
   }
 
   /**
@@ -73,13 +73,13 @@ export class PageData {
    *
    * @throws Problem (INVALID, TOO_LARGE) that names the invalid field.
    */
-  take(stream: SidecarStream, sidecar: SidecarIdentity, message: UsageOrActivity): void {
+  handleReport(stream: SidecarStream, sidecar: SidecarIdentity, message: UsageOrActivity): void {
     if (message.case === 'activity') {
       this.#board.post(sidecar, stream, message.value.agents);
       return;
     }
     const { seq } = message.value;
-    this.#history.take(sidecar, readUsage(message.value), () => {
+    this.#history.enqueue(sidecar, readUsage(message.value), () => {
       if (!stream.isFull)
         stream.send(toResponse({ case: 'usageStored', value: { seq, reportEveryMs: this.reportEveryMs } }));
     });
@@ -94,7 +94,7 @@ export class PageData {
    * is closed. Never rejects.
    */
   readonly close = async (): Promise<void> => {
-    this.#endAnswers?.();
+    this.#stopReplying?.();
     this.#sampler.stop();
     await this.#history.close();
   };

@@ -6,7 +6,7 @@ import { DocumentCache } from '../../core/policy/document-cache.ts';
 import { parsePolicies } from '../../core/policy/parse.ts';
 import type { Policy, PolicyProblem } from '../../core/policy/policy.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
-import { atOnce, type Steps } from '../../lib/runtime/slices.ts';
+import { runToCompletion, type Steps } from '../../lib/runtime/slices.ts';
 import { digestOf } from '../../lib/wire/digest.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 
@@ -47,7 +47,7 @@ export class DocumentReader {
 
   /** Behaves like `readDocuments`. */
   read(texts: readonly string[]): PolicyDocument[] {
-    const documents = atOnce(this.#cache.mapAll(texts)).flat();
+    const documents = runToCompletion(this.#cache.mapAll(texts)).flat();
     const isValid = new Set(documents.map(({ policy }) => policy)).size === texts.length;
     // On failure, reparse everything, so that the error reports the position in the full list.
     return isValid ? sortDocuments(documents) : readDocuments(texts);

@@ -38,7 +38,7 @@ export type RegistryReading = {
 };
 
 /** The maximum number of concurrent reads. Starting thousands in one turn of the event loop would delay calls. */
-const READS_AT_ONCE = 64;
+const MAX_CONCURRENT_READS = 64;
 
 /** Reads and verifies the registry against the newest state that it has already read. */
 export class RegistryReader {
@@ -60,11 +60,11 @@ export class RegistryReader {
     const known = this.#known;
     const stored = await this.#headEntry();
     if (stored === undefined) {
-      if (known !== undefined) throw doubt(`is empty, but was at revision ${known.revision}`);
+      if (known !== undefined) throw toIntegrityProblem(`is empty, but was at revision ${known.revision}`);
       return undefined;
     }
     const head = readHead(stored.value);
-    if (head === undefined) throw doubt('has an unreadable head');
+    if (head === undefined) throw toIntegrityProblem('has an unreadable head');
     if (known !== undefined) await this.#recognise(known, head);
     const policies = await this.#load(head);
     this.#known = head;
@@ -79,7 +79,7 @@ export class RegistryReader {
     // Either a publication happened between the two reads, or the head was moved back.
     const again = await this.#get(HEAD_KEY);
     if (again?.modRevision === stored?.modRevision)
-      throw doubt('has audit entries that are newer than its head');
+      throw toIntegrityProblem('has audit entries that are newer than its head');
     return this.#headEntry();
   }
 
@@ -90,9 +90,9 @@ export class RegistryReader {
 
   /** Verifies that `head` is the known head or a later state of the same registry, and rejects otherwise. */
   async #recognise(known: RegistryHead, head: RegistryHead): Promise<void> {
-    if (head.lineage !== known.lineage) throw doubt('was replaced by a different registry');
+    if (head.lineage !== known.lineage) throw toIntegrityProblem('was replaced by a different registry');
     if (head.revision < known.revision) {
-      throw doubt(`was rolled back from revision ${known.revision} to ${head.revision}`);
+      throw toIntegrityProblem(`was rolled back from revision ${known.revision} to ${head.revision}`);
     }
     await this.#entryOf(known);
   }
@@ -102,7 +102,7 @@ export class RegistryReader {
     const stored = await this.#get(auditKey(revision));
     const read =
       stored !== undefined && digestOf([stored.value]) === entry ? readEntry(stored.value) : undefined;
-    if (read === undefined) throw doubt(`has a missing or modified audit entry ${revision}`);
+    if (read === undefined) throw toIntegrityProblem(`has a missing or modified audit entry ${revision}`);
     return read;
   }
 
@@ -111,12 +111,12 @@ export class RegistryReader {
     const { digest, gap } = await this.#entryOf(head);
     const active = Object.entries(head.policies).sort(([a], [b]) => (a < b ? -1 : 1));
     const documents: string[] = [];
-    for (let at = 0; at < active.length; at += READS_AT_ONCE) {
-      const some = active.slice(at, at + READS_AT_ONCE);
+    for (let at = 0; at < active.length; at += MAX_CONCURRENT_READS) {
+      const some = active.slice(at, at + MAX_CONCURRENT_READS);
       documents.push(...(await Promise.all(some.map(([policy, sha]) => this.#document(policy, sha)))));
     }
     if (digestOf(documents) !== digest)
-      throw doubt(`has active policies that differ from those of revision ${revision}`);
+      throw toIntegrityProblem(`has active policies that differ from those of revision ${revision}`);
     this.#documents = new Map(active.map(([, sha], i) => [sha, documents[i] ?? '']));
     return { lineage, revision, digest, documents, ...(gap && { isRestored: true }) };
   }
@@ -126,13 +126,13 @@ export class RegistryReader {
     if (known !== undefined) return known;
     const stored = await this.#get(documentKey(policy, digest));
     if (stored === undefined || digestOf([stored.value]) !== digest) {
-      throw doubt(`has a missing or modified document for ${policy}`);
+      throw toIntegrityProblem(`has a missing or modified document for ${policy}`);
     }
     return stored.value;
   }
 }
 
-function doubt(what: string): Problem {
+function toIntegrityProblem(what: string): Problem {
   const advice =
     'keeping the current policies. Run `flyball audit verify`; if etcd was restored or emptied on purpose, restart the control plane as described in docs/help/troubleshooting.md#etcd-lost-its-data';
   return new Problem('CONFLICT', `the registry ${what}: ${advice}`);

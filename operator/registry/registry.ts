@@ -45,7 +45,7 @@ export class Registry {
   readonly #clock: Pick<Clock, 'wallMs'>;
   readonly #createLineage: () => string;
   readonly #reader: RegistryReader;
-  #turn: Promise<unknown> = Promise.resolve();
+  #lastTask: Promise<unknown> = Promise.resolve();
 
   constructor(store: Store, clock: Pick<Clock, 'wallMs'>, createLineage: () => string = randomUUID) {
     this.#store = store;
@@ -61,7 +61,7 @@ export class Registry {
    * UNAVAILABLE the write may have happened; a retry then returns `unchanged`.
    */
   publish(changes: ChangeSet): Promise<Published> {
-    return this.#inTurn(() => this.#publish(changes));
+    return this.#runSerially(() => this.#publish(changes));
   }
 
   /** Calls `changed` with the first known state, and after each change. Returns a function that stops the watch. */
@@ -70,7 +70,7 @@ export class Registry {
     let last = '';
     let timer: NodeJS.Timeout | undefined;
     const refresh = async (): Promise<void> => {
-      const state = await this.#inTurn(() => this.#readState());
+      const state = await this.#runSerially(() => this.#readState());
       if (!isWatching) return;
       clearTimeout(timer);
       if (state === undefined || state.kind === 'doubtful') {
@@ -120,9 +120,9 @@ export class Registry {
   }
 
   /** Runs tasks one at a time, because the reader compares each read with the previous one. */
-  #inTurn<T>(task: () => Promise<T>): Promise<T> {
-    const done = this.#turn.then(task);
-    this.#turn = done.catch(() => undefined);
+  #runSerially<T>(task: () => Promise<T>): Promise<T> {
+    const done = this.#lastTask.then(task);
+    this.#lastTask = done.catch(() => undefined);
     return done;
   }
 }

@@ -12,7 +12,7 @@ import { KEY_PREFIX, type Reading, type Store, type StoreChange } from '../store
 export const CORRECTIONS_PREFIX = `${KEY_PREFIX}v1/late/corrections/`;
 
 /** The maximum batch size, which is small enough for the deletions and the usage to fit in one write. */
-const MAX_AT_ONCE = 16;
+const MAX_BATCH_SIZE = 16;
 
 export type QueuedCorrections = { readonly key: string; readonly corrections: readonly Correction[] };
 
@@ -45,7 +45,7 @@ export async function readCorrections(store: Store, shard: number): Promise<Queu
       const parsed = listOf(corrections).flatMap((each) => parseCorrection(each) ?? []);
       return format === LATE_FORMAT ? [{ key, corrections: parsed }] : [];
     })
-    .slice(0, MAX_AT_ONCE);
+    .slice(0, MAX_BATCH_SIZE);
 }
 
 function prefixOf(shard: number): string {

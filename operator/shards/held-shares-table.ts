@@ -4,15 +4,15 @@
 // whether it saved its exact usage.
 
 import { parseBucketName } from '../../core/budgets/budget-name.ts';
-import { isMap, isWhole, listOf } from '../../core/common/plain-value.ts';
-import { type HeldShare, isOfSlots } from '../../core/lease/owner/held-share.ts';
+import { isMap, isNonNegativeInteger, listOf } from '../../core/common/plain-value.ts';
+import { isSlotShare, type ShareRecord } from '../../core/lease/owner/held-share.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { claimKey } from '../membership/cluster-layout.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import { KEY_PREFIX, MAX_WRITE_BYTES, type Store } from '../store/store.ts';
 import type { Ownership } from './use-table.ts';
 
-export const HELD_SHARES_PREFIX = `${KEY_PREFIX}v1/budgets/shares/`;
+export const SHARE_RECORDS_PREFIX = `${KEY_PREFIX}v1/budgets/shares/`;
 
 /**
  * The minimum interval between writes. It is longer after a large one, because etcd keeps earlier values for a while.
@@ -26,13 +26,13 @@ const MAX_BYTES = MAX_WRITE_BYTES / 2;
 
 /** The state saved by the shard's previous owner. An owner from an older version saves no `epoch`. */
 export type LastOwner = {
-  readonly shares: readonly HeldShare[];
+  readonly shares: readonly ShareRecord[];
   readonly epoch: number | undefined;
   readonly isFinal: boolean;
 };
 
 /** The saved shares of a shard, for one ownership epoch. Times are monotonic milliseconds. */
-export class HeldSharesTable {
+export class ShareRecordTable {
   readonly #store: Store;
   readonly #ownership: Ownership;
   readonly #key: string;
@@ -43,7 +43,7 @@ export class HeldSharesTable {
   constructor(store: Store, ownership: Ownership) {
     this.#store = store;
     this.#ownership = ownership;
-    this.#key = HELD_SHARES_PREFIX + String(ownership.shard).padStart(2, '0');
+    this.#key = SHARE_RECORDS_PREFIX + String(ownership.shard).padStart(2, '0');
   }
 
   /**
@@ -55,8 +55,8 @@ export class HeldSharesTable {
     const [entry] = (await this.#store.read(this.#key)).entries;
     const { shares, epoch, isFinal } = parseJsonMap(entry?.value ?? '');
     return {
-      shares: listOf(shares).flatMap((data) => parseHeldShare(data) ?? []),
-      epoch: isWhole(epoch) ? epoch : undefined,
+      shares: listOf(shares).flatMap((data) => parseShareRecord(data) ?? []),
+      epoch: isNonNegativeInteger(epoch) ? epoch : undefined,
       isFinal: isFinal === true,
     };
   }
@@ -66,7 +66,7 @@ export class HeldSharesTable {
    *
    * @throws The same errors as `save`.
    */
-  async begin(shares: readonly HeldShare[]): Promise<void> {
+  async begin(shares: readonly ShareRecord[]): Promise<void> {
     await this.#write(selectFitting(shares), false);
   }
 
@@ -75,7 +75,7 @@ export class HeldSharesTable {
    *
    * @throws The same errors as `save`.
    */
-  async end(shares: readonly HeldShare[], isFinal: boolean): Promise<void> {
+  async end(shares: readonly ShareRecord[], isFinal: boolean): Promise<void> {
     await this.#write(selectFitting(shares), isFinal);
   }
 
@@ -89,14 +89,14 @@ export class HeldSharesTable {
    *
    * @throws Problem (CONFLICT) if another replica owns the shard, or the store's error.
    */
-  async save(shares: readonly HeldShare[], nowMs: number): Promise<readonly HeldShare[]> {
+  async save(shares: readonly ShareRecord[], nowMs: number): Promise<readonly ShareRecord[]> {
     const fitting = selectFitting(shares);
     this.#last = { atMs: nowMs, bytes: JSON.stringify(fitting).length };
     await this.#write(fitting, false);
     return fitting;
   }
 
-  async #write(shares: readonly HeldShare[], isFinal: boolean): Promise<void> {
+  async #write(shares: readonly ShareRecord[], isFinal: boolean): Promise<void> {
     const { shard, epoch } = this.#ownership;
     const value = JSON.stringify({ shares, epoch, ...(isFinal && { isFinal }) });
     if (value === this.#saved) return;
@@ -114,11 +114,11 @@ export class HeldSharesTable {
  * Selects the shares that fit in one write: first concurrency slots in the given order, because enforcement depends on
  * them, then the largest remaining shares.
  */
-function selectFitting(shares: readonly HeldShare[]): HeldShare[] {
-  const budgets = shares.filter((share) => !isOfSlots(share)).sort((a, b) => b.units - a.units);
-  const fitting: HeldShare[] = [];
+function selectFitting(shares: readonly ShareRecord[]): ShareRecord[] {
+  const budgets = shares.filter((share) => !isSlotShare(share)).sort((a, b) => b.units - a.units);
+  const fitting: ShareRecord[] = [];
   let bytes = 0;
-  for (const share of [...shares.filter(isOfSlots), ...budgets]) {
+  for (const share of [...shares.filter(isSlotShare), ...budgets]) {
     bytes += Buffer.byteLength(JSON.stringify(share));
     if (bytes > MAX_BYTES) break;
     fitting.push(share);
@@ -126,11 +126,16 @@ function selectFitting(shares: readonly HeldShare[]): HeldShare[] {
   return fitting;
 }
 
-function parseHeldShare(data: unknown): HeldShare | undefined {
+function parseShareRecord(data: unknown): ShareRecord | undefined {
   if (!isMap(data)) return undefined;
   const { sidecar, units, periodEndMs, persists } = data;
   const bucket = parseBucketName(data.bucket);
-  if (bucket === undefined || typeof sidecar !== 'string' || !isWhole(units) || !isWhole(periodEndMs))
+  if (
+    bucket === undefined ||
+    typeof sidecar !== 'string' ||
+    !isNonNegativeInteger(units) ||
+    !isNonNegativeInteger(periodEndMs)
+  )
     return undefined;
   return { sidecar, bucket, units, periodEndMs, persists: persists === true };
 }

@@ -3,7 +3,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { type BudgetAction, type BudgetResult, isDone } from '../../core/budgets/budget-action.ts';
-import type { DueUse } from '../../core/key/durable-use.ts';
+import type { DueUsage } from '../../core/key/durable-use.ts';
 import type { Trust } from '../../core/key/key.ts';
 import type { SidecarDeath } from '../../core/lease/owner/held-share.ts';
 import type { BudgetShares } from '../../core/lease/owner/hourly-use.ts';
@@ -16,13 +16,13 @@ import type { OwnerReply, SidecarReport } from '../../core/lease/protocol/reserv
 import { GRANT_MEMORY_MS } from '../../core/lease/protocol/safety.ts';
 import type { BudgetLoss } from '../../core/notices/write-off-notices.ts';
 import type { LimitRule, PolicySet } from '../../core/policy/plan.ts';
-import type { KeyStanding } from '../../core/view/standing.ts';
+import type { KeyStatus } from '../../core/view/standing.ts';
 import { type Clock, readClock } from '../../lib/runtime/clock.ts';
-import { warnOfLaterUse } from '../../lib/runtime/clock-watch.ts';
+import { warnOfFutureUsage } from '../../lib/runtime/clock-watch.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { toProblem } from '../../lib/runtime/problem.ts';
 import type { ControlMetrics } from '../metrics.ts';
-import { onceATurn } from '../once-per-tick.ts';
+import { oncePerTick } from '../once-per-tick.ts';
 import type { Store } from '../store/store.ts';
 import { readCorrections } from './correction-queue.ts';
 import { type HubPlace, ShardDraws } from './shard-draws.ts';
@@ -89,7 +89,7 @@ export class OwnedShard {
   readonly #idle = new Set<string>();
   /** Sidecars that died while the shard was loading. */
   readonly #dead = new Map<string, SidecarDeath | undefined>();
-  readonly #flushSoon = onceATurn(() => this.#flush());
+  readonly #flushSoon = oncePerTick(() => this.#flush());
   /** The losses that go into the next write, or into the one that is running. */
   #losses: readonly BudgetLoss[] = [];
   /** The keys of queued corrections that are applied, until the write that deletes them has succeeded. */
@@ -98,7 +98,7 @@ export class OwnedShard {
   #owner: ShardOwner | undefined;
   #state: ShardState = 'loading';
   #saving: Promise<void> | undefined;
-  #savingHeldShares: Promise<void> | undefined;
+  #savingShareRecords: Promise<void> | undefined;
   #waker: NodeJS.Timeout | undefined;
   /** The time by which every grant is either used or expired. */
   #grantsOverMs = 0;
@@ -132,8 +132,8 @@ export class OwnedShard {
   }
 
   /** The level of every bucket of a rule. */
-  standingsByKey(rule: LimitRule): Iterable<KeyStanding> {
-    return this.#owner?.standingsByKey(rule, this.#options.clock.nowMs()) ?? [];
+  statusesByKey(rule: LimitRule): Iterable<KeyStatus> {
+    return this.#owner?.statusesByKey(rule, this.#options.clock.nowMs()) ?? [];
   }
 
   /** The calls that each sidecar has running or waiting. */
@@ -161,7 +161,7 @@ export class OwnedShard {
     if (owner === undefined || owner.revision < 0 || !this.#mayGrant) return undefined;
     // The budget's period may have just ended.
     this.#wake(owner);
-    return this.#draws.take(owner, cluster, draw);
+    return this.#draws.handleDraw(owner, cluster, draw);
   }
 
   /** Activates the rules of the shard. */
@@ -172,22 +172,22 @@ export class OwnedShard {
   }
 
   /** Handles a report. Replies are batched: all that are ready in one turn of the event loop are sent together. */
-  take(sidecar: string, report: SidecarReport): void {
+  handleReport(sidecar: string, report: SidecarReport): void {
     // The sidecar resends a report that is dropped here.
     if (this.#owner === undefined) {
       if (this.#state === 'loading' && this.#early.length < MAX_EARLY) this.#early.push([sidecar, report]);
     } else if (this.#mayGrant || report.leaving) {
       // Accept the report of a sidecar that is shutting down even if granting is unsafe: the sidecar cannot resend it,
       // and needs no reply.
-      this.#owner.take(sidecar, report, this.#options.clock.nowMs());
+      this.#owner.applyReport(sidecar, report, this.#options.clock.nowMs());
       this.#flushSoon();
     }
   }
 
   /** Records that the sidecar knows of this ownership, and has never sent a reserve request to this shard. */
-  hasNothing(sidecar: string): void {
+  markUnused(sidecar: string): void {
     if (this.#state === 'loading') this.#idle.add(sidecar);
-    if (this.#owner?.hasNothing(sidecar, this.#options.clock.nowMs())) this.#flushSoon();
+    if (this.#owner?.markUnused(sidecar, this.#options.clock.nowMs())) this.#flushSoon();
   }
 
   /**
@@ -237,12 +237,12 @@ export class OwnedShard {
   }
 
   /** Called when the sidecar is known to be dead. */
-  gone(sidecar: string, death?: SidecarDeath): void {
+  removeSidecar(sidecar: string, death?: SidecarDeath): void {
     if (this.#state === 'loading') {
       this.#dead.set(sidecar, death);
       this.#early = this.#early.filter(([from]) => from !== sidecar);
     }
-    this.#owner?.gone(sidecar, this.#options.clock.nowMs(), death);
+    this.#owner?.removeSidecar(sidecar, this.#options.clock.nowMs(), death);
     this.#flushSoon();
   }
 
@@ -253,7 +253,7 @@ export class OwnedShard {
   async release(): Promise<void> {
     const owner = this.#owner;
     this.#stop();
-    await Promise.all([this.#saving, this.#savingHeldShares]);
+    await Promise.all([this.#saving, this.#savingShareRecords]);
     await pause(Math.max(0, this.#grantsOverMs - this.#options.clock.nowMs()));
     if (owner !== undefined) await this.#saveAll(owner).catch((error: unknown) => this.#logFailure(error));
   }
@@ -281,9 +281,9 @@ export class OwnedShard {
     const entries = this.#takeEntries(owner);
     return {
       epoch: this.epoch,
-      use: owner.exactUse(nowMs),
+      use: owner.exactUsage(nowMs),
       ...entries,
-      heldShares: owner.takeHeldShares(nowMs),
+      heldShares: owner.takeShareRecords(nowMs),
     };
   }
 
@@ -304,9 +304,9 @@ export class OwnedShard {
         const [expected, role] = await Promise.all([findSidecars(), this.#draws.load()]);
         // Do not run this concurrently with the reads: if one of them failed, these writes could overlap with those of
         // the retry.
-        const use = await this.#store.begin(this.#unsaved, readClock(clock).wallMs);
-        warnOfLaterUse(use.saved, clock.wallMs(), this.#options.log);
-        const start = { shard, epoch, expected, ...use, ...role, ...settings };
+        const usage = await this.#store.begin(this.#unsaved, readClock(clock).wallMs);
+        warnOfFutureUsage(usage.saved, clock.wallMs(), this.#options.log);
+        const start = { shard, epoch, expected, ...usage, ...role, ...settings };
         if (this.#state === 'loading') this.#serve(new ShardOwner(start, readClock(clock)));
       } catch (error) {
         this.#logFailure(error);
@@ -321,11 +321,11 @@ export class OwnedShard {
     this.#owner = owner;
     this.#unsaved = undefined;
     if (this.#policySet !== undefined) owner.apply(this.#policySet, this.#options.clock.nowMs());
-    for (const sidecar of this.#idle) this.hasNothing(sidecar);
+    for (const sidecar of this.#idle) this.markUnused(sidecar);
     this.#idle.clear();
-    for (const [sidecar, death] of this.#dead) this.gone(sidecar, death);
+    for (const [sidecar, death] of this.#dead) this.removeSidecar(sidecar, death);
     this.#dead.clear();
-    for (const [sidecar, report] of this.#early.splice(0)) this.take(sidecar, report);
+    for (const [sidecar, report] of this.#early.splice(0)) this.handleReport(sidecar, report);
     this.#flushSoon();
   }
 
@@ -336,10 +336,10 @@ export class OwnedShard {
     const { clock } = this.#options;
     if (this.#mayGrant) {
       owner.reconcile(clock.nowMs());
-      this.#saving ??= this.#save(owner, owner.takeDueUse());
-      this.#answer(owner);
+      this.#saving ??= this.#save(owner, owner.takeDueUsage());
+      this.#sendReplies(owner);
       this.#draws.flush(owner);
-      this.#savingHeldShares ??= this.#saveHeldShares(owner);
+      this.#savingShareRecords ??= this.#saveShareRecords(owner);
     }
     clearTimeout(this.#waker);
     const waitMs = Math.max(1, owner.nextWakeMs - clock.nowMs());
@@ -352,7 +352,7 @@ export class OwnedShard {
     return clock.nowMs() + GRANT_MEMORY_MS < safeUntilMs();
   }
 
-  #answer(owner: ShardOwner): void {
+  #sendReplies(owner: ShardOwner): void {
     for (const [sidecar, reply] of owner.takeReplies(this.#options.clock.nowMs())) {
       if (reply.answers.some(({ kind }) => kind === 'granted'))
         this.#grantsOverMs = this.#options.clock.nowMs() + GRANT_MEMORY_MS;
@@ -368,16 +368,16 @@ export class OwnedShard {
   }
 
   /** Saves the leased shares. Returns undefined if no write is due. */
-  #saveHeldShares(owner: ShardOwner): Promise<void> | undefined {
+  #saveShareRecords(owner: ShardOwner): Promise<void> | undefined {
     const { clock, log, shard } = this.#options;
     const nowMs = clock.nowMs();
-    if (!this.#store.heldShares.isDue(owner.isHeldSharesDue, nowMs)) return undefined;
+    if (!this.#store.heldShares.isDue(owner.areShareRecordsDue, nowMs)) return undefined;
     return this.#store.heldShares
-      .save(owner.takeHeldShares(nowMs), nowMs)
-      .then((saved) => owner.heldSharesSaved(saved, clock.nowMs()))
+      .save(owner.takeShareRecords(nowMs), nowMs)
+      .then((saved) => owner.shareRecordsSaved(saved, clock.nowMs()))
       .catch((error: unknown) => log.debug('failed to save sidecar shares', { shard, error }))
       .finally(() => {
-        this.#savingHeldShares = undefined;
+        this.#savingShareRecords = undefined;
         this.#flushSoon();
       });
   }
@@ -392,7 +392,7 @@ export class OwnedShard {
    * Saves pending usage. Returns undefined if nothing is due. Otherwise resolves once the owner has the result of the
    * write.
    */
-  #save(owner: ShardOwner, due: DueUse | undefined): Promise<void> | undefined {
+  #save(owner: ShardOwner, due: DueUsage | undefined): Promise<void> | undefined {
     if (due === undefined && this.#corrected.size === 0) return undefined;
     const { clock, metrics } = this.#options;
     const entries = this.#takeEntries(owner);
@@ -402,12 +402,12 @@ export class OwnedShard {
         this.#losses = [];
         for (const key of entries.corrected) this.#corrected.delete(key);
         metrics.useWrites.at({ outcome: 'saved' }).add(1);
-        if (due !== undefined) owner.useSaved(due, clock.nowMs());
+        if (due !== undefined) owner.usageSaved(due, clock.nowMs());
       })
       .catch(async (error: unknown) => {
         metrics.useWrites.at({ outcome: 'failed' }).add(1);
         this.#logFailure(error);
-        if (due !== undefined) owner.useNotSaved(clock.nowMs());
+        if (due !== undefined) owner.usageSaveFailed(clock.nowMs());
         this.#flushSoon();
         await pause(RETRY_MS, undefined, { ref: false });
       })

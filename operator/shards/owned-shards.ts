@@ -10,7 +10,7 @@ import { shardOf } from '../../core/lease/protocol/shard.ts';
 import { type LimitRule, toRules } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import type { LimitsSource } from '../../core/view/limit-view.ts';
-import type { KeyStanding } from '../../core/view/standing.ts';
+import type { KeyStatus } from '../../core/view/standing.ts';
 import { type LedgerState, OwnedShard, type OwnedShardOptions } from './owned-shard.ts';
 import type { ExactState } from './shard-store.ts';
 
@@ -84,8 +84,8 @@ export class OwnedShards implements LimitsSource {
     return [...this.#shards.values()].flatMap(({ ledger }) => ledger ?? []);
   }
 
-  standingsByKey(rule: LimitRule): Iterable<KeyStanding> {
-    return this.#shards.get(shardOf(rule))?.standingsByKey(rule) ?? [];
+  statusesByKey(rule: LimitRule): Iterable<KeyStatus> {
+    return this.#shards.get(shardOf(rule))?.statusesByKey(rule) ?? [];
   }
 
   /** Activates the policies of this revision in every owned shard. `isPartial`: some could not be read. */
@@ -151,9 +151,9 @@ export class OwnedShards implements LimitsSource {
   }
 
   /** Passes a report to its shard. Returns false if this replica does not own the shard. */
-  take(sidecar: string, report: SidecarReport): boolean {
+  handleReport(sidecar: string, report: SidecarReport): boolean {
     const owned = this.#shards.get(report.shard);
-    owned?.take(sidecar, report);
+    owned?.handleReport(sidecar, report);
     return owned !== undefined;
   }
 
@@ -161,13 +161,13 @@ export class OwnedShards implements LimitsSource {
    * Records that the sidecar knows the shard owners as of this revision, and has sent reserve requests only to the
    * shards in `asked`.
    */
-  ownersTaken(sidecar: string, revision: number, asked: ReadonlySet<number>): void {
+  ownersAcknowledged(sidecar: string, revision: number, requestedShards: ReadonlySet<number>): void {
     for (const [shard, owned] of this.#shards)
-      if (owned.epoch <= revision && !asked.has(shard)) owned.hasNothing(sidecar);
+      if (owned.epoch <= revision && !requestedShards.has(shard)) owned.markUnused(sidecar);
   }
 
   /** Called when the sidecar is known to be dead. */
-  gone(sidecar: string, death?: SidecarDeath): void {
-    for (const owned of this.#shards.values()) owned.gone(sidecar, death);
+  removeSidecar(sidecar: string, death?: SidecarDeath): void {
+    for (const owned of this.#shards.values()) owned.removeSidecar(sidecar, death);
   }
 }

@@ -62,11 +62,11 @@ export class ShardDraws {
    * Handles a lease request on a hub. Resolves to the reply once it is persisted, or to undefined if the cluster sends
    * another request or ownership ends first.
    */
-  take(owner: ShardOwner, cluster: string, draw: Draw): Promise<DrawReply | undefined> {
+  handleDraw(owner: ShardOwner, cluster: string, draw: Draw): Promise<DrawReply | undefined> {
     this.#open.get(cluster)?.(undefined);
     return new Promise((resolve) => {
       this.#open.set(cluster, resolve);
-      owner.ledger?.take(cluster, draw, this.#options.clock.nowMs());
+      owner.ledger?.applyDraw(cluster, draw, this.#options.clock.nowMs());
       this.#wake(owner);
     });
   }
@@ -96,7 +96,7 @@ export class ShardDraws {
     const { hubLink, clock } = this.#options;
     const reply = await hubLink?.draw(draw);
     if (reply === undefined) owner.holder?.failed(clock.nowMs());
-    else owner.holder?.take(reply, clock.nowMs());
+    else owner.holder?.applyReply(reply, clock.nowMs());
     this.#wake(owner);
   }
 

@@ -2,13 +2,13 @@
 // sidecars. Invariant: a write-off is saved with the usage that includes it. If the owner stops before that, the next
 // owner detects the loss again.
 
-import type { DueUse, UseRecord } from '../../core/key/durable-use.ts';
-import type { HeldShare } from '../../core/lease/owner/held-share.ts';
+import type { DueUsage, UsageRecord } from '../../core/key/durable-use.ts';
+import type { ShareRecord } from '../../core/lease/owner/held-share.ts';
 import type { OwnerStart } from '../../core/lease/owner/takeover.ts';
 import type { BudgetLoss } from '../../core/notices/write-off-notices.ts';
 import { KEY_PREFIX, type Store, type StoreChange } from '../store/store.ts';
-import { HeldSharesTable } from './held-shares-table.ts';
-import { type Ownership, type SavedShard, UseTable } from './use-table.ts';
+import { ShareRecordTable } from './held-shares-table.ts';
+import { type Ownership, type SavedShard, UsageTable } from './use-table.ts';
 
 export const WRITE_OFFS_PREFIX = `${KEY_PREFIX}v1/budgets/write-offs/`;
 
@@ -22,21 +22,21 @@ export type BookEntries = {
 /** The exact state of an owner that has stopped granting. */
 export type ExactState = BookEntries & {
   readonly epoch: number;
-  readonly use: DueUse | undefined;
-  readonly heldShares: readonly HeldShare[];
+  readonly use: DueUsage | undefined;
+  readonly heldShares: readonly ShareRecord[];
 };
 
 /** The usage and share tables for one ownership epoch. Methods propagate their errors. */
 export class ShardStore {
-  readonly heldShares: HeldSharesTable;
-  readonly #use: UseTable;
+  readonly heldShares: ShareRecordTable;
+  readonly #usage: UsageTable;
   readonly #onListed: (loss: BudgetLoss) => void;
 
   /** `onListed` is called for each loss once it is in the history. */
   constructor(store: Store, ownership: Ownership, onListed: (loss: BudgetLoss) => void) {
     this.#onListed = onListed;
-    this.#use = new UseTable(store, ownership);
-    this.heldShares = new HeldSharesTable(store, ownership);
+    this.#usage = new UsageTable(store, ownership);
+    this.heldShares = new ShareRecordTable(store, ownership);
   }
 
   /**
@@ -48,12 +48,12 @@ export class ShardStore {
     wallMs: number,
   ): Promise<SavedShard & Pick<OwnerStart, 'heldShares' | 'isFinal'>> {
     let [use, { shares, epoch, isFinal }] = await Promise.all([
-      this.#use.load(wallMs),
+      this.#usage.load(wallMs),
       this.heldShares.load(),
     ]);
     if (unsaved !== undefined && unsaved.epoch === epoch) {
       isFinal = await this.#saveExactly(unsaved);
-      use = await this.#use.load(wallMs);
+      use = await this.#usage.load(wallMs);
       shares = unsaved.heldShares;
     }
     await this.heldShares.begin(shares);
@@ -61,21 +61,21 @@ export class ShardStore {
   }
 
   /** Saves pending usage. Must not be called concurrently. */
-  async save(due: Pick<DueUse, 'forgotten' | 'records'>, entries: BookEntries): Promise<void> {
-    await this.#use.save(due, toWrites(entries));
+  async save(due: Pick<DueUsage, 'forgotten' | 'records'>, entries: BookEntries): Promise<void> {
+    await this.#usage.save(due, toWrites(entries));
     for (const loss of entries.losses) this.#onListed(loss);
   }
 
   /** Saves the state for the next owner. `handover` is the usage of buckets that are not otherwise saved. */
-  async end(state: ExactState, handover: readonly UseRecord[] | undefined): Promise<void> {
+  async end(state: ExactState, handover: readonly UsageRecord[] | undefined): Promise<void> {
     const isFinal = await this.#saveExactly(state);
-    if (handover !== undefined) await this.#use.handOver(handover);
+    if (handover !== undefined) await this.#usage.handOver(handover);
     await this.heldShares.end(state.heldShares, isFinal);
   }
 
   /** Resolves to false if there are too many buckets to save them all. */
   async #saveExactly({ use, ...entries }: ExactState): Promise<boolean> {
-    const isComplete = use !== undefined && (await this.#use.saveLast(use, toWrites(entries)));
+    const isComplete = use !== undefined && (await this.#usage.saveLast(use, toWrites(entries)));
     for (const loss of entries.losses) this.#onListed(loss);
     return isComplete;
   }

@@ -6,7 +6,7 @@ import { isSetBack } from '../../core/bucket/budget-period.ts';
 import { isChunk, isChunkAccounts } from '../../core/bucket/chunk.ts';
 import { isExtras } from '../../core/budgets/change-extras.ts';
 import { isIdleEnd } from '../../core/chain/idle-budgets.ts';
-import type { BucketName, DueUse, UseRecord } from '../../core/key/durable-use.ts';
+import type { BucketName, DueUsage, UsageRecord } from '../../core/key/durable-use.ts';
 import { isSavedBooks } from '../../core/key/saved-books.ts';
 import type { OwnerStart } from '../../core/lease/owner/takeover.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
@@ -39,9 +39,9 @@ const MAX_HANDOVER_BYTES = MAX_WRITE_BYTES - 4_096;
 /**
  * Reads the saved usage of a shard without owning it.
  *
- * @throws The same errors as `UseTable.load`.
+ * @throws The same errors as `UsageTable.load`.
  */
-export async function readSavedUse(store: Store, shard: number): Promise<UseRecord[]> {
+export async function readSavedUsage(store: Store, shard: number): Promise<UsageRecord[]> {
   return (await store.read(`${prefixOf(shard)}buckets/`)).entries.map(readRecord);
 }
 
@@ -50,7 +50,7 @@ function prefixOf(shard: number): string {
 }
 
 /** Reads and writes a shard's saved usage during one ownership epoch. */
-export class UseTable {
+export class UsageTable {
   readonly #store: Store;
   readonly #prefix: string;
   readonly #handoverKey: string;
@@ -90,7 +90,7 @@ export class UseTable {
    * @throws The same errors as `save`.
    */
   async saveLast(
-    { forgotten, records }: Pick<DueUse, 'forgotten' | 'records'>,
+    { forgotten, records }: Pick<DueUsage, 'forgotten' | 'records'>,
     others: readonly StoreChange[] = [],
   ): Promise<boolean> {
     const keys = new Map<string, number>();
@@ -110,7 +110,7 @@ export class UseTable {
    *
    * @throws The same errors as `save`.
    */
-  async handOver(records: readonly UseRecord[]): Promise<void> {
+  async handOver(records: readonly UsageRecord[]): Promise<void> {
     const value = records.map(writeRecord).join('\n');
     if (Buffer.byteLength(value) > MAX_HANDOVER_BYTES) return;
     await this.#writer.write([{ kind: 'put', key: this.#handoverKey, value }]);
@@ -123,7 +123,7 @@ export class UseTable {
    * @throws Problem (CONFLICT) if another replica owns the shard, or the store's error.
    */
   save(
-    { forgotten, records }: Pick<DueUse, 'forgotten' | 'records'>,
+    { forgotten, records }: Pick<DueUsage, 'forgotten' | 'records'>,
     others: readonly StoreChange[] = [],
   ): Promise<void> {
     const changes = new Map(others.map((change) => [change.key, change]));
@@ -145,7 +145,7 @@ export class UseTable {
 }
 
 /** Serializes a record. A budget that never resets ends at Infinity, which JSON cannot represent. */
-function writeRecord({ periodEndMs, ...record }: UseRecord): string {
+function writeRecord({ periodEndMs, ...record }: UsageRecord): string {
   return JSON.stringify(Number.isFinite(periodEndMs) ? { ...record, periodEndMs } : record);
 }
 
@@ -159,7 +159,7 @@ const OPTIONAL = {
   accounts: isChunkAccounts,
 };
 
-function readRecord({ key, value }: StoreEntry): UseRecord {
+function readRecord({ key, value }: StoreEntry): UsageRecord {
   const data = parseJsonMap(value);
   const { ruleId, kind, payer, used, wallMs, mostAllowed, periodEndMs = Number.POSITIVE_INFINITY } = data;
   const isRecord =
@@ -171,7 +171,7 @@ function readRecord({ key, value }: StoreEntry): UseRecord {
     [used, wallMs, mostAllowed, periodEndMs].every((number) => typeof number === 'number' && number >= 0);
   // `books` contains values reported by sidecars, so it may be invalid. The usage is still correct without it.
   const books = isSavedBooks(data.books) ? data.books : undefined;
-  if (isRecord) return { ...data, periodEndMs, books } as UseRecord; // The cast is safe: each field was checked above.
+  if (isRecord) return { ...data, periodEndMs, books } as UsageRecord; // The cast is safe: each field was checked above.
   throw new Problem(
     'INVALID',
     `${key} in etcd has a value that flyball did not write: restore the value, or delete the key to discard its usage`,

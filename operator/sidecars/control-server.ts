@@ -13,7 +13,7 @@ import { addService } from '../../lib/wire/service-definition.ts';
 import { ControlService } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import { type DrawServer, serveDraw } from '../clusters/draw-server.ts';
 import type { SidecarAccess } from './sidecar-access.ts';
-import type { SidecarHub } from './sidecar-hub.ts';
+import type { SidecarServer } from './sidecar-hub.ts';
 import type { ConnectCall } from './sidecar-stream.ts';
 
 /** The maximum number of connections. Each sidecar takes a file descriptor and tens of kilobytes. */
@@ -40,13 +40,13 @@ export class ControlServer {
   readonly #server: Server;
   readonly #injector: ConnectionInjector;
   readonly #sockets = new Set<Socket>();
-  readonly #hub: SidecarHub;
+  readonly #sidecarServer: SidecarServer;
   readonly #access: SidecarAccess;
   readonly #listener: NetServer;
   readonly #isHub: boolean;
 
   /** With `draws` it serves clusters instead of sidecars. */
-  constructor(hub: SidecarHub, access: SidecarAccess, draws: DrawServer | undefined) {
+  constructor(sidecarServer: SidecarServer, access: SidecarAccess, draws: DrawServer | undefined) {
     this.#isHub = draws !== undefined;
     this.#server = new Server({
       'grpc.max_concurrent_streams': MAX_STREAMS,
@@ -57,7 +57,7 @@ export class ControlServer {
       'grpc.enable_channelz': 0,
     });
     this.#injector = this.#server.createConnectionInjector(ServerCredentials.createInsecure());
-    this.#hub = hub;
+    this.#sidecarServer = sidecarServer;
     this.#access = access;
     this.#listener = access.createServer((socket) => this.#accept(socket));
     this.#listener.maxConnections = MAX_CONNECTIONS;
@@ -79,7 +79,7 @@ export class ControlServer {
   /** Ends every stream with a status, then closes every connection. */
   async close(): Promise<void> {
     const closed = new Promise((resolve) => this.#listener.close(resolve));
-    this.#hub.close();
+    this.#sidecarServer.close();
     this.#injector.drain(LAST_MESSAGES_MS);
     await Promise.race([closed, pause(LAST_MESSAGES_MS, undefined, { ref: false })]);
     for (const socket of this.#sockets) socket.destroy();
@@ -94,7 +94,7 @@ export class ControlServer {
           'FORBIDDEN',
           "this control plane is a hub: set --control to a cluster's control plane",
         );
-      this.#hub.connect(call, await this.#access.identify(call.metadata));
+      this.#sidecarServer.connect(call, await this.#access.identify(call.metadata));
     } catch (error) {
       const { meaning, message } = toProblem(error);
       call.emit('error', { code: meaning.grpcCode, details: message });

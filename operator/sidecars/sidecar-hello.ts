@@ -4,7 +4,7 @@ import { CLEAN_ID } from '../../core/call/call.ts';
 import type { SidecarReport } from '../../core/lease/protocol/reserve-messages.ts';
 import { namespaceOfRule } from '../../core/policy/plan.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
-import { readId, readWhole } from '../../lib/wire/field.ts';
+import { readId, readInteger } from '../../lib/wire/field.ts';
 import type { Hello } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 
 /** Identifies one sidecar process. */
@@ -54,7 +54,7 @@ export function readHello(
     agent: readId('hello.agent', hello.agent),
     version: CLEAN_ID.test(version) ? version : '',
     lineage: CLEAN_ID.test(lineage) ? lineage : '',
-    revision: readWhole('hello.revision', hello.revision),
+    revision: readInteger('hello.revision', hello.revision),
     place: CLEAN_ID.test(place) ? place : '',
     podUid,
     ...(CLEAN_ID.test(pricesDigest) && { pricesDigest }),
@@ -73,17 +73,22 @@ export function checkCalls(
   { namespace, name }: SidecarIdentity,
   { asks, leases, shares, slotShares = [], equalParts }: SidecarReport,
 ): void {
-  const held = [
+  const leased = [
     ...leases.flatMap(({ before }) => before ?? []),
     ...[...shares, ...slotShares].flatMap(({ of }) => of ?? []),
   ];
-  const foreign = [...asks, ...held].find(({ call }) => call.tenant !== namespace || call.pod !== name)?.call;
+  const foreign = [...asks, ...leased].find(
+    ({ call }) => call.tenant !== namespace || call.pod !== name,
+  )?.call;
   if (foreign !== undefined)
     throw new Problem(
       'FORBIDDEN',
       `sidecar ${namespace}/${name} reported a call that belongs to ${foreign.tenant}/${foreign.pod}`,
     );
-  const rules = [...asks.flatMap((ask) => ask.rules), ...[...held, ...equalParts].map(({ rule }) => rule)];
+  const rules = [
+    ...asks.flatMap((request) => request.rules),
+    ...[...leased, ...equalParts].map(({ rule }) => rule),
+  ];
   const owner = rules.map(namespaceOfRule).find((each) => each !== undefined && each !== namespace);
   if (owner !== undefined)
     throw new Problem(

@@ -18,7 +18,7 @@ import type { ApprovalReply, ApprovalRequest } from '../../proto/gen/flyball/v1/
 import type { ConnectResponse } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import type { LateStoreReply, LateStoreRequest } from '../../proto/gen/flyball/v1/late_store_pb.ts';
 import type { TaskStoreReply, TaskStoreRequest } from '../../proto/gen/flyball/v1/task_store_pb.ts';
-import { answerApprovalRequest } from '../approvals/approval-requests.ts';
+import { handleApprovalRequest } from '../approvals/approval-requests.ts';
 import { serveLateRequest } from '../late/late-requests.ts';
 import type { SharedJobs } from '../late/shared-jobs.ts';
 import type { Cluster } from '../membership/cluster-layout.ts';
@@ -28,7 +28,7 @@ import type { PublishedPolicies } from '../registry/registry-reader.ts';
 import type { QuarantineRecorder } from '../stops/quarantine-recorder.ts';
 import type { ReplicaStops } from '../stops/replica-stops.ts';
 import type { SharedTasks } from '../tasks/shared-tasks.ts';
-import { answerTaskRequest } from '../tasks/task-requests.ts';
+import { handleTaskRequest } from '../tasks/task-requests.ts';
 import { LabelPush, type LabelSource } from './label-push.ts';
 import { toOwnersMessage } from './owners-message.ts';
 import { PolicyPush } from './policy-push.ts';
@@ -45,17 +45,17 @@ import {
   type UsageOrActivity,
 } from './sidecar-stream.ts';
 import { StopPush } from './stop-push.ts';
-import { TurnQueue } from './turn-queue.ts';
+import { RoundRobinQueue } from './turn-queue.ts';
 
 /** Receives the usage and activity that sidecars report. */
 export interface UsageReceiver {
   /** How often each sidecar should report. */
   readonly reportEveryMs: number;
-  take(stream: SidecarStream, sidecar: SidecarIdentity, message: UsageOrActivity): void;
+  handleReport(stream: SidecarStream, sidecar: SidecarIdentity, message: UsageOrActivity): void;
   ended(stream: SidecarStream, sidecar: SidecarIdentity): void;
 }
 
-export type HubOptions = {
+export type SidecarServerOptions = {
   /** Name of this replica. */
   readonly replica: string;
   readonly log: Log;
@@ -66,19 +66,19 @@ export type HubOptions = {
   readonly approvals: ApprovalService;
   readonly notices: Pick<ReplicaNotices, 'runaway'>;
   readonly stops: Pick<ReplicaStops, 'acceptReport'>;
-  readonly quarantines: Pick<QuarantineRecorder, 'take'>;
+  readonly quarantines: Pick<QuarantineRecorder, 'record'>;
   readonly page: UsageReceiver;
   /** The source of pod labels; undefined outside Kubernetes. */
   readonly podLabels: LabelSource | undefined;
   /** Passes a report to its shard. Returns false if this replica does not own the shard. */
-  take(sidecar: string, report: SidecarReport): boolean;
+  handleReport(sidecar: string, report: SidecarReport): boolean;
   /**
    * Called when the sidecar acknowledges the shard owners at this revision. It has sent reserve requests only to the
    * shards in `asked`.
    */
-  ownersTaken(sidecar: string, revision: number, asked: ReadonlySet<number>): void;
+  ownersAcknowledged(sidecar: string, revision: number, requestedShards: ReadonlySet<number>): void;
   /** Called when the sidecar is known to be dead. */
-  gone(sidecar: string, death: SidecarDeath): void;
+  removeSidecar(sidecar: string, death: SidecarDeath): void;
 };
 
 /** Debounce interval for messages about owners. */
@@ -113,13 +113,13 @@ type ConnectedSidecar = {
 };
 
 /** Tracks the connected sidecars, and handles the events of their streams. */
-export class SidecarHub implements SidecarStreamListener {
+export class SidecarServer implements SidecarStreamListener {
   /** Where users lift a quarantine. Set before any sidecar connects. */
   resumeAt = { healthPort: 0, isOnCluster: false };
   /** See `Welcome.sidecar_settings` in the protobuf definition. */
   sidecarSettings = '';
-  readonly #options: HubOptions;
-  readonly #turns = new TurnQueue();
+  readonly #options: SidecarServerOptions;
+  readonly #workQueue = new RoundRobinQueue();
   readonly #push = new PolicyPush();
   readonly #labels: LabelPush;
   /** The connected sidecars, by instance id. */
@@ -136,14 +136,14 @@ export class SidecarHub implements SidecarStreamListener {
   #owners: ConnectResponse | undefined;
   #ownersTimer: NodeJS.Timeout | undefined;
 
-  constructor(options: HubOptions) {
+  constructor(options: SidecarServerOptions) {
     this.#options = options;
     this.#labels = new LabelPush(options.podLabels);
   }
 
   /** Starts to serve a stream. Its sidecar may use only the identity `verified`. */
   connect(call: ConnectCall, verified: VerifiedIdentity | 'anybody'): void {
-    new SidecarStream(call, verified, this.#turns, this);
+    new SidecarStream(call, verified, this.#workQueue, this);
   }
 
   /** Sends the active policies to all sidecars. */
@@ -204,7 +204,7 @@ export class SidecarHub implements SidecarStreamListener {
   greeted(stream: SidecarStream, sidecar: SidecarIdentity, stops: string): void {
     const { register } = this.#options;
     const { instance } = sidecar;
-    if (register.isTaken(sidecar))
+    if (register.isInstanceIdInUse(sidecar))
       throw new Problem('FORBIDDEN', 'hello.instance belongs to a sidecar with a different name');
     for (const dead of register.replacedBy(sidecar)) this.markDead(dead);
     this.#makeRoomFor(sidecar);
@@ -234,25 +234,29 @@ export class SidecarHub implements SidecarStreamListener {
     if (connected === undefined) return;
     connected.replyStream = stream;
     connected.isLeaving ||= report.leaving;
-    const isTaken = this.#options.take(instance, { ...report, epoch: report.epoch - this.#offset });
+    const isTaken = this.#options.handleReport(instance, { ...report, epoch: report.epoch - this.#offset });
     this.#options.metrics.reports.at({ outcome: isTaken ? 'taken' : 'not-owned' }).add(1);
     if (!isTaken) this.#sendOwners(stream);
   }
 
-  ownersTaken({ instance }: SidecarIdentity, revision: number, asked: ReadonlySet<number>): void {
-    this.#options.ownersTaken(instance, revision - this.#offset, asked);
+  ownersAcknowledged(
+    { instance }: SidecarIdentity,
+    revision: number,
+    requestedShards: ReadonlySet<number>,
+  ): void {
+    this.#options.ownersAcknowledged(instance, revision - this.#offset, requestedShards);
   }
 
-  answerTask(sidecar: SidecarIdentity, request: TaskStoreRequest): Promise<TaskStoreReply> {
-    return answerTaskRequest(this.#options.tasks, sidecar, request);
+  handleTask(sidecar: SidecarIdentity, request: TaskStoreRequest): Promise<TaskStoreReply> {
+    return handleTaskRequest(this.#options.tasks, sidecar, request);
   }
 
-  answerLate({ namespace }: SidecarIdentity, request: LateStoreRequest): Promise<LateStoreReply> {
+  handleLateJob({ namespace }: SidecarIdentity, request: LateStoreRequest): Promise<LateStoreReply> {
     return serveLateRequest(this.#options.jobs, namespace, request);
   }
 
-  answerApproval({ namespace }: SidecarIdentity, request: ApprovalRequest): Promise<ApprovalReply> {
-    return answerApprovalRequest(this.#options.approvals, namespace, request);
+  handleApproval({ namespace }: SidecarIdentity, request: ApprovalRequest): Promise<ApprovalReply> {
+    return handleApprovalRequest(this.#options.approvals, namespace, request);
   }
 
   runaway({ namespace }: SidecarIdentity, report: RunawayReport): void {
@@ -260,11 +264,11 @@ export class SidecarHub implements SidecarStreamListener {
   }
 
   quarantine({ namespace }: SidecarIdentity, quarantine: Quarantine): void {
-    void this.#options.quarantines.take(namespace, quarantine);
+    void this.#options.quarantines.record(namespace, quarantine);
   }
 
   usageReported(stream: SidecarStream, sidecar: SidecarIdentity, message: UsageOrActivity): void {
-    this.#options.page.take(stream, sidecar, message);
+    this.#options.page.handleReport(stream, sidecar, message);
   }
 
   trafficSeen({ instance }: SidecarIdentity, traffic: PodTraffic): void {
@@ -304,7 +308,7 @@ export class SidecarHub implements SidecarStreamListener {
     const connected = this.#connected.get(instance);
     this.#connected.delete(instance);
     for (const stream of connected?.streams ?? []) stream.end();
-    this.#options.gone(instance, death);
+    this.#options.removeSidecar(instance, death);
     this.#options.register.remove(instance);
   }
 

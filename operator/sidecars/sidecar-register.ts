@@ -147,7 +147,7 @@ export class SidecarRegister {
   }
 
   /** True if a sidecar with another name has this instance id. */
-  isTaken(sidecar: SidecarIdentity): boolean {
+  isInstanceIdInUse(sidecar: SidecarIdentity): boolean {
     const known = this.#registrations.get(sidecar.instance)?.sidecar;
     return known !== undefined && nameOf(known) !== nameOf(sidecar);
   }

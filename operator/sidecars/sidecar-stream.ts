@@ -11,7 +11,7 @@ import { NOTICED_RULES, type RunawayReport } from '../../core/notices/runaway-no
 import { type Quarantine, RUNAWAY_ID } from '../../core/runaways/quarantine.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
-import { readList, readWhole } from '../../lib/wire/field.ts';
+import { readInteger, readList } from '../../lib/wire/field.ts';
 import { type AppliedLabels, readAppliedLabels } from '../../lib/wire/pod-labels.ts';
 import { type PodTraffic, readTraffic } from '../../lib/wire/pod-traffic.ts';
 import { checkFields, readReport } from '../../lib/wire/report-message.ts';
@@ -29,7 +29,7 @@ import type { LateStoreReply, LateStoreRequest } from '../../proto/gen/flyball/v
 import type { TaskStoreReply, TaskStoreRequest } from '../../proto/gen/flyball/v1/task_store_pb.ts';
 import type { VerifiedIdentity } from './sidecar-access.ts';
 import { checkCalls, readHello, type SidecarIdentity } from './sidecar-hello.ts';
-import type { TurnQueue, Worker } from './turn-queue.ts';
+import type { RoundRobinQueue, Worker } from './turn-queue.ts';
 
 /** The stream as grpc-js serves it. */
 export type ConnectCall = ServerDuplexStream<Received<typeof ConnectRequestSchema>, ConnectResponse>;
@@ -67,14 +67,14 @@ export interface SidecarStreamListener {
    * Called when the sidecar acknowledges the shard owners at this revision. It has sent reserve requests only to the
    * shards in `asked`.
    */
-  ownersTaken(sidecar: SidecarIdentity, revision: number, asked: ReadonlySet<number>): void;
+  ownersAcknowledged(sidecar: SidecarIdentity, revision: number, asked: ReadonlySet<number>): void;
   reported(stream: SidecarStream, sidecar: SidecarIdentity, report: SidecarReport): void;
   /** Handles a task store request. Never rejects. */
-  answerTask(sidecar: SidecarIdentity, request: TaskStoreRequest): Promise<TaskStoreReply>;
+  handleTask(sidecar: SidecarIdentity, request: TaskStoreRequest): Promise<TaskStoreReply>;
   /** Handles an approval request. Never rejects. */
-  answerApproval(sidecar: SidecarIdentity, request: ApprovalRequest): Promise<ApprovalReply>;
+  handleApproval(sidecar: SidecarIdentity, request: ApprovalRequest): Promise<ApprovalReply>;
   /** Handles a job store request. Never rejects. */
-  answerLate(sidecar: SidecarIdentity, request: LateStoreRequest): Promise<LateStoreReply>;
+  handleLateJob(sidecar: SidecarIdentity, request: LateStoreRequest): Promise<LateStoreReply>;
   runaway(sidecar: SidecarIdentity, report: RunawayReport): void;
   quarantine(sidecar: SidecarIdentity, quarantine: Quarantine): void;
   /** Receives a usage or activity report. A Problem that it throws ends the stream. */
@@ -100,7 +100,7 @@ const MAX_SENTENCES = 512;
 export class SidecarStream implements Worker {
   readonly #call: ConnectCall;
   readonly #verified: VerifiedIdentity | 'anybody';
-  readonly #turns: TurnQueue;
+  readonly #workQueue: RoundRobinQueue;
   readonly #listener: SidecarStreamListener;
   readonly #helloTimer: NodeJS.Timeout;
   #sidecar: SidecarIdentity | undefined;
@@ -111,12 +111,12 @@ export class SidecarStream implements Worker {
   constructor(
     call: ConnectCall,
     verified: VerifiedIdentity | 'anybody',
-    turns: TurnQueue,
+    turns: RoundRobinQueue,
     listener: SidecarStreamListener,
   ) {
     this.#call = call;
     this.#verified = verified;
-    this.#turns = turns;
+    this.#workQueue = turns;
     this.#listener = listener;
     this.#helloTimer = setTimeout(
       () => this.#break(new Problem('INVALID', 'timed out waiting for hello')),
@@ -151,7 +151,7 @@ export class SidecarStream implements Worker {
   /** Resumes reading after the hello. */
   resume(): void {
     this.#isReading = true;
-    this.#turns.add(this);
+    this.#workQueue.add(this);
   }
 
   /** Handles one message. Returns whether more are waiting. */
@@ -160,14 +160,14 @@ export class SidecarStream implements Worker {
     const received: Received<typeof ConnectRequestSchema> | null = this.#call.read();
     if (received === null || this.#isOver) return false;
     try {
-      this.#take(readRequest(received));
+      this.#handleMessage(readRequest(received));
     } catch (error) {
       this.#break(toProblem(error));
     }
     return this.#call.readableLength > 0;
   }
 
-  #take({ message }: ConnectRequest): void {
+  #handleMessage({ message }: ConnectRequest): void {
     const sidecar = this.#sidecar;
     if (sidecar === undefined) {
       if (message.case !== 'hello') throw new Problem('INVALID', 'hello must be the first message');
@@ -179,7 +179,7 @@ export class SidecarStream implements Worker {
         throw new Problem('INVALID', 'received a duplicate hello');
       case 'policiesApplied': {
         const { revision, problem } = message.value;
-        this.#listener.applied(sidecar, readWhole('policies_applied.revision', revision), problem);
+        this.#listener.applied(sidecar, readInteger('policies_applied.revision', revision), problem);
         return;
       }
       case 'report': {
@@ -191,17 +191,17 @@ export class SidecarStream implements Worker {
       case 'ownersTaken': {
         const { revision, asked } = message.value;
         const shards = new Set(readList('owners_taken.asked', asked, SHARDS));
-        this.#listener.ownersTaken(sidecar, readWhole('owners_taken.revision', revision), shards);
+        this.#listener.ownersAcknowledged(sidecar, readInteger('owners_taken.revision', revision), shards);
         return;
       }
       case 'taskRequest':
-        this.#reply('taskReply', () => this.#listener.answerTask(sidecar, message.value));
+        this.#reply('taskReply', () => this.#listener.handleTask(sidecar, message.value));
         return;
       case 'approvalRequest':
-        this.#reply('approvalReply', () => this.#listener.answerApproval(sidecar, message.value));
+        this.#reply('approvalReply', () => this.#listener.handleApproval(sidecar, message.value));
         return;
       case 'lateRequest':
-        this.#reply('lateReply', () => this.#listener.answerLate(sidecar, message.value));
+        this.#reply('lateReply', () => this.#listener.handleLateJob(sidecar, message.value));
         return;
       case 'runaway':
         this.#runaway(sidecar, message.value);
@@ -275,7 +275,7 @@ export class SidecarStream implements Worker {
   #finish(problem: Problem | undefined): void {
     this.#isOver = true;
     clearTimeout(this.#helloTimer);
-    this.#turns.remove(this);
+    this.#workQueue.remove(this);
     this.#listener.ended(this, this.#sidecar, problem);
   }
 }

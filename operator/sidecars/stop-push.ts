@@ -31,10 +31,10 @@ export class StopPush {
    * Sends the current list immediately or, if `minRevision` is given, the first list that has at least that revision.
    */
   add(stream: SidecarStream, minRevision?: Promise<number>): void {
-    const isHeld = minRevision !== undefined;
-    const receiver = { minRevision: isHeld ? Number.POSITIVE_INFINITY : 0, isBehind: isHeld };
+    const isDeferred = minRevision !== undefined;
+    const receiver = { minRevision: isDeferred ? Number.POSITIVE_INFINITY : 0, isBehind: isDeferred };
     this.#receivers.set(stream, receiver);
-    if (!isHeld && this.#current !== undefined) stream.send(this.#current.message);
+    if (!isDeferred && this.#current !== undefined) stream.send(this.#current.message);
     void minRevision?.then((revision) => {
       receiver.minRevision = revision;
       this.catchUp(stream);

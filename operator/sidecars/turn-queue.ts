@@ -10,7 +10,7 @@ export interface Worker {
 const SLICE_MS = 10;
 
 /** A round-robin work queue. Each worker is queued at most once, so a busy worker does not delay the others. */
-export class TurnQueue {
+export class RoundRobinQueue {
   readonly #waiting = new Set<Worker>();
   #isScheduled = false;
 
@@ -30,12 +30,12 @@ export class TurnQueue {
     this.#isScheduled = true;
     setImmediate(() => {
       this.#isScheduled = false;
-      this.#workOff(performance.now() + SLICE_MS);
+      this.#drain(performance.now() + SLICE_MS);
       this.#schedule();
     });
   }
 
-  #workOff(endMs: number): void {
+  #drain(endMs: number): void {
     for (const worker of this.#waiting) {
       // Iteration over a Set also visits elements that are added meanwhile.
       this.#waiting.delete(worker);

@@ -35,7 +35,7 @@ export class QuarantineRecorder {
    * Stores a quarantine; writes are serialized. A quarantine that cannot be stored applies only at the sidecar that
    * reported it. Never rejects.
    */
-  take(namespace: string, quarantine: Quarantine): Promise<void> {
+  record(namespace: string, quarantine: Quarantine): Promise<void> {
     if (this.#waiting === MAX_OF_NAMESPACE) return this.#last;
     this.#waiting += 1;
     this.#last = this.#last

@@ -42,7 +42,7 @@ type UnaryCall<T> = (
   payload: unknown,
   metadata: Metadata,
   options: CallOptions,
-  answered: (error: ServiceError | null, answer: T) => void,
+  onResponse: (error: ServiceError | null, response: T) => void,
 ) => void;
 
 /**
@@ -89,17 +89,17 @@ export class EtcdConnection implements ICallable<Host> {
   exec<T>(service: Service, method: string, payload: unknown, options: CallOptions = {}): Promise<T> {
     const client = this.#clientOf(service) as unknown as Record<string, UnaryCall<T>>;
     return new Promise((resolve, reject) => {
-      client[method]?.(payload, this.#metadata, options, (error, answer) =>
-        error === null ? resolve(answer) : reject(error),
+      client[method]?.(payload, this.#metadata, options, (error, response) =>
+        error === null ? resolve(response) : reject(error),
       );
     });
   }
 
   async withConnection<T>(
     service: Service,
-    use: (connection: { resource: Host; client: Client; metadata: Metadata }) => T | Promise<T>,
+    callback: (connection: { resource: Host; client: Client; metadata: Metadata }) => T | Promise<T>,
   ): Promise<T> {
-    return use({ resource: this.#host, client: this.#clientOf(service), metadata: this.#metadata });
+    return callback({ resource: this.#host, client: this.#clientOf(service), metadata: this.#metadata });
   }
 
   /** Does nothing: the caller receives the error and handles it. */

@@ -68,7 +68,7 @@ export class EtcdLease implements StoreLease {
     this.abandon();
     await this.#options.client
       .call(within(DEADLINE_MS), (etcd, call) => etcd.leases.leaseRevoke({ ID: this.id }, call))
-      .catch(unlessGone);
+      .catch(ignoreNotFound);
   }
 
   /** Sends no more keepalives. */
@@ -103,14 +103,14 @@ export class EtcdLease implements StoreLease {
   async #keepAlive(etcd: EtcdConnection, call: CallOptions): Promise<Renewal> {
     const stream = await etcd.leases.leaseKeepAlive(call);
     const sentAt = readClock(this.#options.clock);
-    const answer = await new Promise<ILeaseKeepAliveResponse>((resolve, reject) => {
+    const response = await new Promise<ILeaseKeepAliveResponse>((resolve, reject) => {
       stream.on('data', resolve);
       stream.on('error', reject);
       stream.on('end', () => reject(new Error('no response to the lease keepalive')));
       stream.write({ ID: this.id });
       stream.end();
     });
-    return { sentAt, ttlMs: Number(answer.TTL) * 1_000 };
+    return { sentAt, ttlMs: Number(response.TTL) * 1_000 };
   }
 }
 
@@ -118,6 +118,6 @@ function within(ms: number): CallTerms {
   return { deadlineMs: Math.min(ms, DEADLINE_MS), isRepeatable: true };
 }
 
-function unlessGone(error: unknown): void {
+function ignoreNotFound(error: unknown): void {
   if (!(error instanceof Problem && error.code === 'NOT_FOUND')) throw error;
 }

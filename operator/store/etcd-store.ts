@@ -194,12 +194,14 @@ class EtcdUpkeep {
     const due = this.#mark?.revision;
     this.#mark = { revision, atMs: nowMs };
     if (due === undefined) return;
-    await client.call(terms, (etcd, call) => etcd.kv.compact({ revision: due }, call)).catch(unlessNeedless);
+    await client
+      .call(terms, (etcd, call) => etcd.kv.compact({ revision: due }, call))
+      .catch(ignoreBenignCompactionError);
   }
 }
 
 /** Ignores "already compacted" and permission errors: since etcd 3.6.9, only root may compact. */
-function unlessNeedless(error: unknown): void {
+function ignoreBenignCompactionError(error: unknown): void {
   if (!(error instanceof Problem && ['NOT_FOUND', 'FORBIDDEN'].includes(error.code))) throw error;
 }
 

@@ -3,7 +3,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import type { IDuplexStream, IEvent, IWatchRequest, IWatchResponse } from 'etcd3';
-import { onceATurn } from '../once-per-tick.ts';
+import { oncePerTick } from '../once-per-tick.ts';
 import type { CallTerms, EtcdClient } from './etcd-client.ts';
 import { rangeOf, readRange, toEntry } from './etcd-range.ts';
 import type { Reading, StoreEntry } from './store.ts';
@@ -43,7 +43,7 @@ export class EtcdWatcher {
   readonly #entries = new Map<string, StoreEntry>();
   /** The revision of the entries; 0 before the first list. */
   #revision = 0;
-  readonly #notify = onceATurn(() => {
+  readonly #notify = oncePerTick(() => {
     if (this.#stopped.signal.aborted) return;
     const entries = [...this.#entries.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
     this.#changed({ revision: this.#revision, entries });
@@ -124,7 +124,7 @@ export class EtcdWatcher {
       stream.on('data', ({ canceled, events }) => {
         receivedMs = performance.now();
         if (canceled) end(false);
-        else this.#take(events);
+        else this.#applyEvents(events);
       });
       // Do not start from the next revision: etcd does not respond to progress requests until it has reached the start
       // of the watch, so on an idle etcd the stream would look dead.
@@ -138,7 +138,7 @@ export class EtcdWatcher {
    * Applies watch events. The events of one revision arrive together, and those of the listed revision are already
    * applied.
    */
-  #take(events: readonly IEvent[]): void {
+  #applyEvents(events: readonly IEvent[]): void {
     const unknown = events.filter(({ kv }) => Number(kv.mod_revision) > this.#revision);
     if (unknown.length === 0) return;
     for (const { type, kv } of unknown) {

@@ -29,7 +29,7 @@ import {
 const MAX_AHEAD_MS = 3_600_000;
 
 /** The number of tasks deleted per write. Each task has two keys. */
-const SWEPT_AT_ONCE = MAX_WRITE_CHANGES / 2;
+const SWEEP_BATCH_SIZE = MAX_WRITE_CHANGES / 2;
 
 export class SharedTasks {
   readonly #store: Store;
@@ -44,7 +44,7 @@ export class SharedTasks {
   }
 
   /** The task store of one namespace. Callers and ids must be well-formed. */
-  of(namespace: string): TaskStore {
+  forNamespace(namespace: string): TaskStore {
     return {
       get: async (key) => (await this.#read(keyOf(namespace, key)))[0],
       body: async (key) => {
@@ -72,8 +72,8 @@ export class SharedTasks {
     for (const entry of entries) this.#index.set(entry.key, entry);
     const nowMs = this.#clock.wallMs();
     const old = entries.filter((entry) => toExpiry(entry, nowMs).length > 0);
-    for (let at = 0; at < old.length; at += SWEPT_AT_ONCE) {
-      const some = old.slice(at, at + SWEPT_AT_ONCE);
+    for (let at = 0; at < old.length; at += SWEEP_BATCH_SIZE) {
+      const some = old.slice(at, at + SWEEP_BATCH_SIZE);
       await this.#store.write(
         some.map(toCondition),
         some.flatMap((entry) => toExpiry(entry, nowMs)),

@@ -5,7 +5,7 @@ import { parseTask } from '../../core/tasks/parse-task.ts';
 import { CALLER_ID, TASK_ID, type TaskKey } from '../../core/tasks/task.ts';
 import type { StoredTask, TaskStore } from '../../core/tasks/task-store.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
-import { readWhole } from '../../lib/wire/field.ts';
+import { readInteger } from '../../lib/wire/field.ts';
 import {
   type PutTask,
   type TaskStoreReply,
@@ -19,12 +19,12 @@ type TaskReplyFields = MessageInitShape<typeof TaskStoreReplySchema>;
 const MAX_CALLBACKS = 100;
 
 /** Handles one task store request from a sidecar. Never rejects. */
-export async function answerTaskRequest(
+export async function handleTaskRequest(
   tasks: SharedTasks,
   { namespace, instance }: { readonly namespace: string; readonly instance: string },
   { number, operation }: TaskStoreRequest,
 ): Promise<TaskStoreReply> {
-  const reply = await perform(tasks.of(namespace), instance, operation).catch((error: unknown) => {
+  const reply = await perform(tasks.forNamespace(namespace), instance, operation).catch((error: unknown) => {
     const { code, message } = toProblem(error);
     return { problem: message, exhausted: code === 'EXHAUSTED' };
   });
@@ -55,7 +55,7 @@ async function perform(
       return put(store, operation.value);
     case 'remove': {
       const { key, revision } = operation.value;
-      return (await store.remove(readKey(key), readWhole('revision', revision, 1))) ? { revision } : {};
+      return (await store.remove(readKey(key), readInteger('revision', revision, 1))) ? { revision } : {};
     }
     case undefined:
       throw new Problem(
@@ -71,7 +71,7 @@ async function put(store: TaskStore, { json, revision, body }: PutTask): Promise
   if (task === undefined) throw new Problem('INVALID', 'put.json is not a valid task');
   const written = await store.put(
     task,
-    readWhole('revision', revision),
+    readInteger('revision', revision),
     body.length === 0 ? undefined : body,
   );
   return { revision: BigInt(written ?? 0) };

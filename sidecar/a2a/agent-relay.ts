@@ -19,7 +19,7 @@ import {
 } from '../transport/http1/dispatcher.ts';
 import { fieldValue, withoutFields } from '../transport/http1/fields.ts';
 import type { Upstream } from '../upstream/upstream.ts';
-import { type A2aNews, isActive, isTerminal, NewsReader } from './answer.ts';
+import { type A2aUpdate, isActive, isTerminal, UpdateReader } from './answer.ts';
 import type { Delegations, OpenDelegation } from './delegations.ts';
 import { RemoteAgent, type RemoteTasks } from './remote-task.ts';
 import { type A2aRequest, ENDPOINTS, toEndpoint } from './request.ts';
@@ -67,8 +67,8 @@ class AgentRelay implements CallRelay {
   #delegation: OpenDelegation | undefined;
   #sent: Pick<OutgoingRequest, 'target' | 'fields'> | undefined;
   /** The latest task state seen in the response. */
-  #task: Extract<A2aNews, { kind: 'task' }> | undefined;
-  #isAnswered = false;
+  #task: Extract<A2aUpdate, { kind: 'task' }> | undefined;
+  #hasResponse = false;
 
   constructor(context: RelayContext, request: RelayedRequest) {
     this.#context = context;
@@ -102,7 +102,7 @@ class AgentRelay implements CallRelay {
     if (delegation === undefined || sent === undefined) return false;
     if (task === undefined || !isActive(task.state)) {
       const isRefused = !end.wasSent || (end.status >= 300 && end.status < 500);
-      delegation.close(task === undefined ? this.#isAnswered || isRefused : isTerminal(task.state));
+      delegation.close(task === undefined ? this.#hasResponse || isRefused : isTerminal(task.state));
       return false;
     }
     const { allowed } = call;
@@ -142,12 +142,12 @@ class AgentRelay implements CallRelay {
 
   /** Wraps the handler so that task updates are processed before the client receives them. */
   #watch(handler: ResponseHandler): ResponseHandler {
-    let reader: NewsReader | undefined;
+    let reader: UpdateReader | undefined;
     return {
       onSent: () => handler.onSent(),
       onHead: (head) => {
         if (head.status === 200 || head.status === 201 || head.status === 202)
-          reader = new NewsReader(head, (news) => this.#see(news));
+          reader = new UpdateReader(head, (update) => this.#handleUpdate(update));
         handler.onHead(head);
       },
       onData: (data) => {
@@ -162,15 +162,15 @@ class AgentRelay implements CallRelay {
     };
   }
 
-  #see(news: A2aNews): void {
+  #handleUpdate(update: A2aUpdate): void {
     const { a2a, upstream } = this.#request;
-    this.#isAnswered = true;
+    this.#hasResponse = true;
     // Only a response to a message confirms an A2A endpoint, because non-A2A services also return tasks with a state.
-    if (news.kind !== 'error' && this.#task === undefined && a2a.operation === 'send')
+    if (update.kind !== 'error' && this.#task === undefined && a2a.operation === 'send')
       ENDPOINTS.confirm(upstream, toEndpoint(a2a.base));
-    if (news.kind !== 'task') return;
-    this.#task = news;
-    this.#context.remoteTasks.see(this.#endpoint, news.id, news.state);
+    if (update.kind !== 'task') return;
+    this.#task = update;
+    this.#context.remoteTasks.recordState(this.#endpoint, update.id, update.state);
   }
 }
 

@@ -22,7 +22,7 @@ const STATES = [
 ] as const;
 export type RemoteState = (typeof STATES)[number];
 
-export type A2aNews =
+export type A2aUpdate =
   | { readonly kind: 'task'; readonly id: string; readonly state: RemoteState }
   /** The agent has replied with a message instead of a task. */
   | { readonly kind: 'message' }
@@ -45,7 +45,7 @@ export function isTerminal(state: RemoteState): boolean {
 }
 
 /** Parses a response or event. Returns undefined for artifacts and non-A2A data. Never throws. */
-export function readNews(bytes: Buffer): A2aNews | undefined {
+export function readUpdate(bytes: Buffer): A2aUpdate | undefined {
   const value = parseJsonText(bytes.toString());
   if (!isMap(value)) return undefined;
   if (isMap(value.error)) return { kind: 'error', isTaskUnknown: value.error.code === TASK_NOT_FOUND };
@@ -53,10 +53,10 @@ export function readNews(bytes: Buffer): A2aNews | undefined {
   const payload = [result.task, result.statusUpdate, result.status_update, result.message, result.msg].find(
     isMap,
   );
-  return toNews(payload ?? result);
+  return toUpdate(payload ?? result);
 }
 
-function toNews(payload: Readonly<Record<string, unknown>>): A2aNews | undefined {
+function toUpdate(payload: Readonly<Record<string, unknown>>): A2aUpdate | undefined {
   if (!isMap(payload.status))
     return typeof (payload.messageId ?? payload.message_id) === 'string' ? { kind: 'message' } : undefined;
   const id = toId(payload.taskId ?? payload.task_id ?? payload.id);
@@ -77,28 +77,28 @@ function toState(value: unknown): RemoteState | undefined {
  * Only events that contain one of these keys are parsed. This skips artifact chunks, which make up most of a long
  * stream.
  */
-const TELLING = ['state', 'error', 'messageId', 'message_id'].map((key) => new KeySearch(key));
+const UPDATE_KEYS = ['state', 'error', 'messageId', 'message_id'].map((key) => new KeySearch(key));
 
 /** Reads task updates from a response body. Messages larger than MAX_RESULT_BYTES are ignored. */
-export class NewsReader {
-  readonly #seen: (news: A2aNews) => void;
+export class UpdateReader {
+  readonly #seen: (update: A2aUpdate) => void;
   /** The SSE parser; undefined if the body is a single message. */
   readonly #events: SseEvents | undefined;
   /** The body so far, or the data of a long event. */
   #pieces: Buffer[] = [];
   #bytes = 0;
 
-  constructor({ fields }: ResponseHead, seen: (news: A2aNews) => void) {
+  constructor({ fields }: ResponseHead, seen: (update: A2aUpdate) => void) {
     this.#seen = seen;
     // The buffer behind an event chunk may be reused after the callback returns.
     this.#events = isEventStream(fields)
-      ? new SseEvents((piece) => this.#keep(Buffer.from(piece)))
+      ? new SseEvents((piece) => this.#bufferPiece(Buffer.from(piece)))
       : undefined;
   }
 
   push(data: Buffer): void {
     const events = this.#events;
-    if (events === undefined) this.#keep(data);
+    if (events === undefined) this.#bufferPiece(data);
     else for (events.push(data); events.next(); ) this.#readEvent(events);
   }
 
@@ -108,7 +108,7 @@ export class NewsReader {
     else if (this.#events.flush()) this.#readEvent(this.#events);
   }
 
-  #keep(piece: Buffer): void {
+  #bufferPiece(piece: Buffer): void {
     this.#bytes += piece.length;
     if (this.#bytes > MAX_RESULT_BYTES) this.#pieces = [];
     else this.#pieces.push(piece);
@@ -126,8 +126,8 @@ export class NewsReader {
   }
 
   #read(bytes: Buffer, start: number, end: number): void {
-    if (!TELLING.some((key) => key.find(bytes, start, end) >= 0)) return;
-    const news = readNews(bytes.subarray(start, end));
-    if (news !== undefined) this.#seen(news);
+    if (!UPDATE_KEYS.some((key) => key.find(bytes, start, end) >= 0)) return;
+    const update = readUpdate(bytes.subarray(start, end));
+    if (update !== undefined) this.#seen(update);
   }
 }

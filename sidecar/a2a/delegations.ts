@@ -32,7 +32,7 @@ export type OpenDelegation = {
 /** The result of a lookup. `unavailable` means that the id could not be checked with the control plane. */
 type FoundDelegation = Delegation | undefined | 'unavailable';
 
-type Known = { readonly delegation: Delegation | undefined; readonly untilMs: number };
+type CachedDelegation = { readonly delegation: Delegation | undefined; readonly untilMs: number };
 
 const KEY = 'flyball.delegation';
 const MEMBER = /(?:^|,)[ \t]*flyball\.delegation[ \t]*=[ \t]*([0-9a-f-]{36})/;
@@ -44,7 +44,7 @@ const CACHE_MS = 2_000;
 const REMEMBERED = 2_000;
 
 /** Maximum number of closed delegations that this process leaves in the store, which is shared by the namespace. */
-const MAX_LEFT = 500;
+const MAX_RETAINED = 500;
 
 const UNKNOWN_PAYERS = 'The call is made for another agent, and the control plane cannot say for which.';
 const TOO_DEEP = `At most ${MAX_DELEGATION_DEPTH} agents in a row may call each other.`;
@@ -53,11 +53,11 @@ export class Delegations {
   readonly #shared: TaskStorage | undefined;
   readonly #clock: Clock;
   readonly #open = new Map<string, Delegation>();
-  readonly #lingering = new RecentTable<Known, string>(REMEMBERED);
+  readonly #lingering = new RecentTable<CachedDelegation, string>(REMEMBERED);
   /** A separate cache, so that forged ids cannot evict a closed delegation that is still valid. */
-  readonly #read = new RecentTable<Known, string>(REMEMBERED);
+  readonly #read = new RecentTable<CachedDelegation, string>(REMEMBERED);
   /** The closed delegations that remain in the store, oldest first. */
-  readonly #left: StoredDelegation[] = [];
+  readonly #retained: StoredDelegation[] = [];
   readonly #reading = new Map<string, Promise<FoundDelegation>>();
 
   /** `shared` is the storage of the control plane, if there is one. */
@@ -81,8 +81,8 @@ export class Delegations {
         this.#open.delete(id);
         if (!isOver) this.#lingering.set(id, { delegation, untilMs: this.#clock.nowMs() + LINGER_MS });
         record?.close(isOver);
-        if (!isOver && record !== undefined && this.#left.push(record) > MAX_LEFT)
-          this.#left.shift()?.close(true);
+        if (!isOver && record !== undefined && this.#retained.push(record) > MAX_RETAINED)
+          this.#retained.shift()?.close(true);
       },
     };
   }
@@ -130,7 +130,7 @@ export class Delegations {
     }
   }
 
-  #valid(known: Known | undefined): Known | undefined {
+  #valid(known: CachedDelegation | undefined): CachedDelegation | undefined {
     return known !== undefined && this.#clock.nowMs() < known.untilMs ? known : undefined;
   }
 }

@@ -19,14 +19,14 @@ import type { OpenTask, Tasks } from '../tasks/tasks.ts';
 import { NO_BYTES } from '../transport/http1/body-piece.ts';
 import type { Dispatcher, OutgoingRequest } from '../transport/http1/dispatcher.ts';
 import { withoutFields } from '../transport/http1/fields.ts';
-import { type A2aNews, isTerminal, NewsReader, type RemoteState } from './answer.ts';
+import { type A2aUpdate, isTerminal, type RemoteState, UpdateReader } from './answer.ts';
 import type { A2aRequest } from './request.ts';
 
 /** The call that sent the message. */
 export type RemoteCall = Pick<TaskPlan, 'caller' | 'upstream' | 'tool'> & {
   readonly user: string;
   readonly remoteId: string;
-  readonly agent: Pick<RemoteAgent, 'ask'>;
+  readonly agent: Pick<RemoteAgent, 'sendRequest'>;
   isStopped(): boolean;
   renew(): void;
   /** Called once. `isOver`: the remote task is known to be terminal. */
@@ -73,7 +73,7 @@ class RemoteTask implements OpenTask {
   #isCancelled = false;
   #seenMs: number;
   /** When to poll the agent next; Infinity while a poll is in flight. */
-  #askAtMs = 0;
+  #pollAtMs = 0;
   #saving: Promise<void> = Promise.resolve();
   #saves = 0;
 
@@ -110,7 +110,7 @@ class RemoteTask implements OpenTask {
   }
 
   /** Records a task state that the agent reported to the sidecar or to a client. */
-  see(state: RemoteState): void {
+  recordState(state: RemoteState): void {
     this.#seenMs = this.#tasks.clock.nowMs();
     const ending = ENDINGS[state];
     if (ending !== undefined) this.#settle(ending, isTerminal(state));
@@ -139,33 +139,33 @@ class RemoteTask implements OpenTask {
     if (nowMs - this.#beganMs >= MAX_TTL_MS) {
       this.#cancel(TOO_OLD);
       this.#settle(TOO_OLD, false);
-    } else if (nowMs >= this.#askAtMs) void this.#ask();
+    } else if (nowMs >= this.#pollAtMs) void this.#poll();
   }
 
   #cancel(ending: TaskEnding): void {
     if (this.#ending !== undefined) return;
     this.#ending = ending;
-    void this.#ask();
+    void this.#poll();
   }
 
   /** Polls the task. A pending cancellation is sent first, and is retried until the agent responds. */
-  async #ask(): Promise<void> {
+  async #poll(): Promise<void> {
     const { agent, remoteId } = this.#call;
     const { clock } = this.#tasks;
     const verb = this.#ending !== undefined && !this.#isCancelled ? 'cancel' : 'get';
-    this.#askAtMs = Number.POSITIVE_INFINITY;
-    const answer = await agent.ask(verb, remoteId);
+    this.#pollAtMs = Number.POSITIVE_INFINITY;
+    const response = await agent.sendRequest(verb, remoteId);
     // Ignore a response about a different task, so that it cannot release or extend this task's concurrency slot.
-    const news = answer?.kind === 'task' && answer.id !== remoteId ? undefined : answer;
-    this.#isCancelled ||= verb === 'cancel' && news !== undefined;
+    const update = response?.kind === 'task' && response.id !== remoteId ? undefined : response;
+    this.#isCancelled ||= verb === 'cancel' && update !== undefined;
     // Subtract half a tick, or the poll would run one tick late.
-    this.#askAtMs = clock.nowMs() + pollIntervalMs(this.task, clock.wallMs()) - TICK_MS / 2;
-    this.#take(news, verb);
+    this.#pollAtMs = clock.nowMs() + pollIntervalMs(this.task, clock.wallMs()) - TICK_MS / 2;
+    this.#applyUpdate(update, verb);
   }
 
-  #take(news: A2aNews | undefined, verb: 'get' | 'cancel'): void {
-    if (news?.kind === 'task') this.see(news.state);
-    else if (verb === 'get' && news?.kind === 'error' && news.isTaskUnknown) this.#settle(LOST, false);
+  #applyUpdate(update: A2aUpdate | undefined, verb: 'get' | 'cancel'): void {
+    if (update?.kind === 'task') this.recordState(update.state);
+    else if (verb === 'get' && update?.kind === 'error' && update.isTaskUnknown) this.#settle(LOST, false);
     else if (this.#tasks.clock.nowMs() - this.#seenMs >= SILENCE_MS) this.#settle(LOST, false);
   }
 
@@ -258,8 +258,8 @@ export class RemoteTasks {
    * Records a state that an agent reports to a client, so that the slot is already free when the client sees the task
    * finish.
    */
-  see(endpoint: string, remoteId: string, state: RemoteState): void {
-    for (const task of [...(this.#followed.get(`${endpoint}\n${remoteId}`) ?? [])]) task.see(state);
+  recordState(endpoint: string, remoteId: string, state: RemoteState): void {
+    for (const task of [...(this.#followed.get(`${endpoint}\n${remoteId}`) ?? [])]) task.recordState(state);
   }
 
   #keep(ended: StoredTask): void {
@@ -272,7 +272,7 @@ export class RemoteTasks {
 const TIMEOUT_MS = 10_000;
 
 /** The headers that describe the A2A message itself, as opposed to its sender. */
-const OF_MESSAGE = [
+const MESSAGE_HEADERS = [
   ...['accept', 'content-type', 'content-encoding', 'content-md5', 'content-digest', 'digest'],
   ...['idempotency-key', 'baggage', 'traceparent', 'tracestate'],
 ];
@@ -298,29 +298,29 @@ export class RemoteAgent {
     this.#message = message;
     this.#target = sent.target;
     const json = ['accept', 'application/json', 'content-type', 'application/json'];
-    this.#fields = [...withoutFields(sent.fields, OF_MESSAGE), ...json];
+    this.#fields = [...withoutFields(sent.fields, MESSAGE_HEADERS), ...json];
   }
 
   /** Resolves to the agent's response, or to undefined if there is none or it cannot be parsed. Never rejects. */
-  ask(verb: keyof typeof METHODS, taskId: string): Promise<A2aNews | undefined> {
+  sendRequest(verb: keyof typeof METHODS, taskId: string): Promise<A2aUpdate | undefined> {
     const request = { fields: this.#fields, headMs: TIMEOUT_MS, idleTimeoutMs: TIMEOUT_MS };
     return new Promise((resolve) => {
-      let reader: NewsReader | undefined;
-      const end = (news?: A2aNews): void => {
+      let reader: UpdateReader | undefined;
+      const end = (update?: A2aUpdate): void => {
         clearTimeout(deadline);
-        resolve(news);
+        resolve(update);
         transfer.abort();
       };
       // The transfer's own timeouts do not catch a response that arrives very slowly.
       const deadline = setTimeout(end, 2 * TIMEOUT_MS).unref();
-      const later = (news?: A2aNews): void => queueMicrotask(() => end(news));
+      const later = (update?: A2aUpdate): void => queueMicrotask(() => end(update));
       const transfer = this.#dispatcher.dispatch(
         { ...request, ...this.#toRequest(verb, taskId) },
         {
           onSent: () => undefined,
           onHead: (head) => {
             if (head.status === 404) later({ kind: 'error', isTaskUnknown: true });
-            else reader = new NewsReader(head, later);
+            else reader = new UpdateReader(head, later);
           },
           onData: (data) => reader?.push(data),
           onEnd: (data) => {

@@ -35,11 +35,11 @@ export type ActivePolicies = PlannedPolicies & {
   readonly toolPolicies: ToolPolicies;
   readonly approvals: readonly ApprovalRule[];
   /** Whether any enforced budget requests approval when it is exhausted. */
-  readonly asksForBudgets: boolean;
+  readonly hasBudgetApprovals: boolean;
   /** Whether any budget, enforced or Shadow, lists cheaper models. */
   readonly hasCheaperModels: boolean;
   /** Whether any budget, enforced or Shadow, has `tellModelAtPercent`. */
-  readonly tellsModels: boolean;
+  readonly hasBudgetNotes: boolean;
 };
 
 function toActivePolicies(planned: PlannedPolicies): ActivePolicies {
@@ -49,9 +49,9 @@ function toActivePolicies(planned: PlannedPolicies): ActivePolicies {
     priorities: planned.priorities ?? NORMAL,
     toolPolicies: new ToolPolicies(planned),
     approvals: approvalRulesOf(planned.tools),
-    asksForBudgets: planned.rules.some(({ needsApproval, shadow }) => needsApproval && !shadow),
+    hasBudgetApprovals: planned.rules.some(({ needsApproval, shadow }) => needsApproval && !shadow),
     hasCheaperModels: planned.rules.some(({ cheaperModels }) => cheaperModels !== undefined),
-    tellsModels: planned.rules.some(({ tellModelAtPercent }) => tellModelAtPercent !== undefined),
+    hasBudgetNotes: planned.rules.some(({ tellModelAtPercent }) => tellModelAtPercent !== undefined),
   };
 }
 
@@ -121,16 +121,16 @@ export class ActiveRules {
 
   /** Whether a budget note may have to be added to a model request, either a new note or one from an earlier turn. */
   get writesBudgetNotes(): boolean {
-    return this.#policies.tellsModels || this.hasKeptNotes();
+    return this.#policies.hasBudgetNotes || this.hasKeptNotes();
   }
 
   /** Whether any rule, enforced or Shadow, or a stop can apply to a tool call in a model's response. */
-  get readsToolCallsInAnswers(): boolean {
+  get readsToolCallsInResponses(): boolean {
     return this.#policies.toolPolicies.readsToolCallsInAnswers || this.#judgesTools();
   }
 
   /** Like `readsToolCallsInAnswers`, without Shadow rules. */
-  get enforcesToolCallsInAnswers(): boolean {
+  get enforcesToolCallsInResponses(): boolean {
     return this.#policies.toolPolicies.enforcesToolCallsInAnswers || this.#judgesTools();
   }
 

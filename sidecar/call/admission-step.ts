@@ -35,7 +35,7 @@ import type { Waited } from './waited.ts';
  *         const call = admission.calls.find(({ request }) => matchesTool(['deploy'], request.call.toolNames));
  *         const forMs = opensMs - nowMs();
  *         if (call === undefined || forMs <= 0) return undefined;
- *         return forMs > admission.deadline.leftForRule(call.request.hold)
+ *         return forMs > admission.deadline.remainingForRule(call.request.hold)
  *           ? { kind: 'deny', call, denial: CLOSED }
  *           : { kind: 'wait', call, waitsFor: 'rule', forMs };
  *       },
@@ -76,18 +76,18 @@ export interface StepRun {
    * be idempotent: it may be called repeatedly, before anything was acquired, and after a denial. It is not called for
    * a `lookup` wait.
    */
-  release?(kept: Kept): void;
+  release?(kept: Retained): void;
   /**
    * Called when the calls are denied, or with undefined when they are allowed. Not called if they are abandoned or
    * parsed again.
    */
   decided?(denial: Denial | undefined): void;
   /** Receives the status and headers of the upstream's response. Returns the headers for the client. */
-  answered?(status: number, fields: Fields): Fields;
+  onResponse?(status: number, fields: Fields): Fields;
 }
 
 /** The resources that calls retain when the steps release them. */
-export type Kept = 'reservations' | 'nothing';
+export type Retained = 'reservations' | 'nothing';
 
 export type DenyObjection = {
   readonly kind: 'deny';
@@ -206,5 +206,5 @@ export type ModelVariant = {
   readonly leastOutputTokens: number;
   readonly tier: CallFacts['tier'];
   /** Selects this variant as the one to send upstream. */
-  use(): void;
+  select(): void;
 };

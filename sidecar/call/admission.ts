@@ -12,10 +12,10 @@ import type {
   AdmissionStep,
   AdmittedContent,
   DenyObjection,
-  Kept,
   Objection,
   OpenAdmission,
   PendingCall,
+  Retained,
   StepRun,
 } from './admission-step.ts';
 import { AllowedCall } from './allowed-call.ts';
@@ -26,7 +26,7 @@ import { stopping } from './denials.ts';
 import { DeniedCallers, toReturningCaller } from './denied-callers.ts';
 import { deny, type RecordedDenial } from './deny.ts';
 import type { Governor } from './governor.ts';
-import { AT_ONCE, addWaits, type Waited } from './waited.ts';
+import { addWaits, NO_WAIT, type Waited } from './waited.ts';
 
 export type AdmissionContext = CallContext & { readonly admissions: Admissions };
 
@@ -57,7 +57,7 @@ type Wait = Extract<Objection, { kind: 'wait' }> & {
 };
 
 /** The resources that calls retain during each kind of wait. */
-const KEPT_DURING: Readonly<Record<WaitKind, Kept | 'everything'>> = {
+const RETAINED_DURING: Readonly<Record<WaitKind, Retained | 'everything'>> = {
   lookup: 'everything',
   limit: 'reservations',
   person: 'nothing',
@@ -113,7 +113,7 @@ export class Admission implements OpenAdmission {
   /** The fingerprint of the rules that were active when the front end began to parse the request. */
   #readingFingerprint: string;
   /** Wait time carried over from a submission that is being parsed again. */
-  #carried = AT_ONCE;
+  #carried = NO_WAIT;
   #startedMs = 0;
   #isAbandoned = false;
 
@@ -135,9 +135,9 @@ export class Admission implements OpenAdmission {
     this.#submission = submission;
     this.#startedMs = performance.now() - this.#carried.heldMs;
     this.calls = submission.requests.map((request, at) =>
-      toPending(this.#context, request, at === 0 ? this.#carried : AT_ONCE),
+      toPending(this.#context, request, at === 0 ? this.#carried : NO_WAIT),
     );
-    this.#carried = AT_ONCE;
+    this.#carried = NO_WAIT;
     this.wake();
   }
 
@@ -152,9 +152,9 @@ export class Admission implements OpenAdmission {
   }
 
   /** Passes the upstream's status and headers to the steps. Returns the headers to send to the client. */
-  answered(status: number, given: Fields): Fields {
+  onResponse(status: number, given: Fields): Fields {
     let fields = given;
-    for (const run of this.#runs) fields = run?.answered?.(status, fields) ?? fields;
+    for (const run of this.#runs) fields = run?.onResponse?.(status, fields) ?? fields;
     return fields;
   }
 
@@ -244,7 +244,7 @@ export class Admission implements OpenAdmission {
     const timer = wait.forMs === undefined ? undefined : governor.timers.after(wait.forMs, () => this.wake());
     this.#wait = { ...wait, run, timer, sinceMs: clock.nowMs() };
     admissions.held.add(this);
-    const kept = KEPT_DURING[wait.waitsFor];
+    const kept = RETAINED_DURING[wait.waitsFor];
     if (kept !== 'everything') this.#release(kept);
   }
 
@@ -270,14 +270,14 @@ export class Admission implements OpenAdmission {
     wait.run.cancel?.();
   }
 
-  #release(kept: Kept): void {
+  #release(kept: Retained): void {
     for (const run of this.#runs) run?.release?.(kept);
   }
 
   #readAgain({ readAgain }: SubmittedCalls): (() => void) | undefined {
     this.#endWait();
     this.#release('nothing');
-    this.#carried = this.calls.map(({ waited }) => waited).reduce(addWaits, AT_ONCE);
+    this.#carried = this.calls.map(({ waited }) => waited).reduce(addWaits, NO_WAIT);
     this.#readingFingerprint = this.#context.governor.active.readingFingerprint;
     this.#close();
     return readAgain;

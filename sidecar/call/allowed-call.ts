@@ -123,14 +123,14 @@ export class AllowedCall {
   }
 
   /**
-   * Reports the usage so far and renews the reservation. `held` are the amounts to reserve under limits that use
+   * Reports the usage so far and renews the reservation. `reserved` are the amounts to reserve under limits that use
    * learned estimates.
    */
-  topUp(usedSoFar: CostVector, held?: CostVector): void {
+  topUp(usedSoFar: CostVector, toReserve?: CostVector): void {
     const { governor } = this.#context;
     for (const each of this.#reservations) {
       // Only the end of the response shows whether another model ran.
-      if (countsRequestedModel(each)) governor.topUp(each.id, usedSoFar, held);
+      if (countsRequestedModel(each)) governor.topUp(each.id, usedSoFar, toReserve);
       else governor.topUp(each.id, UNSENT);
     }
   }
@@ -183,15 +183,24 @@ export class AllowedCall {
   }
 
   /** Ends the call. Call either this, `defer` or `abandon`, once. The call is recorded even if its reservation has expired. */
-  settle(use: CallSettlement): void {
+  settle(settlement: CallSettlement): void {
     this.record();
     const durationMs = this.ranMs;
-    const ending = use.isUnseen ? 'left' : TARGET_ENDINGS[use.outcome];
-    this.watched?.end(ending, use.actual, this.#allowedAtMs + durationMs);
+    const ending = settlement.isUnseen ? 'left' : TARGET_ENDINGS[settlement.outcome];
+    this.watched?.end(ending, settlement.actual, this.#allowedAtMs + durationMs);
     for (const { id, group } of this.#reservations)
-      this.#context.governor.settle(id, group ? actualOfGroup(group, use.actual, use.byModel) : use.actual);
-    this.#onEnd?.(use);
-    this.#context.observer.settled({ ...use, id: this.id, call: this.call, chain: this.chain, durationMs });
+      this.#context.governor.settle(
+        id,
+        group ? actualOfGroup(group, settlement.actual, settlement.byModel) : settlement.actual,
+      );
+    this.#onEnd?.(settlement);
+    this.#context.observer.settled({
+      ...settlement,
+      id: this.id,
+      call: this.call,
+      chain: this.chain,
+      durationMs,
+    });
   }
 
   /** Ends a call that was never made, and whose caller never learned that it was allowed. Charges nothing. */
@@ -214,7 +223,7 @@ function joinOwnChains(reservations: PendingCall['reservations']): Chain {
     .map(({ decision }) => decision.chain);
   return createChain(
     chains.flatMap(({ rules }) => rules),
-    chains.flatMap(({ slots }) => [...slots]),
+    chains.flatMap(({ rows: slots }) => [...slots]),
   );
 }
 

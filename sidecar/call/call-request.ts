@@ -17,6 +17,6 @@ export type CallRequest = Omit<DecideRequest, 'callerHash' | 'terms'> & {
   readonly group?: ModelGroup | undefined;
   /** The path and query of a plain HTTP call. They are part of what a person approves. */
   readonly target?: string | undefined;
-  /** See `CallFacts.whyAlsoPlain`. */
-  readonly whyAlsoPlain?: string | undefined;
+  /** See `CallFacts.httpFallbackReason`. */
+  readonly httpFallbackReason?: string | undefined;
 };

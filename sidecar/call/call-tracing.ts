@@ -18,6 +18,6 @@ export type TracedMessage = { readonly protocol: string; readonly method: string
  * unchanged.
  */
 export interface CallTracing {
-  ofRequest(fields: Fields, upstream: Upstream, message?: TracedMessage): CallTrace | undefined;
-  ofReserve(metadata: (name: string) => string | undefined): CallTrace | undefined;
+  traceRequest(fields: Fields, upstream: Upstream, message?: TracedMessage): CallTrace | undefined;
+  traceReserve(metadata: (name: string) => string | undefined): CallTrace | undefined;
 }

@@ -70,7 +70,7 @@ export class CountedCalls {
    * Consumes the match for an incoming call, and returns the ids of the rules that already counted it. No other call
    * can use the match unless it is undone.
    */
-  take(call: Call): { readonly rules: readonly string[]; readonly undo: UndoMatch } | undefined {
+  consume(call: Call): { readonly rules: readonly string[]; readonly undo: UndoMatch } | undefined {
     const counted = this.#find(call);
     if (counted === undefined) return undefined;
     this.#remove(counted);

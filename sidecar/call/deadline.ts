@@ -15,7 +15,7 @@ const DEADLINE_SHARE = 0.25;
  * The part of the client's timeout that a wait for approval must leave for the call itself. It does not shorten a
  * regular hold.
  */
-const LEAST_LEFT_MS = 60_000;
+const MIN_REMAINING_MS = 60_000;
 
 const MAX_APPROVAL_WAIT_MS = 600_000;
 
@@ -24,7 +24,11 @@ const MAX_APPROVAL_WAIT_MS = 600_000;
  * approvers need minutes to respond.
  */
 export function approvalWaitBoundMs(timeoutMs: number): number {
-  const mostMs = Math.min(MAX_APPROVAL_WAIT_MS, timeoutMs * (1 - DEADLINE_SHARE), timeoutMs - LEAST_LEFT_MS);
+  const mostMs = Math.min(
+    MAX_APPROVAL_WAIT_MS,
+    timeoutMs * (1 - DEADLINE_SHARE),
+    timeoutMs - MIN_REMAINING_MS,
+  );
   return Math.max(holdBoundMs(timeoutMs), Math.floor(mostMs));
 }
 
@@ -73,7 +77,7 @@ export function toToolCallHold(hold: HoldPolicy): HoldPolicy {
 export class Deadline {
   readonly #process: { readonly isDraining: boolean };
   #heldMs = 0;
-  #personMs = 0;
+  #approvalWaitMs = 0;
 
   /** No request is held once the process starts draining. */
   constructor(process: { readonly isDraining: boolean }) {
@@ -81,38 +85,38 @@ export class Deadline {
   }
 
   add(waitsFor: WaitKind, ms: number): void {
-    if (waitsFor === 'person' || waitsFor === 'lookup') this.#personMs += ms;
+    if (waitsFor === 'person' || waitsFor === 'lookup') this.#approvalWaitMs += ms;
     else this.#heldMs += ms;
   }
 
   /** Returns a copy of the hold policy with the time already waited subtracted from its limits. */
   remaining(hold: HoldPolicy): HoldPolicy {
     // Most requests never wait, and need no copy.
-    if (this.#heldMs === 0 && this.#personMs === 0 && !this.#process.isDraining) return hold;
+    if (this.#heldMs === 0 && this.#approvalWaitMs === 0 && !this.#process.isDraining) return hold;
     return {
       ...hold,
-      maxHoldMs: this.#leftOf(hold.maxHoldMs, hold),
-      maxExtendedHoldMs: hold.maxExtendedHoldMs && this.#leftOf(hold.maxExtendedHoldMs, hold),
+      maxHoldMs: this.#remainingUnder(hold.maxHoldMs, hold),
+      maxExtendedHoldMs: hold.maxExtendedHoldMs && this.#remainingUnder(hold.maxExtendedHoldMs, hold),
       alreadyHeldMs: this.#heldMs,
     };
   }
 
   /** How long a rule other than a limit may still hold the request. */
-  leftForRule(hold: HoldPolicy): number {
-    return this.#leftOf(longestHoldMs(hold), hold);
+  remainingForRule(hold: HoldPolicy): number {
+    return this.#remainingUnder(longestHoldMs(hold), hold);
   }
 
   /** How much longer the request may wait for approval. */
-  leftForPerson(hold: HoldPolicy): number {
-    return this.#left(longestApprovalWaitMs(hold) - this.#personMs);
+  remainingForApproval(hold: HoldPolicy): number {
+    return this.#remainingMs(longestApprovalWaitMs(hold) - this.#approvalWaitMs);
   }
 
   /** The time remaining under one of the policy's hold limits. */
-  #leftOf(boundMs: number, { maxApprovalWaitMs = 0 }: HoldPolicy): number {
-    return this.#left(Math.min(boundMs, Math.max(boundMs, maxApprovalWaitMs) - this.#personMs));
+  #remainingUnder(boundMs: number, { maxApprovalWaitMs = 0 }: HoldPolicy): number {
+    return this.#remainingMs(Math.min(boundMs, Math.max(boundMs, maxApprovalWaitMs) - this.#approvalWaitMs));
   }
 
-  #left(ms: number): number {
+  #remainingMs(ms: number): number {
     return this.#process.isDraining ? 0 : Math.max(0, ms - this.#heldMs);
   }
 }

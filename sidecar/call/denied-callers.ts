@@ -17,7 +17,7 @@ const EXPIRY_MS = 5_000;
  * Callers that start together are denied in quick succession. Within this time, an identical call may come from a
  * different caller.
  */
-const TOGETHER_MS = 1_000;
+const SIMULTANEOUS_START_MS = 1_000;
 
 /** The client connection on which a call arrived. */
 export type CallerConnection = { readonly id: number; readonly isOpen: boolean };
@@ -144,7 +144,7 @@ function findReturning(
   nowMs: number,
 ): ExpectedCaller | undefined {
   if (repeats !== undefined && repeats > 0) return expected[0];
-  const isLater = ({ deniedMs }: ExpectedCaller): boolean => nowMs - deniedMs >= TOGETHER_MS;
+  const isLater = ({ deniedMs }: ExpectedCaller): boolean => nowMs - deniedMs >= SIMULTANEOUS_START_MS;
   const own = expected.find((each) => each.connection.id === connection.id);
   // A call with a retry count of 0 may come from another caller in a program that pools its connections.
   if (own !== undefined && (repeats === undefined || isLater(own))) return own;

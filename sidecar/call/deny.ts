@@ -7,7 +7,7 @@ import type { Denial } from '../../core/denial/denial.ts';
 import { countedViolations } from '../../core/denial/violation.ts';
 import { GUESS_FIX } from '../../core/prices/guess-words.ts';
 import type { CallContext } from './call-context.ts';
-import { AT_ONCE, type Waited } from './waited.ts';
+import { NO_WAIT, type Waited } from './waited.ts';
 
 /** A call and why it is denied. Omit the optional fields for a call that never reached a decision. */
 export type DenialToRecord = {
@@ -28,16 +28,16 @@ const UNCHARGED = { charged: undefined, shadow: undefined };
 /** Reports a denial to the observer. The call was not charged. */
 export function deny(
   { governor, observer, nextDecisionId }: Pick<CallContext, 'governor' | 'observer' | 'nextDecisionId'>,
-  { call, denial, waited = AT_ONCE, decidingMs = 0, modelChange, budgetNote }: DenialToRecord,
+  { call, denial, waited = NO_WAIT, decidingMs = 0, modelChange, budgetNote }: DenialToRecord,
 ): RecordedDenial {
   const id = nextDecisionId();
   const { revision } = governor.active.policies;
   observer.decided({ id, call, revision, denial, waited, decidingMs, modelChange, budgetNote, ...UNCHARGED });
-  return { denial: withGuessSaid(denial, call), decisionId: id };
+  return { denial: withGuessedPriceNote(denial, call), decisionId: id };
 }
 
 /** Adds a note to the denial if the requested dollar amount is based on a guessed price. */
-function withGuessSaid(denial: Denial, call: Call): Denial {
+function withGuessedPriceNote(denial: Denial, call: Call): Denial {
   if (!call.isPriceGuessed || countedViolations(denial)[0]?.unit !== 'USD') return denial;
   return { ...denial, detail: `The price of this call is a guess: ${GUESS_FIX}. ${denial.detail}`.trimEnd() };
 }

@@ -36,8 +36,8 @@ export function observeGovernor(
     for (const rule of governor.views.rules) {
       if (rule.unit !== 'Concurrency') continue;
       let inUse = 0;
-      for (const { standing } of governor.views.standingsByKey(rule))
-        inUse += standing.rule.shape.capacity - standing.remaining;
+      for (const { status: limitStatus } of governor.views.statusesByKey(rule))
+        inUse += limitStatus.rule.shape.capacity - limitStatus.remaining;
       set({ policy: policyLabel(policyOf(rule)), limit: rule.limit }, inUse);
     }
   });

@@ -27,12 +27,12 @@ import { CountedCalls } from './counted-calls.ts';
 import { DeciderClock } from './decider-clock.ts';
 import { LimitViews } from './limit-views.ts';
 import type { SharedLimits } from './shared-limits.ts';
-import { pastOf, UsePersistence, type UseStorage } from './use-persistence.ts';
+import { initialStateOf, UsagePersistence, type UsageStorage } from './use-persistence.ts';
 import { toTerms, type WaitingCall } from './waiting-call.ts';
 import { type Hold, WaitingCalls } from './waiting-calls.ts';
 
 /** The governor's dependencies. */
-type GovernorPorts = UseStorage & {
+type GovernorPorts = UsageStorage & {
   /** Required if a policy has limits that several sidecars share. */
   readonly shared?: SharedLimits | undefined;
   /**
@@ -63,7 +63,7 @@ export class Governor {
   readonly #clock: Clock;
   readonly #decider: Decider<SidecarShares>;
   readonly #deciderClock: DeciderClock;
-  readonly #persistence: UsePersistence;
+  readonly #persistence: UsagePersistence;
   readonly #waiting: WaitingCalls;
   readonly #owners: SharedLimits | undefined;
   readonly #adaptive: AdaptiveLimits;
@@ -77,10 +77,10 @@ export class Governor {
     this.#clock = clock;
     this.timers = ports.timers ?? PROCESS_TIMERS;
     this.#owners = ports.shared;
-    this.#decider = new Decider(bounds, pastOf(ports), ports.Shares);
+    this.#decider = new Decider(bounds, initialStateOf(ports), ports.Shares);
     this.#deciderClock = new DeciderClock(clock, this.#decider);
     const clocked = { decider: this.#decider, clock, deciderClock: this.#deciderClock };
-    this.#persistence = new UsePersistence(clocked, ports);
+    this.#persistence = new UsagePersistence(clocked, ports);
     this.#waiting = new WaitingCalls(clocked, this.timers, this.#persistence, ports.shared);
     this.countedCalls = new CountedCalls(clock);
     this.active = new ActiveRules(clock);
@@ -142,13 +142,13 @@ export class Governor {
       chargeHere();
       return all;
     }
-    this.#owners?.reserve(free, rules, (answer) => {
-      if (answer.kind === 'granted') {
-        answer.grant.settle(actual);
+    this.#owners?.reserve(free, rules, (reply) => {
+      if (reply.kind === 'granted') {
+        reply.grant.settle(actual);
         // These calls never pass through `decide`, so record the remaining units here for `check`.
-        this.#decider.noteShared(request.call, remainingAfter(answer.remaining, rules, actual), this.#now());
+        this.#decider.noteShared(request.call, remainingAfter(reply.remaining, rules, actual), this.#now());
       }
-      chargeHere(answer.kind === 'granted' ? toTerms(undefined, rules, answer) : undefined);
+      chargeHere(reply.kind === 'granted' ? toTerms(undefined, rules, reply) : undefined);
     });
     return all;
   }
@@ -172,9 +172,9 @@ export class Governor {
    * Reports an open call's usage so far. `held` are the amounts to reserve under limits that use learned estimates.
    * Both values are cumulative.
    */
-  topUp(reservation: ReservationId, usedSoFar: CostVector, held = usedSoFar): void {
-    this.#persistence.locked(() => this.#decider.topUp(reservation, usedSoFar, this.#now(), held));
-    this.#waiting.topUpGrants(reservation, usedSoFar, held);
+  topUp(reservation: ReservationId, usedSoFar: CostVector, toReserve = usedSoFar): void {
+    this.#persistence.locked(() => this.#decider.topUp(reservation, usedSoFar, this.#now(), toReserve));
+    this.#waiting.topUpGrants(reservation, usedSoFar, toReserve);
     this.#persistence.save();
   }
 
@@ -226,7 +226,7 @@ export class Governor {
 
   /** The shares that the owner of this shard leases to this process. */
   sharesOf(shard: number): ShareHolder | undefined {
-    return this.#decider.shared?.of(shard);
+    return this.#decider.shared?.holderOf(shard);
   }
 
   // Time

@@ -6,7 +6,7 @@ import type { Decider, DeciderCounts } from '../../core/decide/decider.ts';
 import { policyLabel } from '../../core/denial/denial.ts';
 import type { BucketName } from '../../core/key/durable-use.ts';
 import { type LimitRule, policyOf } from '../../core/policy/plan.ts';
-import type { Balance, Standing, Standings, Warning } from '../../core/view/standing.ts';
+import type { Balance, LimitStatus, LimitStatusReader, Warning } from '../../core/view/standing.ts';
 import type { ClockedDecider, DeciderClock } from './decider-clock.ts';
 
 export class LimitViews {
@@ -40,33 +40,33 @@ export class LimitViews {
   }
 
   /** The current status of each limit of an allowed call. */
-  standings(chain: Chain): Standing[] {
-    return this.#decider.standings.ofChain(chain, this.#clock.nowMs());
+  limitStatuses(chain: Chain): LimitStatus[] {
+    return this.#decider.statuses.ofChain(chain, this.#clock.nowMs());
   }
 
   /** The limit of an allowed call with the highest usage in percent. */
-  tightest(chain: Chain): ReturnType<Standings['tightest']> {
-    return this.#decider.standings.tightest(chain, this.#clock.nowMs());
+  tightest(chain: Chain): ReturnType<LimitStatusReader['tightest']> {
+    return this.#decider.statuses.tightest(chain, this.#clock.nowMs());
   }
 
-  /** The percentage of a budget that has been spent. See `Standings.spentPercent`. */
+  /** The percentage of a budget that has been spent. See `LimitStatusReader.spentPercent`. */
   spentPercent(chain: Chain, at: number, granted?: number): number | undefined {
-    return this.#decider.standings.spentPercent(chain, at, granted);
+    return this.#decider.statuses.spentPercent(chain, at, granted);
   }
 
-  /** The balance of a budget. See `Standings.balance`. */
+  /** The balance of a budget. See `LimitStatusReader.balance`. */
   balance(chain: Chain, at: number, granted?: number): Balance | undefined {
-    return this.#decider.standings.balance(chain, at, granted);
+    return this.#decider.statuses.balance(chain, at, granted);
   }
 
   /** The limits of an allowed call that have just reached a `warnAt` threshold. */
   warnings(chain: Chain): Warning[] {
-    return this.#decider.standings.warnings(chain, this.#clock.nowMs());
+    return this.#decider.statuses.warnings(chain, this.#clock.nowMs());
   }
 
   /** The status of every bucket of a rule. */
-  standingsByKey(rule: LimitRule, call?: Call): ReturnType<Decider['standingsByKey']> {
-    return this.#decider.standingsByKey(rule, this.#clock.nowMs(), call);
+  statusesByKey(rule: LimitRule, call?: Call): ReturnType<Decider['statusesByKey']> {
+    return this.#decider.statusesByKey(rule, this.#clock.nowMs(), call);
   }
 
   /** The keys that have their own bucket under this rule. */

@@ -16,11 +16,11 @@ export interface SharedGrant {
    * Reports the usage so far. `held` are the amounts to reserve under limits that use learned estimates. Both values
    * are cumulative.
    */
-  topUp(usedSoFar: CostVector, held: CostVector): void;
+  topUp(usedSoFar: CostVector, toReserve: CostVector): void;
 }
 
 /** The owners' combined reply. Either every owner has granted the call, or nothing is reserved anywhere. */
-export type SharedAnswer = {
+export type SharedReply = {
   /** How long owners held the call because it did not fit, in milliseconds. */
   readonly heldMs: number;
 } & (
@@ -63,6 +63,6 @@ export interface SharedLimits {
   reserve(
     request: DecideRequest,
     rules: readonly LimitRule[],
-    answered: (answer: SharedAnswer) => void,
+    onReply: (reply: SharedReply) => void,
   ): () => void;
 }

@@ -6,17 +6,17 @@ import type { Decider } from '../../core/decide/decider.ts';
 import type { FinalDecision } from '../../core/decide/decision.ts';
 import { denyUnsaved } from '../../core/decide/deny.ts';
 import { UNSENT } from '../../core/decide/settlement.ts';
-import type { DueUse, FindUse, UseRecord } from '../../core/key/durable-use.ts';
-import type { Past } from '../../core/key/key-table.ts';
+import type { DueUsage, FindUsage, UsageRecord } from '../../core/key/durable-use.ts';
+import type { InheritedState } from '../../core/key/key-table.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import type { ClockedDecider, DeciderClock } from './decider-clock.ts';
 
 /** Storage in which the usage of budgets and slow buckets persists across restarts. */
-export type Saving = {
+export type PersistentStorage = {
   /** The usage saved by the previous run. */
-  readonly saved: readonly UseRecord[];
+  readonly saved: readonly UsageRecord[];
   /** Saves atomically and durably before returning. Returns false on failure. */
-  save(due: DueUse): boolean;
+  save(due: DueUsage): boolean;
 };
 
 /** Storage for budgets shared with other processes on this machine. Only one process may decide or settle at a time. */
@@ -24,24 +24,24 @@ export interface SharedSpending {
   /** Whether any active budget is shared with other processes. */
   readonly isOn: boolean;
   /** Returns all saved usage. */
-  load(): readonly UseRecord[];
+  load(): readonly UsageRecord[];
   /**
    * Acquires the lock until `end`, and calls `adopt` to load other processes' usage. `isAll` means that any budget may
    * have changed. Returns false on failure, in which case `end` must not be called.
    */
-  begin(adopt: (find: FindUse, isAll: boolean) => void): boolean;
+  begin(adopt: (find: FindUsage, isAll: boolean) => void): boolean;
   /** Saves atomically and releases the lock. False if saving fails. */
-  end(due: DueUse | undefined): boolean;
+  end(due: DueUsage | undefined): boolean;
 }
 
 /** Without `saving`, all buckets start full, except for the budgets in `spending`. */
-export type UseStorage = {
-  readonly saving?: Saving | undefined;
+export type UsageStorage = {
+  readonly saving?: PersistentStorage | undefined;
   readonly spending?: SharedSpending | undefined;
 };
 
-/** The initial state of a new decider. Shared budgets are loaded later, by `UsePersistence.loadShared`. */
-export function pastOf({ saving, spending }: UseStorage): Past {
+/** The initial state of a new decider. Shared budgets are loaded later, by `UsagePersistence.loadShared`. */
+export function initialStateOf({ saving, spending }: UsageStorage): InheritedState {
   const isShared = spending !== undefined;
   return { saved: isShared ? [] : saving?.saved, isShared };
 }
@@ -50,14 +50,14 @@ export function pastOf({ saving, spending }: UseStorage): Past {
  * Persists usage. Wrap each step that changes budgets in `locked`, then call `save`. Without storage, the step simply
  * runs.
  */
-export class UsePersistence {
+export class UsagePersistence {
   readonly #decider: Decider;
   readonly #clock: Clock;
   readonly #deciderClock: DeciderClock;
-  readonly #saving: Saving | undefined;
+  readonly #saving: PersistentStorage | undefined;
   readonly #spending: SharedSpending | undefined;
 
-  constructor({ decider, clock, deciderClock }: ClockedDecider, { saving, spending }: UseStorage) {
+  constructor({ decider, clock, deciderClock }: ClockedDecider, { saving, spending }: UsageStorage) {
     this.#decider = decider;
     this.#clock = clock;
     this.#deciderClock = deciderClock;
@@ -79,11 +79,11 @@ export class UsePersistence {
   locked<T>(step: () => T): T {
     const spending = this.#spending;
     const isLocked = spending?.begin((find, isAll) =>
-      this.#decider.adoptUse(find, isAll, this.#deciderClock.nowMs()),
+      this.#decider.adoptUsage(find, isAll, this.#deciderClock.nowMs()),
     );
     // Without the lock, charges stay unsaved. `onceSaved` then denies every call that spends a budget.
     if (spending === undefined || isLocked !== true) return step();
-    let due: DueUse | undefined;
+    let due: DueUsage | undefined;
     try {
       const result = step();
       due = this.#decider.durable?.due(this.#clock.nowMs());
@@ -110,7 +110,7 @@ export class UsePersistence {
    */
   onceSaved(decision: FinalDecision, callerHash: () => number): FinalDecision {
     if (decision.kind !== 'allow' || this.save()) return decision;
-    if (!this.#decider.durable?.isBudgetUnsaved(decision.chain.slots)) return decision;
+    if (!this.#decider.durable?.isBudgetUnsaved(decision.chain.rows)) return decision;
     this.locked(() => this.#decider.settle(decision.reservation, UNSENT, this.#deciderClock.nowMs()));
     return { kind: 'deny', denial: denyUnsaved(callerHash()) };
   }

@@ -19,7 +19,7 @@ export type Waited = {
 };
 
 /** The wait times of a call that was decided immediately. */
-export const AT_ONCE: Waited = { heldMs: 0, askedMs: 0 };
+export const NO_WAIT: Waited = { heldMs: 0, askedMs: 0 };
 
 /** Adds two waits, keeping the causes of the first. */
 export function addWaits(first: Waited, second: Waited): Waited {

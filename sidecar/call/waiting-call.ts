@@ -9,7 +9,7 @@ import type { Denial } from '../../core/denial/denial.ts';
 import { memberIdOf } from '../../core/key/member-rules.ts';
 import { GRANT_MS } from '../../core/lease/protocol/safety.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
-import type { SharedAnswer, SharedGrant } from './shared-limits.ts';
+import type { SharedGrant, SharedReply } from './shared-limits.ts';
 import type { Waited } from './waited.ts';
 
 /** A call that is waiting for a decision. Times are whole milliseconds on the monotonic clock. */
@@ -23,7 +23,7 @@ export class WaitingCall {
   /** The time at which the oldest of `grants` arrived. */
   #grantedMs = 0;
   /** The rules whose grants were returned during a hold. */
-  #givenBack: readonly LimitRule[] = [];
+  #releasedRules: readonly LimitRule[] = [];
   #shadow: Denial | undefined;
   #heldSinceMs = 0;
   #heldBy: LimitRule | undefined;
@@ -72,45 +72,45 @@ export class WaitingCall {
   }
 
   /** Records the reply from the owners of these rules. */
-  answered(answer: SharedAnswer, rules: readonly LimitRule[], nowMs: number): void {
+  recordReply(reply: SharedReply, rules: readonly LimitRule[], nowMs: number): void {
     const tookMs = nowMs - (this.#sentAtMs ?? nowMs);
     this.#sentAtMs = undefined;
-    this.#ownerWaitMs += Math.max(0, tookMs - answer.heldMs);
-    if (answer.kind === 'denied') return;
+    this.#ownerWaitMs += Math.max(0, tookMs - reply.heldMs);
+    if (reply.kind === 'denied') return;
     if (this.#grants.length === 0) this.#grantedMs = nowMs;
-    this.#grants.push(answer.grant);
-    this.#shadow ??= answer.shadow;
-    this.#granted = [...this.#granted, ...rules.filter((rule) => !answer.alone.includes(rule))];
+    this.#grants.push(reply.grant);
+    this.#shadow ??= reply.shadow;
+    this.#granted = [...this.#granted, ...rules.filter((rule) => !reply.alone.includes(rule))];
     const { hold, terms } = this.#request;
     this.#request = {
       ...this.#request,
       hold: deductWait(hold, tookMs),
-      terms: toTerms(terms, rules, answer),
+      terms: toTerms(terms, rules, reply),
     };
-    this.lower(answer.outputCap);
+    this.lower(reply.outputCap);
     // If an earlier grant expired while this owner held the call, release all grants and reserve at all owners again.
-    if (nowMs >= this.#grantedMs + GRANT_MS) this.giveBack(undefined, nowMs);
+    if (nowMs >= this.#grantedMs + GRANT_MS) this.releaseGrantsForHold(undefined, nowMs);
   }
 
   /**
    * Releases the call's grants because the local limit `heldBy` holds it. Owners count a grant as used immediately, so
    * using it later would exceed the limit by the units that have refilled in the meantime.
    */
-  giveBack(heldBy: LimitRule | undefined, nowMs: number): void {
+  releaseGrantsForHold(heldBy: LimitRule | undefined, nowMs: number): void {
     this.#heldBy ??= heldBy;
     this.release();
     this.#grants = [];
     this.#shadow = undefined;
-    this.#givenBack = [...this.#givenBack, ...this.#granted];
+    this.#releasedRules = [...this.#releasedRules, ...this.#granted];
     this.#granted = [];
     this.#heldSinceMs = nowMs;
   }
 
   /** Returns and clears the rules whose grants were released during a hold and must be reserved again. */
-  takeGivenBack(nowMs: number): readonly LimitRule[] {
-    const rules = this.#givenBack;
+  drainReleasedRules(nowMs: number): readonly LimitRule[] {
+    const rules = this.#releasedRules;
     if (rules.length === 0) return rules;
-    this.#givenBack = [];
+    this.#releasedRules = [];
     const hold = deductWait(this.#request.hold, nowMs - this.#heldSinceMs);
     this.#request = { ...this.#request, hold };
     return rules;
@@ -147,7 +147,7 @@ export class WaitingCall {
 export function toTerms(
   earlier: SharedTerms | undefined,
   requested: readonly LimitRule[],
-  { alone, whole }: Extract<SharedAnswer, { kind: 'granted' }>,
+  { alone, whole }: Extract<SharedReply, { kind: 'granted' }>,
 ): SharedTerms {
   const known = earlier?.kind === 'granted' ? earlier : undefined;
   const rules = new Set(known?.rules);

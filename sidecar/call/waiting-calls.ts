@@ -15,7 +15,7 @@ import type { Clock } from '../../lib/runtime/clock.ts';
 import type { Timer, Timers } from '../../lib/runtime/timers.ts';
 import type { ClockedDecider, DeciderClock } from './decider-clock.ts';
 import type { SharedGrant, SharedLimits } from './shared-limits.ts';
-import type { UsePersistence } from './use-persistence.ts';
+import type { UsagePersistence } from './use-persistence.ts';
 import type { Waited } from './waited.ts';
 import { WaitingCall } from './waiting-call.ts';
 
@@ -42,7 +42,7 @@ export class WaitingCalls {
   readonly #clock: Clock;
   readonly #deciderClock: DeciderClock;
   readonly #timers: Timers;
-  readonly #persistence: UsePersistence;
+  readonly #persistence: UsagePersistence;
   readonly #owners: SharedLimits | undefined;
   readonly #held = new Map<HeldCall, WaitingCall>();
   /** The owners' grants for open calls. */
@@ -53,7 +53,7 @@ export class WaitingCalls {
   constructor(
     { decider, clock, deciderClock }: ClockedDecider,
     timers: Timers,
-    persistence: UsePersistence,
+    persistence: UsagePersistence,
     owners: SharedLimits | undefined,
   ) {
     this.#decider = decider;
@@ -133,7 +133,9 @@ export class WaitingCalls {
     if (decision.kind === 'allow') {
       // A rule that was removed meanwhile has no owner.
       const { rules: active } = decision.chain.whole ?? decision.chain;
-      const rules = waiting.takeGivenBack(nowMs).filter((rule) => active.some(({ id }) => id === rule.id));
+      const rules = waiting
+        .drainReleasedRules(nowMs)
+        .filter((rule) => active.some(({ id }) => id === rule.id));
       if (rules.length > 0) {
         waiting.sentToOwners(rules, nowMs);
         this.#reserveAtOwners(waiting, rules, decision);
@@ -153,11 +155,11 @@ export class WaitingCalls {
       return;
     }
     const { held } = decision;
-    waiting.giveBack(held.heldBy, nowMs);
+    waiting.releaseGrantsForHold(held.heldBy, nowMs);
     this.#held.set(held, waiting);
     waiting.waitsFor(() => {
       this.#held.delete(held);
-      this.#decider.giveUp(held);
+      this.#decider.cancelHeld(held);
       this.wakeIfHeld();
     });
     this.#scheduleWake();
@@ -174,17 +176,17 @@ export class WaitingCalls {
       if (local !== undefined) this.#decider.settle(local.reservation, UNSENT, this.#deciderClock.nowMs());
     };
     const { generation } = this.#decider.policySet ?? {};
-    const cancel = this.#owners.reserve(waiting.request, rules, (answer) => {
+    const cancel = this.#owners.reserve(waiting.request, rules, (reply) => {
       const nowMs = this.#deciderClock.nowMs();
-      waiting.answered(answer, rules, nowMs);
-      if (answer.kind === 'denied') {
+      waiting.recordReply(reply, rules, nowMs);
+      if (reply.kind === 'denied') {
         releaseLocal();
-        this.#advance(waiting, { kind: 'deny', denial: answer.denial }, nowMs);
+        this.#advance(waiting, { kind: 'deny', denial: reply.denial }, nowMs);
       } else {
-        this.#decider.noteShared(waiting.request.call, answer.remaining, nowMs);
+        this.#decider.noteShared(waiting.request.call, reply.remaining, nowMs);
         // The call must be decided again if the rules have changed or an owner is unavailable, because that adds rules
         // to its local chain.
-        const isSameChain = answer.alone.length === 0 && generation === this.#decider.policySet?.generation;
+        const isSameChain = reply.alone.length === 0 && generation === this.#decider.policySet?.generation;
         if (!isSameChain) releaseLocal();
         const decision =
           local !== undefined && isSameChain

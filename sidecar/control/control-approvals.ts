@@ -19,7 +19,7 @@ export class ControlApprovals implements ApprovalService {
   readonly #streams: () => readonly Stream[];
   readonly #sent = new Map<number, (reply: ApprovalReply | undefined) => void>();
   /** For each subject, the latest claim that got no verdict. Such a claim may still have consumed an approval. */
-  readonly #unanswered = new BoundedMap<string>(2 * MAX_OPEN);
+  readonly #claimsWithoutVerdict = new BoundedMap<string>(2 * MAX_OPEN);
   #number = 0;
   /** Selects the stream to use. It advances to the next stream after a failure. */
   #choice = Math.floor(Math.random() * 1_000);
@@ -35,23 +35,23 @@ export class ControlApprovals implements ApprovalService {
    */
   async consult(question: Question, claim: string): Promise<ApprovalVerdict> {
     const subject = subjectOf(question);
-    const earlier = this.#unanswered.get(subject) ?? claim;
-    if (earlier !== claim) await this.giveBack(question.namespace, earlier);
-    this.#unanswered.set(subject, claim);
+    const earlier = this.#claimsWithoutVerdict.get(subject) ?? claim;
+    if (earlier !== claim) await this.release(question.namespace, earlier);
+    this.#claimsWithoutVerdict.set(subject, claim);
     const { verdict, id, by } = await this.#request(JSON.stringify(question), claim);
     const kind = KINDS.find((known) => known === verdict);
     if (kind === undefined)
       throw new Problem('UNAVAILABLE', 'the control replica returned an unknown verdict');
-    this.#unanswered.delete(subject);
+    this.#claimsWithoutVerdict.delete(subject);
     return { kind, id, by };
   }
 
-  async giveBack(_namespace: string, claim: string): Promise<void> {
+  async release(_namespace: string, claim: string): Promise<void> {
     await this.#request('', claim);
   }
 
   /** Handles a replica's reply. */
-  take(reply: ApprovalReply): void {
+  handleReply(reply: ApprovalReply): void {
     this.#sent.get(reply.number)?.(reply);
   }
 

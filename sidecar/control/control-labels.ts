@@ -68,7 +68,7 @@ export class ControlLabels {
    * saved.
    * @throws Problem (INVALID) if the message is incomplete.
    */
-  async take({ pod, namespace }: Labels): Promise<AppliedLabels> {
+  async apply({ pod, namespace }: Labels): Promise<AppliedLabels> {
     if (pod === undefined || namespace === undefined)
       throw new Problem('INVALID', 'the pod labels or the namespace labels are missing');
     const before = this.#newest;

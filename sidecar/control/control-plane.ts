@@ -275,9 +275,13 @@ export class ControlPlane {
   }
 
   /** Applies received policies, and saves them if they became active. */
-  #take(policies: ControlPolicies, received: PolicyRevision, lineage: string): Promise<AppliedPolicies> {
-    return policies.take(received, () =>
-      this.#saved?.keep({ ...received, documents: policies.toKept(received), lineage }),
+  #applyPolicies(
+    policies: ControlPolicies,
+    received: PolicyRevision,
+    lineage: string,
+  ): Promise<AppliedPolicies> {
+    return policies.applyRevision(received, () =>
+      this.#saved?.save({ ...received, documents: policies.documentsToSave(received), lineage }),
     );
   }
 
@@ -290,24 +294,24 @@ export class ControlPlane {
       lineage,
       keptIn: this.#saved?.path,
       listener: {
-        policies: (received, of) => this.#take(policies, received, of),
-        stops: (list) => this.#stops.take(list),
-        labels: (received) => this.labels.take(received),
-        prices: (compressed) => this.prices.take(compressed),
-        reply: (reply) => this.#owners.take(reply),
-        taskReply: (reply) => this.#tasks.take(reply),
+        policies: (received, of) => this.#applyPolicies(policies, received, of),
+        stops: (list) => this.#stops.applyUpdate(list),
+        labels: (received) => this.labels.apply(received),
+        prices: (compressed) => this.prices.applyUpdate(compressed),
+        reply: (reply) => this.#owners.handleReply(reply),
+        taskReply: (reply) => this.#tasks.handleReply(reply),
         lateReply: (reply) => this.late.receive(reply),
-        approvalReply: (reply) => this.approvals.take(reply),
+        approvalReply: (reply) => this.approvals.handleReply(reply),
         usageStored: (stored) => this.usage.stored(stored),
         changed: () => {
-          this.sent.take(this.#link?.streams.map(({ sidecarSettings }) => sidecarSettings) ?? []);
+          this.sent.applyOffered(this.#link?.streams.map(({ sidecarSettings }) => sidecarSettings) ?? []);
           this.#owners.connect();
           this.#tasks.advance();
           this.late.advance();
           this.usage.connect();
           this.traffic.connect();
         },
-        asked: () => this.#owners.shards,
+        usedShards: () => this.#owners.shards,
       },
       clock,
       log,

@@ -2,7 +2,7 @@
 
 import { LastGoodPolicies } from '../../core/policy/last-good-policies.ts';
 import type { PolicyLoad, SourceProblem } from '../../core/policy/policy-source.ts';
-import { atOnce, type Steps } from '../../lib/runtime/slices.ts';
+import { runToCompletion, type Steps } from '../../lib/runtime/slices.ts';
 import { StepQueue } from '../../lib/runtime/step-queue.ts';
 import type { PolicyRevision } from '../../lib/wire/policies-message.ts';
 
@@ -41,7 +41,7 @@ export class ControlPolicies {
    * The documents to save for the next start: those received, followed by the last valid versions of any unreadable
    * ones.
    */
-  toKept({ documents }: PolicyRevision): readonly string[] {
+  documentsToSave({ documents }: PolicyRevision): readonly string[] {
     return this.#isPartial
       ? [...new Set([...documents, ...(this.#active?.load.documents ?? [])])]
       : documents;
@@ -51,9 +51,9 @@ export class ControlPolicies {
    * Applies the policies that an earlier process saved. Returns false, and changes nothing, if none can be parsed.
    */
   resume(kept: PolicyRevision): boolean {
-    const load = atOnce(this.#lastGood.read(kept.revision, kept.documents));
+    const load = runToCompletion(this.#lastGood.read(kept.revision, kept.documents));
     if (load.kind === 'broken') return false;
-    atOnce(this.#apply(load, kept.revision));
+    runToCompletion(this.#apply(load, kept.revision));
     return true;
   }
 
@@ -61,9 +61,9 @@ export class ControlPolicies {
    * Applies a revision from a replica, if it is newer. All replicas send the same policies, some earlier than others. A
    * large revision is applied in steps, between which calls are decided. `activated` is called in the last step.
    */
-  async take(received: PolicyRevision, activated?: () => void): Promise<AppliedPolicies> {
+  async applyRevision(received: PolicyRevision, activated?: () => void): Promise<AppliedPolicies> {
     this.#newestRevision = Math.max(this.#newestRevision, received.revision);
-    await this.#queue.run(this.#take(received, activated));
+    await this.#queue.run(this.#applyRevision(received, activated));
     return this.#applied;
   }
 
@@ -80,7 +80,7 @@ export class ControlPolicies {
     this.#queue.close();
   }
 
-  *#take({ revision, documents }: PolicyRevision, activated: (() => void) | undefined): Steps {
+  *#applyRevision({ revision, documents }: PolicyRevision, activated: (() => void) | undefined): Steps {
     if (revision <= this.#applied.revision || revision < this.#newestRevision) return;
     const load = yield* this.#lastGood.read(revision, documents);
     yield* this.#apply(load, revision);

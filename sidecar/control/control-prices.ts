@@ -34,7 +34,7 @@ export class ControlPrices {
   }
 
   /** Applies a price update from a replica. An invalid update is logged and ignored. */
-  take(compressed: Uint8Array): void {
+  applyUpdate(compressed: Uint8Array): void {
     try {
       const update = decompressPrices(compressed);
       if (update.digest === this.#digest) return;

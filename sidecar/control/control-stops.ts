@@ -41,7 +41,7 @@ export class ControlStops {
    * Applies and saves a replica's list of stops, if it is newer.
    * @throws Problem (INVALID) if the text is not a list of stops.
    */
-  take(text: string): void {
+  applyUpdate(text: string): void {
     if (this.#apply(text)) this.#file?.keep(text);
   }
 

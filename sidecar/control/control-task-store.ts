@@ -18,7 +18,7 @@ type Operation = NonNullable<MessageInitShape<typeof TaskStoreRequestSchema>['op
 
 const NO_REPLICA =
   'the control plane, which stores tasks, is unavailable; try again later. If /readyz shows that it is connected, upgrade older replicas';
-const NO_ANSWER = 'the control plane did not reply to a task request in time; try again';
+const NO_REPLY = 'the control plane did not reply to a task request in time; try again';
 
 export class ControlTaskStore implements TaskStore {
   readonly #requests: ReplicaRequests<Operation, TaskStoreReply>;
@@ -30,7 +30,7 @@ export class ControlTaskStore implements TaskStore {
       send: (stream, number, operation) =>
         stream.send({ message: { case: 'taskRequest', value: { number, operation } } }),
       noReplica: NO_REPLICA,
-      noReply: NO_ANSWER,
+      noReply: NO_REPLY,
     });
   }
 
@@ -72,7 +72,7 @@ export class ControlTaskStore implements TaskStore {
   }
 
   /** Handles a replica's reply. */
-  take(reply: TaskStoreReply): void {
+  handleReply(reply: TaskStoreReply): void {
     const { number, problem, exhausted } = reply;
     this.#requests.receive(
       number,

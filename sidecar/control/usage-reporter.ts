@@ -3,7 +3,7 @@
 import type { HourSum } from '../../core/history/hour-sum.ts';
 import type { AgentActivity } from '../../core/page/agent-activity.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
-import { atOnce, inSlices, type Steps } from '../../lib/runtime/slices.ts';
+import { inSlices, runToCompletion, type Steps } from '../../lib/runtime/slices.ts';
 import { MAX_DECISIONS, toActivityText } from '../../lib/wire/activity-message.ts';
 import { toUsageMessageInSteps, type UsageMessage } from '../../lib/wire/usage-message.ts';
 import type { UsageStored } from '../../proto/gen/flyball/v1/control_service_pb.ts';
@@ -11,7 +11,7 @@ import type { ReplicaStream } from './link/replica-stream.ts';
 
 /** The source of the reports. */
 export type UsageSource = {
-  readonly sums: { take(): readonly HourSum[] };
+  readonly sums: { drain(): readonly HourSum[] };
   /** Returns the activity of each agent, and also updates the usage sums. */
   activity(): readonly AgentActivity[];
 };
@@ -29,13 +29,13 @@ const REPEAT_MS = 10_000;
  * The product of decisions per report and the report interval. Replicas with many sidecars request a longer interval,
  * and so get fewer decisions from each.
  */
-const DECISIONS_TIMES_MS = 150_000;
+const DECISIONS_INTERVAL_PRODUCT_MS = 150_000;
 
 /** Sends periodic usage reports once `start` is called. Skips replicas whose version does not support them. */
 export class UsageReporter {
   readonly #streams: () => readonly ReportStream[];
   readonly #clock: Clock;
-  readonly #outbox = new UsageOutbox(() => this.#source?.sums.take() ?? []);
+  readonly #outbox = new UsageOutbox(() => this.#source?.sums.drain() ?? []);
   /** For each stream, the last activity sent on it. */
   readonly #sentActivity = new WeakMap<ReportStream, string>();
   readonly #life = { isOpen: true };
@@ -94,7 +94,10 @@ export class UsageReporter {
 
   #sendActivity(activity: readonly AgentActivity[], streams: readonly ReportStream[]): void {
     for (const stream of streams) if (!this.#sentActivity.has(stream)) this.#setPace(stream.reportEveryMs);
-    const agents = toActivityText(activity, Math.min(MAX_DECISIONS, DECISIONS_TIMES_MS / this.#everyMs));
+    const agents = toActivityText(
+      activity,
+      Math.min(MAX_DECISIONS, DECISIONS_INTERVAL_PRODUCT_MS / this.#everyMs),
+    );
     for (const stream of streams) {
       if (this.#sentActivity.get(stream) !== agents)
         stream.send({ message: { case: 'activity', value: { agents } } });
@@ -126,15 +129,15 @@ export class UsageReporter {
  * source, whose size is bounded.
  */
 export class UsageOutbox {
-  readonly #take: () => readonly HourSum[];
+  readonly #takeSums: () => readonly HourSum[];
   #seq = 0;
   #open: UsageMessage | undefined;
   /** The remaining steps of the report that is being built. */
-  #making: Steps | undefined;
+  #buildSteps: Steps | undefined;
 
   /** `take` must return each hourly sum only once. */
   constructor(take: () => readonly HourSum[]) {
-    this.#take = take;
+    this.#takeSums = take;
   }
 
   /**
@@ -142,13 +145,13 @@ export class UsageOutbox {
    * stored it.
    */
   next(wallMs: number): UsageMessage | undefined {
-    return atOnce(this.nextInSteps(wallMs));
+    return runToCompletion(this.nextInSteps(wallMs));
   }
 
   /** Like `next`, in steps. Concurrent callers continue building the same report. */
   *nextInSteps(wallMs: number): Steps<UsageMessage | undefined> {
-    if (this.#open === undefined) this.#making ??= this.#make(wallMs);
-    while (this.#making?.next().done === false) yield;
+    if (this.#open === undefined) this.#buildSteps ??= this.#build(wallMs);
+    while (this.#buildSteps?.next().done === false) yield;
     return this.#open;
   }
 
@@ -164,9 +167,9 @@ export class UsageOutbox {
     return [open, this.next(wallMs)].filter((message) => message !== undefined);
   }
 
-  *#make(wallMs: number): Steps {
-    const sums = this.#take();
+  *#build(wallMs: number): Steps {
+    const sums = this.#takeSums();
     if (sums.length > 0) this.#open = yield* toUsageMessageInSteps(++this.#seq, sums, wallMs);
-    this.#making = undefined;
+    this.#buildSteps = undefined;
   }
 }

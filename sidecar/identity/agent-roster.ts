@@ -15,7 +15,7 @@ const SHARE_USED =
 /** The agents that one sidecar accepts: those in its list or, without a list, the first ones to call. */
 export class AgentRoster {
   readonly #listed: ReadonlySet<string> | undefined;
-  readonly #taken = new Set<string>();
+  readonly #registered = new Set<string>();
   readonly #names = new SharedCapacity(MAX_UNLISTED_AGENTS);
 
   /** `listed` is the set of allowed names. If undefined, any name is allowed, up to MAX_UNLISTED_AGENTS. */
@@ -28,11 +28,11 @@ export class AgentRoster {
    */
   problemOf(agent: string): string | undefined {
     if (this.#listed !== undefined) return this.#listed.has(agent) ? undefined : UNLISTED;
-    return this.#taken.has(agent) || this.#names.used < MAX_UNLISTED_AGENTS ? undefined : FULL;
+    return this.#registered.has(agent) || this.#names.used < MAX_UNLISTED_AGENTS ? undefined : FULL;
   }
 
   /** Registers the name of a calling agent. Call it only if `problemOf` accepted the name. */
-  take(agent: string): void {
+  register(agent: string): void {
     if (this.#isNew(agent)) this.#add(agent, undefined);
   }
 
@@ -40,7 +40,7 @@ export class AgentRoster {
    * Registers a name to the team member who uses it first. Returns an error message instead if that member's quota of
    * names is exhausted. Does not repeat the checks of `problemOf`.
    */
-  takeFor(member: string, agent: string): string | undefined {
+  registerFor(member: string, agent: string): string | undefined {
     if (!this.#isNew(agent) || this.problemOf(agent) !== undefined) return undefined;
     if (this.#names.shareOf(member).free === 0) return SHARE_USED;
     this.#add(agent, member);
@@ -48,11 +48,11 @@ export class AgentRoster {
   }
 
   #isNew(agent: string): boolean {
-    return this.#listed === undefined && !this.#taken.has(agent);
+    return this.#listed === undefined && !this.#registered.has(agent);
   }
 
   #add(agent: string, member: string | undefined): void {
-    this.#taken.add(agent);
-    this.#names.shareOf(member).take(1);
+    this.#registered.add(agent);
+    this.#names.shareOf(member).acquire(1);
   }
 }

@@ -68,7 +68,7 @@ const GOOGLE_ISSUERS = ['https://accounts.google.com', 'accounts.google.com'];
 type KnownToken = { readonly verified: VerifiedUser; readonly endsMs: number; readonly weight: number };
 
 /** jose error codes that a key rotation can cause. */
-const OF_OTHER_KEY: readonly unknown[] = [
+const KEY_ROTATION_CODES: readonly unknown[] = [
   'ERR_JWKS_NO_MATCHING_KEY',
   'ERR_JWS_SIGNATURE_VERIFICATION_FAILED',
 ];
@@ -130,7 +130,7 @@ class VerifiedTokens implements UserTokens {
     } catch (error) {
       return {
         ...rejected(this.#reasonOf(error)),
-        ...(OF_OTHER_KEY.includes(mapOf(error).code) && { lacksKey: true }),
+        ...(KEY_ROTATION_CODES.includes(mapOf(error).code) && { lacksKey: true }),
       };
     }
     const claims = result.payload;

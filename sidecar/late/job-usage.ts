@@ -7,10 +7,10 @@ import { actualOf } from '../../core/decide/settlement.ts';
 import { fromEstimate } from '../../core/late/estimate.ts';
 import { type LateCaller, type LateJob, toCorrections } from '../../core/late/late-job.ts';
 import type { CallObserver } from '../call/call-observer.ts';
-import type { MeteredUse } from '../protocol/meter/meter.ts';
+import type { MeteredUsage } from '../protocol/meter/meter.ts';
 
 /** The usage of each call in a job, in call order. A call without an entry keeps its estimate. */
-export type JobUsage = readonly (MeteredUse | undefined)[];
+export type JobUsage = readonly (MeteredUsage | undefined)[];
 
 const NO_LIMITS = createChain([], []);
 

@@ -43,7 +43,7 @@ type Ending = {
 };
 
 /** The pending writes for one key. */
-type Work = {
+type PendingWrites = {
   readonly key: string;
   /** A job started by this process, kept until the store confirms it. */
   unsaved: LateJob | undefined;
@@ -70,9 +70,9 @@ export function toLateKey({ origin, paths }: Pick<Upstream, 'origin' | 'paths'>,
 /** Stores and settles jobs whose usage is reported later. No method throws or rejects. */
 export class LateSettlements {
   readonly #options: LateSettlementsOptions;
-  readonly #work = new Set<Work>();
+  readonly #work = new Set<PendingWrites>();
   /** The newest work for each key. */
-  readonly #byKey = new Map<string, Work>();
+  readonly #byKey = new Map<string, PendingWrites>();
   /** Notes whose write is in progress. */
   readonly #notes = new Map<string, string>();
   #unsavedJobs = 0;
@@ -167,20 +167,20 @@ export class LateSettlements {
     for (const work of this.#work) this.#giveUp(work);
   }
 
-  #add(key: string, after = Promise.resolve(true)): Work {
+  #add(key: string, after = Promise.resolve(true)): PendingWrites {
     const work = { key, unsaved: undefined, mayBeSaved: false, ending: undefined, attempt: after };
     this.#work.add(work);
     this.#byKey.set(key, work);
     return work;
   }
 
-  #remove(work: Work): void {
+  #remove(work: PendingWrites): void {
     this.#markSaved(work);
     this.#work.delete(work);
     if (this.#byKey.get(work.key) === work) this.#byKey.delete(work.key);
   }
 
-  #markSaved(work: Work): void {
+  #markSaved(work: PendingWrites): void {
     if (work.unsaved !== undefined) this.#unsavedJobs -= 1;
     work.unsaved = undefined;
   }
@@ -191,7 +191,7 @@ export class LateSettlements {
     this.#start(work);
   }
 
-  #start(work: Work): void {
+  #start(work: PendingWrites): void {
     this.#retryTimer ??= this.#options.timers.every(RETRY_MS, () => void this.#retry());
     void this.#attempt(work);
   }
@@ -209,7 +209,7 @@ export class LateSettlements {
   }
 
   /** Resolves to true if nothing remains to be done. */
-  #attempt(work: Work): Promise<boolean> {
+  #attempt(work: PendingWrites): Promise<boolean> {
     work.attempt = work.attempt.then(async () => {
       try {
         if (this.#work.has(work)) await this.#write(work);
@@ -222,14 +222,14 @@ export class LateSettlements {
     return work.attempt;
   }
 
-  async #write(work: Work): Promise<void> {
+  async #write(work: PendingWrites): Promise<void> {
     if (work.unsaved !== undefined) await this.#save(work, work.unsaved);
     if (work.ending !== undefined) await this.#closeJob(work.key, work.ending);
     this.#remove(work);
     this.#isFailing = false;
   }
 
-  async #save(work: Work, job: LateJob): Promise<void> {
+  async #save(work: PendingWrites, job: LateJob): Promise<void> {
     const { mayBeSaved } = work;
     work.mayBeSaved = true;
     const result = await this.#options.store.put(work.key, job);
@@ -261,7 +261,7 @@ export class LateSettlements {
   }
 
   /** Ends a live call after a store failure, so that its concurrency slot is not held until the store recovers. */
-  #continueWithout(work: Work): void {
+  #continueWithout(work: PendingWrites): void {
     const { ending, unsaved } = work;
     const isOnlyHere = unsaved !== undefined && !work.mayBeSaved;
     if (isOnlyHere && ending?.live !== undefined) {
@@ -273,7 +273,7 @@ export class LateSettlements {
     } else if (ending !== undefined) this.#takeLive(ending)?.defer();
   }
 
-  #giveUp(work: Work): void {
+  #giveUp(work: PendingWrites): void {
     const { observer, clock } = this.#options;
     const { ending, unsaved, mayBeSaved } = work;
     this.#remove(work);

@@ -51,7 +51,7 @@ function openOwnStore(
   const applyCorrections = (): void => {
     try {
       const ruleIds = governor.active.policies.rules.map(({ id }) => id);
-      for (const correction of store.takeCorrections(ruleIds)) governor.correct(correction);
+      for (const correction of store.drainCorrections(ruleIds)) governor.correct(correction);
       isFailing = false;
     } catch (error) {
       if (!isFailing) log.warn('failed to read budget corrections', { reason: toProblem(error).message });

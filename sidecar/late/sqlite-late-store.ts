@@ -17,8 +17,8 @@ import {
 } from '../../core/late/late-job.ts';
 import {
   type Closing,
-  EXPIRED_AT_ONCE,
   type LateStore,
+  MAX_EXPIRED_PER_CALL,
   type PutResult,
   type StoredJob,
 } from '../../core/late/late-store.ts';
@@ -40,7 +40,7 @@ const SCHEMA = `
   PRAGMA user_version = ${LATE_FORMAT};
 `;
 
-const OF_RULES = 'rule_id IN (SELECT value FROM json_each(?))';
+const RULES_CONDITION = 'rule_id IN (SELECT value FROM json_each(?))';
 
 type Row = Record<string, SQLOutputValue>;
 
@@ -65,7 +65,7 @@ export class SqliteLateStore implements LateStore {
     const untilMs = Math.floor(this.#clock.wallMs() - JOB_LIFETIME_MS);
     return {
       hasRoom: this.#count() < MAX_OPEN_JOBS,
-      expired: this.#select(`started_ms <= ? LIMIT ${EXPIRED_AT_ONCE}`, untilMs),
+      expired: this.#select(`started_ms <= ? LIMIT ${MAX_EXPIRED_PER_CALL}`, untilMs),
     };
   }
 
@@ -134,11 +134,11 @@ export class SqliteLateStore implements LateStore {
   }
 
   /** Removes and returns the queued corrections of these limits. No other process gets them. */
-  takeCorrections(ruleIds: readonly string[]): Correction[] {
+  drainCorrections(ruleIds: readonly string[]): Correction[] {
     // Check with a read first, to avoid taking the write lock.
     if (this.#run('SELECT 1 FROM correction LIMIT 1').length === 0) return [];
     const rows = this.#run(
-      `DELETE FROM correction WHERE ${OF_RULES} RETURNING json`,
+      `DELETE FROM correction WHERE ${RULES_CONDITION} RETURNING json`,
       JSON.stringify(ruleIds),
     );
     return toCorrections(rows);

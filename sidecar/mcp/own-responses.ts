@@ -68,7 +68,7 @@ export function toMcpDenialResponse(
     return {
       jsonrpc: '2.0',
       id,
-      ...(takesToolResult(params) ? { result } : { error: { ...error, message: text } }),
+      ...(acceptsToolResult(params) ? { result } : { error: { ...error, message: text } }),
     };
   });
   return {
@@ -82,7 +82,7 @@ export function toMcpDenialResponse(
  * Whether the client accepts a tool result. False for a call that requests a task (revision 2025-11-25), which accepts
  * only a task or an error.
  */
-export function takesToolResult(params: unknown): boolean {
+export function acceptsToolResult(params: unknown): boolean {
   return !(isMap(params) && isMap(params.task));
 }
 

@@ -68,7 +68,7 @@ const WORD = /(?<![a-z])mcp(?![a-z])/i;
 /** The conventional paths of MCP endpoints. */
 const USUAL_PATH = /^(?:\/api)?(?:\/v\d+)?\/mcp\/?$/;
 
-const CONNECT_AGAIN =
+const RECONNECT_HINT =
   'Until the server has answered in MCP, a call also counts as one of its path: connect again, or put "mcp" into the name of the upstream.';
 
 /** The body of a GET that opens or resumes a stream, and of a DELETE that ends a session. */
@@ -145,7 +145,7 @@ function* mayHideCall(head: ToolHead, { seen, json }: ToolBody): Steps<boolean> 
 function toRequest({ own }: McpParts, head: ToolHead, mcp: McpBody, body?: ToolBody): ToolRequest {
   const message = toMessage(head, mcp);
   if (contradictsBody(head.request.fields, mcp)) return { calls: [], message, denial: HEADERS_DIFFER };
-  const answer = toLimitsResponse(mcp, () => {
+  const ownResponse = toLimitsResponse(mcp, () => {
     const { user, userVerified, session, keys } = head.identify(NO_FACTS);
     return own.limits({
       agent: head.target.agent,
@@ -155,12 +155,12 @@ function toRequest({ own }: McpParts, head: ToolHead, mcp: McpBody, body?: ToolB
       keys,
     });
   });
-  if (answer !== undefined) return { calls: [], message, answer };
+  if (ownResponse !== undefined) return { calls: [], message, ownResponse };
   const isKnown = isEndpoint(head);
   const edit = !isKnown || mayGetList(head, mcp) ? (bytes: Buffer) => editMessage(head, bytes) : undefined;
   if (!callsTool(mcp) && head.isPathNamed) return { calls: [head.toPlain(body)], message, edit };
   if (!isKnown && message.isListening && mustListenLater(head))
-    return { calls: [], message, answer: LISTEN_LATER };
+    return { calls: [], message, ownResponse: LISTEN_LATER };
   const unrun = new UnrunRequests(
     mcp.messages.map(({ id }) => id),
     MCP_UNRUN_CODES,
@@ -221,7 +221,9 @@ function unconfirmedCallsOf(head: ToolHead, mcp: McpBody, calls: CallFacts[], bo
   const isUsual = isUsualRequest(head, body);
   const isRefunded = (): boolean => isEndpoint(head);
   if (callsTool(mcp))
-    return isUsual ? calls : [...calls, { ...head.toPlain(body), isRefunded, whyAlsoPlain: CONNECT_AGAIN }];
+    return isUsual
+      ? calls
+      : [...calls, { ...head.toPlain(body), isRefunded, httpFallbackReason: RECONNECT_HINT }];
   // A tool allowlist names the server's tools and not its path, so do not match the path against it.
   const first = isUsual && head.isRestricted(head.plain) ? NO_FACTS : head.toPlain(body);
   return calls.length === 0 ? [{ ...first, isRefunded }] : [first, ...calls.slice(1)];

@@ -2,15 +2,15 @@
 // (Streamable HTTP, revision 2025-11-25). It resumes a stream that ends before the result, replies to the server's
 // requests, and closes a stream that stays open. Only the response to the call is kept.
 
-import { decodeAnswer, toCoding } from '../protocol/content-encoding.ts';
+import { decodeResponse, toCoding } from '../protocol/content-encoding.ts';
 import { eventEnds } from '../protocol/event-ends.ts';
 import { readJson } from '../protocol/http/json-body.ts';
-import { answersTo, type RpcId, readIds } from '../protocol/http/json-rpc.ts';
+import { matchesId, type RpcId, readIds } from '../protocol/http/json-rpc.ts';
 import { parseJson } from '../protocol/json/json.ts';
 import { JsonScan } from '../protocol/json/json-scan.ts';
 import { isEventStream, MessageStream } from '../protocol/response/edited-response.ts';
 import { type BufferedResponse, MAX_RESULT_BYTES } from '../tasks/buffered-response.ts';
-import { toNotTaken } from '../tasks/task-protocol.ts';
+import { toNotAccepted } from '../tasks/task-protocol.ts';
 import type { SendRequest, TaskOutcome } from '../tasks/task-request.ts';
 import { NO_BYTES } from '../transport/http1/body-piece.ts';
 import { type Fields, fieldValue, withoutFields } from '../transport/http1/fields.ts';
@@ -42,7 +42,7 @@ export class ResumableResponse implements ResponseWriter {
   keepsAlive = true;
   hasBegun = false;
   readonly #call: ResumableCall;
-  readonly #kept: BufferedResponse;
+  readonly #buffered: BufferedResponse;
   /** The position in the stream; undefined unless the response is an event stream. */
   #cursor: EventCursor | undefined;
   #onClose: (() => void) | undefined;
@@ -51,7 +51,7 @@ export class ResumableResponse implements ResponseWriter {
 
   constructor(call: ResumableCall, kept: BufferedResponse) {
     this.#call = call;
-    this.#kept = kept;
+    this.#buffered = kept;
     kept.on('close', () => {
       clearTimeout(this.#timer);
       this.#close();
@@ -59,12 +59,12 @@ export class ResumableResponse implements ResponseWriter {
   }
 
   get isBehind(): boolean {
-    return this.#kept.isBehind;
+    return this.#buffered.isBehind;
   }
 
   on(event: 'close' | 'drain', listener: () => void): void {
     if (event === 'close') this.#onClose = listener;
-    else this.#kept.on(event, listener);
+    else this.#buffered.on(event, listener);
   }
 
   inform(): void {}
@@ -74,40 +74,40 @@ export class ResumableResponse implements ResponseWriter {
   begin(status: number, fields: Fields, reason?: string): void {
     const isEvents = status === 200 && isEventStream(fields);
     this.hasBegun = true;
-    if (this.#kept.hasBegun) {
-      if (!isEvents) this.#kept.destroy();
+    if (this.#buffered.hasBegun) {
+      if (!isEvents) this.#buffered.destroy();
       return;
     }
     if (isEvents) this.#cursor = new EventCursor(this.#call.id, (id, method) => this.#reply(id, method));
-    this.#kept.begin(status, isEvents ? withoutFields(fields, ['content-length']) : fields, reason);
+    this.#buffered.begin(status, isEvents ? withoutFields(fields, ['content-length']) : fields, reason);
   }
 
   write(data: Buffer): void {
-    this.#kept.write(data);
-    if (this.#cursor?.hasResult !== false || !this.#kept.isKeeping) return;
-    if (this.#cursor.advance(this.#kept.body))
-      this.#timer = setTimeout(() => this.#kept.end(NO_BYTES), LINGER_MS);
+    this.#buffered.write(data);
+    if (this.#cursor?.hasResult !== false || !this.#buffered.isKeeping) return;
+    if (this.#cursor.advance(this.#buffered.body))
+      this.#timer = setTimeout(() => this.#buffered.end(NO_BYTES), LINGER_MS);
   }
 
   end(data: Buffer, trailers?: Fields): void {
     this.write(data);
-    if (!this.#resume()) this.#kept.end(NO_BYTES, trailers);
+    if (!this.#resume()) this.#buffered.end(NO_BYTES, trailers);
   }
 
   destroy(): void {
-    if (this.#cursor?.hasResult) this.#kept.end(NO_BYTES);
-    else if (!this.#resume()) this.#kept.destroy();
+    if (this.#cursor?.hasResult) this.#buffered.end(NO_BYTES);
+    else if (!this.#resume()) this.#buffered.destroy();
   }
 
   /** Schedules a request for the rest of the stream. Returns false if the stream cannot or need not be resumed. */
   #resume(): boolean {
     const cursor = this.#cursor;
-    if (cursor === undefined || cursor.hasResult || cursor.lastId === '' || !this.#kept.isKeeping)
+    if (cursor === undefined || cursor.hasResult || cursor.lastId === '' || !this.#buffered.isKeeping)
       return false;
     const { head, send } = this.#call;
     const fields = [...withoutFields(head.fields, ['content-type']), 'last-event-id', cursor.lastId];
-    this.#kept.write(EVENT_END);
-    cursor.skip(this.#kept.body);
+    this.#buffered.write(EVENT_END);
+    cursor.skip(this.#buffered.body);
     queueMicrotask(() => this.#close());
     clearTimeout(this.#timer);
     this.#timer = setTimeout(
@@ -144,15 +144,15 @@ export class EventCursor {
   retryMs = 1_000;
   hasResult = false;
   readonly #callId: RpcId;
-  readonly #asked: (id: RpcId, method: string) => void;
+  readonly #onRequest: (id: RpcId, method: string) => void;
   /** The offset of the next event, and the offset up to which its end has been searched for. */
   #from = 0;
   #searched = 0;
 
   /** `asked` is called for each request from the server. */
-  constructor(callId: RpcId, asked: (id: RpcId, method: string) => void) {
+  constructor(callId: RpcId, onRequest: (id: RpcId, method: string) => void) {
     this.#callId = callId;
-    this.#asked = asked;
+    this.#onRequest = onRequest;
   }
 
   /** `body` is the entire stream so far. Reads any complete events and returns `hasResult`. Never throws. */
@@ -166,7 +166,7 @@ export class EventCursor {
     const text = events.toString('latin1');
     for (const [, id = ''] of text.matchAll(ID_LINE)) this.lastId = id;
     for (const [, ms] of text.matchAll(RETRY_LINE)) this.retryMs = Number(ms);
-    readMessages('events', events, (message, bytes) => this.#take(message, bytes));
+    readMessages('events', events, (message, bytes) => this.#handleMessage(message, bytes));
     return this.hasResult;
   }
 
@@ -175,17 +175,17 @@ export class EventCursor {
     this.#from = body.length;
   }
 
-  #take(message: JsonMap, bytes: Buffer): void {
+  #handleMessage(message: JsonMap, bytes: Buffer): void {
     this.hasResult ||= isResponseTo(this.#callId, message);
     if (typeof message.method !== 'string') return;
     const [id] = readIds({ value: message, scan: new JsonScan(bytes) });
-    if (id !== undefined) this.#asked(id, message.method);
+    if (id !== undefined) this.#onRequest(id, message.method);
   }
 }
 
 /** Whether the message is the result or error for the request with this id. */
 function isResponseTo(id: RpcId, message: JsonMap): boolean {
-  return answersTo(id, message) && (mapAt(message, 'result') ?? message.error) !== undefined;
+  return matchesId(id, message) && (mapAt(message, 'result') ?? message.error) !== undefined;
 }
 
 /** Calls `take` with each message that is a JSON object, and its bytes. */
@@ -212,18 +212,23 @@ export function toOutcome(id: RpcId, { status, fields, body }: WholeResponse): T
   const decisionId = fieldValue(fields, 'flyball-decision') ?? '';
   const kept = ['content-type', 'application/json', 'flyball-decision', decisionId];
   // Some gateways compress responses regardless of Accept-Encoding.
-  const plain = decodeAnswer(toCoding(fieldValue(fields, 'content-encoding') ?? ''), body, MAX_RESULT_BYTES);
+  const plain = decodeResponse(
+    toCoding(fieldValue(fields, 'content-encoding') ?? ''),
+    body,
+    MAX_RESULT_BYTES,
+  );
   let outcome: TaskOutcome | undefined;
   readMessages(isEventStream(fields) ? 'events' : 'json', plain ?? body, (message, bytes) => {
-    if (isResponseTo(id, message)) outcome ??= ofMessage(message, { status, fields: kept, body: bytes });
+    if (isResponseTo(id, message))
+      outcome ??= outcomeOfMessage(message, { status, fields: kept, body: bytes });
   });
   if (outcome !== undefined) return outcome;
   if (status < 300) return { state: 'failed', executed: null, reason: 'UPSTREAM_BROKEN' };
   const response = { status, fields, body };
-  return toNotTaken(response, DENYING) ?? { state: 'tool_failed', executed: null, response };
+  return toNotAccepted(response, DENYING) ?? { state: 'tool_failed', executed: null, response };
 }
 
-function ofMessage(message: JsonMap, response: WholeResponse): TaskOutcome {
+function outcomeOfMessage(message: JsonMap, response: WholeResponse): TaskOutcome {
   const result = mapAt(message, 'result');
   if (readJson(response.body) === undefined)
     return { state: 'failed', executed: true, reason: 'RESULT_TOO_LARGE' };

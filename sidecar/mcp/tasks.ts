@@ -76,12 +76,12 @@ function toIntent(call: IncomingCall, request: McpRequest): TaskIntent | undefin
     return { kind: 'edit', edit: (list) => markLongTools(list, (tool) => termsOf(call, tool) !== undefined) };
   const context = { tasks, dialect: dialectOf(revision), connection: messages.connection };
   if (request.tool === undefined) return toQueryIntent(context, request, revision);
-  const terms = asksForTask(request, context.dialect) ? termsOf(call, request.tool) : undefined;
+  const terms = requestsTask(request, context.dialect) ? termsOf(call, request.tool) : undefined;
   return (
     terms && {
       kind: 'submit',
       toRequest: () => toTaskRequest(call, context, request, terms),
-      toProblemAnswer: (problem) => toAnswer(id, toErrorReply(problem)),
+      toProblemResponse: (problem) => toHttpResponse(id, toErrorReply(problem)),
     }
   );
 }
@@ -95,8 +95,8 @@ function toQueryIntent(context: MethodContext, request: McpRequest, revision = '
   const { taskId } = params;
   const toQuery = (status: number, reply: (caller: string) => Promise<JsonRpcReply>): TaskIntent => ({
     kind: 'query',
-    answer: async (caller) => toAnswer(id, await reply(caller), status),
-    toProblemAnswer: (problem) => toAnswer(id, toErrorReply(problem)),
+    respond: async (caller) => toHttpResponse(id, await reply(caller), status),
+    toProblemResponse: (problem) => toHttpResponse(id, toErrorReply(problem)),
   });
   const isOffered = METHODS[context.dialect].includes(method);
   if (context.dialect === 'extension' && lacksExtension(request))
@@ -145,12 +145,12 @@ function toTaskRequest(
     idempotency: toIdempotency(mapAt(params._meta)?.['flyball.dev/idempotencyKey'], target, toContent),
     cancellation: isCore ? Buffer.from(JSON.stringify(cancelled)) : undefined,
     follow: (kept, send) => new ResumableResponse({ id, head, send }, kept),
-    toAccepted: (task) => toAnswer(id, toCreated(context, task)),
+    toAccepted: (task) => toHttpResponse(id, toCreated(context, task)),
     toOutcome: (response) => toOutcome(id, response),
   };
 }
 
-function toAnswer(id: RpcId, reply: JsonRpcReply, status = 200): HttpResponse {
+function toHttpResponse(id: RpcId, reply: JsonRpcReply, status = 200): HttpResponse {
   return toJsonResponse(status, { jsonrpc: '2.0', id, ...reply });
 }
 
@@ -297,7 +297,7 @@ function dialectOf(revision = ''): TaskDialect {
   return revision > CORE_REVISION ? 'extension' : 'core';
 }
 
-function asksForTask({ params }: McpMessage, dialect: TaskDialect): boolean {
+function requestsTask({ params }: McpMessage, dialect: TaskDialect): boolean {
   return mapAt(params, ...(dialect === 'core' ? ['task'] : [...CLIENT_EXTENSIONS, EXTENSION])) !== undefined;
 }
 
@@ -306,7 +306,7 @@ function lacksExtension(request: McpMessage): boolean {
   const { method, params } = request;
   const listens =
     method === 'subscriptions/listen' && listOf(mapAt(params.notifications)?.taskIds).length > 0;
-  return (listens || METHODS.extension.includes(method)) && !asksForTask(request, 'extension');
+  return (listens || METHODS.extension.includes(method)) && !requestsTask(request, 'extension');
 }
 
 /** Rewrites a call as if its client did not support tasks. */

@@ -44,7 +44,7 @@ const SMALL_REQUEST_BYTES = 65_536;
  * Responses up to this size are exempt from the ratio check. A model that repeats itself up to its cap compresses
  * 1000:1, and produces the most expensive response.
  */
-const SMALL_ANSWER_BYTES = 32 * 1_048_576;
+const SMALL_RESPONSE_BYTES = 32 * 1_048_576;
 
 /** The coding that a Content-Encoding header names; '' and `identity` are the same. */
 export function toCoding(header: string): Coding {
@@ -102,15 +102,15 @@ const cutZstd = (): ZstdOptions => ({ finishFlush: constants.ZSTD_e_flush });
 
 /**
  * Synchronously decodes as much of a response as has arrived. Returns undefined if the body is invalid in its coding,
- * or larger than `maxBytes` or `maxAnswerBytes`. Set `isLarge` if the result is known to be megabytes in size.
+ * or larger than `maxBytes` or `maxResponseBytes`. Set `isLarge` if the result is known to be megabytes in size.
  */
-export function decodeAnswer(
+export function decodeResponse(
   coding: Coding,
   body: Buffer,
   maxBytes: number,
   { isLarge = false } = {},
 ): Buffer | undefined {
-  const maxOutputLength = Math.min(maxBytes, maxAnswerBytes(body.length));
+  const maxOutputLength = Math.min(maxBytes, maxResponseBytes(body.length));
   // Decode a large body into one chunk. Joining small chunks doubles the memory usage, whereas the unused end of a
   // large chunk is never allocated.
   const bounds = { maxOutputLength, chunkSize: constants.Z_DEFAULT_CHUNK + (isLarge ? maxOutputLength : 0) };
@@ -138,7 +138,7 @@ export function decodeAnswer(
  * Creates a stream that decodes a response off the event loop; undefined for identity and unknown codings. `first` is
  * the response's first bytes.
  */
-export function createAnswerDecoder(coding: Coding, first: Buffer): Transform | undefined {
+export function createResponseDecoder(coding: Coding, first: Buffer): Transform | undefined {
   switch (coding) {
     case 'gzip':
       return createGunzip(cutZlib());
@@ -165,8 +165,8 @@ function decode(coding: ReadableCoding, body: Buffer, maxOutputLength: number): 
 }
 
 /** The largest decoded size that is accepted for `encodedBytes` of a response. */
-export function maxAnswerBytes(encodedBytes: number): number {
-  return Math.max(SMALL_ANSWER_BYTES, MAX_RATIO * encodedBytes);
+export function maxResponseBytes(encodedBytes: number): number {
+  return Math.max(SMALL_RESPONSE_BYTES, MAX_RATIO * encodedBytes);
 }
 
 /**

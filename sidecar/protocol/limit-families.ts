@@ -2,7 +2,7 @@
 // each family. Each dialect then writes it under its own header names.
 
 import type { Unit } from '../../core/call/unit.ts';
-import { toWhole } from '../../core/denial/amount.ts';
+import { toBoundedInteger } from '../../core/denial/amount.ts';
 import type { Denial, Violation } from '../../core/denial/denial.ts';
 import { announcedWait } from '../../core/denial/retry-after.ts';
 import { countedViolations } from '../../core/denial/violation.ts';
@@ -30,8 +30,8 @@ export function readFamilies(denial: Denial, families: readonly LimitFamily[]): 
 function toReading(family: string, violation: Violation, denial: Denial): FamilyReading {
   return {
     family,
-    limit: toWhole(violation.quota),
-    remaining: toWhole(violation.remaining),
+    limit: toBoundedInteger(violation.quota),
+    remaining: toBoundedInteger(violation.remaining),
     resetMs: violation === denial.violations[0] ? announcedWait(denial)?.ms : undefined,
   };
 }

@@ -74,7 +74,7 @@ export type CallFacts = {
    * Set if this call counts the request again as plain HTTP, in case the server treats it that way. The value explains
    * this to the client.
    */
-  readonly whyAlsoPlain?: string;
+  readonly httpFallbackReason?: string;
   /** The price of a tool call, if its client declares one. */
   readonly costUsd?: number | undefined;
   /** Set if the client reports what the call used. Called when the call ends, with its run time. */
@@ -144,7 +144,7 @@ export type RequestFacts = {
 };
 
 /** The options of a request that determine the format of its response. */
-export type Asked = Pick<RequestFacts, 'stream' | 'answers'> & {
+export type ResponseOptions = Pick<RequestFacts, 'stream' | 'answers'> & {
   /** Whether the sidecar asked for usage, so the reader must remove the extra usage event from the response. */
   readonly usageSpliced: boolean;
 };
@@ -168,7 +168,7 @@ export type JobState = {
  * - failed: it contains an error despite a success status, or it was truncated. Nothing was generated beyond what
  *   arrived.
  */
-export type AnswerEnd = 'open' | 'whole' | 'failed';
+export type ResponseEnding = 'open' | 'whole' | 'failed';
 
 /**
  * Reads the usage from a response while the response streams to the client. Buffers at most 64 KiB of one event, and
@@ -198,7 +198,7 @@ export interface UsageReader {
   /** Calls `done` once, when all pushed bytes are read. Absent if the reader is synchronous. */
   whenRead?(done: () => void): void;
   /** How the response ended. Default: `open`. */
-  readonly ending?: AnswerEnd;
+  readonly ending?: ResponseEnding;
   /** True if the body is not a model response: it is empty, or a gateway's web page. Default: false. */
   readonly isBlank?: boolean;
   /** The state of the call at the provider; undefined if the response reports none. */
@@ -206,7 +206,7 @@ export interface UsageReader {
 }
 
 /** The parts of a response head that a usage reader needs. */
-export type AnswerHead = {
+export type ResponseHeadInfo = {
   readonly status: number;
   readonly contentType: string;
   readonly contentEncoding: string;
@@ -254,7 +254,7 @@ export interface Endpoint {
   parseInSteps?(scan: JsonScan): Steps<ParsedRequest>;
   /** Replaces both methods above if the body may be a form, which depends on the content type. */
   parseContent?(body: Buffer, contentType: string): Steps<ParsedRequest>;
-  createUsageReader(asked: Asked, head: AnswerHead): UsageReader;
+  createUsageReader(requested: ResponseOptions, head: ResponseHeadInfo): UsageReader;
   /** Reads and rewrites tool calls. Absent if the endpoint's responses have none. */
   readonly tools?: ToolDialect;
   /** Reads the conversation history. Absent if the endpoint's requests have none. */

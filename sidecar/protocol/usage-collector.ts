@@ -1,6 +1,6 @@
 // Collects the usage that a provider reports for one call, while the response streams.
 
-import { wholeInputTokens } from '../../core/call/counted-tokens.ts';
+import { totalInputTokens } from '../../core/call/counted-tokens.ts';
 import type { Usage } from '../../core/call/usage.ts';
 import type { JsonScan } from './json/json-scan.ts';
 
@@ -35,5 +35,5 @@ export interface UsageCollector {
 export function laterUsage(known: Usage | undefined, reported: Usage): Usage {
   if (known === undefined) return reported;
   const outputTokens = reported.outputTokens === 0 ? known.outputTokens : reported.outputTokens;
-  return { ...(wholeInputTokens(reported) === 0 ? known : reported), outputTokens };
+  return { ...(totalInputTokens(reported) === 0 ? known : reported), outputTokens };
 }

@@ -23,7 +23,7 @@ export async function openSettings(
   control: SentByControl | undefined,
   context: PriceContext & { requirePolicy(needsPolicy: boolean): void },
 ): Promise<{ readonly prices: Prices; readonly userTokens: UserTokens }> {
-  const { prices, takeSent } = await openPrices(own, parts, context);
+  const { prices, mergeClusterPrices: takeSent } = await openPrices(own, parts, context);
   let fetching = new AbortController();
   context.lifecycle.onStop('user keys', () => fetching.abort(), 0);
   const tokenContext = () => ({

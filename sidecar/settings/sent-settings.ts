@@ -37,7 +37,7 @@ export class SentSettings {
    * Applies the settings that the connected replicas offer. Replicas differ during a rollout: the current settings stay
    * active while any replica still offers them.
    */
-  take(offered: readonly string[]): void {
+  applyOffered(offered: readonly string[]): void {
     const [text] = offered;
     if (text !== undefined && !offered.includes(this.#text) && this.#apply(text)) this.#file?.keep(text);
   }

@@ -127,7 +127,7 @@ export async function watchPolicies(
    * Calls are decided under the old policies until the last step. A file change increments the revision; a label change
    * reapplies the active one.
    */
-  function* take(load: PolicyLoad, published?: number): Steps {
+  function* applyLoad(load: PolicyLoad, published?: number): Steps {
     const agent = control?.labels.current ?? agentLabels(settings);
     const before = governor.active.policies;
     const revision = published ?? before.revision + 1;
@@ -147,7 +147,7 @@ export async function watchPolicies(
         custom,
         isUnselected: selected.length === 0,
       });
-      targets.edits.take(load, revision);
+      targets.edits.record(load, revision);
       logPriorities(log, before.priorities, governor.active.policies.priorities);
       if (revision === before.revision) return logSelection(log, selected);
     }
@@ -155,15 +155,15 @@ export async function watchPolicies(
     onEvent({ kind: 'policies-changed', load, agent, revision: governor.active.policies.revision });
   }
   if (control !== undefined) {
-    await control.start(governor, take);
+    await control.start(governor, applyLoad);
     return;
   }
   if (source === undefined) throw new Error('a sidecar requires either policies or a control plane');
   const first = await source.load();
   const changes = new StepQueue();
-  await changes.run(take(first));
+  await changes.run(applyLoad(first));
   if (first.kind === 'broken') throw new Problem('INVALID', 'the policies are not valid');
-  source.watch((load) => void changes.run(take(load)));
+  source.watch((load) => void changes.run(applyLoad(load)));
   lifecycle.onStop('policy changes', () => changes.close(), 0);
   lifecycle.onStop('policy source', () => source.close(), 0);
 }

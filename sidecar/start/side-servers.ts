@@ -7,7 +7,7 @@ import { Problem } from '../../lib/runtime/problem.ts';
 import type { Telemetry } from '../../lib/runtime/telemetry.ts';
 import type { Governor } from '../call/governor.ts';
 import type { ControlPlane } from '../control/control-plane.ts';
-import type { Others } from '../front-ends/capture/capture-port.ts';
+import type { OtherHostHandler } from '../front-ends/capture/capture-port.ts';
 import type { Captured } from '../front-ends/capture/captured.ts';
 import type { GrpcContext } from '../front-ends/grpc/grpc-context.ts';
 import type { HttpProxy } from '../front-ends/http/http-proxy.ts';
@@ -35,7 +35,7 @@ export async function serveCalls(
   const port = await proxy.listen('127.0.0.1', settings.port);
   lifecycle.onStop('http proxy', () => proxy.close(settings.grace), settings.grace + CLOSE_GRACE_MS);
   if (settings.port !== 0) checkNoLoop(table, port);
-  const take: Others = (socket, { bytes }) => proxy.accept(takeOverAfter(socket, bytes));
+  const take: OtherHostHandler = (socket, { bytes }) => proxy.accept(takeOverAfter(socket, bytes));
   const ownProxy = settings.forwardProxy ? { url: new URL(`http://127.0.0.1:${port}`), take } : undefined;
   const context = { table, proxy, ownProxy, clock, log };
   const { podState: stateFolder, podCapture: mode } = settings;

@@ -46,7 +46,7 @@ export function createSidecarAdmin(
     },
     approvals: () => keeper.list(),
     approvalHistory: () => keeper.history(),
-    answer: (answer, isOnlyFirst) => keeper.answer(answer, isOnlyFirst),
+    answer: (verdict, isOnlyFirst) => keeper.recordVerdict(verdict, isOnlyFirst),
     findBudgets: async (search) => budgets.find(search),
     budgetHistory: async () => budgets.history(),
     changeBudget: async (action) => budgets.act(action),
@@ -56,7 +56,7 @@ export function createSidecarAdmin(
 }
 
 /** Returns the admin routes for the user at the terminal. A sidecar without a `confirmation`, as in a pod, has none. */
-export function toPersonRoutes(
+export function toAdminRoutes(
   stores: SidecarAdminParts,
   history: HistoryReader | undefined,
   confirmation: Confirmation | undefined,

@@ -3,12 +3,12 @@
 import type { PolicySource } from '../../core/policy/policy-source.ts';
 import type { ConcludedCall } from '../call/call-observer.ts';
 import type { HostProgram } from '../call/host-program.ts';
-import type { CaptureWish } from '../front-ends/capture/captured.ts';
+import type { CaptureOptions } from '../front-ends/capture/captured.ts';
 import type { AgentRoster } from '../identity/agent-roster.ts';
 import type { UserTokens } from '../identity/user-tokens.ts';
 import type { UsageTotals } from '../observe/records/usage-totals.ts';
 import type { BudgetFolder } from '../state/persistent-usage.ts';
-import type { HeldKey } from '../upstream/held-keys.ts';
+import type { StoredKey } from '../upstream/held-keys.ts';
 
 /** Everything that a sidecar needs besides its settings. */
 export type SidecarParts = HostProgram & {
@@ -32,9 +32,9 @@ export type SidecarParts = HostProgram & {
   /** Defaults to the process's memory limit. */
   readonly memoryLimitBytes?: number | undefined;
   /** Capture options. If undefined, nothing is captured. */
-  readonly capture?: CaptureWish | undefined;
+  readonly capture?: CaptureOptions | undefined;
   /** The API keys that replace the agent's placeholders. A pod has the setting `providerKeys` instead. */
-  readonly heldKeys?: readonly HeldKey[] | undefined;
+  readonly heldKeys?: readonly StoredKey[] | undefined;
   /** Called for each allowed, denied or abandoned call, off the request path. Must not throw. */
   readonly onDecided?: ((result: ConcludedCall) => void) | undefined;
   /** Set in a team server, whose gate authenticates users itself and tracks totals and agent names per user. */

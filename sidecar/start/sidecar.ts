@@ -34,10 +34,10 @@ import { openSettings } from '../settings/open-settings.ts';
 import type { SidecarSettings } from '../settings/settings.ts';
 import { openPersistentUsage } from '../state/persistent-usage.ts';
 import { RecordStore } from '../steps/model-tools/record-store.ts';
-import { openUpstreams, toEgress, withHeldKeys } from '../upstream/upstream-table.ts';
+import { openUpstreams, toEgress, withStoredKeys } from '../upstream/upstream-table.ts';
 import { openGovernor, watchPolicies } from './open-governor.ts';
 import { serveCalls, serveGrpc, serveHealth, servePage } from './side-servers.ts';
-import { toPersonRoutes } from './sidecar-admin.ts';
+import { toAdminRoutes } from './sidecar-admin.ts';
 import type { SidecarParts } from './sidecar-parts.ts';
 import { openTools } from './tool-protocols.ts';
 
@@ -164,7 +164,7 @@ async function start(
     memoryLimitBytes: parts.memoryLimitBytes ?? process.constrainedMemory(),
     signing: settings,
     clientSeen: bypass?.clientSeen,
-    person: toPersonRoutes({ ...governorParts, openJobs }, records.history, parts.confirmation),
+    person: toAdminRoutes({ ...governorParts, openJobs }, records.history, parts.confirmation),
     withheld: new RecordStore(recordsFolder(settings, parts, 'withheld'), clock, parts.log),
     ...openTools(settings, control?.tasks, { ...shared, ...context, upstreams, own, isTeam: !!parts.team }),
     headersTimeoutMs: settings.headersTimeout,
@@ -180,8 +180,8 @@ async function start(
   await bypass?.start({ upstreams, control, ownPort: healthPort, hasCalled: () => activity().length > 0 });
   const { port, captured } = await serveCalls(settings, parts, { clock, lifecycle }, { proxy, table });
   forward?.checkNextHop(port);
-  const { standings } = own;
-  const grpc = await serveGrpc(settings, lifecycle, { ...shared, prices, upstreams, standings });
+  const { limitStatuses } = own;
+  const grpc = await serveGrpc(settings, lifecycle, { ...shared, prices, upstreams, limitStatuses });
   return {
     port,
     captured,
@@ -203,7 +203,7 @@ async function start(
 /** The upstreams, and the forward proxy for all other hosts. Its code is loaded only if it is turned on. */
 async function openDestinations(settings: SidecarSettings, parts: SidecarParts, lifecycle: Lifecycle) {
   const opened = openUpstreams(settings, parts.providers, parts.upstreams, parts.log);
-  const table = parts.heldKeys === undefined ? opened : withHeldKeys(opened, parts.heldKeys, parts.log);
+  const table = parts.heldKeys === undefined ? opened : withStoredKeys(opened, parts.heldKeys, parts.log);
   lifecycle.onStop('upstreams', table.close, CLOSE_GRACE_MS);
   if (!settings.forwardProxy) return { table, forward: undefined };
   const forward = new (await import('../front-ends/forward-proxy/forward-proxy.ts')).ForwardProxy(table);

@@ -1,9 +1,9 @@
 // Finds and copies an agent's saved usage under per-agent limits.
 
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
-import type { UseRecord } from '../../core/key/durable-use.ts';
-import { OF_BUCKET, toRecord, toRow, UPSERT } from './use-database.ts';
-import { inOneStep, listUse } from './use-list.ts';
+import type { UsageRecord } from '../../core/key/durable-use.ts';
+import { BUCKET_CONDITION, toRecord, toRow, UPSERT } from './use-database.ts';
+import { inTransaction, listUsage } from './use-list.ts';
 
 /**
  * The index of the first key value. In the format of key-name.ts, a key begins with its trust level and its verified
@@ -13,25 +13,25 @@ const FIRST_VALUE = 2;
 
 /**
  * Returns the saved records whose key contains this agent.
- * @throws Problem in the same cases as `listUse`.
+ * @throws Problem in the same cases as `listUsage`.
  */
-export function listAgentUse(directory: string, agent: string): UseRecord[] {
-  return listUse(directory).filter((record) => record.key[agentAt(record)] === agent);
+export function listAgentUsage(directory: string, agent: string): UsageRecord[] {
+  return listUsage(directory).filter((record) => record.key[agentAt(record)] === agent);
 }
 
 /**
  * Copies the usage of agent `from` to agent `to` in one transaction. `from` keeps its usage, since other programs may
  * share that name. If both have usage in the same period, `combine` merges it. Returns the number of records.
  */
-export function copyAgentUse(
+export function copyAgentUsage(
   directory: string,
   { from, to }: { readonly from: string; readonly to: string },
   combine: (copied: number, own: number) => number,
 ): number {
-  const records = listAgentUse(directory, from);
+  const records = listAgentUsage(directory, from);
   if (records.length === 0) return 0;
-  inOneStep(directory, ({ database, file }) => {
-    const select = database.prepare(`SELECT * FROM bucket_use WHERE ${OF_BUCKET}`);
+  inTransaction(directory, ({ database, file }) => {
+    const select = database.prepare(`SELECT * FROM bucket_use WHERE ${BUCKET_CONDITION}`);
     for (const record of records) {
       const key = record.key.with(agentAt(record), to);
       const payer = record.payer.startsWith(`${from}\n`)
@@ -46,17 +46,17 @@ export function copyAgentUse(
 }
 
 function merge(
-  copy: UseRecord,
-  own: UseRecord | undefined,
+  copy: UsageRecord,
+  own: UsageRecord | undefined,
   combine: (copied: number, own: number) => number,
-): UseRecord {
+): UsageRecord {
   if (own === undefined) return copy;
   if (own.periodEndMs !== copy.periodEndMs) return own.periodEndMs > copy.periodEndMs ? own : copy;
   return { ...(own.wallMs > copy.wallMs ? own : copy), used: combine(copy.used, own.used) };
 }
 
 /** The position of the agent in the key; -1 if it has none. */
-function agentAt({ ruleId, kind }: UseRecord): number {
+function agentAt({ ruleId, kind }: UsageRecord): number {
   const at = partsOfRule(ruleId).per.indexOf('agent');
   if (at < 0) return -1;
   return kind === 'key' ? FIRST_VALUE + at : FIRST_VALUE;

@@ -3,10 +3,10 @@
 
 import { resolve } from 'node:path';
 import { Estimator } from '../../core/estimate/estimator.ts';
-import type { UseRecord } from '../../core/key/durable-use.ts';
+import type { UsageRecord } from '../../core/key/durable-use.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
-import { warnOfLaterUse } from '../../lib/runtime/clock-watch.ts';
+import { warnOfFutureUsage } from '../../lib/runtime/clock-watch.ts';
 import type { ReadinessCheck } from '../../lib/runtime/health-server.ts';
 import type { Lifecycle } from '../../lib/runtime/lifecycle.ts';
 import type { Log } from '../../lib/runtime/log.ts';
@@ -15,9 +15,9 @@ import type { OnEvent } from '../call/host-program.ts';
 import type { Metrics } from '../call/metrics.ts';
 import { readLearned, writeLearned } from './learned-file.ts';
 import { SharedBudgets } from './shared-budgets.ts';
-import { DELETE, openUseDatabase, toRecord, toRow, toStateProblem, UPSERT } from './use-database.ts';
-import { type SaverObserver, UseSaver } from './use-saver.ts';
-import type { UseStore } from './use-store.ts';
+import { DELETE, openUsageDatabase, toRecord, toRow, toStateProblem, UPSERT } from './use-database.ts';
+import { type SaverObserver, UsageSaver } from './use-saver.ts';
+import type { UsageStore } from './use-store.ts';
 
 /** The folder of the budgets that all runs of this user share. It is untouched unless a policy has a budget. */
 export type BudgetFolder = {
@@ -28,7 +28,7 @@ export type BudgetFolder = {
 };
 
 export type PersistentUsage = {
-  readonly saving: UseSaver | undefined;
+  readonly saving: UsageSaver | undefined;
   readonly spending: SharedBudgets | undefined;
   /** Includes what earlier processes learned, once a state folder is open. */
   readonly estimator: Estimator;
@@ -53,7 +53,8 @@ type Context = {
 const UNSAVED = 'failed to save usage, so budgets deny calls until saving succeeds';
 
 /** Takes an exclusive lock, which is held until the database is closed. */
-const ALONE = 'PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL;';
+const EXCLUSIVE_PRAGMAS =
+  'PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL;';
 
 /**
  * Opens persistent usage. `place` is either a folder exclusive to this process, or the user's shared folder.
@@ -75,8 +76,8 @@ export function openPersistentUsage(
     },
     recovered: () => onEvent({ kind: 'saving-changed', sentence: 'resumed saving usage', level: 'warn' }),
   };
-  const store = typeof place === 'string' ? openSqliteUseStore(place) : undefined;
-  const saving = store && new UseSaver(store, observer);
+  const store = typeof place === 'string' ? openSqliteUsageStore(place) : undefined;
+  const saving = store && new UsageSaver(store, observer);
   const folder = typeof place === 'string' ? undefined : place;
   const spending = folder && new SharedBudgets(clock, observer);
   const estimator = new Estimator();
@@ -85,7 +86,7 @@ export function openPersistentUsage(
     'state',
     () => {
       const path = folderOf(place, spending);
-      if (path !== undefined) writeLearned(path, estimator.learnedAnswers());
+      if (path !== undefined) writeLearned(path, estimator.learnedResponses());
       (store ?? spending)?.close();
     },
     0,
@@ -99,7 +100,7 @@ export function openPersistentUsage(
       if (spending?.isOn === false && hasBudgets) openBudgets(spending, folder, isFirst);
       if (!isFirst) return;
       if (spending?.isOn) estimator.resume(readLearned(folder?.path ?? ''));
-      warnOfLaterUse(useUnder(rules, saving?.saved ?? spending?.load()), clock.wallMs(), log);
+      warnOfFutureUsage(usageOfRules(rules, saving?.saved ?? spending?.load()), clock.wallMs(), log);
     },
     get folder() {
       return folderOf(place, spending);
@@ -119,7 +120,7 @@ function folderOf(
   return typeof path === 'string' ? resolve(path) : undefined;
 }
 
-function useUnder(rules: readonly LimitRule[], saved: readonly UseRecord[] = []): UseRecord[] {
+function usageOfRules(rules: readonly LimitRule[], saved: readonly UsageRecord[] = []): UsageRecord[] {
   const ids = new Set(rules.map(({ id }) => id));
   return saved.filter(({ ruleId }) => ids.has(ruleId));
 }
@@ -138,7 +139,7 @@ function openBudgets(spending: SharedBudgets, folder: BudgetFolder | undefined, 
   }
 }
 
-function stateCheck({ isFailing }: Pick<UseSaver, 'isFailing'>): ReadinessCheck {
+function stateCheck({ isFailing }: Pick<UsageSaver, 'isFailing'>): ReadinessCheck {
   const detail = isFailing
     ? 'Failed to save usage: calls that spend from a budget are denied.'
     : 'Usage is being saved.';
@@ -149,10 +150,10 @@ function stateCheck({ isFailing }: Pick<UseSaver, 'isFailing'>): ReadinessCheck 
 
 /**
  * Opens the usage store in a folder.
- * @throws Problem in the same cases as `openUseDatabase`.
+ * @throws Problem in the same cases as `openUsageDatabase`.
  */
-export function openSqliteUseStore(directory: string): UseStore {
-  const { database, file, checkPlace } = openUseDatabase(directory, ALONE);
+export function openSqliteUsageStore(directory: string): UsageStore {
+  const { database, file, checkPlace } = openUsageDatabase(directory, EXCLUSIVE_PRAGMAS);
   const upsert = database.prepare(UPSERT);
   const remove = database.prepare(DELETE);
   return {

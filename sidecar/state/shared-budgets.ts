@@ -1,10 +1,10 @@
 // Budgets shared by all runs of one user. The folder is not accessed until a policy has a budget.
 
-import type { DueUse, FindUse, UseRecord } from '../../core/key/durable-use.ts';
+import type { DueUsage, FindUsage, UsageRecord } from '../../core/key/durable-use.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import { FullDisk } from '../../lib/state-file/full-disk.ts';
 import type { SharedSpending } from '../call/use-persistence.ts';
-import { peekBudgets, SharedUseStore } from './shared-use-store.ts';
+import { peekBudgets, SharedUsageStore } from './shared-use-store.ts';
 import type { SaverObserver } from './use-saver.ts';
 
 /** Stores a governor's budget spending in a shared folder. */
@@ -13,7 +13,7 @@ export class SharedBudgets implements SharedSpending {
   readonly #observer: SaverObserver;
   #directory: string | undefined;
   /** The store; undefined while the disk is too full to open it. */
-  #store: SharedUseStore | undefined;
+  #store: SharedUsageStore | undefined;
   #isFailing = false;
 
   constructor(clock: Clock, observer: SaverObserver) {
@@ -32,11 +32,11 @@ export class SharedBudgets implements SharedSpending {
 
   /**
    * Opens the budgets in this folder. On a full disk it does not throw, but each step fails until space is freed.
-   * @throws Problem in the other cases listed for `openUseDatabase`.
+   * @throws Problem in the other cases listed for `openUsageDatabase`.
    */
   open(directory: string): void {
     try {
-      this.#store ??= new SharedUseStore(directory, this.#clock);
+      this.#store ??= new SharedUsageStore(directory, this.#clock);
     } catch (error) {
       if (!(error instanceof FullDisk)) throw error;
       this.#fail(error);
@@ -44,7 +44,7 @@ export class SharedBudgets implements SharedSpending {
     this.#directory = directory;
   }
 
-  load(): readonly UseRecord[] {
+  load(): readonly UsageRecord[] {
     if (this.#directory === undefined) return [];
     return this.#try(() => this.#store?.load()) ?? peekBudgets(this.#directory);
   }
@@ -52,12 +52,12 @@ export class SharedBudgets implements SharedSpending {
   begin(adopt: Parameters<SharedSpending['begin']>[0]): boolean {
     const directory = this.#directory;
     if (directory === undefined) return false;
-    this.#store ??= this.#try(() => new SharedUseStore(directory, this.#clock));
+    this.#store ??= this.#try(() => new SharedUsageStore(directory, this.#clock));
     const store = this.#store;
     if (store === undefined) return false;
     let isBegun = false;
     // After the step has begun, an unreadable budget does not abort it. Calls under that budget are denied.
-    const find: FindUse = (name) => (isBegun ? this.#try(() => store.find(name)) : store.find(name));
+    const find: FindUsage = (name) => (isBegun ? this.#try(() => store.find(name)) : store.find(name));
     this.#try(() => {
       store.begin((isChanged) => adopt(find, isChanged));
       isBegun = true;
@@ -65,7 +65,7 @@ export class SharedBudgets implements SharedSpending {
     return isBegun;
   }
 
-  end(due: DueUse | undefined): boolean {
+  end(due: DueUsage | undefined): boolean {
     const isSaved = this.#try(() => {
       this.#store?.end(due);
       return true;

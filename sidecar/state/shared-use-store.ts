@@ -8,45 +8,45 @@ import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import type { DatabaseSync } from 'node:sqlite';
 import { pathToFileURL } from 'node:url';
-import type { BucketName, DueUse, SharedUse, UseRecord } from '../../core/key/durable-use.ts';
+import type { BucketName, DueUsage, SharedUsage, UsageRecord } from '../../core/key/durable-use.ts';
 import { MOST_IDLE_MS } from '../../core/policy/rules/idle-rules.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import {
+  BUCKET_CONDITION,
   DELETE,
   DELETE_OPEN,
-  OF_BUCKET,
   OPEN_CALLS,
-  openUseDatabase,
+  openUsageDatabase,
   toRecord,
   toRow,
   toStateProblem,
   UPSERT,
-  type UseDatabase,
+  type UsageDatabase,
 } from './use-database.ts';
 
 /**
  * The pragmas for a shared database. A commit survives the crash of any process, but a power failure may lose the
  * latest commits.
  */
-const TOGETHER = 'PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;';
+const SHARED_PRAGMAS = 'PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;';
 
 /**
  * Processes may have different quotas for one limit. Usage within the highest of them does not carry over as debt into
  * the next period.
  */
-const UPSERT_MOST = UPSERT.replace(
+const UPSERT_MAX_QUOTA = UPSERT.replace(
   'most_allowed = excluded.most_allowed',
   'most_allowed = iif(period_end_ms = excluded.period_end_ms, max(most_allowed, excluded.most_allowed), excluded.most_allowed)',
 );
 
 /** A process not seen for this long is considered dead, and the reservations of its open calls count as used. */
-export const GONE_MS = 15_000;
-const SEEN_EVERY_MS = GONE_MS / 4;
+export const DEAD_AFTER_MS = 15_000;
+const SEEN_EVERY_MS = DEAD_AFTER_MS / 4;
 /**
  * How long a dead process's rows are kept. The machine may only have been suspended, in which case its calls can still
  * be refunded.
  */
-const KEPT_MS = 86_400_000;
+const RETENTION_MS = 86_400_000;
 
 /**
  * Up to this many rows, keep the rows of ended periods, because a clock that runs ahead can make a period appear to
@@ -58,9 +58,9 @@ const FEW_ROWS = 1_000;
  * A usage store that several processes share.
  * @throws Problem from any method if the file cannot be used.
  */
-export class SharedUseStore {
+export class SharedUsageStore {
   readonly #clock: Clock;
-  readonly #opened: UseDatabase;
+  readonly #opened: UsageDatabase;
   readonly #statements: ReturnType<typeof prepare>;
   readonly #self = randomUUID();
   #version: unknown;
@@ -70,11 +70,11 @@ export class SharedUseStore {
 
   /**
    * Opens the store in this folder.
-   * @throws Problem in the same cases as `openUseDatabase`.
+   * @throws Problem in the same cases as `openUsageDatabase`.
    */
   constructor(directory: string, clock: Clock) {
     this.#clock = clock;
-    this.#opened = openUseDatabase(directory, TOGETHER);
+    this.#opened = openUsageDatabase(directory, SHARED_PRAGMAS);
     try {
       this.#statements = prepare(this.#opened.database, clock.wallMs());
     } catch (error) {
@@ -93,19 +93,19 @@ export class SharedUseStore {
     this.#try(() => {
       this.#opened.database.exec('BEGIN IMMEDIATE');
       const version = this.#statements.version.get()?.data_version;
-      const isChanged = version !== this.#version || this.#isLongAgo(this.#checkedMs);
+      const isChanged = version !== this.#version || this.#isStale(this.#checkedMs);
       look(isChanged);
       this.#version = version;
       if (isChanged) this.#checkedMs = this.#clock.wallMs();
     });
   }
 
-  load(): UseRecord[] {
+  load(): UsageRecord[] {
     const { database, file } = this.#opened;
     return selectBudgets(database, file);
   }
 
-  find(name: BucketName): SharedUse {
+  find(name: BucketName): SharedUsage {
     const bucket = valuesOf(name);
     const row = this.#statements.select.get(...bucket);
     const open = this.#statements.open.get(this.#self, this.#clock.wallMs(), this.#self, ...bucket);
@@ -117,11 +117,11 @@ export class SharedUseStore {
   }
 
   /** Saves the due records atomically and releases the lock. */
-  end(due: Pick<DueUse, 'records'> | undefined): void {
+  end(due: Pick<DueUsage, 'records'> | undefined): void {
     const nowMs = this.#clock.wallMs();
     this.#try(() => {
       for (const record of due?.records ?? []) this.#save(record, nowMs);
-      if (this.#isLongAgo(this.#seenMs)) {
+      if (this.#isStale(this.#seenMs)) {
         this.#statements.see.run(nowMs, this.#self);
         this.#seenMs = nowMs;
       }
@@ -137,11 +137,11 @@ export class SharedUseStore {
     }
   }
 
-  #isLongAgo(wallMs: number): boolean {
+  #isStale(wallMs: number): boolean {
     return Math.abs(this.#clock.wallMs() - wallMs) >= SEEN_EVERY_MS;
   }
 
-  #save(record: UseRecord, nowMs: number): void {
+  #save(record: UsageRecord, nowMs: number): void {
     const bucket = valuesOf(record);
     const isAsNew = record.used === 0 && record.extras === undefined && !Number.isFinite(record.periodEndMs);
     if (isAsNew) this.#statements.remove.run(...bucket);
@@ -167,7 +167,7 @@ export class SharedUseStore {
  * Reads the budgets without locking or writing, so that it works on a full disk. It can miss the latest usage of a
  * killed process, so the result must not be used to allow spending. Returns an empty list if the file cannot be read.
  */
-export function peekBudgets(directory: string): UseRecord[] {
+export function peekBudgets(directory: string): UsageRecord[] {
   const file = join(directory, 'use.db');
   const { DatabaseSync } = process.getBuiltinModule('node:sqlite');
   let database: DatabaseSync | undefined;
@@ -181,7 +181,7 @@ export function peekBudgets(directory: string): UseRecord[] {
   }
 }
 
-function selectBudgets(database: DatabaseSync, file: string): UseRecord[] {
+function selectBudgets(database: DatabaseSync, file: string): UsageRecord[] {
   const rows = database.prepare('SELECT * FROM bucket_use WHERE period_end_ms > 0').all();
   return rows.map((row) => toRecord(row, file));
 }
@@ -201,19 +201,19 @@ function prepare(database: DatabaseSync, wallMs: number) {
   database
     .prepare('DELETE FROM bucket_use WHERE idle_end IS NOT NULL AND wall_ms < ?')
     .run(wallMs - 2 * MOST_IDLE_MS);
-  const isAlive = `abs(? - seen_ms) < ${GONE_MS}`;
+  const isAlive = `abs(? - seen_ms) < ${DEAD_AFTER_MS}`;
   return {
     version: database.prepare('PRAGMA data_version'),
-    select: database.prepare(`SELECT * FROM bucket_use WHERE ${OF_BUCKET}`),
+    select: database.prepare(`SELECT * FROM bucket_use WHERE ${BUCKET_CONDITION}`),
     remove: database.prepare(DELETE),
-    upsert: database.prepare(UPSERT_MOST),
+    upsert: database.prepare(UPSERT_MAX_QUOTA),
     open: database.prepare(
-      `SELECT sum(iif(process <> ? AND ${isAlive}, held, NULL)) AS held, max(process = ?) AS own FROM open_call WHERE ${OF_BUCKET}`,
+      `SELECT sum(iif(process <> ? AND ${isAlive}, held, NULL)) AS held, max(process = ?) AS own FROM open_call WHERE ${BUCKET_CONDITION}`,
     ),
     hold: database.prepare('INSERT OR REPLACE INTO open_call VALUES (?, ?, ?, ?, ?, ?)'),
     letGo: database.prepare(`${DELETE_OPEN} AND process = ?`),
     see: database.prepare('UPDATE open_call SET seen_ms = ? WHERE process = ?'),
-    leave: database.prepare(`DELETE FROM open_call WHERE process = ? OR abs(? - seen_ms) > ${KEPT_MS}`),
+    leave: database.prepare(`DELETE FROM open_call WHERE process = ? OR abs(? - seen_ms) > ${RETENTION_MS}`),
   };
 }
 

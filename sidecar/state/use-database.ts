@@ -11,7 +11,7 @@ import { isExtras } from '../../core/budgets/change-extras.ts';
 import { isIdleEnd } from '../../core/chain/idle-budgets.ts';
 import { parseJsonText } from '../../core/common/json-text.ts';
 import { mapOf } from '../../core/common/plain-value.ts';
-import type { BucketName, UseRecord } from '../../core/key/durable-use.ts';
+import type { BucketName, UsageRecord } from '../../core/key/durable-use.ts';
 import { makeFolderSync } from '../../lib/runtime/make-folder.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { FullDisk, hasNoRoom, isOutOfSpace } from '../../lib/state-file/full-disk.ts';
@@ -72,15 +72,15 @@ export const UPSERT = `
     idle_end = excluded.idle_end, set_back = excluded.set_back
 `;
 
-export const OF_BUCKET = 'rule_id = ? AND kind = ? AND key = ?';
-export const DELETE = `DELETE FROM bucket_use WHERE ${OF_BUCKET}`;
-export const DELETE_OPEN = `DELETE FROM open_call WHERE ${OF_BUCKET}`;
+export const BUCKET_CONDITION = 'rule_id = ? AND kind = ? AND key = ?';
+export const DELETE = `DELETE FROM bucket_use WHERE ${BUCKET_CONDITION}`;
+export const DELETE_OPEN = `DELETE FROM open_call WHERE ${BUCKET_CONDITION}`;
 
 /** Primary result codes of SQLite (sqlite.org/rescode.html). */
 const CODES = { busy: 5, io: 10, corrupt: 11, full: 13, cannotOpen: 14, notADatabase: 26 } as const;
 
 /** An open state file. */
-export type UseDatabase = {
+export type UsageDatabase = {
   readonly database: DatabaseSync;
   /** The path of the file. */
   readonly file: string;
@@ -99,7 +99,7 @@ export type UseDatabase = {
  * - CONFLICT while another process has locked it.
  * - UNAVAILABLE if it cannot be opened at all.
  */
-export function openUseDatabase(directory: string, locking: string): UseDatabase {
+export function openUsageDatabase(directory: string, locking: string): UsageDatabase {
   const file = join(directory, 'use.db');
   // SQLite creates its write-ahead log before its mode could be changed, so the umask is set instead.
   const before = process.umask(OWNER_ONLY);
@@ -112,7 +112,8 @@ export function openUseDatabase(directory: string, locking: string): UseDatabase
       prepare(database, file, locking);
       const opened = statSync(file);
       const checkPlace = (): void => {
-        if (!isAt(file, opened)) throw new Problem('UNAVAILABLE', `the state file ${file} ${GONE}`);
+        if (!isSameFile(file, opened))
+          throw new Problem('UNAVAILABLE', `the state file ${file} ${FILE_MISSING}`);
       };
       return { database, file, checkPlace };
     } catch (error) {
@@ -165,13 +166,13 @@ function pragma(database: DatabaseSync, name: string): unknown {
   return database.prepare(`PRAGMA ${name}`).get()?.[name];
 }
 
-function isAt(file: string, { dev, ino }: Stats): boolean {
+function isSameFile(file: string, { dev, ino }: Stats): boolean {
   const now = statSync(file, { throwIfNoEntry: false });
   return now?.dev === dev && now.ino === ino;
 }
 
 /** The values of a row, in the order of its columns. */
-export function toRow(record: UseRecord): (string | number | null)[] {
+export function toRow(record: UsageRecord): (string | number | null)[] {
   const { ruleId, kind, key, payer, used, wallMs, mostAllowed, periodEndMs } = record;
   // Top-ups are saved with the end of their period, because an earlier version may move the row to the next period.
   const extras = record.extras ? JSON.stringify({ until: String(periodEndMs), extras: record.extras }) : null;
@@ -186,14 +187,14 @@ export function toRow(record: UseRecord): (string | number | null)[] {
  * Converts a row to a record.
  * @throws Problem (INVALID) if the row is invalid.
  */
-export function toRecord(row: Readonly<Record<string, unknown>>, file: string): UseRecord {
+export function toRecord(row: Readonly<Record<string, unknown>>, file: string): UsageRecord {
   const record = readRecord(row);
   if (record === undefined) throw invalidFile(file, 'has an invalid row', MOVE_AWAY);
   return record;
 }
 
 /** Validates a row. The table already enforces the column types. */
-function readRecord(row: Readonly<Record<string, unknown>>): UseRecord | undefined {
+function readRecord(row: Readonly<Record<string, unknown>>): UsageRecord | undefined {
   const key = parseKey(String(row.key));
   const numbers = [row.used, row.wall_ms, row.most_allowed, row.period_end_ms].map(Number);
   const [used = Number.NaN, wallMs = Number.NaN, mostAllowed = Number.NaN, periodEndMs = Number.NaN] =
@@ -244,7 +245,7 @@ function parseKey(text: string): readonly string[] | undefined {
 }
 
 const MOVE_AWAY = 'restore it from a backup, or move the file aside to restart budgets from zero';
-const GONE = 'was moved or deleted while in use; restore it, or restart flyball';
+const FILE_MISSING = 'was moved or deleted while in use; restore it, or restart flyball';
 const OTHER_PLACE = 'set --state DIR to a folder that this user can write to';
 const OTHER_VERSION = 'run that version, or move the file aside to restart budgets from zero';
 

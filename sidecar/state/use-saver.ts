@@ -1,7 +1,7 @@
 // Saves usage in a store, and reports when saving starts to fail and when it recovers.
 
-import type { Saving } from '../call/use-persistence.ts';
-import type { UseStore } from './use-store.ts';
+import type { PersistentStorage } from '../call/use-persistence.ts';
+import type { UsageStore } from './use-store.ts';
 
 /** Notified when saving fails and when it recovers. */
 export type SaverObserver = {
@@ -11,9 +11,9 @@ export type SaverObserver = {
 };
 
 /** Saves a governor's usage in a store. */
-export class UseSaver implements Saving {
-  readonly saved: Saving['saved'];
-  readonly #store: UseStore;
+export class UsageSaver implements PersistentStorage {
+  readonly saved: PersistentStorage['saved'];
+  readonly #store: UsageStore;
   readonly #observer: SaverObserver;
   #isFailing = false;
 
@@ -21,7 +21,7 @@ export class UseSaver implements Saving {
    * Loads the saved usage from the store.
    * @throws Problem if the store cannot be read.
    */
-  constructor(store: UseStore, observer: SaverObserver) {
+  constructor(store: UsageStore, observer: SaverObserver) {
     this.#store = store;
     this.#observer = observer;
     this.saved = store.load();
@@ -32,7 +32,7 @@ export class UseSaver implements Saving {
     return this.#isFailing;
   }
 
-  save(due: Parameters<UseStore['save']>[0]): boolean {
+  save(due: Parameters<UsageStore['save']>[0]): boolean {
     try {
       this.#store.save(due);
     } catch (error) {

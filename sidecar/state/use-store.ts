@@ -1,29 +1,29 @@
 // The port for storing usage that persists across restarts.
 
-import type { DueUse, UseRecord } from '../../core/key/durable-use.ts';
+import type { DueUsage, UsageRecord } from '../../core/key/durable-use.ts';
 
 /**
  * A usage store that is exclusive to one process.
  *
  * @example
  * ```ts
- * const store = openSqliteUseStore(folder);
+ * const store = openSqliteUsageStore(folder);
  * const records = store.load();
  * store.save({ records, forgotten: [] });
  * ```
  */
-export interface UseStore {
+export interface UsageStore {
   /**
    * Returns all saved records.
    *
    * @throws A Problem (INVALID) if they are not in this version's format.
    */
-  load(): readonly UseRecord[];
+  load(): readonly UsageRecord[];
   /**
    * Saves `records` and deletes `forgotten`, atomically and durably.
    *
    * @throws A Problem if the write fails.
    */
-  save(due: Pick<DueUse, 'forgotten' | 'records'>): void;
+  save(due: Pick<DueUsage, 'forgotten' | 'records'>): void;
   close(): void;
 }

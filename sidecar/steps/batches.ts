@@ -17,7 +17,7 @@ const OFFERS_TOOLS =
 const OTHER_PROVIDER =
   "Tool rules cannot be applied to this provider's batches, because Flyball does not read them: send these requests one by one.";
 
-const RESERVES_MOST =
+const RESERVES_MAXIMUM =
   'A batch reserves the most that it can cost until its results are read: split it, or set lower output caps in its requests.';
 
 const RELEASES = 'Reading the results of earlier batches releases what they did not use.';
@@ -39,12 +39,12 @@ export function unreadBatchStep(governor: Governor, path: string): AdmissionStep
  */
 function createStep(governor: Governor, toolProblem: string | undefined): AdmissionStep {
   const judge = (calls: readonly PendingCall[]): DenyObjection | undefined => {
-    const { enforcesToolCallsInAnswers, readsToolCallsInAnswers, policies } = governor.active;
+    const { enforcesToolCallsInResponses, readsToolCallsInResponses, policies } = governor.active;
     const [call] = calls;
     if (call === undefined) return undefined;
     const byToolRules = toToolDenial(toolProblem, policies.toolPolicies.toolCallPolicy);
-    if (byToolRules && enforcesToolCallsInAnswers) return { kind: 'deny', call, denial: byToolRules };
-    call.shadow = readsToolCallsInAnswers ? byToolRules : undefined;
+    if (byToolRules && enforcesToolCallsInResponses) return { kind: 'deny', call, denial: byToolRules };
+    call.shadow = readsToolCallsInResponses ? byToolRules : undefined;
     return calls.length > 1 ? denyTogether(governor, calls) : undefined;
   };
   return { begin: (admission) => ({ judge: () => judge(admission.calls), review: explain }) };
@@ -82,6 +82,6 @@ function explain(denied: DenyObjection): DenyObjection | undefined {
   const { denial: given } = denied;
   const [binding] = countedViolations(given);
   const isShort = binding !== undefined && METERED_UNITS.has(binding.unit) && given.class !== 'FORBIDDEN';
-  const detail = given.class === 'TOO_LARGE' ? RESERVES_MOST : `${RESERVES_MOST} ${RELEASES}`;
+  const detail = given.class === 'TOO_LARGE' ? RESERVES_MAXIMUM : `${RESERVES_MAXIMUM} ${RELEASES}`;
   return isShort && given.detail === '' ? { ...denied, denial: { ...given, detail } } : undefined;
 }

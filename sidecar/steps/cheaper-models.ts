@@ -24,7 +24,7 @@ import type { CallRequest } from '../call/call-request.ts';
 import type { Governor } from '../call/governor.ts';
 
 /** A variant of the call for a cheaper model that a budget offers. */
-type Offered = ModelVariant & { readonly offer: ModelOffer };
+type OfferedVariant = ModelVariant & { readonly offer: ModelOffer };
 
 export function cheaperModels(governor: Governor): AdmissionStep {
   return {
@@ -47,7 +47,7 @@ export function cheaperModels(governor: Governor): AdmissionStep {
         judge,
         decided,
         confirm: () => choice?.afterGrant(),
-        review: ({ denial }) => choice?.insteadOf(denial),
+        review: ({ denial }) => choice?.switchAfterDenial(denial),
       };
     },
   };
@@ -63,7 +63,7 @@ class ModelChoice {
   #ownRules: readonly LimitRule[] = [];
   #offers: readonly ModelOffer[] = [];
   /** The accepted offer; undefined while the call uses its original model. */
-  #taken: ModelOffer | undefined;
+  #accepted: ModelOffer | undefined;
   /** The generation of the policies and the wait at which the choice was last checked. */
   #checkedAt: string;
 
@@ -72,32 +72,32 @@ class ModelChoice {
     this.#governor = governor;
     this.#model = model;
     this.#own = call.request;
-    this.#checkedAt = this.#moment;
+    this.#checkedAt = this.#stateKey;
   }
 
-  get #moment(): string {
+  get #stateKey(): string {
     return `${this.#governor.active.policies.generation} ${this.call.waited.heldMs}`;
   }
 
   start(): Objection | undefined {
-    return this.#take(this.#findFirst());
+    return this.#accept(this.#findFirst());
   }
 
   /** Whether the call would get another model if it arrived now. Checked once after each wait or change of policies. */
   isOutdated(): boolean {
-    if (this.#checkedAt === this.#moment) return false;
-    this.#checkedAt = this.#moment;
+    if (this.#checkedAt === this.#stateKey) return false;
+    this.#checkedAt = this.#stateKey;
     const fresh = new ModelChoice(this.#governor, { ...this.call, request: this.#own }, this.#model);
     const due = fresh.#findFirst();
-    if (due?.offer.with === this.#taken?.with) return false;
-    if (this.#taken === undefined || isForbidden(this.#governor.check(this.call.request))) return true;
+    if (due?.offer.with === this.#accepted?.with) return false;
+    if (this.#accepted === undefined || isForbidden(this.#governor.check(this.call.request))) return true;
     if (fresh.#offers.some(({ spentPercent }) => spentPercent === undefined)) return false;
     // Keep a model that was chosen after a denial for as long as that denial would recur.
     const preview = this.#governor.check(due?.request ?? this.#own);
     return preview.kind !== 'deny' || offersInsteadOf(preview.denial, fresh.#offers).length === 0;
   }
 
-  #findFirst(): Offered | undefined {
+  #findFirst(): OfferedVariant | undefined {
     const preview = this.#governor.check(this.#own);
     const { chain } = preview;
     // Changing the model must not bypass a rule that forbids the call.
@@ -109,8 +109,8 @@ class ModelChoice {
     return this.#findDue();
   }
 
-  insteadOf(denial: Denial): Objection | undefined {
-    return this.#take(this.#find(offersInsteadOf(denial, this.#offers)));
+  switchAfterDenial(denial: Denial): Objection | undefined {
+    return this.#accept(this.#find(offersInsteadOf(denial, this.#offers)));
   }
 
   /**
@@ -125,28 +125,28 @@ class ModelChoice {
     this.#offers = this.#offers.map((offer) => {
       const { per } = offer.rule;
       const at = chain.rules.findIndex((rule) => memberIdOf(rule) === memberIdOf(offer.rule));
-      const isOtherBucket = at < 0 || (this.#taken !== undefined && per.includes('model'));
+      const isOtherBucket = at < 0 || (this.#accepted !== undefined && per.includes('model'));
       if (offer.spentPercent !== undefined || isOtherBucket) return offer;
       const granted = cost[chain.chargeAt[at] as number] as number;
       return { ...offer, spentPercent: this.#governor.views.spentPercent(chain, at, granted) };
     });
-    return this.#take(this.#findDue());
+    return this.#accept(this.#findDue());
   }
 
   /** Finds the offer that applies now. An offer of a Shadow policy is only recorded, and changes nothing. */
-  #findDue(): Offered | undefined {
+  #findDue(): OfferedVariant | undefined {
     const due = this.#offers.filter(isDue);
     const enforced = this.#find(due.filter(({ rule }) => !rule.shadow));
-    if (enforced !== undefined || this.#taken !== undefined) return enforced;
+    if (enforced !== undefined || this.#accepted !== undefined) return enforced;
     const shadow = this.#find(due.filter(({ rule }) => rule.shadow));
     this.call.modelChange = shadow && this.#toChange(shadow.offer);
     return undefined;
   }
 
-  #find(offers: readonly ModelOffer[]): Offered | undefined {
+  #find(offers: readonly ModelOffer[]): OfferedVariant | undefined {
     for (const offer of offers) {
       const variant = this.#toVariant(offer);
-      if (variant !== undefined && !this.#isBarred(variant.request)) return { ...variant, offer };
+      if (variant !== undefined && !this.#isBlocked(variant.request)) return { ...variant, offer };
     }
     return undefined;
   }
@@ -157,7 +157,7 @@ class ModelChoice {
    */
   #toVariant(offer: ModelOffer): ModelVariant | undefined {
     const { call, cost } = this.#own;
-    const models = [offer.with, call.model, this.#taken?.with ?? call.model];
+    const models = [offer.with, call.model, this.#accepted?.with ?? call.model];
     const [price, ownPrice, lastPrice] = models.map((model) => this.#model.priceOf(model));
     if (!price || !ownPrice || !lastPrice || !isCheaper(price, lastPrice)) return undefined;
     const variant = this.#model.withModel(call.model, offer.with, price.maxOutputTokens);
@@ -169,7 +169,7 @@ class ModelChoice {
    * Whether the call would be forbidden, too large, or denied for a long time by a limit that the original model does
    * not have.
    */
-  #isBarred(request: CallRequest): boolean {
+  #isBlocked(request: CallRequest): boolean {
     const preview = this.#governor.check(request);
     if (preview.kind !== 'deny' || preview.denial.class === 'THROTTLED') return false;
     const { class: denyClass, violations } = preview.denial;
@@ -182,10 +182,10 @@ class ModelChoice {
     return isNew || denyClass === 'FORBIDDEN' || denyClass === 'TOO_LARGE';
   }
 
-  #take(offered: Offered | undefined): Objection | undefined {
+  #accept(offered: OfferedVariant | undefined): Objection | undefined {
     if (offered === undefined) return undefined;
-    offered.use();
-    this.#taken = offered.offer;
+    offered.select();
+    this.#accepted = offered.offer;
     // A retry repeats the client's original request.
     this.call.request = { ...offered.request, toRepeatable: this.#own.toRepeatable };
     this.call.modelChange = this.#toChange(offered.offer);

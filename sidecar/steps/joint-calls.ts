@@ -22,14 +22,14 @@ import type { Governor } from '../call/governor.ts';
 type Bucket = { readonly id: string; readonly rule: LimitRule };
 
 /**
- * The calls' total demand on one bucket. `call` is the first of them. `whyAlsoPlain` comes from one of the contributing
+ * The calls' total demand on one bucket. `call` is the first of them. `httpFallbackReason` comes from one of the contributing
  * calls.
  */
 type JointDemand = {
   readonly rule: LimitRule;
   readonly call: PendingCall;
   readonly units: number;
-  readonly whyAlsoPlain: string | undefined;
+  readonly httpFallbackReason: string | undefined;
 };
 
 /** Units whose cost is known before the call. */
@@ -68,16 +68,18 @@ function plan(governor: Governor, calls: readonly PendingCall[], isBatch: boolea
     if (preview.kind === 'deny' && preview.denial.class === 'FORBIDDEN')
       return { kind: 'deny', call: pending, denial: preview.denial };
     const buckets = bucketsOf(pending.request.call, preview.chain?.rules ?? []);
-    if (pending.request.whyAlsoPlain) pending.request = withoutCharged(pending.request, buckets, demands);
+    if (pending.request.httpFallbackReason)
+      pending.request = withoutCharged(pending.request, buckets, demands);
     // A batch is created by one request, however many models it has.
-    else if (isBatch) pending.request = withoutCharged(pending.request, buckets.filter(isOfSlots), demands);
+    else if (isBatch)
+      pending.request = withoutCharged(pending.request, buckets.filter(isConcurrencyBucket), demands);
     addDemands(demands, pending, buckets);
   }
   const excess = [...demands.values()].find(neverFits);
   return excess && { kind: 'deny', call: excess.call, denial: denyTooMany(excess) };
 }
 
-function isOfSlots({ rule }: Bucket): boolean {
+function isConcurrencyBucket({ rule }: Bucket): boolean {
   return rule.unit === 'Concurrency';
 }
 
@@ -135,18 +137,23 @@ function addDemands(
   pending: PendingCall,
   buckets: readonly Bucket[],
 ): void {
-  const { whyAlsoPlain } = pending.request;
+  const { httpFallbackReason } = pending.request;
   for (const { id, rule } of buckets) {
     const more =
       sumsOf([rule], pending.request.call)?.[rule.id] ?? pending.request.cost[chargeAtOf(rule)] ?? 0;
     const { units = 0, call = pending } = demands.get(id) ?? {};
-    demands.set(id, { rule, call, units: units + more, whyAlsoPlain: more > 0 ? whyAlsoPlain : undefined });
+    demands.set(id, {
+      rule,
+      call,
+      units: units + more,
+      httpFallbackReason: more > 0 ? httpFallbackReason : undefined,
+    });
   }
 }
 
-function denyTooMany({ rule, units, whyAlsoPlain }: JointDemand): Denial {
+function denyTooMany({ rule, units, httpFallbackReason }: JointDemand): Denial {
   const { capacity } = rule.shape;
-  const detail = whyAlsoPlain && units === capacity + 1 ? whyAlsoPlain : ONE_AT_A_TIME;
+  const detail = httpFallbackReason && units === capacity + 1 ? httpFallbackReason : ONE_AT_A_TIME;
   return {
     ...denial('TOO_LARGE', 'REQUEST_EXCEEDS_LIMIT', detail),
     violations: [toViolation(rule, capacity, units)],

@@ -12,11 +12,11 @@ import type { Denial } from '../../core/denial/denial.ts';
 import {
   type AdmissionStep,
   type CallEnd,
-  type Kept,
   type Objection,
   type OpenAdmission,
   onCallEnd,
   type PendingCall,
+  type Retained,
   type StepRun,
 } from '../call/admission-step.ts';
 import type { CallRequest } from '../call/call-request.ts';
@@ -27,7 +27,7 @@ import type { Hold } from '../call/waiting-calls.ts';
 import { nextGroupRequest, reservedBuckets } from './other-models.ts';
 
 export function ownLimits(governor: Governor): AdmissionStep {
-  return { begin: (admission) => new OwnReserving(governor, admission) };
+  return { begin: (admission) => new OwnReservationRun(governor, admission) };
 }
 
 /** Creates the step for payers' limits. No bucket is charged twice for one call. */
@@ -35,12 +35,12 @@ export function payerLimits(governor: Governor): AdmissionStep {
   const isDelegated = ({ request }: PendingCall): boolean => request.call.delegation !== undefined;
   return {
     begin: (admission) =>
-      admission.calls.some(isDelegated) ? new PayerReserving(governor, admission) : undefined,
+      admission.calls.some(isDelegated) ? new PayerReservationRun(governor, admission) : undefined,
   };
 }
 
 /** Makes reservations one at a time, until a call is held or denied. */
-abstract class Reserving implements StepRun {
+abstract class ReservationRun implements StepRun {
   protected readonly governor: Governor;
   protected readonly admission: OpenAdmission;
   #held: { readonly call: PendingCall; readonly hold: Hold; readonly generation: number } | undefined;
@@ -127,7 +127,7 @@ abstract class Reserving implements StepRun {
  * Reserves under the agent's own limits. A tool call that was counted in a model's response is not counted again when
  * the agent makes it.
  */
-class OwnReserving extends Reserving {
+class OwnReservationRun extends ReservationRun {
   /** For each call that matches a counted one, the function that restores the match. Most requests have none. */
   #matches: Map<PendingCall, UndoMatch> | undefined;
 
@@ -137,7 +137,7 @@ class OwnReserving extends Reserving {
     if (ofGroup !== undefined || call.reservations.length > 0) return ofGroup;
     // A call that was denied or held earlier may still hold its match to a counted call, so release that first.
     this.#removeMatch(call)?.();
-    const match = this.governor.countedCalls.take(request.call);
+    const match = this.governor.countedCalls.consume(request.call);
     if (match === undefined) return request;
     this.#matches ??= new Map();
     this.#matches.set(call, match.undo);
@@ -145,7 +145,7 @@ class OwnReserving extends Reserving {
   }
 
   /** Releases the calls' reservations, including those of payers. */
-  release(kept: Kept): void {
+  release(kept: Retained): void {
     if (kept === 'reservations') return;
     for (const call of this.admission.calls) {
       this.#removeMatch(call)?.();
@@ -176,7 +176,7 @@ function undoUnlessRun(undo: UndoMatch): (end: CallEnd) => void {
   };
 }
 
-class PayerReserving extends Reserving {
+class PayerReservationRun extends ReservationRun {
   protected next(pending: PendingCall): CallRequest | undefined {
     const { request, reservations } = pending;
     if (request.otherModels !== undefined) return nextGroupOfPayers(this.governor, pending);

@@ -36,7 +36,7 @@ export class BufferedResponse implements ResponseWriter {
   #length = 0;
   #relay: ResponseWriter | undefined;
   #state: 'keeping' | 'too-large' | 'ended' = 'keeping';
-  #isWhole = false;
+  #isComplete = false;
 
   /** `budget` is the memory budget for open tasks, in bytes. */
   constructor(budget: CapacityShare, listener: ResponseListener) {
@@ -59,7 +59,7 @@ export class BufferedResponse implements ResponseWriter {
 
   /** Whether the response completed without being aborted. */
   get isWhole(): boolean {
-    return this.#isWhole;
+    return this.#isComplete;
   }
 
   get body(): Buffer {
@@ -113,7 +113,7 @@ export class BufferedResponse implements ResponseWriter {
 
   /** Returns the buffered bytes to the memory budget. Call it once, after the response has ended. */
   release(): void {
-    this.#budget.take(-this.#buffer.length);
+    this.#budget.acquire(-this.#buffer.length);
   }
 
   #makeRoom(length: number): boolean {
@@ -122,7 +122,7 @@ export class BufferedResponse implements ResponseWriter {
     const room = Math.max(before + this.#budget.free, MIN_ROOM_BYTES);
     const size = Math.min(Math.max(length, 2 * before), MAX_RESULT_BYTES, room);
     if (size < length) return false;
-    this.#budget.take(size - before);
+    this.#budget.acquire(size - before);
     this.#buffer = Buffer.concat([this.body], size);
     return true;
   }
@@ -139,7 +139,7 @@ export class BufferedResponse implements ResponseWriter {
   #end(how: 'whole' | 'too-large' | 'broken'): void {
     if (this.#state === 'ended') return;
     this.#state = 'ended';
-    this.#isWhole = how !== 'broken';
+    this.#isComplete = how !== 'broken';
     this.#relay = undefined;
     // Deferred, so that a response never closes synchronously inside one of its own methods.
     queueMicrotask(() => {

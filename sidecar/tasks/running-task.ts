@@ -45,7 +45,7 @@ export class RunningTask {
     this.#context = context;
     this.#stored = stored;
     this.#call = new TaskCall(context, {
-      overflowed: () => this.#takeCaller(),
+      overflowed: () => this.#detachCaller(),
       queued: (waitMs) => this.#queued(waitMs),
       hasLease: () => context.clock.wallMs() < this.#stored.task.leaseEndMs,
       ended: (outcome, whole) => void this.#ended(outcome, whole),
@@ -108,7 +108,7 @@ export class RunningTask {
     return this.#saving;
   }
 
-  #takeCaller(): ResponseWriter | undefined {
+  #detachCaller(): ResponseWriter | undefined {
     const caller = this.#caller;
     this.#caller = undefined;
     clearTimeout(this.#callerTimer);
@@ -116,7 +116,7 @@ export class RunningTask {
   }
 
   #acknowledge(): void {
-    const caller = this.#takeCaller();
+    const caller = this.#detachCaller();
     if (caller === undefined) return;
     this.#isAcknowledged = true;
     sendResponse(caller, this.#context.request.toAccepted(this.task));
@@ -127,7 +127,7 @@ export class RunningTask {
    * the task later.
    */
   #callerLeft(): void {
-    if (this.#takeCaller() !== undefined && this.#context.request.idempotency === undefined)
+    if (this.#detachCaller() !== undefined && this.#context.request.idempotency === undefined)
       this.#call.abort({ state: 'cancelled' });
   }
 
@@ -138,7 +138,7 @@ export class RunningTask {
 
   async #ended(outcome: TaskOutcome, whole: BufferedResponse | undefined): Promise<void> {
     this.#outcome = outcome;
-    const caller = this.#takeCaller();
+    const caller = this.#detachCaller();
     // Store first, so that a retry sent after the response finds the final state.
     if (this.#context.request.idempotency !== undefined) await this.#save();
     if (whole === undefined) caller?.destroy();
@@ -149,10 +149,10 @@ export class RunningTask {
   async #write(): Promise<void> {
     const { records } = this.#context;
     if (this.#outcome === undefined)
-      this.#take(
+      this.#applyStored(
         await records.change('renew', this.#stored, (task, nowMs) => renew(task, this.#call.state, nowMs)),
       );
-    if (this.#outcome !== undefined && !this.#isDone) this.#take(await this.#writeEnd(this.#outcome));
+    if (this.#outcome !== undefined && !this.#isDone) this.#applyStored(await this.#writeEnd(this.#outcome));
   }
 
   async #writeEnd({ response, ...outcome }: TaskOutcome): Promise<StoredTask | undefined> {
@@ -165,7 +165,7 @@ export class RunningTask {
     return records.change('end', this.#stored, (task, nowMs) => end(task, ending, nowMs), response?.body);
   }
 
-  #take(stored: StoredTask | undefined): void {
+  #applyStored(stored: StoredTask | undefined): void {
     this.#stored = stored ?? this.#stored;
     if (stored !== undefined && isOpen(stored.task)) return;
     this.#isDone = true;

@@ -76,7 +76,7 @@ export class TaskCall {
     this.release();
     const response: BufferedResponse = new BufferedResponse(this.#context.budget, {
       overflowed: () => this.#listener.overflowed(),
-      ended: (how) => (how === 'whole' ? this.#answered(response) : this.#end(WITHOUT_RESULT[how])),
+      ended: (how) => (how === 'whole' ? this.#handleResponse(response) : this.#end(WITHOUT_RESULT[how])),
     });
     this.#response = response;
     const { request } = this.#context;
@@ -122,7 +122,7 @@ export class TaskCall {
     return startCall({ request, body: IncomingBody.of(bytes), response, connection });
   };
 
-  #answered(response: BufferedResponse): void {
+  #handleResponse(response: BufferedResponse): void {
     if (this.#hasEnded) return;
     const denial = this.#call?.denial;
     if (denial !== undefined && this.#waitsFor(denial)) {

@@ -23,9 +23,9 @@ export type IncomingCall = {
  * Flyball task.
  * @throws Problem from its methods, whose message can be shown to the caller.
  */
-export type ServedIntent = { toProblemAnswer(problem: Problem): HttpResponse } & (
+export type ServedIntent = { toProblemResponse(problem: Problem): HttpResponse } & (
   | { readonly kind: 'submit'; toRequest(): TaskRequest }
-  | { readonly kind: 'query'; answer(caller: string): Promise<HttpResponse> }
+  | { readonly kind: 'query'; respond(caller: string): Promise<HttpResponse> }
 );
 
 /**
@@ -74,7 +74,7 @@ export function toIdempotency(
  * The outcome if the server did not accept the call: it redirected it or returned a status in `denying`. Otherwise
  * undefined.
  */
-export function toNotTaken(response: WholeResponse, denying: readonly number[]): TaskOutcome | undefined {
+export function toNotAccepted(response: WholeResponse, denying: readonly number[]): TaskOutcome | undefined {
   const ending = { state: 'failed', executed: false, response } as const;
   if (REDIRECTING.includes(response.status)) return { ...ending, reason: 'UPSTREAM_REDIRECTED' };
   return denying.includes(response.status) ? { ...ending, reason: 'UPSTREAM_DENIED' } : undefined;

@@ -13,8 +13,8 @@ import type { Messages } from '../transport/http1/request-handler.ts';
 import type { OwnTarget, UpstreamTarget } from '../upstream/target.ts';
 import { MAX_RESULT_BYTES } from './buffered-response.ts';
 import { httpTasks } from './http/protocol.ts';
-import { toProblemAnswer } from './http/task-answers.ts';
-import { answerTaskRoute } from './http/task-routes.ts';
+import { toProblemResponse } from './http/task-answers.ts';
+import { handleTaskRoute } from './http/task-routes.ts';
 import type { OpenedTasks } from './open-tasks.ts';
 import { taskCallerOf } from './task-caller.ts';
 import { MAX_REQUEST_BYTES, type ServedIntent, type TaskProtocol, toCallHead } from './task-protocol.ts';
@@ -39,10 +39,10 @@ export class TaskRouter {
   }
 
   /** Handles a request under /v1/tasks. */
-  answer(messages: Messages, { agent, path }: OwnTarget): void {
+  handle(messages: Messages, { agent, path }: OwnTarget): void {
     this.#callerOf(messages, agent)
-      .then(({ caller }) => answerTaskRoute({ tasks: this.#options.tasks, agent }, messages, path, caller))
-      .catch((error: unknown) => this.#fail(messages, error, { toProblemAnswer }));
+      .then(({ caller }) => handleTaskRoute({ tasks: this.#options.tasks, agent }, messages, path, caller))
+      .catch((error: unknown) => this.#fail(messages, error, { toProblemResponse }));
   }
 
   /** Routes a request to a tool server. Requests unrelated to tasks are passed to `startCall` unchanged. */
@@ -83,7 +83,7 @@ export class TaskRouter {
   ): Promise<void> {
     const { caller, user } = await this.#callerOf(messages, target.agent);
     if (intent.kind === 'query') {
-      sendResponse(messages.response, await intent.answer(caller));
+      sendResponse(messages.response, await intent.respond(caller));
       return;
     }
     const callback = this.#callbackOf(messages);
@@ -136,10 +136,10 @@ export class TaskRouter {
     );
   }
 
-  #fail({ response }: Messages, error: unknown, protocol: Pick<ServedIntent, 'toProblemAnswer'>): void {
+  #fail({ response }: Messages, error: unknown, protocol: Pick<ServedIntent, 'toProblemResponse'>): void {
     if (!(error instanceof Problem)) this.#options.tasks.records.warn(error);
     if (response.hasBegun) response.destroy();
-    else sendResponse(response, protocol.toProblemAnswer(toProblem(error)));
+    else sendResponse(response, protocol.toProblemResponse(toProblem(error)));
   }
 }
 

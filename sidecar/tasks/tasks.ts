@@ -107,9 +107,9 @@ export class Tasks {
         'UNAVAILABLE',
         'another call with this idempotency key is finishing; resend this request',
       );
-    const answer = submission.request.toAccepted(this.#kept(await this.#current(replayed)));
-    const headers = [...answer.headers, ['idempotency-replayed', 'true'] as const];
-    sendResponse(submission.messages.response, { ...answer, headers });
+    const accepted = submission.request.toAccepted(this.#requireRetained(await this.#current(replayed)));
+    const headers = [...accepted.headers, ['idempotency-replayed', 'true'] as const];
+    sendResponse(submission.messages.response, { ...accepted, headers });
   }
 
   /**
@@ -119,16 +119,16 @@ export class Tasks {
     const { id, member } = open.task;
     const share = this.#open.shareOf(member);
     if (this.#isStopping || share.free === 0) return undefined;
-    share.take(1);
+    share.acquire(1);
     this.#running.set(id, open);
     return () => {
-      share.take(-1);
+      share.acquire(-1);
       this.#running.delete(id);
     };
   }
 
   async get(key: TaskKey): Promise<Task> {
-    return this.#runningOf(key)?.task ?? this.#kept(await this.#current(await this.#stored(key)));
+    return this.#runningOf(key)?.task ?? this.#requireRetained(await this.#current(await this.#stored(key)));
   }
 
   /** A human-readable task status. It mentions if the call has finished but its final state is not stored yet. */
@@ -157,7 +157,7 @@ export class Tasks {
     const stored = await this.records.change('end', await this.#stored(key), (task, nowMs) =>
       end(task, { state: 'cancelled', executed: null }, nowMs),
     );
-    return this.#kept(stored?.task);
+    return this.#requireRetained(stored?.task);
   }
 
   /**
@@ -175,7 +175,7 @@ export class Tasks {
     if (share.free === 0)
       throw new Problem('EXHAUSTED', 'too many requests are waiting for tasks; poll without waiting');
     const endMs = this.clock.nowMs() + waitMs;
-    share.take(1);
+    share.acquire(1);
     try {
       for (;;) {
         seen?.(task);
@@ -185,7 +185,7 @@ export class Tasks {
         task = await this.get(key);
       }
     } finally {
-      share.take(-1);
+      share.acquire(-1);
     }
   }
 
@@ -251,11 +251,11 @@ export class Tasks {
         'EXHAUSTED',
         `this sidecar is running the maximum number of tasks${member === undefined ? '' : ' for you'}; wait for one to finish, or cancel one`,
       );
-    open.take(1);
-    memory.take(bytes);
+    open.acquire(1);
+    memory.acquire(bytes);
     return () => {
-      open.take(-1);
-      memory.take(-bytes);
+      open.acquire(-1);
+      memory.acquire(-bytes);
     };
   }
 
@@ -275,7 +275,7 @@ export class Tasks {
     return (this.#runningOf(stored.task) ?? (await this.records.failIfLost(stored)))?.task;
   }
 
-  #kept(task: Task | undefined): Task {
+  #requireRetained(task: Task | undefined): Task {
     if (task === undefined) throw new TaskProblem('unknown');
     if (retentionOf(task, this.clock.wallMs()) !== 'kept') throw new TaskProblem('expired');
     return task;

@@ -12,7 +12,7 @@ import type { Upstream } from './upstream.ts';
 const API_VERSION = /[?&]api-version=/;
 
 /** Identifies a Vertex AI path. The Gemini API has neither projects nor publishers. */
-const OF_VERTEX = /^\/v1\w*\/(?:projects|publishers)\//;
+const VERTEX_PATH = /^\/v1\w*\/(?:projects|publishers)\//;
 
 const AMBIGUOUS =
   'This call is for Azure, but the pod has several Azure upstreams: set baseURL on the AzureOpenAI client.';
@@ -35,7 +35,7 @@ export function withDetour(target: RequestTarget, known: KnownUpstreams): Reques
 function toGoogle(target: UpstreamTarget, { providers }: KnownUpstreams): RequestTarget {
   const path = target.path.slice(GOOGLE_ENDING.length);
   const plain = { ...target, path, pathAndQuery: target.pathAndQuery.slice(GOOGLE_ENDING.length) };
-  if (!OF_VERTEX.test(path) || providerOf(providers, 'vertex') === undefined) return plain;
+  if (!VERTEX_PATH.test(path) || providerOf(providers, 'vertex') === undefined) return plain;
   return { ...plain, upstream: 'vertex', address: 'vertex', below: 'root' };
 }
 

@@ -11,7 +11,7 @@ import { KeyedDispatcher } from './keyed-dispatcher.ts';
 import type { Upstream } from './upstream.ts';
 
 /** One API key. */
-export type HeldKey = {
+export type StoredKey = {
   readonly key: string;
   /** The value that the agent sends in place of the key. */
   readonly placeholder: string;
@@ -19,7 +19,7 @@ export type HeldKey = {
   readonly providers: readonly Provider[];
 };
 
-type BoundKey = HeldKey & {
+type BoundKey = StoredKey & {
   /** URL prefixes, each an origin and a path ending in a slash. The key is sent to upstreams under them. */
   readonly prefixes: readonly string[];
   /** True if the user configured a different address for the key's provider. */
@@ -29,12 +29,12 @@ type BoundKey = HeldKey & {
 const PLACEHOLDER_FORWARDED =
   "a call was sent without its API key, because --hold-keys sends each key only to the provider it belongs to: export this address as that provider's base URL, or use this provider's key variable";
 
-export class HeldKeys {
+export class StoredKeys {
   readonly #keys: readonly BoundKey[];
   readonly #log: Pick<Log, 'warn'>;
 
   constructor(
-    keys: readonly HeldKey[],
+    keys: readonly StoredKey[],
     {
       upstreams,
       providers,

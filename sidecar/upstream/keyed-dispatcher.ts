@@ -111,7 +111,7 @@ export class MaskedResponse implements ResponseHandler {
   readonly #handler: ResponseHandler;
   readonly #key: string;
   #treatment: 'mask' | 'pass' | 'drop' = 'mask';
-  #held: Buffer = NO_BYTES;
+  #buffered: Buffer = NO_BYTES;
 
   /** `key` must be non-empty ASCII. */
   constructor(handler: ResponseHandler, key: string) {
@@ -135,7 +135,7 @@ export class MaskedResponse implements ResponseHandler {
   onData(data: Buffer): void {
     const masked = this.#mask(data);
     const end = masked.length - this.#begunBytes(masked);
-    this.#held = masked.subarray(end);
+    this.#buffered = masked.subarray(end);
     if (end > 0) this.#handler.onData(masked.subarray(0, end));
   }
 
@@ -164,7 +164,7 @@ export class MaskedResponse implements ResponseHandler {
   /** Returns the buffered bytes and `data`, masked. */
   #mask(data: Buffer): Buffer {
     if (this.#treatment !== 'mask') return this.#treatment === 'pass' ? data : NO_BYTES;
-    const bytes = this.#held.length === 0 ? data : Buffer.concat([this.#held, data]);
+    const bytes = this.#buffered.length === 0 ? data : Buffer.concat([this.#buffered, data]);
     return bytes.includes(this.#key)
       ? Buffer.from(this.#maskText(bytes.toString('latin1')), 'latin1')
       : bytes;

@@ -25,20 +25,20 @@ export function toStandInTarget({ agent, run }: OwnTarget, name: string): Upstre
 
 /** Creates a stub dispatcher that calls `answer` in a later turn of the event loop, unless the transfer was aborted. */
 export function createStandIn(
-  answer: (handler: ResponseHandler, body: OutgoingRequest['body']) => void,
+  respond: (handler: ResponseHandler, body: OutgoingRequest['body']) => void,
   onAbort?: () => void,
 ): Dispatcher {
   const nothing = (): void => undefined;
   return {
     dispatch: ({ body }, handler) => {
-      const answering = setImmediate(() => {
+      const immediate = setImmediate(() => {
         // Keep reading a body that was too large to parse. Otherwise a disconnect could go unnoticed.
         if (body instanceof IncomingBody) body.watch(() => body.take());
         handler.onSent();
-        answer(handler, body);
+        respond(handler, body);
       });
       const abort = (): void => {
-        clearImmediate(answering);
+        clearImmediate(immediate);
         onAbort?.();
       };
       return { pause: nothing, resume: nothing, abort };

@@ -18,7 +18,7 @@ import type {
 } from '../transport/http1/dispatcher.ts';
 import { CatalogUpstreams } from './catalog-upstreams.ts';
 import { dispatchWithFallback } from './fallback.ts';
-import { type HeldKey, HeldKeys } from './held-keys.ts';
+import { type StoredKey, StoredKeys } from './held-keys.ts';
 import { KeyedDispatcher } from './keyed-dispatcher.ts';
 import { PodCas } from './pod-cas.ts';
 import { ProviderKey } from './provider-key.ts';
@@ -34,7 +34,7 @@ export type UpstreamTable = {
   /** The connection options for the upstreams. */
   readonly options: UpstreamOptions;
   /** Set under `flyball run --hold-keys`. `upstreams` have their keys already. */
-  readonly heldKeys?: HeldKeys;
+  readonly heldKeys?: StoredKeys;
   close(): Promise<void>;
 };
 
@@ -69,7 +69,7 @@ export function openUpstreams(
   // Routes to these hosts would bypass the forward proxy's rules.
   const catalog = new CatalogUpstreams(settings.forwardProxy ? [] : providers, options);
   for (const [address, file] of settings.providerKeys ?? [])
-    giveKey(upstreams, providers, { address, file }, log);
+    assignKey(upstreams, providers, { address, file }, log);
   return {
     upstreams,
     catalog,
@@ -85,12 +85,12 @@ export function openUpstreams(
 }
 
 /** Returns the table with each key attached to the upstreams that may receive it. */
-export function withHeldKeys(
+export function withStoredKeys(
   table: UpstreamTable,
-  keys: readonly HeldKey[],
+  keys: readonly StoredKey[],
   log: Pick<Log, 'warn'>,
 ): UpstreamTable {
-  const heldKeys = new HeldKeys(keys, table, log);
+  const heldKeys = new StoredKeys(keys, table, log);
   const fromCatalog = keys
     .flatMap(({ providers }) => providers)
     .flatMap(({ name }) => table.catalog.get(name) ?? []);
@@ -184,7 +184,7 @@ function serviceOf(
 }
 
 /** Gives the key to every name of this provider that has the same URL as `address`, and to no other upstream. */
-function giveKey(
+function assignKey(
   upstreams: Map<string, Upstream>,
   providers: readonly Provider[],
   { address, file }: { readonly address: string; readonly file: string },
@@ -214,7 +214,7 @@ export function findProxy({ containers }: Pick<SidecarSettings, 'containers'>): 
   return knownEnvironments(process.env, containers, PROXY_VARIABLES).map(proxyFromEnv).find(Boolean);
 }
 
-const OF_OPENAI = /^\/(?:chat|completions|embeddings|responses|models|audio|images)(?:[/?]|$)/;
+const OPENAI_PATH = /^\/(?:chat|completions|embeddings|responses|models|audio|images)(?:[/?]|$)/;
 const NOT_FOUND: ReadonlySet<number> = new Set([404]);
 
 // Detects whether a model server requires `/v1` before OpenAI's paths, if its URL has none. Ollama and vLLM do, but a
@@ -236,7 +236,8 @@ class VersionDispatcher implements Dispatcher {
   dispatch(request: OutgoingRequest, handler: ResponseHandler): Transfer {
     const { target, body, upgrade } = request;
     const below = target.startsWith(this.#base) ? target.slice(this.#base.length) : '';
-    if (this.#needsVersion === false || !OF_OPENAI.test(below)) return this.#inner.dispatch(request, handler);
+    if (this.#needsVersion === false || !OPENAI_PATH.test(below))
+      return this.#inner.dispatch(request, handler);
     const versioned = { ...request, target: `${this.#base}/v1${below}` };
     if (this.#needsVersion) return this.#inner.dispatch(versioned, handler);
     const isRepeatable = upgrade === undefined && (Buffer.isBuffer(body) || Array.isArray(body));

@@ -372,7 +372,7 @@ describe('the control plane', () => {
     const bundles = new TrustBundles({ client, log: SILENT, owner, trusted: () => trusted, namespaces });
     // Simulate a ConfigMap that an older version created without an owner reference.
     server.kubectl('create', 'configmap', 'flyball-ca', '--namespace', 'agents');
-    await bundles.spread(0);
+    await bundles.distribute(0);
     const path = 'jsonpath={range .items[*]}{.metadata.name} {.metadata.ownerReferences[*].name};{end}';
     expect(server.kubectl('get', 'secrets,configmaps', '--all-namespaces', '-o', path)).toContain(
       'flyball-authority limits;limits-etcd limits;flyball-ca limits;flyball-ca limits;',

@@ -155,7 +155,7 @@ class Conversation {
 
   #giveUp(name: string): string[] {
     const held = [...this.#held].find(([, each]) => each === name)?.[0];
-    if (held === undefined || !this.#decider.giveUp(held)) return [`${name} is not held`];
+    if (held === undefined || !this.#decider.cancelHeld(held)) return [`${name} is not held`];
     this.#held.delete(held);
     return [`${name} gave up`];
   }
@@ -182,9 +182,9 @@ class Conversation {
 
   #show(): string[] {
     return (this.#decider.policySet?.rules ?? []).flatMap((rule) =>
-      [...this.#decider.standingsByKey(rule, this.#nowMs)].map(({ key, standing }) => {
+      [...this.#decider.statusesByKey(rule, this.#nowMs)].map(({ key, status }) => {
         const name = `${rule.limit}${key.join() === '' ? '' : `[${key.join()}]`}`;
-        return `${name}: ${standing.remaining} of ${rule.shape.capacity}, full in ${standing.resetMs}`;
+        return `${name}: ${status.remaining} of ${rule.shape.capacity}, full in ${status.resetMs}`;
       }),
     );
   }

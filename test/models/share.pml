@@ -74,7 +74,7 @@ bit isReport[2], reportIsOwn[2];
 byte reportEpoch[2], reportAck[2], reportLent[2], reportGone[2], reportBack[2], reportPart[2];
 byte reportHello[2]; /* ticks since the hello that it answers, down from EARLY */
 
-bit isAnswer, answerIsOwn;
+bit isSuccess, answerIsOwn;
 byte answerEpoch, answerNumber, answerLent, answerPart, answerHello;
 
 /* ---- What the owner knows ---- */
@@ -148,7 +148,7 @@ inline takeLent() {
 
 inline hear() {
   d_step {
-    isAnswer && (answerEpoch > epoch || answerEpoch == epoch && answerIsOwn && answerNumber > ack) ->
+    isSuccess && (answerEpoch > epoch || answerEpoch == epoch && answerIsOwn && answerNumber > ack) ->
     if
     :: answerEpoch > epoch ->
       epoch = answerEpoch;
@@ -167,7 +167,7 @@ inline hear() {
     :: else
     fi;
     good = GOOD;
-    isAnswer = 0
+    isSuccess = 0
   }
 }
 
@@ -313,7 +313,7 @@ inline answer(parts) {
       last++;
       sentPart[last] = parts;
       left[last] = EARLY;
-      isAnswer = 1;
+      isSuccess = 1;
       answerIsOwn = isOwn;
       answerEpoch = ownEpoch;
       answerNumber = last;
@@ -330,7 +330,7 @@ inline answer(parts) {
 inline greet() {
   d_step {
     !isKnown ->
-    isAnswer = 1;
+    isSuccess = 1;
     answerIsOwn = 0;
     answerEpoch = ownEpoch;
     answerNumber = 0;

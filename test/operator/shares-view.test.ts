@@ -59,6 +59,6 @@ it("shows a shared limit's status and the call count of each sidecar", async () 
 it('does not show the shares of a removed limit', () => {
   // No other fields are read.
   const leased = { rule: { id: 'gone' } } as LeasedShare;
-  const source = { revision: 1, rules: [], standingsByKey: () => [], holders: [], nameOf: String };
+  const source = { revision: 1, rules: [], statusesByKey: () => [], holders: [], nameOf: String };
   expect(toSharesView({ ...source, leasedShares: [leased] }).leases).toEqual([]);
 });

@@ -23,7 +23,7 @@ import { WORKLOAD } from './defaults.ts';
 const IGNORE = (): void => undefined;
 const NOBODY: ApprovalService = {
   consult: () => Promise.reject(new Error('no store')),
-  giveBack: async () => undefined,
+  release: async () => undefined,
 };
 
 export const REPEATABLE = {

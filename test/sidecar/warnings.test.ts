@@ -37,7 +37,7 @@ describe('a limit with warnAt', () => {
     governed = await startGoverned({ policies: WARNING });
     await ask(governed, 10);
     expect(
-      governed.warnings.map(({ band, standing }) => [band, standing.rule.limit, standing.usedPercent]),
+      governed.warnings.map(({ band, status }) => [band, status.rule.limit, status.usedPercent]),
     ).toEqual([
       [50, 'calls', 50],
       [80, 'calls', 80],

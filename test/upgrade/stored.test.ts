@@ -7,10 +7,10 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { BudgetResult } from '../../core/budgets/budget-action.ts';
-import type { UseRecord } from '../../core/key/durable-use.ts';
+import type { UsageRecord } from '../../core/key/durable-use.ts';
 import { createClock } from '../../lib/runtime/clock.ts';
 import { entriesOf, readAuditLog, verifyAuditLog } from '../../operator/registry/audit-log.ts';
-import { openSqliteUseStore } from '../../sidecar/state/persistent-usage.ts';
+import { openSqliteUsageStore } from '../../sidecar/state/persistent-usage.ts';
 import { budgetAct } from '../core/budgets/actions.ts';
 import { ControlWorld } from '../operator/control-world.ts';
 import { createMemoryStore } from '../operator/store/memory-store.ts';
@@ -96,17 +96,17 @@ it('a state folder from the released version keeps the 27 unused calls of a 90-c
 it('the released version can still write its state folder after top-ups and idle times are added', () => {
   const state = temporaryFolder();
   copyFileSync(new URL('released/use.db', import.meta.url), join(state, 'use.db'));
-  const load = (): UseRecord | undefined => {
-    const store = openSqliteUseStore(state);
+  const load = (): UsageRecord | undefined => {
+    const store = openSqliteUsageStore(state);
     const found = store.load().find(({ ruleId }) => ruleId === BUCKET.ruleId);
     store.close();
     return found;
   };
-  const before = load() as UseRecord;
+  const before = load() as UsageRecord;
   expect(before).toMatchObject({ ...BUCKET, used: 63 });
   const extras = { units: 5, resetUnits: 0, fromMs: 0, entries: [] };
   const record = { ...before, extras, idleEnd: { afterMs: 60_000, atMs: before.wallMs + 60_000 } };
-  const store = openSqliteUseStore(state);
+  const store = openSqliteUsageStore(state);
   store.save({ records: [record], forgotten: [] });
   store.close();
   expect(load()).toEqual(record);

@@ -86,7 +86,7 @@ it('the history in etcd is intact and accepts guessed spend and labels', async (
   ]);
   expect((await history.query(TOTAL)).map(toCachedShare)).toEqual(['unknown']);
   const intake = new UsageIntake(store, { wallMs: () => GUESSED.hourMs + HOUR_MS });
-  intake.take({ namespace: 'default', instance: 'new' }, { seq: 1, sums: [GUESSED] }, () => undefined);
+  intake.enqueue({ namespace: 'default', instance: 'new' }, { seq: 1, sums: [GUESSED] }, () => undefined);
   await intake.write();
   expect(await history.query(TOTAL)).toMatchObject([
     { calls: 265, spendMicros: 1_310_100, guessedMicros: 40 },

@@ -15,7 +15,7 @@ import { ActivityView } from './views/activity-view.tsx';
 import { AgentPanel } from './views/agent-panel.tsx';
 import { Header } from './views/header.tsx';
 import { LimitsView } from './views/limits-view.tsx';
-import { counted, whole } from './words/amounts.ts';
+import { counted, formatInteger } from './words/amounts.ts';
 
 /** The root component. It loads no data until the viewer is known, and discards all data when the viewer changes. */
 export function App() {
@@ -74,7 +74,7 @@ function Waiting({ problem }: { readonly problem: string }) {
 /** Shows warnings when the data may be inaccurate. */
 function Warnings({ overview, problem }: { readonly overview: Overview; readonly problem: string }) {
   const { connected, silent } = overview.sidecars;
-  const warning = `${whole(silent)} of ${counted(connected + silent, 'sidecar')} not reporting: spend may be higher.`;
+  const warning = `${formatInteger(silent)} of ${counted(connected + silent, 'sidecar')} not reporting: spend may be higher.`;
   return (
     <>
       {overview.savedNote && <p class="saved">{overview.savedNote}</p>}

@@ -6,9 +6,13 @@ import { Problem } from '../../lib/runtime/problem.ts';
 import type { PageSource } from './page-source.ts';
 
 /** The context of an action. `by` is the viewer's name as recorded in the history. */
-export type Acting = { readonly source: PageSource; readonly context: ViewerContext; readonly by: string };
+export type ActionContext = {
+  readonly source: PageSource;
+  readonly context: ViewerContext;
+  readonly by: string;
+};
 
 /** Builds the conflict error for when another user acted first: "ben already allowed it at 13:40." */
-export function toLate({ context }: Acting, by: string, did: string, atMs: number): Problem {
+export function toConflict({ context }: ActionContext, by: string, did: string, atMs: number): Problem {
   return new Problem('CONFLICT', `${fromAuthor(by).who} already ${did} at ${describeTime(atMs, context)}.`);
 }

@@ -11,7 +11,7 @@ import type { ShownLimit } from '../../core/page/shown-limits.ts';
 import { namespaceOfPolicy } from '../../core/page/viewer-context.ts';
 import { checkRight } from '../../lib/admin/rights.ts';
 import { Problem, type ProblemCode } from '../../lib/runtime/problem.ts';
-import type { Acting } from './acting.ts';
+import type { ActionContext } from './acting.ts';
 import { toUndoToken } from './undo-token.ts';
 
 const FAILURES: Readonly<Record<BudgetFailure, readonly [ProblemCode, string]>> = {
@@ -37,7 +37,7 @@ export type AddedAmount = { readonly id: string; readonly bucket: BucketName };
 
 /** Adds a top-up for the current period. `limit` is undefined if the viewer sees no limit with the requested id. */
 export async function allowMore(
-  acting: Acting,
+  acting: ActionContext,
   limit: ShownLimit | undefined,
   units: number,
 ): Promise<ActionReply> {
@@ -63,11 +63,14 @@ export async function allowMore(
 }
 
 /** Reverts the unspent part of each top-up. All must have the same unit. */
-export async function takeBack(acting: Acting, gifts: readonly AddedAmount[]): Promise<ActionReply> {
-  const rules = gifts.map(({ bucket }) => partsOfRule(bucket.ruleId));
+export async function revertTopUps(
+  acting: ActionContext,
+  topUps: readonly AddedAmount[],
+): Promise<ActionReply> {
+  const rules = topUps.map(({ bucket }) => partsOfRule(bucket.ruleId));
   for (const { namespace } of rules) checkRight(acting.context.acts, namespace);
   let [units, failure]: [number, BudgetFailure] = [0, 'no-such-act'];
-  for (const { id: of, bucket } of gifts) {
+  for (const { id: of, bucket } of topUps) {
     const { result } = await change(acting, bucket, { kind: 'undo', of });
     if (isDone(result)) units += result.units;
     else failure = result.outcome;
@@ -79,7 +82,7 @@ export async function takeBack(acting: Acting, gifts: readonly AddedAmount[]): P
   };
 }
 
-async function change({ source, context, by }: Acting, bucket: BucketName, what: BudgetChange) {
+async function change({ source, context, by }: ActionContext, bucket: BucketName, what: BudgetChange) {
   const id = `page-${randomBytes(8).toString('hex')}`;
   return {
     id,

@@ -5,7 +5,7 @@ import { MAX_ID_LENGTH } from '../../core/call/call.ts';
 import { isTimeZone } from '../../core/common/calendar.ts';
 import { isMap } from '../../core/common/plain-value.ts';
 import { parseTimestamp } from '../../core/common/timestamp.ts';
-import { type AnswerRequest, GROUPINGS, ORDERS, parseGrouping } from '../../core/page/page-api.ts';
+import { GROUPINGS, ORDERS, parseGrouping, type VerdictRequest } from '../../core/page/page-api.ts';
 import type { RowsQuery } from '../../core/page/spend-table.ts';
 import { reaches, type ViewerContext } from '../../core/page/viewer-context.ts';
 import { MAX_REASON_LENGTH, type Stop } from '../../core/policy/stop-rule.ts';
@@ -68,7 +68,7 @@ export function parseAgent(name: string): string {
   throw new Problem('INVALID', `An agent name must be at most ${MAX_ID_LENGTH} characters.`);
 }
 
-export function parseAnswer({ allow, amount }: Body): AnswerRequest {
+export function parseVerdict({ allow, amount }: Body): VerdictRequest {
   if (typeof allow !== 'boolean') throw invalid('allow', 'true or false');
   return amount === undefined ? { allow } : { allow, amount: parseSteps(amount) };
 }

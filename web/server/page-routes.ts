@@ -8,20 +8,20 @@ import type { ViewerContext } from '../../core/page/viewer-context.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import type { PageAccess } from './access.ts';
-import type { Acting } from './acting.ts';
-import { answer, undoAnswers } from './answer-actions.ts';
+import type { ActionContext } from './acting.ts';
+import { submitVerdict, undoVerdicts } from './answer-actions.ts';
 import { AsyncCache } from './async-cache.ts';
-import { allowMore, takeBack } from './budget-actions.ts';
+import { allowMore, revertTopUps } from './budget-actions.ts';
 import {
   type Body,
   parseAgent,
-  parseAnswer,
   parseContext,
   parseOffset,
   parseRowsQuery,
   parseSegment,
   parseSteps,
   parseStop,
+  parseVerdict,
 } from './page-input.ts';
 import { type PageReply, toJsonReply, toProblemReply, toViewReply } from './page-reply.ts';
 import type { PageSource } from './page-source.ts';
@@ -29,12 +29,12 @@ import { cachedFor, keyOfContext, PageViews } from './page-views.ts';
 import { resume, stop, undoStop } from './stop-actions.ts';
 import { parseUndoToken } from './undo-token.ts';
 
-const MAX_KEPT_BYTES = 4 * 1_024 * 1_024;
+const MAX_CACHED_BYTES = 4 * 1_024 * 1_024;
 
 /** A request to a route. `id` is the part of the path after the route's name. */
 type RouteRequest = { readonly views: PageViews; readonly id: string; readonly query: URLSearchParams };
 
-const VIEWS = new Map<string, (context: ViewerContext, asked: RouteRequest) => Promise<object>>([
+const VIEWS = new Map<string, (context: ViewerContext, routeRequest: RouteRequest) => Promise<object>>([
   ['overview', (context, { views }) => views.overview(context)],
   ['rows', (context, { views, query }) => views.rows(context, parseRowsQuery(query))],
   ['agents/', (context, { views, id }) => views.agent(context, parseAgent(id))],
@@ -42,8 +42,11 @@ const VIEWS = new Map<string, (context: ViewerContext, asked: RouteRequest) => P
   ['activity', (context, { views, query }) => views.activity(context, parseOffset(query))],
 ]);
 
-const ACTS = new Map<string, (acting: Acting, body: Body, asked: RouteRequest) => Promise<ActionReply>>([
-  ['POST answers/', (acting, body, { id }) => answer(acting, id, parseAnswer(body))],
+const ACTS = new Map<
+  string,
+  (acting: ActionContext, body: Body, routeRequest: RouteRequest) => Promise<ActionReply>
+>([
+  ['POST answers/', (acting, body, { id }) => submitVerdict(acting, id, parseVerdict(body))],
   ['POST stops', (acting, body) => stop(acting, parseStop(body, acting.context.wallMs))],
   ['DELETE stops/', (acting, _, { id }) => resume(acting, id)],
   ['POST extras', addExtra],
@@ -57,7 +60,7 @@ const MAX_BODY_BYTES = 64 * 1_024;
 export class PageRoutes {
   readonly #parts: RouteParts;
   readonly #views: PageViews;
-  readonly #replies = new AsyncCache<PageReply>(MAX_KEPT_BYTES, ({ body }) => body.length + 20_000);
+  readonly #replies = new AsyncCache<PageReply>(MAX_CACHED_BYTES, ({ body }) => body.length + 20_000);
   /** Actions are serialized, so that each sees the result of the previous one. */
   #lastAct: Promise<unknown> = Promise.resolve();
 
@@ -74,20 +77,20 @@ export class PageRoutes {
   async reply(request: IncomingMessage, path: string, query: URLSearchParams): Promise<PageReply> {
     const { access, clock } = this.#parts;
     const [, route = '', id = ''] = /^([^/]*\/?)(.*)$/.exec(path) ?? [];
-    const asked = { views: this.#views, id: parseSegment(id), query };
+    const routeRequest = { views: this.#views, id: parseSegment(id), query };
     if (request.method !== 'GET') checkOrigin(request);
     if (route === 'session') return request.method === 'GET' ? this.#session(request) : this.#signIn(request);
     const view = request.method === 'GET' ? VIEWS.get(route) : undefined;
-    if (view === undefined) return this.#action(request, route, asked);
+    if (view === undefined) return this.#action(request, route, routeRequest);
     const viewer = await access.viewer(request);
     if ('status' in viewer) return toProblemReply(viewer);
     const context = parseContext(viewer, query, clock.wallMs());
     return this.#replies.get([keyOfContext(context), path, query].join('\n'), cachedFor(clock), async () =>
-      toViewReply(await view(context, asked)),
+      toViewReply(await view(context, routeRequest)),
     );
   }
 
-  async #action(request: IncomingMessage, route: string, asked: RouteRequest): Promise<PageReply> {
+  async #action(request: IncomingMessage, route: string, routeRequest: RouteRequest): Promise<PageReply> {
     const { access, source, clock } = this.#parts;
     const action = ACTS.get(`${request.method} ${route}`);
     if (action === undefined) throw toUnknownRoute();
@@ -102,8 +105,8 @@ export class PageRoutes {
     const body = await readBody(request);
     const done = this.#lastAct
       .then(() => {
-        const context = parseContext(actor, asked.query, clock.wallMs());
-        return action({ source, context, by: toPageAuthor(actor.name) }, body, asked);
+        const context = parseContext(actor, routeRequest.query, clock.wallMs());
+        return action({ source, context, by: toPageAuthor(actor.name) }, body, routeRequest);
       })
       .finally(() => {
         this.#views.forget();
@@ -143,7 +146,7 @@ export function toUnknownRoute(): Problem {
 }
 
 async function addExtra(
-  acting: Acting,
+  acting: ActionContext,
   { limit, amount }: Body,
   { views }: RouteRequest,
 ): Promise<ActionReply> {
@@ -156,10 +159,10 @@ async function addExtra(
   );
 }
 
-async function undo(acting: Acting, body: Body): Promise<ActionReply> {
+async function undo(acting: ActionContext, body: Body): Promise<ActionReply> {
   const token = parseUndoToken(body.undo);
-  if (token.of === 'answers') return undoAnswers(acting, token.ids);
-  if (token.of === 'extra') return takeBack(acting, [token]);
+  if (token.of === 'answers') return undoVerdicts(acting, token.ids);
+  if (token.of === 'extra') return revertTopUps(acting, [token]);
   return { ...(await undoStop(acting, token)), undo: null };
 }
 

@@ -106,7 +106,7 @@ export class PageViews {
 
   /** Returns the view of one agent. The name must identify exactly one agent among the shown namespaces. */
   async agent(context: ViewerContext, name: string): Promise<AgentReply> {
-    const [scene, days, past] = await Promise.all([
+    const [scene, days, history] = await Promise.all([
       this.scene(context),
       this.#daysOf(context),
       this.#earlierActions(),
@@ -125,7 +125,7 @@ export class PageViews {
     if (other !== undefined)
       throw new Problem('INVALID', 'Several namespaces have an agent with this name: choose a namespace.');
     const tally = tallies.get(toNameKey(namespace, name)) ?? toTally(toUnused({ namespace, name }));
-    return toAgentView(tally, await this.#spend.parts(tally, days.today), past, scene);
+    return toAgentView(tally, await this.#spend.parts(tally, days.today), history, scene);
   }
 
   async limits(context: ViewerContext, offset: number): Promise<LimitsReply> {
@@ -134,14 +134,14 @@ export class PageViews {
       revision: state.revision,
       sidecars: { connected: sidecars.connected, behind: sidecars.behind },
       limits: limits.all.slice(offset, offset + PAGE_ROWS).map(({ row }) => row),
-      after: toAfter(offset, limits.all.length),
+      after: toNextCursor(offset, limits.all.length),
     };
   }
 
   async activity(context: ViewerContext, offset: number): Promise<ActivityReply> {
-    const [past, { agents }] = await Promise.all([this.#earlierActions(), this.scene(context)]);
-    const { rows, total } = toActionRows(past, context, { offset, count: PAGE_ROWS });
-    return { acts: rows, after: toAfter(offset, total), ...toDeniedCalls(agents.values()) };
+    const [history, { agents }] = await Promise.all([this.#earlierActions(), this.scene(context)]);
+    const { rows, total } = toActionRows(history, context, { offset, count: PAGE_ROWS });
+    return { acts: rows, after: toNextCursor(offset, total), ...toDeniedCalls(agents.values()) };
   }
 
   #earlierActions(): Promise<ActionHistory> {
@@ -185,6 +185,6 @@ export class PageViews {
   }
 }
 
-function toAfter(offset: number, total: number): string | null {
+function toNextCursor(offset: number, total: number): string | null {
   return offset + PAGE_ROWS < total ? String(offset + PAGE_ROWS) : null;
 }

@@ -13,7 +13,7 @@ import {
   addPast,
   PAST_DAYS,
   type PastSpend,
-  type SpanUse,
+  type SpanUsage,
   type Tally,
   toTallies,
 } from '../../core/page/spend-table.ts';
@@ -71,8 +71,8 @@ export class SpendReader {
     const spans = toPastSpans(days);
     const revisions = await this.#revisionsOf([...spans, days.today]);
     const key = grouping + keyOf(question, days.today);
-    const usesOf = async (span: Span, at: number): Promise<SpanUse[]> =>
-      toUses(await this.#query(question, span, revisions[at]), grouping);
+    const usesOf = async (span: Span, at: number): Promise<SpanUsage[]> =>
+      toUsages(await this.#query(question, span, revisions[at]), grouping);
     const sumPast = async (): Promise<Map<string, PastSpend>> => {
       const rows = new Map<string, PastSpend>();
       for (const [at, span] of spans.entries()) {
@@ -138,13 +138,13 @@ function toPastSpans({ past, month }: Days) {
     : days;
 }
 
-function toUses(rows: readonly HistoryRow[], grouping: Grouping): SpanUse[] {
-  if (grouping === 'agent') return rows.map((row) => toUse(row.namespace ?? '', row.agent ?? '', row));
+function toUsages(rows: readonly HistoryRow[], grouping: Grouping): SpanUsage[] {
+  if (grouping === 'agent') return rows.map((row) => toUsage(row.namespace ?? '', row.agent ?? '', row));
   const named = Map.groupBy(rows, (row) => valueOfGroup(row, grouping));
-  return Array.from(named, ([name, own]) => toUse('', name, sumAmounts(own)));
+  return Array.from(named, ([name, own]) => toUsage('', name, sumAmounts(own)));
 }
 
-function toUse(namespace: string, name: string, row: UsageAmounts): SpanUse {
+function toUsage(namespace: string, name: string, row: UsageAmounts): SpanUsage {
   return {
     namespace,
     name,

@@ -8,18 +8,18 @@ import type { Stop } from '../../core/policy/stop-rule.ts';
 import { activeAt, type StopAction } from '../../core/stops/stop-action.ts';
 import { authorizeStop, checkRight } from '../../lib/admin/rights.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
-import { type Acting, toLate } from './acting.ts';
+import { type ActionContext, toConflict } from './acting.ts';
 import { toUndoToken, type UndoToken } from './undo-token.ts';
 
 /** Creates a stop. Fails with a conflict if one with the same target is active. */
-export async function stop(acting: Acting, wanted: Omit<Stop, 'by'>): Promise<ActionReply> {
+export async function stop(acting: ActionContext, wanted: Omit<Stop, 'by'>): Promise<ActionReply> {
   const { source, context, by } = acting;
   const action: StopAction = { ...wanted, kind: 'stop', by, atMs: context.wallMs };
   checkRight(context.acts, namespaceOfStop(action));
   const id = idOfTarget(action.target, context);
   const active = await activeStops(acting);
   const before = active.find(({ target }) => idOfTarget(target, context) === id);
-  if (before !== undefined) throw toLate(acting, before.by, 'stopped it', before.atMs);
+  if (before !== undefined) throw toConflict(acting, before.by, 'stopped it', before.atMs);
   if ((await source.stop(authorizeStop(context.acts, action, active))).outcome === 'full')
     throw new Problem('EXHAUSTED', 'Too many stops are active: lift one first.');
   const undo = toUndoToken({ of: 'stop', id, second: toSecond(action.atMs) });
@@ -27,23 +27,26 @@ export async function stop(acting: Acting, wanted: Omit<Stop, 'by'>): Promise<Ac
 }
 
 /** Lifts a stop. If `second` is set, the stop must have been created in that second. */
-export async function resume(acting: Acting, id: string, second?: number): Promise<ActionReply> {
+export async function resume(acting: ActionContext, id: string, second?: number): Promise<ActionReply> {
   const { source, context, by } = acting;
   const found = (await activeStops(acting)).find(({ target }) => idOfTarget(target, context) === id);
-  if (found === undefined) throw await toGone(acting, id);
+  if (found === undefined) throw await toInactiveProblem(acting, id);
   checkRight(context.acts, namespaceOfStop(found));
   if (second !== undefined && toSecond(found.atMs) !== second)
-    throw toLate(acting, found.by, 'stopped it again', found.atMs);
+    throw toConflict(acting, found.by, 'stopped it again', found.atMs);
   const { target } = found;
   const action = { target, by, atMs: context.wallMs, untilMs: Number.POSITIVE_INFINITY, reason: '' };
   const lifting = authorizeStop(context.acts, { ...action, kind: 'resume' }, [found]);
-  if ((await source.stop(lifting)).outcome !== 'done') throw await toGone(acting, id);
+  if ((await source.stop(lifting)).outcome !== 'done') throw await toInactiveProblem(acting, id);
   const undo = toUndoToken({ of: 'resume', id, second: toSecond(found.atMs) });
   return { message: `Resumed ${describeTarget(target)}.`, undo };
 }
 
 /** Undoes a stop or a resume. A lifted stop is restored with its original expiry and reason. */
-export async function undoStop(acting: Acting, { of, id, second }: UndoToken & { of: 'stop' | 'resume' }) {
+export async function undoStop(
+  acting: ActionContext,
+  { of, id, second }: UndoToken & { of: 'stop' | 'resume' },
+) {
   if (of === 'stop') return resume(acting, id, second);
   const lifted = (await actsOn(acting, id)).findLast(
     (action) => action.kind === 'stop' && toSecond(action.atMs) === second,
@@ -55,23 +58,23 @@ export async function undoStop(acting: Acting, { of, id, second }: UndoToken & {
 }
 
 /** Returns the active stops visible to the viewer, excluding stops defined in policies. */
-async function activeStops({ source, context }: Acting): Promise<StopAction[]> {
+async function activeStops({ source, context }: ActionContext): Promise<StopAction[]> {
   return activeAt((await source.state()).stops, context.wallMs).filter(
     (each): each is StopAction => 'kind' in each && sees(context, namespaceOfStop(each)),
   );
 }
 
-async function actsOn({ source, context }: Acting, id: string): Promise<StopAction[]> {
+async function actsOn({ source, context }: ActionContext, id: string): Promise<StopAction[]> {
   const { stops } = await source.acts();
   return stops.filter(
     (action) => sees(context, namespaceOfStop(action)) && idOfTarget(action.target, context) === id,
   );
 }
 
-async function toGone(acting: Acting, id: string): Promise<Problem> {
+async function toInactiveProblem(acting: ActionContext, id: string): Promise<Problem> {
   const last = (await actsOn(acting, id)).at(-1);
   return last?.kind === 'resume'
-    ? toLate(acting, last.by, 'resumed it', last.atMs)
+    ? toConflict(acting, last.by, 'resumed it', last.atMs)
     : new Problem(
         'NOT_FOUND',
         'Stop not found. To lift a stop that is defined in a policy, edit the policy.',

@@ -12,7 +12,7 @@ export const CLIENT_CHECKS: readonly LaptopCheck[] = [
   {
     name: 'client-bypasses',
     severity: 'risk',
-    find: ({ env }) => [...ofCodex(env), ...ofClaudeCode(env)],
+    find: ({ env }) => [...checkCodex(env), ...checkClaudeCode(env)],
   },
   {
     name: 'base-url-in-file',
@@ -28,7 +28,7 @@ export const CLIENT_CHECKS: readonly LaptopCheck[] = [
   },
 ];
 
-function ofCodex(env: NodeJS.ProcessEnv): CheckFinding[] {
+function checkCodex(env: NodeJS.ProcessEnv): CheckFinding[] {
   const where = join(codexHome(env), 'config.toml');
   const [top = ''] = readText(where).split(/^\s*\[/m);
   const problem = 'Codex uses the base_url of the custom model_provider';
@@ -38,7 +38,7 @@ function ofCodex(env: NodeJS.ProcessEnv): CheckFinding[] {
 }
 
 /** Checks Claude Code's settings. It is a native program, so only its HTTPS traffic can be captured. */
-function ofClaudeCode(env: NodeJS.ProcessEnv): CheckFinding[] {
+function checkClaudeCode(env: NodeJS.ProcessEnv): CheckFinding[] {
   return findOwnAddresses(readEnvFiles(['claude'], env), { env })
     .filter(({ file, url }) => file?.endsWith('.json') && url?.protocol !== 'https:')
     .map(({ variable, file = '' }) => ({

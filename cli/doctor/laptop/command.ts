@@ -87,7 +87,7 @@ export const doctor: Command<typeof TABLE> = reportingProblems({
     const { settings, given, terminal } = invocation;
     const problem = memberProblem(given, settings.join?.protocol === 'https:');
     if (problem !== undefined) throw new Problem('INVALID', problem);
-    const laptop = await look(invocation);
+    const laptop = await inspectLaptop(invocation);
     const found = [];
     // Run sequentially, so that two checks never probe the same port concurrently.
     for (const { name, severity, find } of CHECKS)
@@ -96,7 +96,7 @@ export const doctor: Command<typeof TABLE> = reportingProblems({
   },
 });
 
-async function look(invocation: DoctorInvocation): Promise<Laptop> {
+async function inspectLaptop(invocation: DoctorInvocation): Promise<Laptop> {
   const { settings, version, terminal } = invocation;
   const { env } = terminal;
   const hang = await probeStateFolder(stateFolderOf({ settings, env }));

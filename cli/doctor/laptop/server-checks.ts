@@ -14,8 +14,8 @@ import { fromMessage, type Laptop, type LaptopCheck } from './laptop.ts';
 const CONNECT_MS = 10_000;
 
 export const SERVER_CHECKS: readonly LaptopCheck[] = [
-  { name: 'port-taken', severity: 'mistake', find: (laptop) => findTakenPorts(laptop, false) },
-  { name: 'default-port-taken', severity: 'risk', find: (laptop) => findTakenPorts(laptop, true) },
+  { name: 'port-taken', severity: 'mistake', find: (laptop) => findPortsInUse(laptop, false) },
+  { name: 'default-port-taken', severity: 'risk', find: (laptop) => findPortsInUse(laptop, true) },
   {
     name: 'server-doubtful',
     severity: 'risk',
@@ -48,7 +48,7 @@ function sidecarsOf({ env, hang }: Laptop): LocalSidecar[] {
   return hang === undefined ? findLocalSidecars(env) : [];
 }
 
-async function findTakenPorts(laptop: Laptop, ofDefaults: boolean): Promise<CheckFinding[]> {
+async function findPortsInUse(laptop: Laptop, ofDefaults: boolean): Promise<CheckFinding[]> {
   if (laptop.join !== undefined) return [];
   const { port, healthPort } = laptop.settings;
   const ports = [

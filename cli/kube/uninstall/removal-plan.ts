@@ -65,7 +65,7 @@ const LABELS: LabelSet = { 'flyball.dev/enforce': 'true', [POD_KEYS.injectLabel.
  */
 const NEEDS_SIDECAR = [POD_KEYS.providerKeys.key, POD_KEYS.upstreams.key];
 
-type Fate = Pick<Restart, 'way'> | { readonly why: string };
+type RemovalAction = Pick<Restart, 'way'> | { readonly why: string };
 
 /**
  * Plans the removal.
@@ -113,7 +113,7 @@ function findRelease({ controllers, webhookConfigurations }: RemovalSurvey): Rem
   return { namespace, release: isOfFlux ? undefined : annotations['meta.helm.sh/release-name'] };
 }
 
-function judge({ workload, pods }: PodGroup, controller: Controller | undefined): Fate {
+function judge({ workload, pods }: PodGroup, controller: Controller | undefined): RemovalAction {
   const [kind] = workload.split('/');
   if (kind === 'pod') return { why: 'no controller would recreate the pod; delete and recreate it manually' };
   if (kind === 'job') return { why: 'a restart would lose its progress; let it finish, or recreate it' };
@@ -127,7 +127,7 @@ function judge({ workload, pods }: PodGroup, controller: Controller | undefined)
   return judgeRestart(controller, pods[0].metadata.name);
 }
 
-function judgeRestart(controller: Controller, pod: string): Fate {
+function judgeRestart(controller: Controller, pod: string): RemovalAction {
   const kind = controller.kind?.toLowerCase();
   const { template, paused, updateStrategy } = controller.spec;
   if (template.spec.initContainers?.some(({ name }) => name === SIDECAR))

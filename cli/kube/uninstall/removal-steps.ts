@@ -84,7 +84,7 @@ async function markPolicies(kubectl: Kubectl): Promise<void> {
 async function restartAgents(kubectl: Kubectl, restart: Restart, timeoutMs: number): Promise<void> {
   const { namespace, workload, way } = restart;
   try {
-    await (way === 'rollout' ? rollOut : deleteInTurn)(kubectl, restart, timeoutMs);
+    await (way === 'rollout' ? rollOut : deleteOneByOne)(kubectl, restart, timeoutMs);
   } catch (error) {
     const fix =
       'Flyball stays installed for the remaining sidecars. Fix the workload or scale it to 0, and run this command again';
@@ -98,7 +98,7 @@ async function rollOut(kubectl: Kubectl, { namespace, workload }: Restart, timeo
   await kubectl.run('rollout', 'status', workload, '-n', namespace, `--timeout=${timeoutMs}ms`);
 }
 
-async function deleteInTurn(kubectl: Kubectl, restart: Restart, timeoutMs: number): Promise<void> {
+async function deleteOneByOne(kubectl: Kubectl, restart: Restart, timeoutMs: number): Promise<void> {
   const ready = await countReady(kubectl, restart);
   for (const { metadata } of restart.pods) {
     const endMs = performance.now() + timeoutMs;

@@ -14,7 +14,7 @@ import { hostOf, portOf } from '../../../sidecar/front-ends/forward-proxy/destin
 import { formatEndpoint, toPlainAddress } from '../../../sidecar/observe/bypass/endpoint.ts';
 import { PROVIDERS } from '../../../sidecar/protocol/providers.ts';
 import { toModelUpstream } from '../../capture/model-paths.ts';
-import { takeHookReports } from './hook-reports.ts';
+import { consumeHookReports } from './hook-reports.ts';
 
 /** An entry of `bypasses` or `otherHosts` in the JSON summary. */
 export type ContactedHost = {
@@ -129,7 +129,7 @@ export class ContactedHosts implements HostObserver {
   #read(): void {
     if (this.#hooks === undefined) return;
     const { folder, sidecarPort } = this.#hooks;
-    for (const report of takeHookReports(folder)) {
+    for (const report of consumeHookReports(folder)) {
       if (report.kind === 'address')
         this.#reported.set(`${report.pid} ${toPlainAddress(report.address)}`, true);
       else if (report.kind === 'connect') this.seen(report);

@@ -14,7 +14,7 @@ export type HookReport =
   | { readonly kind: 'post'; readonly url: URL };
 
 /** Returns the valid reports in the folder, and removes all of them. Never throws. */
-export function takeHookReports(folder: string): readonly HookReport[] {
+export function consumeHookReports(folder: string): readonly HookReport[] {
   // The command, or a sweep of the temporary directory, may remove the folder at any time.
   const names = attempt(() => readdirSync(folder)) ?? [];
   for (const name of names) attempt(() => unlinkSync(join(folder, name)));

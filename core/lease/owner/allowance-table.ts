@@ -14,11 +14,11 @@
 //   8 s   A has been silent since        A 1/4   B 1/4   inUse 1/4     A starts to refill at 10 s
 
 import { DISCONNECTED_AFTER, DISCONNECTION_STEP_MS, HALF_OF_RATE, ROUNDING } from '../protocol/safety.ts';
-import type { AllowanceAnswer, AllowanceReport } from '../protocol/share-messages.ts';
+import type { AllowanceReply, AllowanceReport } from '../protocol/share-messages.ts';
 import { type AllowanceInUse, AllowancesInUse, NO_ALLOWANCES_IN_USE } from './allowances-in-use.ts';
 
 /** A reply that the sidecar may have received. The sidecar does not use the allowance before `untilMs`. */
-type SentAnswer = { readonly number: number; readonly allowance: number; readonly untilMs: number };
+type SentReply = { readonly number: number; readonly allowance: number; readonly untilMs: number };
 
 type Entry = {
   session: number;
@@ -27,7 +27,7 @@ type Entry = {
   /** The largest allowance that the sidecar may have. */
   allowance: number;
   /** The replies that could each be the last one that the sidecar applied. */
-  sent: SentAnswer[];
+  sent: SentReply[];
 };
 
 /** Tracks fallback allowances by sidecar. Sidecar ids are arbitrary strings chosen by the owner. */
@@ -121,7 +121,12 @@ export class AllowanceTable {
   }
 
   /** Records and returns a reply with the allowance that `grow` has just returned. */
-  answer(id: string, allowance: number, validityMs: number, nowMs: number): Omit<AllowanceAnswer, 'isCalm'> {
+  recordReply(
+    id: string,
+    allowance: number,
+    validityMs: number,
+    nowMs: number,
+  ): Omit<AllowanceReply, 'isCalm'> {
     const entry = this.#entryOf(id);
     entry.answered += 1;
     // A merged reply has the larger allowance and the earlier expiry, so enough is always set aside.

@@ -2,7 +2,7 @@
 // Invariant: the hub waits for a cluster on a rule until the cluster has reported all its chunks of that rule in one
 // session, with none rejected.
 
-import { type Awaited, type ChunkRole, MOST_CHUNKS } from '../protocol/chunk-messages.ts';
+import { type Awaited, type ChunkRole, MAX_CHUNKS } from '../protocol/chunk-messages.ts';
 
 const EVERY_RULE = '';
 
@@ -45,7 +45,7 @@ export class AwaitedClusters {
   refused(cluster: string, ruleId: string | undefined, relistMs: number): void {
     const listing = this.#listingOf(cluster);
     listing.endMs = Math.min(listing.endMs, relistMs);
-    if (ruleId !== undefined) listing.refused.add(listing.refused.size < MOST_CHUNKS ? ruleId : EVERY_RULE);
+    if (ruleId !== undefined) listing.refused.add(listing.refused.size < MAX_CHUNKS ? ruleId : EVERY_RULE);
   }
 
   /**

@@ -15,15 +15,15 @@
 
 import type { BucketPart } from '../protocol/old-lease-messages.ts';
 import { BUDGET_MARGIN_MS, UNREPORTED_FRACTION } from '../protocol/safety.ts';
-import { type ShareAnswer, type ShareReport, spentOf } from '../protocol/share-messages.ts';
-import { mostHeld, refilledIn, type SharedLimit } from '../protocol/shared-limit.ts';
+import { type ShareReply, type ShareReport, spentOf } from '../protocol/share-messages.ts';
+import { maxAllowanceUnits, refilledIn, type SharedLimit } from '../protocol/shared-limit.ts';
 import { AllowanceTable } from './allowance-table.ts';
 import { type AllowanceInUse, AllowancesInUse, NO_ALLOWANCES_IN_USE } from './allowances-in-use.ts';
 import { FadingSum } from './fading-sum.ts';
-import { type FreeUnits, NOTHING_ELSEWHERE } from './free-units.ts';
+import { type FreeUnits, NO_EXTERNAL_UNITS } from './free-units.ts';
 import { Headroom } from './headroom.ts';
 import { isResumed, type SidecarDeath } from './held-share.ts';
-import { HourlyUse } from './hourly-use.ts';
+import { HourlyUsage } from './hourly-use.ts';
 import { Inheritance } from './inheritance.ts';
 import {
   type BucketOutlook,
@@ -82,8 +82,8 @@ export class BucketShares implements BucketStatus {
     return this.#leased;
   }
 
-  get missingByUse(): number {
-    return this.limitShares.missingByUse(this.allowances.inherited);
+  get missingByUsage(): number {
+    return this.limitShares.missingByUsage(this.allowances.inherited);
   }
 
   get left(): number {
@@ -111,7 +111,7 @@ export class BucketShares implements BucketStatus {
     const { memoryMs } = this.granter;
     return {
       part: { milliPerS: Math.floor(1e6 * this.allowanceOf(id) * this.#limit.perMs), burst: account.leased },
-      demandMilliPerS: Math.round((1e6 * account.recentUse.valueAt(memoryMs, nowMs)) / memoryMs),
+      demandMilliPerS: Math.round((1e6 * account.recentUsage.valueAt(memoryMs, nowMs)) / memoryMs),
     };
   }
 
@@ -137,7 +137,7 @@ export class BucketShares implements BucketStatus {
       return 0;
     }
     // The last report of the earlier share has not arrived, so its units may have been spent.
-    if (report.bucket > number) this.gone(id, 'permanent', nowMs, `${id} share ${number}`);
+    if (report.bucket > number) this.removeSidecar(id, 'permanent', nowMs, `${id} share ${number}`);
     this.#advance(nowMs);
     const account = this.#accounts.get(id) ?? this.#openAccount(id, report, nowMs);
     // Ignore a late report from an earlier session, which would roll back the totals.
@@ -162,14 +162,14 @@ export class BucketShares implements BucketStatus {
   }
 
   /** Builds the next reply to the sidecar; undefined if it has no share. */
-  answer(id: string, nowMs: number): ShareAnswer | undefined {
+  buildReply(id: string, nowMs: number): ShareReply | undefined {
     const account = this.#accounts.get(id);
     if (account === undefined) return undefined;
     this.#advance(nowMs);
     const { report, denied } = account;
     account.denied = NOT_DENIED;
     const validityMs = this.limitShares.validityMs(report.isIdle);
-    const { session, number, part } = this.allowances.answer(
+    const { session, number, part } = this.allowances.recordReply(
       id,
       this.granter.grow(account, nowMs),
       validityMs,
@@ -230,12 +230,12 @@ export class BucketShares implements BucketStatus {
     // Keep the accounts while units are set aside, because reopening them would lose that amount. A full bucket is
     // exempt.
     if (this.#allowancesAside > 0 && this.free.room > 0) return false;
-    this.free.update(NOTHING_ELSEWHERE, 0, nowMs);
+    this.free.update(NO_EXTERNAL_UNITS, 0, nowMs);
     return true;
   }
 
   /** Settles the share of a sidecar that is certainly dead. `occasion` identifies its write-off. */
-  gone(id: string, death: SidecarDeath, nowMs: number, occasion = id): void {
+  removeSidecar(id: string, death: SidecarDeath, nowMs: number, occasion = id): void {
     const account = this.#accounts.get(id);
     if (account === undefined) return;
     this.#advance(nowMs);
@@ -249,8 +249,8 @@ export class BucketShares implements BucketStatus {
     if (this.#limit.isBudget) {
       const { books } = this.limitShares.owner;
       const units = unsettledOf(account) - returned;
-      if (mayResume) books.awaitRestart(this.free.slot, toMark(account, 0), nowMs);
-      else books.writeOff(this.free.slot, { cause: 'sidecar-lost', holder: id, occasion, units });
+      if (mayResume) books.awaitRestart(this.free.row, toMark(account, 0), nowMs);
+      else books.writeOff(this.free.row, { cause: 'sidecar-lost', holder: id, occasion, units });
     }
     this.#closeAccount(account, nowMs);
     this.#updateFree(returned, nowMs);
@@ -262,7 +262,7 @@ export class BucketShares implements BucketStatus {
 
   /** The maximum fraction of this bucket's rate that missing sidecars can have. */
   get #missingAllowance(): number {
-    return this.limitShares.missingEqual + this.missingByUse;
+    return this.limitShares.missingEqual + this.missingByUsage;
   }
 
   /** The fraction of the rate that disconnected and missing sidecars may be refilling. */
@@ -293,13 +293,14 @@ export class BucketShares implements BucketStatus {
     const allowance = this.#missingAllowance;
     const sinceMs = this.limitShares.missingSinceMs(nowMs);
     const missing = allowance === 0 ? NO_ALLOWANCES_IN_USE : new AllowancesInUse([{ allowance, sinceMs }]);
-    const missingHeldAt = (atMs: number): number => mostHeld(this.#limit, allowance, atMs - sinceMs);
+    const missingUnitsAt = (atMs: number): number =>
+      maxAllowanceUnits(this.#limit, allowance, atMs - sinceMs);
     this.#allowancesAside = this.#allowancesInUse;
     const elsewhere = {
       leased: this.#leased - this.#overlapOfAll(nowMs),
       inUse: [this.limitShares.allowances.inUse, this.allowances.inUse, missing],
-      missingHeld: missingHeldAt(nowMs),
-      missingUncharged: Math.max(0, missingHeldAt(this.#openedMs) - this.inheritance.roomLeft),
+      missingHeld: missingUnitsAt(nowMs),
+      missingUncharged: Math.max(0, missingUnitsAt(this.#openedMs) - this.inheritance.roomLeft),
       oldLeases: this.#oldLeases.sum,
     };
     this.free.update(elsewhere, returned, nowMs);
@@ -325,10 +326,10 @@ export class BucketShares implements BucketStatus {
     const refilled = new AllowancesInUse(inUse).refilled(this.#limit, nowMs);
     // A session expires only after it has received a reply. Before that, a delayed lease would add to the sidecar's
     // full bucket, so count only the reported level.
-    const held = report.acked > 0 ? leased : Math.max(0, report.level);
+    const sidecarUnits = report.acked > 0 ? leased : Math.max(0, report.level);
     // For a rate, a sidecar discards its frozen units when it starts refilling from its allowance.
-    const dropped = this.#limit.isBudget ? 0 : Math.min(held, frozen);
-    const roomAtSidecar = Math.max(0, this.allowanceOf(id) * this.#limit.burst - (held - dropped));
+    const dropped = this.#limit.isBudget ? 0 : Math.min(sidecarUnits, frozen);
+    const roomAtSidecar = Math.max(0, this.allowanceOf(id) * this.#limit.burst - (sidecarUnits - dropped));
     const overlap = dropped + Math.max(0, refilled - roomAtSidecar);
     account.overlap.update(overlap, refilled);
     return overlap;
@@ -336,13 +337,13 @@ export class BucketShares implements BucketStatus {
 
   /** Handles the first report of a share to this owner. The share may hold units from an earlier owner. */
   #openAccount(id: string, report: ShareReport, nowMs: number): ShareAccount {
-    const { owner, isSizedByUse, allowances: equalAllowances } = this.limitShares;
-    const held = Math.max(0, report.level);
-    const usage = { held: held + report.spentUnknown, used: spentOf(report) - report.refunded };
+    const { owner, isSizedByUsage: isSizedByUse, allowances: equalAllowances } = this.limitShares;
+    const sidecarUnits = Math.max(0, report.level);
+    const usage = { held: sidecarUnits + report.spentUnknown, used: spentOf(report) - report.refunded };
     const account = {
       id,
-      recentUse: new FadingSum(),
-      hourlyUse: isSizedByUse ? new HourlyUse(usage, owner.tuning.budgets, nowMs) : undefined,
+      recentUsage: new FadingSum(),
+      hourlyUsage: isSizedByUse ? new HourlyUsage(usage, owner.tuning.budgets, nowMs) : undefined,
       // Start from the acknowledged refill, so that `#applyReport` charges the units that no previous owner
       // acknowledged.
       report: { ...report, refilled: report.refilledKnown },
@@ -355,8 +356,8 @@ export class BucketShares implements BucketStatus {
     };
     this.#accounts.set(id, account);
     const sinceMs = equalAllowances.inUseOf(id)?.sinceMs ?? this.limitShares.missingSinceMs(nowMs);
-    this.allowances.report(id, report, report.part + held > 0 ? sinceMs : undefined, nowMs);
-    this.#setLeased(account, held);
+    this.allowances.report(id, report, report.part + sidecarUnits > 0 ? sinceMs : undefined, nowMs);
+    this.#setLeased(account, sidecarUnits);
     this.#chargeInherited(id, report, nowMs);
     return account;
   }
@@ -367,7 +368,7 @@ export class BucketShares implements BucketStatus {
     const { books } = this.limitShares.owner;
     this.free.charge(
       this.#limit.isBudget
-        ? books.confirm(this.free.slot, id, report, nowMs)
+        ? books.confirm(this.free.row, id, report, nowMs)
         : this.inheritance.join(id, units),
     );
     // With these units the bucket is full, so discard its fractional unit.
@@ -386,11 +387,11 @@ export class BucketShares implements BucketStatus {
     const refilled = report.refilled - before.refilled;
     this.free.charge(this.isDisconnected(id) ? overlap.settle(returned) : overlap.end(returned, refilled));
     const spent = Math.max(0, spentOf(report) - spentOf(before));
-    this.granter.countUse(id, spent, nowMs);
+    this.granter.countUsage(id, spent, nowMs);
     const used = spentOf(report) - report.refunded - (spentOf(before) - before.refunded);
-    account.hourlyUse?.add(used, nowMs);
+    account.hourlyUsage?.add(used, nowMs);
     const settled = used - (report.open ?? 0) + (before.open ?? 0);
-    if (this.#limit.isBudget) this.limitShares.owner.decider.durable?.countUse(this.free.slot, settled);
+    if (this.#limit.isBudget) this.limitShares.owner.decider.durable?.countUsage(this.free.row, settled);
     this.granter.returned(id, returned, nowMs);
     account.report = report;
     account.frozen = 0;
@@ -458,7 +459,7 @@ export class BucketShares implements BucketStatus {
     this.granter.forget(account, nowMs);
     this.#accounts.delete(account.id);
     // Rewrite the saved record, which still contains this share's mark.
-    if (this.#limit.isBudget) this.limitShares.owner.decider.durable?.rewrite(this.free.slot);
+    if (this.#limit.isBudget) this.limitShares.owner.decider.durable?.rewrite(this.free.row);
   }
 
   /**

@@ -5,12 +5,12 @@
 //   hub has no record of.
 // - `isComplete` is sent only after every saved chunk has been reported in that session. A restored hub waits for it.
 
-import type { Slot } from '../../bucket/bucket-shape.ts';
+import type { BucketIndex } from '../../bucket/bucket-shape.ts';
 import { chargeAtOf } from '../../chain/chain.ts';
-import type { BucketName, DurableUse, UseRecord } from '../../key/durable-use.ts';
+import type { BucketName, DurableUsage, UsageRecord } from '../../key/durable-use.ts';
 import type { LimitRule, PolicySet } from '../../policy/plan.ts';
-import { type ChunkReport, type Draw, type DrawReply, MOST_CHUNKS } from '../protocol/chunk-messages.ts';
-import { type ChunkContext, HeldChunk } from './held-chunk.ts';
+import { type ChunkReport, type Draw, type DrawReply, MAX_CHUNKS } from '../protocol/chunk-messages.ts';
+import { type ChunkContext, LeasedChunk } from './held-chunk.ts';
 import type { OwnerContext } from './owner-context.ts';
 import type { CallAtOwner } from './shard-shares.ts';
 
@@ -22,9 +22,9 @@ type HolderContext = OwnerContext &
   };
 
 /** A chunk to report: a live one, or just its saved record if its rule has never been active at this owner. */
-type Listed = HeldChunk | UseRecord;
+type ListedChunk = LeasedChunk | UsageRecord;
 
-type OpenDraw = { readonly isComplete: boolean; readonly reports: ReadonlyMap<Listed, ChunkReport> };
+type OpenDraw = { readonly isComplete: boolean; readonly reports: ReadonlyMap<ListedChunk, ChunkReport> };
 
 /** The chunks of one shard. Call `ShardOwner.wake` after `take` and `failed`. */
 export class ChunkHolder {
@@ -32,16 +32,16 @@ export class ChunkHolder {
   readonly #hasHub: boolean;
   readonly #owner: HolderContext;
   readonly #context: ChunkContext;
-  readonly #durable: DurableUse;
+  readonly #durable: DurableUsage;
   /** The drawn rules by id; undefined before the first policies. */
   #rules: ReadonlyMap<string, LimitRule> | undefined;
-  readonly #chunks = new Map<Slot, HeldChunk>();
-  readonly #byName = new Map<string, HeldChunk>();
-  #records: readonly UseRecord[];
-  readonly #due = new Set<Listed>();
+  readonly #chunks = new Map<BucketIndex, LeasedChunk>();
+  readonly #byName = new Map<string, LeasedChunk>();
+  #records: readonly UsageRecord[];
+  readonly #due = new Set<ListedChunk>();
   #session = '';
   /** The chunks not yet reported in this session. Undefined once the hub knows that the listing is complete. */
-  #unlisted: Set<Listed> | undefined;
+  #unlisted: Set<ListedChunk> | undefined;
   #open: OpenDraw | undefined;
   #isCutOff = false;
   #isAwaited = false;
@@ -61,7 +61,7 @@ export class ChunkHolder {
       recall,
       nextHolder: () => `${id}-${++holders}`,
     };
-    this.#durable = decider.durable as DurableUse; // The cast is safe because an owner always persists usage.
+    this.#durable = decider.durable as DurableUsage; // The cast is safe because an owner always persists usage.
     this.#records = takeover.past.saved?.filter(({ chunk }) => chunk !== undefined) ?? [];
   }
 
@@ -82,7 +82,7 @@ export class ChunkHolder {
     if (!this.#hasHub || this.#rules === undefined || (nowMs < this.#nextCheckMs && !hasChanged)) return;
     const { buckets } = this.#context.tables;
     this.#nextCheckMs = nowMs + this.#owner.tuning.chunks.checkMs;
-    for (const slot of buckets.chunks.keys()) this.#chunkAt(slot, nowMs);
+    for (const row of buckets.chunks.keys()) this.#chunkAt(row, nowMs);
     for (const rule of this.#rules.values()) this.#openForDebts(rule, nowMs);
     for (const chunk of this.#chunks.values()) this.#check(chunk, nowMs);
     for (const record of this.#records)
@@ -123,18 +123,18 @@ export class ChunkHolder {
   }
 
   /** Applies the reply to the open draw. */
-  take({ session, chunks }: DrawReply, nowMs: number): void {
+  applyReply({ session, chunks }: DrawReply, nowMs: number): void {
     if (this.#open === undefined) return;
     const { isComplete, reports } = this.#open;
     this.#open = undefined;
     this.#isCutOff = false;
     for (const [listed, report] of reports) {
       this.#forget(listed);
-      if (listed instanceof HeldChunk) listed.reported(report);
+      if (listed instanceof LeasedChunk) listed.reported(report);
     }
-    for (const answer of chunks) {
-      const chunk = this.#byName.get(toText(answer.name)) ?? this.#reopen(answer.name, nowMs);
-      if (chunk?.take(answer, nowMs)) this.#due.add(chunk);
+    for (const chunkReply of chunks) {
+      const chunk = this.#byName.get(toText(chunkReply.name)) ?? this.#reopen(chunkReply.name, nowMs);
+      if (chunk?.applyReply(chunkReply, nowMs)) this.#due.add(chunk);
     }
     for (const [listed, report] of reports) this.#close(listed, report);
     if (isComplete) this.#unlisted = undefined;
@@ -159,7 +159,7 @@ export class ChunkHolder {
     const outlooks = this.#costsOf(requested, nowMs).map(({ chunk, units }) => {
       if (chunk === undefined) return 'refused';
       if (chunk.called(units, nowMs)) this.#due.add(chunk);
-      return units <= buckets.levelOf(chunk.slot) ? 'fits' : chunk.outlook(units, nowMs);
+      return units <= buckets.levelOf(chunk.row) ? 'fits' : chunk.outlook(units, nowMs);
     });
     if (outlooks.includes('refused')) return 'unavailable';
     if (!outlooks.includes('possible')) return 'decide';
@@ -176,22 +176,22 @@ export class ChunkHolder {
   #costsOf(
     { rules, call, cost }: CallAtOwner,
     nowMs: number,
-  ): { readonly chunk: HeldChunk | undefined; readonly units: number }[] {
+  ): { readonly chunk: LeasedChunk | undefined; readonly units: number }[] {
     const { buckets, keys } = this.#context.tables;
     return rules.flatMap((id) => {
       const rule = this.#rules?.get(id);
       if (rule === undefined) return [];
-      const slot = keys.slotOf(rule, call, nowMs);
-      const units = Math.min(cost[chargeAtOf(rule)] ?? 0, buckets.capacityOf(slot));
+      const row = keys.rowOf(rule, call, nowMs);
+      const units = Math.min(cost[chargeAtOf(rule)] ?? 0, buckets.capacityOf(row));
       if (units === 0) return [];
       return {
-        chunk: this.#hasHub && !keys.isOverflow(slot) ? this.#chunkAt(slot, nowMs) : undefined,
+        chunk: this.#hasHub && !keys.isOverflow(row) ? this.#chunkAt(row, nowMs) : undefined,
         units,
       };
     });
   }
 
-  #check(chunk: HeldChunk, nowMs: number): void {
+  #check(chunk: LeasedChunk, nowMs: number): void {
     if (chunk.isDue(nowMs)) this.#due.add(chunk);
     const leftMs = Math.ceil(chunk.leftMs(nowMs));
     if (leftMs > 0) this.#nextCheckMs = Math.min(this.#nextCheckMs, nowMs + leftMs);
@@ -203,24 +203,24 @@ export class ChunkHolder {
    */
   #openForDebts(rule: LimitRule, nowMs: number): void {
     const { buckets, keys } = this.#context.tables;
-    for (const { slot, isOverflow } of keys.entriesOf(rule))
-      if (!isOverflow && !this.#chunks.has(slot) && buckets.levelOf(slot) < 0) this.#chunkAt(slot, nowMs);
+    for (const { row, isOverflow } of keys.entriesOf(rule))
+      if (!isOverflow && !this.#chunks.has(row) && buckets.levelOf(row) < 0) this.#chunkAt(row, nowMs);
   }
 
   /**
    * Reopens a chunk that the hub is recalling but whose record this cluster has lost. The hub waits for those units
    * until a new holder reports.
    */
-  #reopen(name: BucketName, nowMs: number): HeldChunk | undefined {
-    const slot = this.#rules?.has(name.ruleId) ? this.#owner.decider.budgets.find(name, nowMs) : 'unknown';
-    return typeof slot === 'string' ? undefined : this.#chunkAt(slot, nowMs);
+  #reopen(name: BucketName, nowMs: number): LeasedChunk | undefined {
+    const row = this.#rules?.has(name.ruleId) ? this.#owner.decider.budgets.find(name, nowMs) : 'unknown';
+    return typeof row === 'string' ? undefined : this.#chunkAt(row, nowMs);
   }
 
-  #chunkAt(slot: Slot, nowMs: number): HeldChunk {
-    let chunk = this.#chunks.get(slot);
+  #chunkAt(row: BucketIndex, nowMs: number): LeasedChunk {
+    let chunk = this.#chunks.get(row);
     if (chunk === undefined) {
-      chunk = new HeldChunk(this.#context, this.#durable.nameOf(slot), slot, nowMs);
-      this.#chunks.set(slot, chunk);
+      chunk = new LeasedChunk(this.#context, this.#durable.nameOf(row), row, nowMs);
+      this.#chunks.set(row, chunk);
       this.#byName.set(toText(chunk.name), chunk);
       this.#unlisted?.add(chunk);
     }
@@ -232,21 +232,21 @@ export class ChunkHolder {
    * Builds the reports for one draw. Chunks with waiting calls go first, but leave room for the full listing, which the
    * hub may need before it can lease.
    */
-  #toReports(nowMs: number): ReadonlyMap<Listed, ChunkReport> {
+  #toReports(nowMs: number): ReadonlyMap<ListedChunk, ChunkReport> {
     const waiting = this.#waitingCosts(nowMs);
-    const reports = new Map<Listed, ChunkReport>();
-    const first = [...waiting.keys()].slice(0, this.#unlisted === undefined ? MOST_CHUNKS : MOST_CHUNKS / 2);
+    const reports = new Map<ListedChunk, ChunkReport>();
+    const first = [...waiting.keys()].slice(0, this.#unlisted === undefined ? MAX_CHUNKS : MAX_CHUNKS / 2);
     for (const queue of [first, this.#unlisted ?? [], this.#due])
       for (const listed of queue) {
-        if (reports.size === MOST_CHUNKS) return reports;
+        if (reports.size === MAX_CHUNKS) return reports;
         const report = this.#reportOf(listed, waiting.get(listed) ?? 0, nowMs);
         if (report !== undefined) reports.set(listed, report);
       }
     return reports;
   }
 
-  #waitingCosts(nowMs: number): ReadonlyMap<Listed, number> {
-    const waiting = new Map<Listed, number>();
+  #waitingCosts(nowMs: number): ReadonlyMap<ListedChunk, number> {
+    const waiting = new Map<ListedChunk, number>();
     for (const requested of this.#owner.waiting())
       for (const { chunk, units } of this.#costsOf(requested, nowMs))
         if (chunk !== undefined) waiting.set(chunk, (waiting.get(chunk) ?? 0) + units);
@@ -254,23 +254,23 @@ export class ChunkHolder {
   }
 
   /** The chunk's report, or undefined until its totals are saved. */
-  #reportOf(listed: Listed, waiting: number, nowMs: number): ChunkReport | undefined {
-    if (!(listed instanceof HeldChunk)) return toReport(listed, this.#context.tables.buckets.wallMs(nowMs));
+  #reportOf(listed: ListedChunk, waiting: number, nowMs: number): ChunkReport | undefined {
+    if (!(listed instanceof LeasedChunk)) return toReport(listed, this.#context.tables.buckets.wallMs(nowMs));
     listed.follow(nowMs);
-    return this.#durable.hasUnsavedChunks(listed.slot) ? undefined : listed.report(waiting, nowMs);
+    return this.#durable.hasUnsavedChunks(listed.row) ? undefined : listed.report(waiting, nowMs);
   }
 
-  #close(listed: Listed, report: ChunkReport): void {
-    if (!(listed instanceof HeldChunk)) {
+  #close(listed: ListedChunk, report: ChunkReport): void {
+    if (!(listed instanceof LeasedChunk)) {
       if (report.periodEndMs === 0) this.#records = this.#records.filter((record) => record !== listed);
     } else if (listed.close(report)) {
-      this.#chunks.delete(listed.slot);
+      this.#chunks.delete(listed.row);
       this.#byName.delete(toText(listed.name));
       this.#forget(listed);
     }
   }
 
-  #forget(listed: Listed): void {
+  #forget(listed: ListedChunk): void {
     this.#due.delete(listed);
     this.#unlisted?.delete(listed);
   }
@@ -293,7 +293,7 @@ function toText({ ruleId, key }: BucketName): string {
 }
 
 /** Builds the report for a chunk that has no bucket. No units can be returned, so the whole chunk counts as spent. */
-function toReport({ ruleId, kind, key, payer, chunk }: UseRecord, wallMs: number): ChunkReport | undefined {
+function toReport({ ruleId, kind, key, payer, chunk }: UsageRecord, wallMs: number): ChunkReport | undefined {
   if (chunk === undefined) return undefined;
   const { holder, leasedTotal, returned, most } = chunk;
   const periodEndMs = chunk.periodEndMs <= wallMs ? 0 : chunk.periodEndMs;

@@ -16,7 +16,7 @@
 //   A spends 50 and returns 120        level 820   A 200 - 120  B 100 - 0
 //   that report arrives again          level 820   A 200 - 120  B 100 - 0
 
-import type { Slot } from '../../bucket/bucket-shape.ts';
+import type { BucketIndex } from '../../bucket/bucket-shape.ts';
 import { periodLeftMs } from '../../bucket/bucket-waits.ts';
 import type { ChunkAccount } from '../../bucket/chunk.ts';
 import { setAccounts } from '../../bucket/chunk-rows.ts';
@@ -24,19 +24,19 @@ import { shapeOf } from '../../bucket/lease-rows.ts';
 import { periodAt } from '../../common/calendar.ts';
 import type { Decider } from '../../decide/decider.ts';
 import type { LimitTables } from '../../decide/shared-buckets.ts';
-import type { BucketName, DurableUse } from '../../key/durable-use.ts';
+import type { BucketName, DurableUsage } from '../../key/durable-use.ts';
 import { fromBucketName } from '../../key/key-name.ts';
 import { overrideOf } from '../../key/overrides.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import {
   type Awaited,
-  type ChunkAnswer,
+  type ChunkReply,
   type ChunkReport,
   type ChunkRole,
   type ClusterSpend,
   type Draw,
   type DrawReply,
-  MOST_CHUNKS,
+  MAX_CHUNKS,
 } from '../protocol/chunk-messages.ts';
 import { AwaitedClusters } from './awaited-clusters.ts';
 import type { OwnerContext } from './owner-context.ts';
@@ -48,9 +48,9 @@ const LEASE_FIELDS = ['holder', 'periodEndMs', 'leasedTotal', 'returned', 'lease
 type Totals = Pick<ChunkAccount, 'holder' | keyof typeof NO_TOTALS>;
 
 /** A pending reply, sent once the bucket's saved record contains `account` for its cluster. */
-type Promised = {
-  readonly answer: ChunkAnswer;
-  readonly slot?: Slot;
+type PendingReply = {
+  readonly reply: ChunkReply;
+  readonly row?: BucketIndex;
   readonly account?: ChunkAccount | undefined;
 };
 
@@ -59,16 +59,19 @@ export class ChunkLedger {
   readonly #tuning: OwnerTuning['hub'];
   readonly #books: OwnerContext['books'];
   readonly #budgets: Decider['budgets'];
-  readonly #durable: DurableUse;
+  readonly #durable: DurableUsage;
   readonly #tables: LimitTables;
   readonly #clusters: ReadonlySet<string>;
   readonly #awaited: AwaitedClusters;
-  readonly #unanswered = new Map<string, { readonly draw: Draw; readonly answers: readonly Promised[] }>();
+  readonly #pendingDraws = new Map<
+    string,
+    { readonly draw: Draw; readonly replies: readonly PendingReply[] }
+  >();
   /**
    * Active recalls by bucket. Only the `first` cluster to run short keeps its units; otherwise each could be stuck with
    * half a call's cost indefinitely.
    */
-  readonly #recalls = new Map<Slot, { readonly endMs: number; readonly first?: string }>();
+  readonly #recalls = new Map<BucketIndex, { readonly endMs: number; readonly first?: string }>();
   readonly #seenMs = new Map<string, number>();
   #startedMs: number | undefined;
   #rules: readonly LimitRule[] = [];
@@ -77,7 +80,7 @@ export class ChunkLedger {
     this.#tuning = tuning.hub;
     this.#books = books;
     this.#budgets = decider.budgets;
-    this.#durable = decider.durable as DurableUse; // The cast is safe because an owner always persists usage.
+    this.#durable = decider.durable as DurableUsage; // The cast is safe because an owner always persists usage.
     this.#tables = decider.ownerBuckets.tables;
     this.#clusters = new Set(role.clusters);
     this.#awaited = new AwaitedClusters(role);
@@ -96,90 +99,93 @@ export class ChunkLedger {
     this.#startedMs ??= nowMs;
     this.#rules = rules.filter(({ spansClusters }) => spansClusters);
     for (const rule of this.#rules)
-      for (const { slot } of this.#tables.keys.entriesOf(rule)) {
-        this.#writeOffRemoved(slot);
-        this.#changed(slot, nowMs);
+      for (const { row } of this.#tables.keys.entriesOf(rule)) {
+        this.#writeOffRemoved(row);
+        this.#changed(row, nowMs);
       }
   }
 
   /** Applies a cluster's draw. It supersedes any earlier draw that has not been replied to. */
-  take(cluster: string, draw: Draw, nowMs: number): void {
+  applyDraw(cluster: string, draw: Draw, nowMs: number): void {
     this.#seenMs.set(cluster, nowMs);
-    for (const [slot, { endMs }] of this.#recalls) if (nowMs >= endMs) this.#recalls.delete(slot);
-    const answers = draw.chunks.map((report) => this.#takeReport(cluster, report, nowMs));
-    this.#unanswered.set(cluster, { draw, answers: [...answers, ...this.#recall(cluster, answers, nowMs)] });
+    for (const [row, { endMs }] of this.#recalls) if (nowMs >= endMs) this.#recalls.delete(row);
+    const replies = draw.chunks.map((report) => this.#applyReport(cluster, report, nowMs));
+    this.#pendingDraws.set(cluster, {
+      draw,
+      replies: [...replies, ...this.#recall(cluster, replies, nowMs)],
+    });
   }
 
   /** Consumes the reply to a cluster's last draw. Returns undefined until its totals are saved. */
   takeReply(cluster: string, nowMs: number): DrawReply | undefined {
-    const open = this.#unanswered.get(cluster);
+    const open = this.#pendingDraws.get(cluster);
     // Check only this cluster's account: with many clusters, some other account is nearly always unsaved.
-    const isSaved = ({ slot, account }: Promised): boolean =>
-      slot === undefined || isSameLease(account, accountIn(this.#durable.savedOf(slot)?.accounts, cluster));
-    if (open === undefined || !open.answers.every(isSaved)) return undefined;
-    this.#unanswered.delete(cluster);
+    const isSaved = ({ row, account }: PendingReply): boolean =>
+      row === undefined || isSameLease(account, accountIn(this.#durable.savedOf(row)?.accounts, cluster));
+    if (open === undefined || !open.replies.every(isSaved)) return undefined;
+    this.#pendingDraws.delete(cluster);
     const session = this.#awaited.saved(cluster, open.draw.isComplete ? open.draw.session : undefined, nowMs);
-    return { session, chunks: open.answers.map(({ answer }) => answer) };
+    return { session, chunks: open.replies.map(({ reply }) => reply) };
   }
 
   /** Each cluster's spent and leased units in the current periods. Units set aside for a cluster count as leased. */
   spend(nowMs: number): readonly ClusterSpend[] {
     return this.#rules.flatMap((rule) =>
-      [...this.#tables.keys.entriesOf(rule)].flatMap(({ slot, key }) =>
-        this.#accountsAt(slot).map((account) => {
+      [...this.#tables.keys.entriesOf(rule)].flatMap(({ row, key }) =>
+        this.#accountsAt(row).map((account) => {
           const { cluster, spent, most } = account;
-          const use = this.#isRunning(slot, account)
-            ? { spent, held: heldOf(account) }
+          const usage = this.#isRunning(row, account)
+            ? { spent, held: unspentOf(account) }
             : { spent: 0, held: most };
-          return { cluster, rule, key, ...use, silentMs: this.#silentMs(cluster, nowMs) };
+          return { cluster, rule, key, ...usage, silentMs: this.#silentMs(cluster, nowMs) };
         }),
       ),
     );
   }
 
-  #takeReport(cluster: string, report: ChunkReport, nowMs: number): Promised {
+  #applyReport(cluster: string, report: ChunkReport, nowMs: number): PendingReply {
     const { name, holder, periodEndMs } = report;
     const nothing = { name, holder, periodEndMs, ...NO_TOTALS, share: 0, elsewhere: 0 };
-    const slot = this.#find(name, nowMs);
+    const row = this.#find(name, nowMs);
     if (periodEndMs === 0) {
-      if (typeof slot !== 'string') this.#dropEnded(slot, cluster);
-      return { answer: nothing };
+      if (typeof row !== 'string') this.#dropEnded(row, cluster);
+      return { reply: nothing };
     }
     const hasUnits = report.leasedTotal + report.debt + report.most > 0;
-    if (typeof slot === 'string') {
+    if (typeof row === 'string') {
       this.#awaited.refused(cluster, hasUnits ? name.ruleId : undefined, nowMs + this.#tuning.relistMs);
-      return { answer: { ...nothing, refusal: slot } };
+      return { reply: { ...nothing, refusal: row } };
     }
-    if (!this.#isRunning(slot, report)) {
+    if (!this.#isRunning(row, report)) {
       const relistMs =
-        nowMs + Math.min(this.#tuning.relistMs, periodLeftMs(this.#tables.buckets, slot, nowMs));
+        nowMs + Math.min(this.#tuning.relistMs, periodLeftMs(this.#tables.buckets, row, nowMs));
       this.#awaited.refused(
         cluster,
-        hasUnits || this.#isAhead(slot, report) ? name.ruleId : undefined,
+        hasUnits || this.#isAhead(row, report) ? name.ruleId : undefined,
         relistMs,
       );
-      return { answer: { ...nothing, refusal: 'period' } };
+      return { reply: { ...nothing, refusal: 'period' } };
     }
-    const known = accountIn(this.#accountsAt(slot), cluster);
+    const known = accountIn(this.#accountsAt(row), cluster);
     if (known !== undefined && known.holder !== holder)
-      this.#writeOff(slot, known, this.#heldIn(slot, known));
+      this.#writeOff(row, known, this.#unspentIn(row, known));
     const merged = merge(inPeriodOf(report, known), report, cluster);
-    this.#put(slot, merged);
-    return this.#lease(slot, merged, report, nowMs);
+    this.#put(row, merged);
+    return this.#lease(row, merged, report, nowMs);
   }
 
   /** The chunk of a cluster that is no longer listed counts as spent. */
-  #writeOffRemoved(slot: Slot): void {
-    for (const account of this.#accountsAt(slot)) {
-      if (this.#clusters.has(account.cluster) || !this.#isRunning(slot, account) || heldOf(account) === 0)
+  #writeOffRemoved(row: BucketIndex): void {
+    for (const account of this.#accountsAt(row)) {
+      if (this.#clusters.has(account.cluster) || !this.#isRunning(row, account) || unspentOf(account) === 0)
         continue;
-      this.#writeOff(slot, account, heldOf(account));
-      this.#put(slot, { ...account, spent: account.leasedTotal - account.returned });
+      this.#writeOff(row, account, unspentOf(account));
+      this.#put(row, { ...account, spent: account.leasedTotal - account.returned });
     }
   }
 
-  #writeOff(slot: Slot, { cluster, holder }: ChunkAccount, units: number): void {
-    this.#books.writeOff(slot, {
+  #writeOff(row: BucketIndex, { cluster, holder }: ChunkAccount, units: number): void {
+    this.#books.writeOff(row, {
       cause: 'cluster-lost',
       holder: cluster,
       occasion: `${cluster} ${holder}`,
@@ -187,12 +193,12 @@ export class ChunkLedger {
     });
   }
 
-  #dropEnded(slot: Slot, cluster: string): void {
-    const known = accountIn(this.#accountsAt(slot), cluster);
-    if (known !== undefined && !this.#isRunning(slot, known)) this.#put(slot, { ...known, ...NO_TOTALS });
+  #dropEnded(row: BucketIndex, cluster: string): void {
+    const known = accountIn(this.#accountsAt(row), cluster);
+    if (known !== undefined && !this.#isRunning(row, known)) this.#put(row, { ...known, ...NO_TOTALS });
   }
 
-  #find(name: BucketName, nowMs: number): Slot | 'unknown' | 'overflow' {
+  #find(name: BucketName, nowMs: number): BucketIndex | 'unknown' | 'overflow' {
     if (this.#tables.keys.ruleOf(name.ruleId)?.spansClusters !== true) return 'unknown';
     return name.kind === 'key' ? this.#budgets.find(name, nowMs) : 'overflow';
   }
@@ -201,93 +207,93 @@ export class ChunkLedger {
    * Whether the cluster's clock is already in the next period. It has then closed the current one, so a report of zeros
    * does not prove that it spent nothing.
    */
-  #isAhead(slot: Slot, { periodEndMs }: ChunkReport): boolean {
+  #isAhead(row: BucketIndex, { periodEndMs }: ChunkReport): boolean {
     const { buckets } = this.#tables;
-    const { calendar } = shapeOf(buckets, slot);
-    return calendar !== undefined && periodEndMs === periodAt(calendar, buckets.periodEndMs(slot)).endMs;
+    const { calendar } = shapeOf(buckets, row);
+    return calendar !== undefined && periodEndMs === periodAt(calendar, buckets.periodEndMs(row)).endMs;
   }
 
   /**
    * Tops up the chunk to its target size, and recalls other clusters' chunks if waiting calls need more than is free.
    */
-  #lease(slot: Slot, merged: ChunkAccount, report: ChunkReport, nowMs: number): Promised {
+  #lease(row: BucketIndex, merged: ChunkAccount, report: ChunkReport, nowMs: number): PendingReply {
     const { cluster } = merged;
-    const free = this.#freeIn(slot);
+    const free = this.#freeIn(row);
     const isBlocked = this.#awaited.blocks(report.name.ruleId);
-    const recall = this.#recalls.get(slot);
-    const isShort = report.lacking > 0 && heldOf(merged) + free < report.level + report.lacking;
+    const recall = this.#recalls.get(row);
+    const isShort = report.lacking > 0 && unspentOf(merged) + free < report.level + report.lacking;
     const isFirst = (recall?.first ?? cluster) === cluster;
     const keeps = free >= 0 && (report.lacking > 0 ? isFirst || !isShort : recall === undefined);
-    const share = keeps ? this.#shareOf(slot, report) : 0;
-    const more = isBlocked ? 0 : Math.max(0, Math.min(share - heldOf(merged), free));
-    const most = Math.max(merged.most, heldOf(merged) + more);
+    const share = keeps ? this.#shareOf(row, report) : 0;
+    const more = isBlocked ? 0 : Math.max(0, Math.min(share - unspentOf(merged), free));
+    const most = Math.max(merged.most, unspentOf(merged) + more);
     const account = { ...merged, leasedTotal: merged.leasedTotal + more, most };
-    this.#put(slot, account);
+    this.#put(row, account);
     if (isShort && isFirst && !isBlocked)
-      this.#recalls.set(slot, { endMs: nowMs + this.#tuning.recallMs, first: cluster });
-    else if (recall?.first === cluster) this.#recalls.set(slot, { endMs: recall.endMs });
-    this.#changed(slot, nowMs);
-    return this.#promise(slot, account, share, nowMs);
+      this.#recalls.set(row, { endMs: nowMs + this.#tuning.recallMs, first: cluster });
+    else if (recall?.first === cluster) this.#recalls.set(row, { endMs: recall.endMs });
+    this.#changed(row, nowMs);
+    return this.#promise(row, account, share, nowMs);
   }
 
   /** Chunks shrink with the remaining budget, so that the last units are not scattered over all clusters. */
-  #shareOf(slot: Slot, { level, lacking, wanted }: ChunkReport): number {
-    const accounts = this.#accountsAt(slot);
-    const left = this.#freeIn(slot) + sum(accounts, (each) => this.#heldIn(slot, each));
+  #shareOf(row: BucketIndex, { level, lacking, wanted }: ChunkReport): number {
+    const accounts = this.#accountsAt(row);
+    const left = this.#freeIn(row) + sum(accounts, (each) => this.#unspentIn(row, each));
     return Math.min(wanted, Math.max(level + lacking, Math.floor(left / (2 * Math.max(1, accounts.length)))));
   }
 
   /** Replaces an account, and charges the bucket the difference. */
-  #put(slot: Slot, account: ChunkAccount): void {
+  #put(row: BucketIndex, account: ChunkAccount): void {
     const { buckets } = this.#tables;
-    const before = this.#accountsAt(slot);
+    const before = this.#accountsAt(row);
     const kept = account.leasedTotal + account.most > 0 ? account : undefined;
     const others = before.filter(
       (each) =>
-        each.cluster !== account.cluster && (this.#isRunning(slot, each) || this.#clusters.has(each.cluster)),
+        each.cluster !== account.cluster && (this.#isRunning(row, each) || this.#clusters.has(each.cluster)),
     );
     const after = kept === undefined ? others : [...others, kept];
     const chargeOf = (each: ChunkAccount): number =>
-      this.#isRunning(slot, each) ? each.leasedTotal - each.returned : 0;
+      this.#isRunning(row, each) ? each.leasedTotal - each.returned : 0;
     // A clock that jumped ahead and back has reset the bucket within the period. In that case everything is charged
     // again.
-    const charged = Math.min(sum(before, chargeOf), buckets.capacityOf(slot) - buckets.levelOf(slot));
+    const charged = Math.min(sum(before, chargeOf), buckets.capacityOf(row) - buckets.levelOf(row));
     const more = sum(after, chargeOf) - charged;
-    buckets.chargeMore(slot, more);
-    setAccounts(buckets, slot, after.length > 0 ? after : undefined);
-    if (more !== 0 || !isSameLease(kept, accountIn(before, account.cluster))) this.#durable.touch([slot]);
+    buckets.chargeMore(row, more);
+    setAccounts(buckets, row, after.length > 0 ? after : undefined);
+    if (more !== 0 || !isSameLease(kept, accountIn(before, account.cluster))) this.#durable.touch([row]);
   }
 
   /** Updates views to count leased units as unspent, and recalls those units if the bucket is in debt. */
-  #changed(slot: Slot, nowMs: number): void {
-    const running = this.#accountsAt(slot).filter((each) => this.#isRunning(slot, each));
-    this.#tables.standings.setElsewhere(
-      slot,
-      sum(running, (each) => this.#heldIn(slot, each)),
+  #changed(row: BucketIndex, nowMs: number): void {
+    const running = this.#accountsAt(row).filter((each) => this.#isRunning(row, each));
+    this.#tables.statuses.setElsewhere(
+      row,
+      sum(running, (each) => this.#unspentIn(row, each)),
     );
-    if (this.#freeIn(slot) < 0) this.#recalls.set(slot, { endMs: nowMs + this.#tuning.recallMs });
+    if (this.#freeIn(row) < 0) this.#recalls.set(row, { endMs: nowMs + this.#tuning.recallMs });
   }
 
   /** Builds recall replies for the chunks that a cluster has leased but did not include in its report. */
-  #recall(cluster: string, reported: readonly Promised[], nowMs: number): Promised[] {
-    const slots = new Set(reported.map(({ slot }) => slot));
-    const accounts = [...this.#recalls.keys()].flatMap((slot) => {
-      const account = slots.has(slot) ? undefined : accountIn(this.#accountsAt(slot), cluster);
-      return account !== undefined && this.#heldIn(slot, account) > 0 ? { slot, account } : [];
+  #recall(cluster: string, reported: readonly PendingReply[], nowMs: number): PendingReply[] {
+    const rows = new Set(reported.map(({ row }) => row));
+    const accounts = [...this.#recalls.keys()].flatMap((row) => {
+      const account = rows.has(row) ? undefined : accountIn(this.#accountsAt(row), cluster);
+      return account !== undefined && this.#unspentIn(row, account) > 0 ? { row, account } : [];
     });
-    return accounts.slice(0, MOST_CHUNKS).map(({ slot, account }) => this.#promise(slot, account, 0, nowMs));
+    return accounts.slice(0, MAX_CHUNKS).map(({ row, account }) => this.#promise(row, account, 0, nowMs));
   }
 
-  #promise(slot: Slot, account: ChunkAccount, share: number, nowMs: number): Promised {
+  #promise(row: BucketIndex, account: ChunkAccount, share: number, nowMs: number): PendingReply {
     const { cluster, spent: _, ...totals } = account;
-    const name = this.#durable.nameOf(slot);
-    const accounts = this.#accountsAt(slot);
+    const name = this.#durable.nameOf(row);
+    const accounts = this.#accountsAt(row);
     const reachable = accounts.filter(
       (each) => each.cluster !== cluster && this.#silentMs(each.cluster, nowMs) < this.#tuning.silentMs,
     );
-    const elsewhere = Math.max(0, this.#freeIn(slot) + sum(reachable, (each) => this.#heldIn(slot, each)));
-    const answer = { name, ...totals, share, elsewhere, untilMs: this.#untilMsOf(name) };
-    return { slot, account: accountIn(accounts, cluster), answer };
+    const elsewhere = Math.max(0, this.#freeIn(row) + sum(reachable, (each) => this.#unspentIn(row, each)));
+    const reply = { name, ...totals, share, elsewhere, untilMs: this.#untilMsOf(name) };
+    return { row, account: accountIn(accounts, cluster), reply };
   }
 
   /** When the key's override expires, if it has one. The limit may then drop below the leased amount. */
@@ -299,23 +305,23 @@ export class ChunkLedger {
   }
 
   /** The units that may be leased. Negative if clusters may spend more than is left. */
-  #freeIn(slot: Slot): number {
-    const ended = this.#accountsAt(slot).filter((each) => !this.#isRunning(slot, each));
-    return this.#tables.buckets.levelOf(slot) - sum(ended, (each) => this.#heldIn(slot, each));
+  #freeIn(row: BucketIndex): number {
+    const ended = this.#accountsAt(row).filter((each) => !this.#isRunning(row, each));
+    return this.#tables.buckets.levelOf(row) - sum(ended, (each) => this.#unspentIn(row, each));
   }
 
   /** The units that a cluster may still spend in the current period; 0 after a manual write-off. */
-  #heldIn(slot: Slot, account: ChunkAccount): number {
+  #unspentIn(row: BucketIndex, account: ChunkAccount): number {
     if (!this.#clusters.has(account.cluster)) return 0;
-    return this.#isRunning(slot, account) ? heldOf(account) : account.most;
+    return this.#isRunning(row, account) ? unspentOf(account) : account.most;
   }
 
-  #isRunning(slot: Slot, { periodEndMs }: Pick<ChunkAccount, 'periodEndMs'>): boolean {
-    return periodEndMs === this.#tables.buckets.periodEndMs(slot);
+  #isRunning(row: BucketIndex, { periodEndMs }: Pick<ChunkAccount, 'periodEndMs'>): boolean {
+    return periodEndMs === this.#tables.buckets.periodEndMs(row);
   }
 
-  #accountsAt(slot: Slot): readonly ChunkAccount[] {
-    return this.#tables.buckets.accounts.get(slot) ?? [];
+  #accountsAt(row: BucketIndex): readonly ChunkAccount[] {
+    return this.#tables.buckets.accounts.get(row) ?? [];
   }
 
   #silentMs(cluster: string, nowMs: number): number {
@@ -341,13 +347,13 @@ function merge(known: Totals, report: ChunkReport, cluster: string): ChunkAccoun
   const leasedTotal = Math.max(known.leasedTotal, report.leasedTotal + report.debt);
   const returned = Math.max(known.returned, Math.min(report.returned, report.leasedTotal));
   const used = report.leasedTotal + report.debt - report.returned - report.level;
-  const untold = report.leasedTotal < leasedBefore ? leasedBefore - returned : 0;
-  const spent = Math.min(leasedTotal - returned, Math.max(0, used, untold));
+  const unreported = report.leasedTotal < leasedBefore ? leasedBefore - returned : 0;
+  const spent = Math.min(leasedTotal - returned, Math.max(0, used, unreported));
   const most = Math.max(known.most, report.most);
   return { cluster, holder, periodEndMs, leasedTotal, returned, leasedBefore, most, spent };
 }
 
-function heldOf({ leasedTotal, returned, spent }: ChunkAccount): number {
+function unspentOf({ leasedTotal, returned, spent }: ChunkAccount): number {
   return leasedTotal - returned - spent;
 }
 

@@ -21,9 +21,9 @@
 //   after 8 s more, at 7.5 a second     level  60   refilled 70   room 470
 //   it reconnects, having spent 65      level  65   refilled  0   room 535
 
-import type { Slot } from '../../bucket/bucket-shape.ts';
+import type { BucketIndex } from '../../bucket/bucket-shape.ts';
 import { isPeriodMoved, periodStartMs } from '../../bucket/budget-rows.ts';
-import { giveBack, roundDown, setLeased } from '../../bucket/lease-rows.ts';
+import { returnLeased, roundDown, setLeased } from '../../bucket/lease-rows.ts';
 import type { DeciderTables } from '../../decide/owner-buckets.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import type { BucketPart } from '../protocol/old-lease-messages.ts';
@@ -33,7 +33,7 @@ import type { AllowancesInUse } from './allowances-in-use.ts';
 import type { LimitShares } from './limit-shares.ts';
 
 /** The units and the rate that are outside the owner's bucket. */
-export type Elsewhere = {
+export type ExternalUnits = {
   /** Units that sidecars have reported having, or that this owner has leased to them. */
   readonly leased: number;
   /** The allowances of disconnected and missing sidecars. */
@@ -50,7 +50,7 @@ export type Elsewhere = {
 };
 
 /** The value for a bucket with no units outside the owner. */
-export const NOTHING_ELSEWHERE: Elsewhere = {
+export const NO_EXTERNAL_UNITS: ExternalUnits = {
   leased: 0,
   inUse: [],
   missingHeld: 0,
@@ -59,12 +59,12 @@ export const NOTHING_ELSEWHERE: Elsewhere = {
 };
 
 export class FreeUnits {
-  readonly slot: Slot;
+  readonly row: BucketIndex;
   /** The rule variant for this bucket, and its derived parameters. */
   rule: LimitRule;
   limit: SharedLimit;
   /** The arguments of the last `update` of a rate, and the limit at that time. Only `update` changes it. */
-  last: { readonly elsewhere: Elsewhere; readonly limit: SharedLimit; readonly atMs: number };
+  last: { readonly elsewhere: ExternalUnits; readonly limit: SharedLimit; readonly atMs: number };
   /** Units that are charged but do not count as used: `refilled` and `missingUncharged`. Only `update` changes it. */
   aside = 0;
   readonly #tables: DeciderTables;
@@ -76,35 +76,35 @@ export class FreeUnits {
   #remainder = 0;
   #remainderPerMs = 0;
 
-  constructor(tables: DeciderTables, slot: Slot, limitShares: Pick<LimitShares, 'rule' | 'limitOf'>) {
-    this.slot = slot;
+  constructor(tables: DeciderTables, row: BucketIndex, limitShares: Pick<LimitShares, 'rule' | 'limitOf'>) {
+    this.row = row;
     this.#tables = tables;
     this.#limitShares = limitShares;
-    this.rule = tables.keys.ruleAt(limitShares.rule, slot);
+    this.rule = tables.keys.ruleAt(limitShares.rule, row);
     this.limit = limitShares.limitOf(this.rule);
-    this.last = { elsewhere: NOTHING_ELSEWHERE, limit: this.limit, atMs: 0 };
+    this.last = { elsewhere: NO_EXTERNAL_UNITS, limit: this.limit, atMs: 0 };
   }
 
   /** Applies an edit of the rule. */
   reshape(): void {
-    this.rule = this.#tables.keys.ruleAt(this.#limitShares.rule, this.slot);
+    this.rule = this.#tables.keys.ruleAt(this.#limitShares.rule, this.row);
     this.limit = this.#limitShares.limitOf(this.rule);
   }
 
   /** Units available to calls, as of the last `refill`. */
   get level(): number {
-    return this.#tables.buckets.levelOf(this.slot);
+    return this.#tables.buckets.levelOf(this.row);
   }
 
   /** Units that the bucket can still refill. */
   get room(): number {
-    return this.#tables.buckets.missingOf(this.slot);
+    return this.#tables.buckets.missingOf(this.row);
   }
 
   /** For a budget, the unconfirmed units plus the units remaining at the hub and in other clusters. */
   get outside(): number {
-    const { standings } = this.#tables;
-    return standings.outsideOf(this.slot) + standings.unconfirmedOf(this.slot);
+    const { statuses } = this.#tables;
+    return statuses.outsideOf(this.row) + statuses.unconfirmedOf(this.row);
   }
 
   /**
@@ -113,60 +113,60 @@ export class FreeUnits {
    */
   get mostLeased(): number {
     const { drawn, chunks } = this.#tables.buckets;
-    return drawn.has(this.slot) ? (chunks.get(this.slot)?.most ?? 0) : Number.POSITIVE_INFINITY;
+    return drawn.has(this.row) ? (chunks.get(this.row)?.most ?? 0) : Number.POSITIVE_INFINITY;
   }
 
   /** The end of a budget's period in wall-clock time; 0 for other limits. */
   get periodEndMs(): number {
-    return this.#tables.buckets.periodEndMs(this.slot);
+    return this.#tables.buckets.periodEndMs(this.row);
   }
 
   /** When a budget's period began, in monotonic time; -Infinity for other limits. */
   periodStartMs(nowMs: number): number {
     const { buckets } = this.#tables;
     if (!this.limit.isBudget) return Number.NEGATIVE_INFINITY;
-    return nowMs - buckets.wallMs(nowMs) + periodStartMs(buckets, this.slot, nowMs);
+    return nowMs - buckets.wallMs(nowMs) + periodStartMs(buckets, this.row, nowMs);
   }
 
   /** True if the last change of `periodEndMs` did not reset the budget. */
   get isPeriodMoved(): boolean {
-    return isPeriodMoved(this.#tables.buckets, this.slot);
+    return isPeriodMoved(this.#tables.buckets, this.row);
   }
 
   /** True if calls are queued for this bucket. */
   get isAwaited(): boolean {
-    return this.#tables.isAwaited(this.slot);
+    return this.#tables.isAwaited(this.row);
   }
 
   refill(nowMs: number): void {
-    this.#tables.buckets.refill(this.slot, nowMs);
+    this.#tables.buckets.refill(this.row, nowMs);
   }
 
   /** Charges the units, even if that puts the bucket into debt. Does nothing unless `units` is positive. */
   charge(units: number): void {
     if (units <= 0) return;
-    this.#tables.buckets.chargeMore(this.slot, units);
-    this.#tables.touch(this.slot);
+    this.#tables.buckets.chargeMore(this.row, units);
+    this.#tables.touch(this.row);
   }
 
   /** Drops the partly refilled unit. */
   roundDown(): void {
-    roundDown(this.#tables.buckets, this.slot);
+    roundDown(this.#tables.buckets, this.row);
   }
 
   /**
    * Rebalances the bucket after a change in the units held outside it. Adds `returned` units back, up to the capacity.
    */
-  update(elsewhere: Elsewhere, returned: number, nowMs: number): void {
-    const { buckets, standings, touch } = this.#tables;
+  update(elsewhere: ExternalUnits, returned: number, nowMs: number): void {
+    const { buckets, statuses, touch } = this.#tables;
     if (!this.limit.isBudget) this.#updateRate(elsewhere, returned, nowMs);
-    else if (returned > 0) giveBack(buckets, this.slot, returned);
-    if (returned > 0) touch(this.slot);
-    standings.setElsewhere(this.slot, elsewhere.leased + this.aside);
+    else if (returned > 0) returnLeased(buckets, this.row, returned);
+    if (returned > 0) touch(this.row);
+    statuses.setElsewhere(this.row, elsewhere.leased + this.aside);
   }
 
   /** Releases everything that the last update set aside, and then sets aside what is needed now. */
-  #updateRate(elsewhere: Elsewhere, returned: number, nowMs: number): void {
+  #updateRate(elsewhere: ExternalUnits, returned: number, nowMs: number): void {
     // Refill at the old rate for the time since the last update.
     this.refill(nowMs);
     const refilled = refilledBy(elsewhere.inUse, this.limit, nowMs);
@@ -176,8 +176,8 @@ export class FreeUnits {
     const moreUncharged = elsewhere.missingUncharged - this.last.elsewhere.missingUncharged;
     this.last = { elsewhere, limit: this.limit, atMs: nowMs };
     this.#limitBucket(elsewhere.leased + elsewhere.oldLeases.burst, 0);
-    giveBack(this.#tables.buckets, this.slot, returned + wholeReleased + Math.max(0, -moreUncharged));
-    this.#tables.buckets.chargeMore(this.slot, Math.max(0, moreUncharged));
+    returnLeased(this.#tables.buckets, this.row, returned + wholeReleased + Math.max(0, -moreUncharged));
+    this.#tables.buckets.chargeMore(this.row, Math.max(0, moreUncharged));
     this.#carryRemainder(released - wholeReleased, refilled % 1);
     this.#setAside(Math.floor(refilled));
   }
@@ -209,7 +209,7 @@ export class FreeUnits {
     const uncharged = Math.max(0, Math.min(missingUncharged, this.room));
     this.aside = refilled + uncharged;
     if (this.aside + missingHeld === 0) return;
-    this.#tables.buckets.chargeMore(this.slot, refilled);
+    this.#tables.buckets.chargeMore(this.row, refilled);
     const savedAsUnused = Math.min(this.aside, this.#highestSavedLevel(this.level + uncharged) - this.level);
     this.#limitBucket(leased + oldLeases.burst + refilled + missingHeld, savedAsUnused);
   }
@@ -231,7 +231,7 @@ export class FreeUnits {
    */
   #limitBucket(held: number, aside: number): void {
     const [limit, wholeLimit] = [Math.floor(this.#ownLimit), this.rule.shape.limit];
-    setLeased(this.#tables.buckets, this.slot, { limit, wholeLimit, held, aside });
+    setLeased(this.#tables.buckets, this.row, { limit, wholeLimit, held, aside });
   }
 
   /** The sum of the allowances in use. */

@@ -3,7 +3,7 @@
 
 import type { BucketName } from '../../key/durable-use.ts';
 
-export type HeldShare = {
+export type ShareRecord = {
   readonly sidecar: string;
   readonly bucket: BucketName;
   readonly units: number;
@@ -17,11 +17,11 @@ export type HeldShare = {
 export type SidecarDeath = 'process' | 'permanent';
 
 /** Whether a new process resumes the dead one's share, in which case it is neither returned nor lost. */
-export function isResumed({ persists }: Pick<HeldShare, 'persists'>, death: SidecarDeath): boolean {
+export function isResumed({ persists }: Pick<ShareRecord, 'persists'>, death: SidecarDeath): boolean {
   return persists && death === 'process';
 }
 
 /** Whether the units are slots of a concurrency limit. */
-export function isOfSlots({ periodEndMs }: HeldShare): boolean {
+export function isSlotShare({ periodEndMs }: ShareRecord): boolean {
   return periodEndMs === 0;
 }

@@ -8,7 +8,7 @@ import type { OwnerTuning } from './tuning.ts';
 
 /**
  * How shares of budgets are sized. `large`: by the sidecar's fraction of the leasable units. `by-use`: the same, but
- * at most `HourlyUse.largestShare`.
+ * at most `HourlyUsage.largestShare`.
  */
 export const BUDGET_SHARES = ['by-use', 'large'] as const;
 export type BudgetShares = (typeof BUDGET_SHARES)[number];
@@ -16,7 +16,7 @@ export type BudgetShares = (typeof BUDGET_SHARES)[number];
 /** A sample of the cumulative usage before `atMs`. */
 type Mark = { readonly atMs: number; readonly total: number };
 
-export class HourlyUse {
+export class HourlyUsage {
   readonly #tuning: OwnerTuning['budgets'];
   readonly #sinceMs: number;
   /** Oldest first. */

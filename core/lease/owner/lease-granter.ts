@@ -11,7 +11,7 @@ import { leasable, refilledIn, type SharedLimit } from '../protocol/shared-limit
 import type { AllowanceTable } from './allowance-table.ts';
 import { FadingSum } from './fading-sum.ts';
 import type { FreeUnits } from './free-units.ts';
-import type { HourlyUse } from './hourly-use.ts';
+import type { HourlyUsage } from './hourly-use.ts';
 import type { LimitShares } from './limit-shares.ts';
 import type { Overlap } from './overlap.ts';
 import { Parties, type RecentUnits } from './parties.ts';
@@ -39,9 +39,9 @@ export type ShareAccount = {
    * Decays at the same rate as the total over all sidecars, so their ratio is this sidecar's fraction of the recent
    * usage.
    */
-  readonly recentUse: FadingSum;
+  readonly recentUsage: FadingSum;
   /** Bounds a share of a budget; undefined for a rate, and for `large` shares. */
-  readonly hourlyUse: HourlyUse | undefined;
+  readonly hourlyUsage: HourlyUsage | undefined;
   /** The sidecar's last report. */
   report: ShareReport;
   /** All units ever leased to the sidecar, and those that it may still spend. */
@@ -71,7 +71,7 @@ export interface BucketStatus {
    * The portion of the usage-based half of the rate that may still belong to sidecars that have not reported to this
    * owner.
    */
-  readonly missingByUse: number;
+  readonly missingByUsage: number;
   /** The sidecar's total fallback allowance: equal plus usage-based. */
   allowanceOf(id: string): number;
   isDisconnected(id: string): boolean;
@@ -81,7 +81,7 @@ export class LeaseGranter {
   readonly #bucket: BucketStatus;
   readonly #tuning: OwnerTuning;
   readonly #recall: Recall;
-  readonly #recentUse = new FadingSum();
+  readonly #recentUsage = new FadingSum();
   readonly #parties: Parties;
   /** The round schedule. Set only while the bucket is so contended that it is served in rounds. */
   #rounds: Rounds | undefined;
@@ -117,7 +117,7 @@ export class LeaseGranter {
     const units = Math.min(share - account.leased, spare, room);
     if (units <= 0 || this.#canWait(account, share, nowMs)) return 0;
     account.leasedMs = nowMs;
-    this.#rounds?.took(id, units);
+    this.#rounds?.recordGranted(id, units);
     return units;
   }
 
@@ -136,23 +136,23 @@ export class LeaseGranter {
     return this.#bucket.allowances.grow(
       account.id,
       this.#wantedAllowance(account, nowMs),
-      this.#bucket.missingByUse,
+      this.#bucket.missingByUsage,
     );
   }
 
   /** How long the sidecar must wait for its round; 0 for no wait. Schedules its next round if it has none. */
   roundWaitMs(account: ShareAccount, nowMs: number): number {
-    const { id, report, recentUse } = account;
+    const { id, report, recentUsage } = account;
     const waitMs = this.#rounds?.waitMs(id, nowMs) ?? 0;
     if (this.#rounds === undefined || waitMs > 0) return waitMs;
     const busyUnits = Math.max(
       1.5 * report.typical,
-      this.#recentUse.valueAt(this.memoryMs, nowMs) / this.#bucket.accounts.size / 2,
+      this.#recentUsage.valueAt(this.memoryMs, nowMs) / this.#bucket.accounts.size / 2,
     );
     const units = Math.ceil(Math.max(1, report.typical, this.#shareOf(account, nowMs)));
     const level = this.#bucket.free.level - this.#forOthers(account, units, nowMs);
     const slowness = this.#parties.slownessOf(id, nowMs);
-    const isBusy = recentUse.valueAt(this.memoryMs, nowMs) >= busyUnits;
+    const isBusy = recentUsage.valueAt(this.memoryMs, nowMs) >= busyUnits;
     return this.#rounds.next(
       id,
       { units, isBusy, level, room: this.#bucket.free.room, slowness },
@@ -171,7 +171,7 @@ export class LeaseGranter {
       account === undefined ? 0 : Math.max(0, this.#forOthers(account, units, nowMs) - account.leased);
     const missing = units - this.#bucket.free.level;
     if (this.#rounds !== undefined) {
-      if (account !== undefined && missing + forOthers > 0) this.#rounds.lacked(id);
+      if (account !== undefined && missing + forOthers > 0) this.#rounds.recordShortage(id);
       return { forOthers, comesByMs: nowMs, recalled: [] };
     }
     // For a budget, any recalled unit can help: the remainder may suffice even for a call that requests more.
@@ -195,17 +195,17 @@ export class LeaseGranter {
 
   /** Recalls all shares. Returns false if no connected sidecar holds any units. */
   recallAll(nowMs: number): boolean {
-    const isHeld = [...this.#bucket.accounts.values()].some(
+    const isLeased = [...this.#bucket.accounts.values()].some(
       ({ id, leased }) => leased > 0 && !this.#bucket.isDisconnected(id),
     );
-    if (isHeld) this.#recall.begin('', this.#limit, Number.POSITIVE_INFINITY, nowMs);
-    return isHeld;
+    if (isLeased) this.#recall.begin('', this.#limit, Number.POSITIVE_INFINITY, nowMs);
+    return isLeased;
   }
 
   /** Counts the units of a granted reserve request. */
   granted(id: string, units: number, nowMs: number): void {
-    if (this.#bucket.accounts.has(id)) this.#rounds?.took(id, units);
-    this.countUse(id, units, nowMs);
+    if (this.#bucket.accounts.has(id)) this.#rounds?.recordGranted(id, units);
+    this.countUsage(id, units, nowMs);
   }
 
   /** After a denial caused by this bucket, lets the sidecar deny such calls by itself until its share has refilled. */
@@ -236,7 +236,9 @@ export class LeaseGranter {
   /** Whether recent calls have used less than half of the rate, as far as this owner knows. */
   isLight(nowMs: number): boolean {
     const limit = this.#limit;
-    return limit.isBudget || 2 * this.#recentUse.valueAt(this.memoryMs, nowMs) < limit.perMs * this.memoryMs;
+    return (
+      limit.isBudget || 2 * this.#recentUsage.valueAt(this.memoryMs, nowMs) < limit.perMs * this.memoryMs
+    );
   }
 
   /** Call this for each share report, before it is applied. */
@@ -248,21 +250,21 @@ export class LeaseGranter {
     if (level > this.#tuning.rounds.nearlyFull * (level + room)) this.#rounds?.forget(id);
   }
 
-  countUse(id: string, units: number, nowMs: number): void {
-    this.#bucket.accounts.get(id)?.recentUse.increase(units, this.memoryMs, nowMs);
-    this.#recentUse.increase(units, this.memoryMs, nowMs);
+  countUsage(id: string, units: number, nowMs: number): void {
+    this.#bucket.accounts.get(id)?.recentUsage.increase(units, this.memoryMs, nowMs);
+    this.#recentUsage.increase(units, this.memoryMs, nowMs);
   }
 
   returned(id: string, units: number, nowMs: number): void {
-    this.#rounds?.took(id, -units);
-    if (units > 0) this.#recall.cameBack(nowMs);
+    this.#rounds?.recordGranted(id, -units);
+    if (units > 0) this.#recall.markReturned(nowMs);
   }
 
   /** Forgets a sidecar whose share has ended. */
   forget(account: ShareAccount, nowMs: number): void {
     this.#parties.forget(account.id);
     this.#rounds?.forget(account.id);
-    this.#recentUse.increase(-account.recentUse.valueAt(this.memoryMs, nowMs), this.memoryMs, nowMs);
+    this.#recentUsage.increase(-account.recentUsage.valueAt(this.memoryMs, nowMs), this.memoryMs, nowMs);
   }
 
   /** Cancels all rounds, because the limit has changed. */
@@ -278,10 +280,10 @@ export class LeaseGranter {
    * True if topping up a large budget share can be deferred. For a new sidecar, nearly every call changes the target by
    * more than the save-ahead margin, so each top-up would require a write.
    */
-  #canWait({ hourlyUse, leased, leasedMs, report }: ShareAccount, share: number, nowMs: number): boolean {
+  #canWait({ hourlyUsage, leased, leasedMs, report }: ShareAccount, share: number, nowMs: number): boolean {
     const { manyCalls, topUpBelow, topUpMs } = this.#tuning.budgets;
     const isAmple = leased >= Math.max(manyCalls * report.typical, topUpBelow * share);
-    return hourlyUse !== undefined && isAmple && nowMs < leasedMs + topUpMs;
+    return hourlyUsage !== undefined && isAmple && nowMs < leasedMs + topUpMs;
   }
 
   /** The units that a sidecar should hold: its fraction of the leasable units, or 0 if that is less than one call. */
@@ -289,10 +291,10 @@ export class LeaseGranter {
     const fraction = this.#limit.isBudget
       ? HALF_OF_RATE / this.#bucket.accounts.size + this.#wantedAllowance(account, nowMs)
       : this.#bucket.limitShares.allowances.allowanceOf(account.id) + this.grow(account, nowMs);
-    const { hourlyUse, report } = account;
+    const { hourlyUsage, report } = account;
     const share = Math.min(
       fraction * (this.#rounds?.leasable(this.#limit) ?? leasable(this.#limit, this.#bucket.left)),
-      hourlyUse?.largestShare(report.typical, nowMs) ?? Number.POSITIVE_INFINITY,
+      hourlyUsage?.largestShare(report.typical, nowMs) ?? Number.POSITIVE_INFINITY,
     );
     return share >= Math.max(1, report.typical) ? Math.floor(share) : 0;
   }
@@ -316,11 +318,13 @@ export class LeaseGranter {
   }
 
   /** The usage-based allowance that the sidecar should have. */
-  #wantedAllowance({ recentUse }: ShareAccount, nowMs: number): number {
-    const all = this.#recentUse.valueAt(this.memoryMs, nowMs);
+  #wantedAllowance({ recentUsage }: ShareAccount, nowMs: number): number {
+    const all = this.#recentUsage.valueAt(this.memoryMs, nowMs);
     return (
       HALF_OF_RATE *
-      (all > 0 ? Math.min(1, recentUse.valueAt(this.memoryMs, nowMs) / all) : 1 / this.#bucket.accounts.size)
+      (all > 0
+        ? Math.min(1, recentUsage.valueAt(this.memoryMs, nowMs) / all)
+        : 1 / this.#bucket.accounts.size)
     );
   }
 
@@ -336,8 +340,8 @@ export class LeaseGranter {
   }
 
   #recentUnitsOf(id: string, nowMs: number): RecentUnits {
-    const { recentUse, leased, report } = this.#bucket.accounts.get(id) as ShareAccount;
-    return { units: recentUse.valueAt(this.memoryMs, nowMs) + leased, typical: report.typical };
+    const { recentUsage, leased, report } = this.#bucket.accounts.get(id) as ShareAccount;
+    return { units: recentUsage.valueAt(this.memoryMs, nowMs) + leased, typical: report.typical };
   }
 
   /** Expresses units as a fraction of the limit's refill over the usage averaging window. */

@@ -22,7 +22,7 @@ import {
   MAX_VALIDITY_MS,
   ROUNDING,
 } from '../protocol/safety.ts';
-import type { EqualAllowanceAnswer, EqualAllowanceReport } from '../protocol/share-messages.ts';
+import type { EqualAllowanceReply, EqualAllowanceReport } from '../protocol/share-messages.ts';
 import {
   isLeasable,
   refilledIn,
@@ -90,7 +90,7 @@ export class LimitShares {
   }
 
   /** True if each share is bounded by the usage of its sidecar. */
-  get isSizedByUse(): boolean {
+  get isSizedByUsage(): boolean {
     return this.#limit.isBudget && this.owner.takeover.budgetShares === 'by-use';
   }
 
@@ -110,7 +110,7 @@ export class LimitShares {
    * Like `missingEqual`, for one bucket's usage-based allowances. `reported` is the sum that other sidecars have
    * reported.
    */
-  missingByUse(reported: number): number {
+  missingByUsage(reported: number): number {
     if (this.missingEqual === 0) return 0;
     const most = this.allowances.inherited === 0 ? HALF_OF_RATE * this.missingFraction : HALF_OF_RATE;
     return Math.max(0, Math.min(HALF_OF_RATE - reported, most));
@@ -183,7 +183,7 @@ export class LimitShares {
   }
 
   /** Builds the reply with a sidecar's equal allowance; undefined if the sidecar has not reported. */
-  answer(id: string, isCalm: boolean, nowMs: number): EqualAllowanceAnswer | undefined {
+  reply(id: string, isCalm: boolean, nowMs: number): EqualAllowanceReply | undefined {
     const member = this.#members.get(id);
     if (member === undefined) return undefined;
     member.lastSent = this.#grow(id);
@@ -195,12 +195,12 @@ export class LimitShares {
       this.allowances.inUse.sinceMs,
       this.missingEqual > 0 ? this.missingSinceMs(nowMs) : nowMs,
     );
-    const answer = this.allowances.answer(id, member.lastSent, validityMs, nowMs);
-    return { ...answer, rule: this.#rule.id, isCalm, silentMs: nowMs - sinceMs };
+    const reply = this.allowances.recordReply(id, member.lastSent, validityMs, nowMs);
+    return { ...reply, rule: this.#rule.id, isCalm, silentMs: nowMs - sinceMs };
   }
 
   /** The sidecars to notify now of a changed allowance. If there are many, they get it with their next reply. */
-  takeChanged(): readonly string[] {
+  consumeChanged(): readonly string[] {
     if (!this.#isChanged || !this.#hasFewMembers) return [];
     this.#isChanged = false;
     return [...this.#members]
@@ -220,7 +220,7 @@ export class LimitShares {
   allReported(nowMs: number): number {
     // Charge only if the outage length is known. Otherwise restarting all processes would be charged a full day of
     // refill.
-    const unreported = this.#isOutageKnown ? this.missingEqual + this.missingByUse(0) : 0;
+    const unreported = this.#isOutageKnown ? this.missingEqual + this.missingByUsage(0) : 0;
     const units = unreported * refilledIn(this.#limit, nowMs - this.missingSinceMs(nowMs));
     this.missingFraction = 0;
     this.#isChanged = true;
@@ -228,7 +228,7 @@ export class LimitShares {
   }
 
   /** Removes a sidecar that died or left. Returns units that it may have spent from every bucket. */
-  gone(id: string, nowMs: number): number {
+  removeSidecar(id: string, nowMs: number): number {
     if (!this.#members.delete(id)) return 0;
     this.allowances.sweep(nowMs);
     const inUse = this.allowances.inUseOf(id);

@@ -1,6 +1,6 @@
 // Totals the leased and reserved units of each budget, for its saved record.
 
-import type { Slot } from '../../bucket/bucket-shape.ts';
+import type { BucketIndex } from '../../bucket/bucket-shape.ts';
 import type { Decider } from '../../decide/decider.ts';
 import type { BucketShares } from './bucket-shares.ts';
 import type { ShareAccount } from './lease-granter.ts';
@@ -12,19 +12,19 @@ import { toMark, unsettledOf } from './share-mark.ts';
 /** The components of an owner that track outstanding units. */
 type Accounts = {
   readonly decider: Decider;
-  readonly shares: { readonly buckets: ReadonlyMap<Slot, BucketShares> };
+  readonly shares: { readonly buckets: ReadonlyMap<BucketIndex, BucketShares> };
   readonly sessions: ReadonlyMap<string, OwnerSession>;
 };
 
 /** Returns a function that gives the outstanding units of a budget. It is valid until the owner changes anything. */
-export function findOutstanding(accounts: Accounts): (slot: Slot) => Outstanding {
+export function findOutstanding(accounts: Accounts): (row: BucketIndex) => Outstanding {
   const { buckets } = accounts.decider.ownerBuckets.tables;
-  let granted: ReadonlyMap<Slot, ReadonlyMap<string, number>> | undefined;
-  return (slot) => {
+  let granted: ReadonlyMap<BucketIndex, ReadonlyMap<string, number>> | undefined;
+  return (row) => {
     // There may be thousands of open requests, so they are read at most once.
-    if (buckets.isOpen(slot)) granted ??= sumGrants(accounts);
-    const grants = granted?.get(slot) ?? new Map<string, number>();
-    const shares = accounts.shares.buckets.get(slot)?.accounts ?? new Map<string, ShareAccount>();
+    if (buckets.isOpen(row)) granted ??= sumGrants(accounts);
+    const grants = granted?.get(row) ?? new Map<string, number>();
+    const shares = accounts.shares.buckets.get(row)?.accounts ?? new Map<string, ShareAccount>();
     let units = 0;
     for (const reserved of grants.values()) units += reserved;
     for (const account of shares.values()) units += unsettledOf(account);
@@ -38,12 +38,12 @@ export function findOutstanding(accounts: Accounts): (slot: Slot) => Outstanding
 }
 
 /** The units of open grants, by budget and sidecar. */
-function sumGrants({ decider, sessions }: Accounts): ReadonlyMap<Slot, ReadonlyMap<string, number>> {
-  const granted = new Map<Slot, Map<string, number>>();
+function sumGrants({ decider, sessions }: Accounts): ReadonlyMap<BucketIndex, ReadonlyMap<string, number>> {
+  const granted = new Map<BucketIndex, Map<string, number>>();
   for (const [sidecar, { requests }] of sessions)
     for (const open of requests.open.values())
-      for (const { slot, units } of budgetChargesOf(open, decider)) {
-        const bySidecar = granted.getOrInsertComputed(slot, () => new Map());
+      for (const { row, units } of budgetChargesOf(open, decider)) {
+        const bySidecar = granted.getOrInsertComputed(row, () => new Map());
         bySidecar.set(sidecar, (bySidecar.get(sidecar) ?? 0) + units);
       }
   return granted;

@@ -5,7 +5,7 @@
 import type { Chain } from '../../chain/chain.ts';
 import { NORMAL } from '../../policy/priority.ts';
 import type { OwnerReply, ReserveReply } from '../protocol/reserve-messages.ts';
-import { NO_SHARE_ANSWERS, type ShareAnswers } from '../protocol/share-messages.ts';
+import { NO_SHARE_REPLIES, type ShareReplies } from '../protocol/share-messages.ts';
 import { ReserveRequests } from './reserve-requests.ts';
 
 /**
@@ -15,7 +15,7 @@ import { ReserveRequests } from './reserve-requests.ts';
 export type PendingSessions = Set<OwnerSession>;
 
 /** The buckets that a finished call used, and the version of the saved usage when it was settled. */
-export type UnsavedEnd = { readonly slots: Chain['slots']; readonly version: number };
+export type UnsavedEnd = { readonly rows: Chain['rows']; readonly version: number };
 
 /** Collects what goes into the next reply. */
 export class OwnerSession {
@@ -36,7 +36,7 @@ export class OwnerSession {
   /** The end of the latest announced hold, and the length of a hold that is still to be announced. */
   #holdsUntilMs = Number.NEGATIVE_INFINITY;
   #holdsMs = 0;
-  readonly #answers: ReserveReply[] = [];
+  readonly #replies: ReserveReply[] = [];
   readonly #ended: number[] = [];
   /** Call completions to acknowledge once their usage is saved. */
   readonly #unsavedEnds = new Map<number, UnsavedEnd>();
@@ -68,8 +68,8 @@ export class OwnerSession {
     this.sendShares();
   }
 
-  answer(answer: ReserveReply): void {
-    this.#answers.push(answer);
+  reply(reply: ReserveReply): void {
+    this.#replies.push(reply);
     this.#pending.add(this);
   }
 
@@ -98,23 +98,23 @@ export class OwnerSession {
    */
   takeReply(
     from: Pick<OwnerReply, 'shard' | 'epoch' | 'spreads' | 'leasesSlots'>,
-    findShares: (sidecar: string) => ShareAnswers | undefined,
+    findShares: (sidecar: string) => ShareReplies | undefined,
   ): OwnerReply | undefined {
     if (this.#unsavedEnds.size === 0) this.#pending.delete(this);
-    const hasReplies = this.#answers.length + this.#ended.length > 0;
+    const hasReplies = this.#replies.length + this.#ended.length > 0;
     if (!this.#mustAdopt && !this.#mustSendShares && !hasReplies) return undefined;
-    const shares = this.#mustSendShares && !this.#mustAdopt ? findShares(this.sidecar) : NO_SHARE_ANSWERS;
+    const shares = this.#mustSendShares && !this.#mustAdopt ? findShares(this.sidecar) : NO_SHARE_REPLIES;
     if (shares === undefined) this.#pending.add(this);
     if (shares === undefined && !hasReplies) return undefined;
     const inReplyTo = this.#mustAdopt ? 0 : this.seq;
     this.#mustAdopt = false;
     this.#mustSendShares = shares === undefined;
-    const [answers, ended] = [this.#answers.splice(0), this.#ended.splice(0)];
-    const extra = { ...(shares ?? NO_SHARE_ANSWERS), ...this.#takeHold() };
-    return { ...from, session: this.number, inReplyTo, answers, ended, ...extra };
+    const [replies, ended] = [this.#replies.splice(0), this.#ended.splice(0)];
+    const extra = { ...(shares ?? NO_SHARE_REPLIES), ...this.#consumeHold() };
+    return { ...from, session: this.number, inReplyTo, answers: replies, ended, ...extra };
   }
 
-  #takeHold(): Pick<OwnerReply, 'holdsMs'> {
+  #consumeHold(): Pick<OwnerReply, 'holdsMs'> {
     const holdsMs = this.#holdsMs;
     this.#holdsMs = 0;
     return holdsMs > 0 ? { holdsMs } : {};

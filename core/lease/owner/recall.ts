@@ -10,7 +10,7 @@ export class Recall {
   #atMs = Number.NEGATIVE_INFINITY;
   #requestedBy = '';
   #upTo = 0;
-  #cameBackAtMs = Number.NEGATIVE_INFINITY;
+  #returnedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(tuning: OwnerTuning['recall']) {
     this.#tuning = tuning;
@@ -32,14 +32,14 @@ export class Recall {
     return weight <= this.#upTo;
   }
 
-  cameBack(nowMs: number): void {
-    this.#cameBackAtMs = nowMs;
+  markReturned(nowMs: number): void {
+    this.#returnedAtMs = nowMs;
   }
 
   /** Whether a recall is in progress. Returned units then go to reserve requests, not to new leases. */
   isOn({ isSlow }: SharedLimit, nowMs: number): boolean {
     return (
-      nowMs < this.#atMs + (isSlow && !this.#hasComeBack ? this.#tuning.slowWaitMs : this.#tuning.waitMs)
+      nowMs < this.#atMs + (isSlow && !this.#hasReturned ? this.#tuning.slowWaitMs : this.#tuning.waitMs)
     );
   }
 
@@ -51,7 +51,7 @@ export class Recall {
     const waitMs = this.#waitMsOf(limit);
     const nextMs = this.#atMs + this.#tuning.pauseMs;
     if (limit.isSlow && waitMs > 0) {
-      if (this.#hasComeBack) return nowMs < nextMs ? nextMs : undefined;
+      if (this.#hasReturned) return nowMs < nextMs ? nextMs : undefined;
       return nowMs < nextMs + waitMs ? this.#atMs + waitMs : undefined;
     }
     if (nowMs >= nextMs) return undefined;
@@ -66,8 +66,8 @@ export class Recall {
     return isSlow ? this.#tuning.slowWaitMs : this.#tuning.waitMs;
   }
 
-  get #hasComeBack(): boolean {
-    return this.#cameBackAtMs > this.#atMs;
+  get #hasReturned(): boolean {
+    return this.#returnedAtMs > this.#atMs;
   }
 }
 

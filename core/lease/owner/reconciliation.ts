@@ -99,7 +99,7 @@ export class Reconciliation {
   }
 
   /** Marks the remainder as possibly spent, so that it is written off instead of returned. */
-  doubt(): void {
+  markInexact(): void {
     this.#isExact = false;
   }
 
@@ -118,10 +118,10 @@ export class Reconciliation {
     const marks = [...this.#marks.values()];
     const isUnspent = this.#isExact && marks.length === 0;
     const returned = isUnspent ? this.unconfirmed : Math.min(this.unconfirmed, this.#margin);
-    const held = marks.reduce((sum, mark) => sum + mark[3], 0);
+    const leased = marks.reduce((sum, mark) => sum + mark[3], 0);
     const rest = this.unconfirmed - returned;
     const isRestart = this.#resumed > 0;
-    const ofSidecars = Math.min(rest, Math.max(0, held - this.#resumed));
+    const ofSidecars = Math.min(rest, Math.max(0, leased - this.#resumed));
     const holder = marks.length === 1 ? marks[0]?.[0] : undefined;
     return {
       returned,

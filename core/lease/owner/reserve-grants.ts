@@ -13,7 +13,7 @@ import type { Chain } from '../../chain/chain.ts';
 import { RESERVATION_DEADLINE_MS } from '../../chain/engine.ts';
 import type { Decider } from '../../decide/decider.ts';
 import type { FinalDecision } from '../../decide/decision.ts';
-import type { DueUse } from '../../key/durable-use.ts';
+import type { DueUsage } from '../../key/durable-use.ts';
 import { GRANT_MEMORY_MS } from '../protocol/safety.ts';
 import { toSharedDenial } from '../protocol/shared-denial.ts';
 import type { OwnerContext } from './owner-context.ts';
@@ -32,7 +32,7 @@ export class ReserveGrants {
   /** Grants in flight, in the order in which they expire. */
   readonly #inFlight: { readonly open: OpenRequest; readonly untilMs: number }[] = [];
   #isSaving = false;
-  #due: DueUse | undefined;
+  #due: DueUsage | undefined;
 
   constructor({ decider, tuning, books }: OwnerContext, shares: Pick<ShardShares, 'settled'>) {
     this.#decider = decider;
@@ -47,10 +47,10 @@ export class ReserveGrants {
     const shadow = decision.shadow && toSharedDenial(decision.shadow, chain.rules);
     this.#decider.reservations.withhold(reservation, nowMs);
     open.isWithheld = true;
-    const limits = this.#decider.standings.ofChain(chain, nowMs).map(({ rule, remaining }, at) => {
+    const limits = this.#decider.statuses.ofChain(chain, nowMs).map(({ rule, remaining }, at) => {
       if (rule.shape.calendar === undefined) return { rule: rule.id, remaining };
       const charged = this.#decider.reservations.budgetChargeAt(reservation, at);
-      const periodEndMs = this.#decider.ownerBuckets.tables.buckets.periodEndMs(chain.slots[at] as number);
+      const periodEndMs = this.#decider.ownerBuckets.tables.buckets.periodEndMs(chain.rows[at] as number);
       return { rule: rule.id, remaining, charged, periodEndMs };
     });
     const given = { id: open.request.id, heldMs: heldMsOf(open, nowMs) };
@@ -91,8 +91,8 @@ export class ReserveGrants {
 
   /** Writes off a call's budget reservations. Call it before the call is settled without a report. */
   writeOff(open: OpenRequest, occasion: string): void {
-    for (const { slot, units } of budgetChargesOf(open, this.#decider))
-      this.#books.writeOff(slot, { cause: 'sidecar-lost', holder: open.sidecar, occasion, units });
+    for (const { row, units } of budgetChargesOf(open, this.#decider))
+      this.#books.writeOff(row, { cause: 'sidecar-lost', holder: open.sidecar, occasion, units });
   }
 
   /** Settles a request that has ended. If `used` is undefined, the call is charged as reserved. */
@@ -102,11 +102,11 @@ export class ReserveGrants {
     const { state } = open;
     if (state.kind !== 'granted') return;
     this.#decider.settle(state.reservation, used && [...used], nowMs);
-    this.#countUse(state.chain, open, used, nowMs);
+    this.#countUsage(state.chain, open, used, nowMs);
   }
 
   /** Returns the grants whose usage is now saved, each once. `seqOf` gives the number of a sidecar's newest report. */
-  takeSaved(seqOf: (sidecar: string) => number, nowMs: number): readonly OpenRequest[] {
+  consumeSaved(seqOf: (sidecar: string) => number, nowMs: number): readonly OpenRequest[] {
     const isLongSave = this.#isSaving && (this.#due?.records.length ?? 0) > this.#manyRecords;
     if (!isLongSave) this.#due = this.#decider.durable?.due(nowMs);
     const saved: OpenRequest[] = [];
@@ -115,7 +115,7 @@ export class ReserveGrants {
       if (state.kind !== 'granted')
         throw new Error('a reserve request is waiting to be saved but was not granted');
       // Wait until the usage is saved. If the owner died before that, its successor would grant these units again.
-      if (this.#due !== undefined && this.#decider.durable?.isUnsaved(state.chain.slots, version)) continue;
+      if (this.#due !== undefined && this.#decider.durable?.isUnsaved(state.chain.rows, version)) continue;
       this.#unsaved.delete(open);
       open.state = { ...state, answer: { ...state.answer, asOf: seqOf(open.sidecar) } };
       this.#inFlight.push({ open, untilMs: nowMs + GRANT_MEMORY_MS });
@@ -124,8 +124,8 @@ export class ReserveGrants {
     return saved;
   }
 
-  /** See `ShardOwner.takeDueUse`. */
-  takeDueUse(): DueUse | undefined {
+  /** See `ShardOwner.takeDueUsage`. */
+  takeDueUsage(): DueUsage | undefined {
     if (this.#isSaving || this.#due === undefined) return undefined;
     this.#isSaving = true;
     this.#decider.durable?.writing(this.#due);
@@ -133,7 +133,7 @@ export class ReserveGrants {
   }
 
   /** Call this after the write has succeeded. */
-  useSaved(due: DueUse): void {
+  usageSaved(due: DueUsage): void {
     this.#isSaving = false;
     this.#decider.durable?.written(due);
   }
@@ -142,23 +142,23 @@ export class ReserveGrants {
    * Call this after the write has failed. Returns the waiting grants that must be cancelled, which is all except those
    * for running calls.
    */
-  useNotSaved(): readonly OpenRequest[] {
+  usageSaveFailed(): readonly OpenRequest[] {
     this.#isSaving = false;
     return [...this.#unsaved.keys()].filter(({ request }) => !request.isRunning);
   }
 
-  #countUse(
-    { slots, unitAt, chargeAt }: Chain,
+  #countUsage(
+    { rows, unitAt, chargeAt }: Chain,
     { sidecar, request: { cost } }: OpenRequest,
     used: readonly number[] | undefined,
     nowMs: number,
   ): void {
-    slots.forEach((slot, at) => {
+    rows.forEach((row, at) => {
       const units = toAmount(
         used?.[unitAt[at] as number] ?? Number.NaN,
         cost[chargeAt[at] as number] as number,
       );
-      this.#shares.settled(sidecar, slot, units, nowMs);
+      this.#shares.settled(sidecar, row, units, nowMs);
     });
   }
 }

@@ -11,7 +11,7 @@ import type { Denial } from '../../denial/denial.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import type { HeldCall } from '../../queue/hold-queue.ts';
 import type { ReserveRequest, SidecarReport } from '../protocol/reserve-messages.ts';
-import { toWholeCall } from '../protocol/shared-call.ts';
+import { toFullCall } from '../protocol/shared-call.ts';
 import { toSharedDenial } from '../protocol/shared-denial.ts';
 import type { ChunkHolder } from './chunk-holder.ts';
 import type { OwnerContext } from './owner-context.ts';
@@ -52,7 +52,7 @@ export class ReserveHandler {
    * Applies the requests, progress updates and completions in a report. Running calls go first, because they may end in
    * the same report. Completions go before new requests, which can use the freed slots.
    */
-  take(
+  applyReport(
     sidecar: string,
     session: OwnerSession,
     { asks, decided, endedBelow, ends, topUps }: SidecarReport,
@@ -103,13 +103,13 @@ export class ReserveHandler {
     const { state } = open;
     if (state.kind === 'held') {
       this.#held.delete(state.held);
-      this.#owner.decider.giveUp(state.held);
+      this.#owner.decider.cancelHeld(state.held);
     }
   }
 
   /** Denies the grants that waited for a write that failed. */
-  useNotSaved(nowMs: number): void {
-    for (const open of this.#owner.grants.useNotSaved()) {
+  usageSaveFailed(nowMs: number): void {
+    for (const open of this.#owner.grants.usageSaveFailed()) {
       this.close(open, UNSENT, nowMs);
       this.#deny(open, denyUnsaved(open.request.callerHash), nowMs);
     }
@@ -136,13 +136,13 @@ export class ReserveHandler {
     // The reply may have been lost, so send it again.
     const denial = session.requests.denied.get(request.id);
     if (denial !== undefined) {
-      session.answer(denial);
+      session.reply(denial);
       return;
     }
     const known = session.requests.open.get(request.id);
     if (known !== undefined) {
       const sent = this.#owner.grants.sentGrantOf(known);
-      if (sent !== undefined) session.answer(sent);
+      if (sent !== undefined) session.reply(sent);
       return;
     }
     if (session.requests.isFull) return;
@@ -238,7 +238,7 @@ export class ReserveHandler {
       const drawn = this.#rules.filter(({ id, shape }) => shape.isDrawn && requested.rules.includes(id));
       return { kind: 'deny', denial: denyOwnerless(drawn, open.request.callerHash) };
     }
-    const decision = this.#owner.decider.ownerBuckets.keeping(forOthers, () =>
+    const decision = this.#owner.decider.ownerBuckets.withDeducted(forOthers, () =>
       this.#owner.decider.decide(decideRequest, nowMs),
     );
     if (decision.kind === 'deny' && decision.denial.waitMs > 0) this.#owner.shares.denied(requested, nowMs);
@@ -293,14 +293,14 @@ export class ReserveHandler {
   #deny(open: OpenRequest, denial: Denial, nowMs: number): void {
     const { sidecar, request } = open;
     const session = this.#owner.sessions.get(sidecar);
-    const answer = {
+    const reply = {
       kind: 'refused',
       id: request.id,
       heldMs: heldMsOf(open, nowMs),
       ...toSharedDenial(denial, this.#rules),
     } as const;
-    session?.requests.deny(answer);
-    session?.answer(answer);
+    session?.requests.deny(reply);
+    session?.reply(reply);
   }
 
   #end(session: OwnerSession, id: number, used: readonly number[] | undefined, nowMs: number): void {
@@ -308,7 +308,7 @@ export class ReserveHandler {
     session.requests.end(id);
     if (open !== undefined) this.close(open, used, nowMs);
     const version = this.#owner.decider.durable?.version ?? 0;
-    session.end(id, open?.state.kind === 'granted' ? { slots: open.state.chain.slots, version } : undefined);
+    session.end(id, open?.state.kind === 'granted' ? { rows: open.state.chain.rows, version } : undefined);
   }
 }
 
@@ -316,7 +316,7 @@ export class ReserveHandler {
 function toDecideRequest(request: ReserveRequest, weightUnder: DecideRequest['weightUnder']): DecideRequest {
   const { call, rules, cost, sums, output, metering, callerHash } = request;
   return {
-    call: toWholeCall(call),
+    call: toFullCall(call),
     cost,
     output,
     metering,
@@ -329,5 +329,5 @@ function toDecideRequest(request: ReserveRequest, weightUnder: DecideRequest['we
 }
 
 function toRequestedCall({ sidecar, request: { rules, call, cost } }: OpenRequest): CallAtOwner {
-  return { sidecar, rules, call: toWholeCall(call), cost };
+  return { sidecar, rules, call: toFullCall(call), cost };
 }

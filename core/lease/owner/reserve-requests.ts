@@ -2,7 +2,7 @@
 // Scale and Low Latency", SOSP 2015). Invariant: each is decided once and ended once, however often it arrives. Reports
 // are applied in order, so a request never arrives again after its end.
 
-import type { Slot } from '../../bucket/bucket-shape.ts';
+import type { BucketIndex } from '../../bucket/bucket-shape.ts';
 import type { Chain } from '../../chain/chain.ts';
 import type { ReservationId } from '../../chain/engine.ts';
 import type { Decider } from '../../decide/decider.ts';
@@ -44,10 +44,10 @@ export function heldMsOf({ state }: OpenRequest, nowMs: number): number {
 export function budgetChargesOf(
   { state }: OpenRequest,
   { reservations }: Decider,
-): { readonly slot: Slot; readonly units: number }[] {
+): { readonly row: BucketIndex; readonly units: number }[] {
   if (state.kind !== 'granted') return [];
-  return [...state.chain.slots]
-    .map((slot, at) => ({ slot, units: reservations.budgetChargeAt(state.reservation, at) }))
+  return [...state.chain.rows]
+    .map((row, at) => ({ row, units: reservations.budgetChargeAt(state.reservation, at) }))
     .filter(({ units }) => units > 0);
 }
 
@@ -89,9 +89,9 @@ export class ReserveRequests {
   }
 
   /** Ends the request, and keeps the denial until the sidecar acknowledges it. */
-  deny(answer: DeniedReply): void {
-    this.open.delete(answer.id);
-    this.denied.set(answer.id, answer);
+  deny(reply: DeniedReply): void {
+    this.open.delete(reply.id);
+    this.denied.set(reply.id, reply);
   }
 
   /** Forgets the request. The sidecar will not send it again. */

@@ -62,13 +62,13 @@ export class Rounds {
   }
 
   /** Counts units that the sidecar got. Negative units were returned. */
-  took(id: string, units: number): void {
+  recordGranted(id: string, units: number): void {
     const tally = this.#tallyOf(id);
     tally.taken = Math.max(0, tally.taken + units);
   }
 
   /** Records that a call of the sidecar lacked units. */
-  lacked(id: string): void {
+  recordShortage(id: string): void {
     this.#tallyOf(id).hasLacked = true;
   }
 

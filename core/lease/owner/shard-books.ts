@@ -5,17 +5,17 @@
 // This module tracks every unit that is charged as a precaution. Such a unit starts as unconfirmed (reconciliation.ts),
 // and is later returned to the budget or written off. A budget's saved record passes this breakdown to the next owner.
 
-import type { Slot } from '../../bucket/bucket-shape.ts';
+import type { BucketIndex } from '../../bucket/bucket-shape.ts';
 import { periodStartMs } from '../../bucket/budget-rows.ts';
-import { giveBack } from '../../bucket/lease-rows.ts';
+import { returnLeased } from '../../bucket/lease-rows.ts';
 import type { BudgetFigures } from '../../budgets/budget-action.ts';
 import type { Decider } from '../../decide/decider.ts';
 import type { DeciderTables } from '../../decide/owner-buckets.ts';
-import type { BucketName, DurableUse, UseRecord } from '../../key/durable-use.ts';
+import type { BucketName, DurableUsage, UsageRecord } from '../../key/durable-use.ts';
 import type { SavedBooks, ShareMark } from '../../key/saved-books.ts';
 import { REPORT_TIMEOUT_MS, RESTORE_MARGIN_MS } from '../protocol/safety.ts';
 import type { ShareReport } from '../protocol/share-messages.ts';
-import type { HeldShare } from './held-share.ts';
+import type { ShareRecord } from './held-share.ts';
 import { Reconciliation, type Remainder } from './reconciliation.ts';
 import type { OwnerStart, Takeover } from './takeover.ts';
 
@@ -58,26 +58,26 @@ const PAUSE_MS = 3_000;
 
 export class ShardBooks {
   readonly #decider: Decider;
-  readonly #durable: DurableUse;
+  readonly #durable: DurableUsage;
   readonly #tables: DeciderTables;
   readonly #takeover: Takeover;
   readonly #isFinal: boolean;
   /** The saved records of budgets that have not been active here yet, by rule. */
-  readonly #unopened: Map<string, UseRecord[]>;
-  readonly #open = new Map<Slot, OpenReconciliation>();
+  readonly #unopened: Map<string, UsageRecord[]>;
+  readonly #open = new Map<BucketIndex, OpenReconciliation>();
   /**
    * Budgets whose record has no breakdown for this period. The shares of missing sidecars are already charged to them.
    */
-  readonly #unbooked = new Set<Slot>();
+  readonly #unbooked = new Set<BucketIndex>();
   /** The shares of sidecars that died without reporting, until the policies are known. */
-  readonly #lostShares: HeldShare[] = [];
-  readonly #losses = new Map<Slot, { readonly period: Period; readonly losses: Loss[] }>();
+  readonly #lostShares: ShareRecord[] = [];
+  readonly #losses = new Map<BucketIndex, { readonly period: Period; readonly losses: Loss[] }>();
   #reconciledMs: number;
   #notBeforeMs = Number.NEGATIVE_INFINITY;
 
   constructor(decider: Decider, takeover: Takeover, { saved, isFinal }: OwnerStart) {
     this.#decider = decider;
-    this.#durable = decider.durable as DurableUse; // The cast is safe because an owner always persists usage.
+    this.#durable = decider.durable as DurableUsage; // The cast is safe because an owner always persists usage.
     this.#tables = decider.ownerBuckets.tables;
     this.#takeover = takeover;
     this.#isFinal = isFinal === true;
@@ -100,62 +100,63 @@ export class ShardBooks {
   }
 
   /** Applies the first report of a share. Returns the units of it that are not charged to this period yet. */
-  confirm(slot: Slot, sidecar: string, report: ShareReport, nowMs: number): number {
+  confirm(row: BucketIndex, sidecar: string, report: ShareReport, nowMs: number): number {
     const { buckets } = this.#tables;
-    const reconciliation = this.#reconciliationOf(slot);
-    const [held, open] = [Math.max(0, report.level), report.open ?? 0];
+    const reconciliation = this.#reconciliationOf(row);
+    const [unspent, open] = [Math.max(0, report.level), report.open ?? 0];
     // A share that never had a reply has no period.
-    const isOfPeriod = report.periodEndMs === 0 || report.periodEndMs === buckets.periodEndMs(slot);
-    if (!isOfPeriod && reconciliation?.hasMark(sidecar, report) !== true) return held + report.spentUnknown;
-    if (this.#unbooked.has(slot) && reconciliation === undefined) return 0;
+    const isOfPeriod = report.periodEndMs === 0 || report.periodEndMs === buckets.periodEndMs(row);
+    if (!isOfPeriod && reconciliation?.hasMark(sidecar, report) !== true)
+      return unspent + report.spentUnknown;
+    if (this.#unbooked.has(row) && reconciliation === undefined) return 0;
     // The hub has already charged everything that a restored cluster had leased. Open calls are charged regardless,
     // since they may be refunded.
-    if (reconciliation === undefined) return (buckets.drawn.has(slot) ? 0 : held) + open;
+    if (reconciliation === undefined) return (buckets.drawn.has(row) ? 0 : unspent) + open;
     // A refund for a call from the previous period must not increase the current period's budget.
-    if (buckets.wallMs(nowMs - report.refundAgeMs) < periodStartMs(buckets, slot, nowMs))
-      reconciliation.doubt();
+    if (buckets.wallMs(nowMs - report.refundAgeMs) < periodStartMs(buckets, row, nowMs))
+      reconciliation.markInexact();
     const uncovered = reconciliation.confirm(sidecar, report);
-    this.#show(slot);
+    this.#show(row);
     // Finished calls must not cause debt here: after a restore, the assumed spent percentage may already include them.
-    return Math.min(uncovered, Math.max(0, buckets.levelOf(slot)) + held + open);
+    return Math.min(uncovered, Math.max(0, buckets.levelOf(row)) + unspent + open);
   }
 
   /** Marks a dead sidecar's share as unconfirmed, so that its restarted process can resume it. */
-  awaitRestart(slot: Slot, mark: ShareMark, nowMs: number): void {
+  awaitRestart(row: BucketIndex, mark: ShareMark, nowMs: number): void {
     const reconciliation =
-      this.#reconciliationOf(slot) ??
-      this.#add(slot, new Reconciliation(0, { settled: 0, marks: [] }, false), `restart ${mark[0]}`);
+      this.#reconciliationOf(row) ??
+      this.#add(row, new Reconciliation(0, { settled: 0, marks: [] }, false), `restart ${mark[0]}`);
     reconciliation.addRestarting(mark);
     reconciliation.notBeforeMs = Math.max(reconciliation.notBeforeMs, nowMs + REPORT_TIMEOUT_MS);
-    this.#show(slot);
+    this.#show(row);
   }
 
   /** Records units that stay charged although no call is known to have used them. */
-  writeOff(slot: Slot, loss: Loss): void {
+  writeOff(row: BucketIndex, loss: Loss): void {
     if (loss.units <= 0) return;
-    this.#durable.rewrite(slot);
-    if (!this.#isRunning(slot, this.#losses.get(slot)?.period)) this.#losses.delete(slot);
-    const { losses } = this.#losses.getOrInsert(slot, { period: this.#periodOf(slot), losses: [] });
+    this.#durable.rewrite(row);
+    if (!this.#isRunning(row, this.#losses.get(row)?.period)) this.#losses.delete(row);
+    const { losses } = this.#losses.getOrInsert(row, { period: this.#periodOf(row), losses: [] });
     const at = losses.findIndex(({ occasion }) => occasion === loss.occasion);
     if (at < 0) losses.push(loss);
     else losses[at] = { ...loss, units: loss.units + (losses[at] as Loss).units };
   }
 
   /** Writes off the shares that a sidecar had from an earlier owner. It died without reporting to this one. */
-  writeOffShares(shares: readonly HeldShare[], nowMs: number): void {
+  writeOffShares(shares: readonly ShareRecord[], nowMs: number): void {
     this.#lostShares.push(...shares);
     if (this.#decider.policySet !== undefined) this.#writeOffLostShares(nowMs);
   }
 
   #writeOffLostShares(nowMs: number): void {
-    for (const { sidecar, bucket, periodEndMs, units: held } of this.#lostShares.splice(0)) {
-      const slot = this.#decider.budgets.find(bucket, nowMs);
+    for (const { sidecar, bucket, periodEndMs, units: unspent } of this.#lostShares.splice(0)) {
+      const row = this.#decider.budgets.find(bucket, nowMs);
       // A share whose period has ended needs no write-off.
-      if (typeof slot === 'string' || this.#tables.buckets.periodEndMs(slot) !== periodEndMs) continue;
+      if (typeof row === 'string' || this.#tables.buckets.periodEndMs(row) !== periodEndMs) continue;
       const units =
-        this.#reconciliationOf(slot)?.removeLost(sidecar, held) ?? (this.#unbooked.has(slot) ? held : 0);
-      this.writeOff(slot, { cause: 'sidecar-lost', holder: sidecar, occasion: sidecar, units });
-      this.#show(slot);
+        this.#reconciliationOf(row)?.removeLost(sidecar, unspent) ?? (this.#unbooked.has(row) ? unspent : 0);
+      this.writeOff(row, { cause: 'sidecar-lost', holder: sidecar, occasion: sidecar, units });
+      this.#show(row);
     }
   }
 
@@ -172,20 +173,20 @@ export class ShardBooks {
     if (this.#takeover.hasMissing || nowMs < this.#notBeforeMs) return false;
     this.#unbooked.clear();
     const { size } = this.#open;
-    for (const [slot, { reconciliation, occasion }] of this.#open)
-      if (this.#reconciliationOf(slot) !== undefined && nowMs >= reconciliation.notBeforeMs)
-        this.#close(slot, reconciliation, occasion, nowMs);
+    for (const [row, { reconciliation, occasion }] of this.#open)
+      if (this.#reconciliationOf(row) !== undefined && nowMs >= reconciliation.notBeforeMs)
+        this.#close(row, reconciliation, occasion, nowMs);
     return this.#open.size < size;
   }
 
   /** Consumes the losses that have not been published yet. */
   takeLosses(nowMs: number): readonly KeyLoss[] {
-    const taken = [...this.#losses].flatMap(([slot, { period, losses }]) => {
+    const taken = [...this.#losses].flatMap(([row, { period, losses }]) => {
       // Drop the loss if its period ended while the store was unavailable, because refunding it would increase the next
       // period's budget.
-      if (!this.#isRunning(slot, period)) return [];
-      const bucket = this.#durable.nameOf(slot);
-      const figures = this.#decider.budgets.figuresOf(slot, nowMs);
+      if (!this.#isRunning(row, period)) return [];
+      const bucket = this.#durable.nameOf(row);
+      const figures = this.#decider.budgets.figuresOf(row, nowMs);
       return losses.map((loss) => ({ ...loss, bucket, periodEndMs: period.endMs, figures }));
     });
     this.#losses.clear();
@@ -196,91 +197,87 @@ export class ShardBooks {
    * The usage breakdown to save with a budget's record, with at most `maxMarks` marks. Returns undefined if it is
    * unknown.
    */
-  toSaved(slot: Slot, outstanding: Outstanding, maxMarks: number): SavedBooks | undefined {
-    if (this.#unbooked.has(slot)) return undefined;
-    const reconciliation = this.#reconciliationOf(slot);
+  toSaved(row: BucketIndex, outstanding: Outstanding, maxMarks: number): SavedBooks | undefined {
+    if (this.#unbooked.has(row)) return undefined;
+    const reconciliation = this.#reconciliationOf(row);
     const { marks: inherited, isComplete, margin } = reconciliation?.books ?? NOTHING_UNCONFIRMED;
     const marks = inherited && [...inherited, ...outstanding.marks];
     const hasMarks = marks !== undefined && marks.length <= maxMarks;
     return {
-      settled: Math.max(0, this.#chargedOf(slot) - outstanding.units - (reconciliation?.unconfirmed ?? 0)),
+      settled: Math.max(0, this.#chargedOf(row) - outstanding.units - (reconciliation?.unconfirmed ?? 0)),
       marks: hasMarks ? marks : undefined,
       isComplete: (hasMarks && outstanding.isComplete && isComplete) || undefined,
       margin,
     };
   }
 
-  #openRecord(record: UseRecord, nowMs: number): void {
-    const slot = this.#decider.budgets.find(record, nowMs);
-    if (typeof slot === 'string') return;
+  #openRecord(record: UsageRecord, nowMs: number): void {
+    const row = this.#decider.budgets.find(record, nowMs);
+    if (typeof row === 'string') return;
     const { used, books, wallMs } = record;
     const { buckets } = this.#tables;
-    if (books === undefined || !buckets.budgetOf(slot).isRunning(record, buckets.wallMs(nowMs))) {
-      this.#unbooked.add(slot);
+    if (books === undefined || !buckets.budgetOf(row).isRunning(record, buckets.wallMs(nowMs))) {
+      this.#unbooked.add(row);
       return;
     }
-    this.writeOff(slot, {
+    this.writeOff(row, {
       cause: 'restore',
       occasion: `spent-percent ${wallMs}`,
       units: books.restored ?? 0,
     });
     if (used <= books.settled && books.marks?.length === 0) return;
-    const reconciliation = this.#add(
-      slot,
-      new Reconciliation(used, books, this.#isFinal),
-      `record ${wallMs}`,
-    );
+    const reconciliation = this.#add(row, new Reconciliation(used, books, this.#isFinal), `record ${wallMs}`);
     if (books.margin !== undefined) reconciliation.notBeforeMs = nowMs + RESTORE_MARGIN_MS;
-    this.#show(slot);
+    this.#show(row);
   }
 
-  #add(slot: Slot, reconciliation: Reconciliation, occasion: string): Reconciliation {
-    this.#open.set(slot, { reconciliation, period: this.#periodOf(slot), occasion });
+  #add(row: BucketIndex, reconciliation: Reconciliation, occasion: string): Reconciliation {
+    this.#open.set(row, { reconciliation, period: this.#periodOf(row), occasion });
     return reconciliation;
   }
 
   /** Returns the bucket's reconciliation, discarding it if its period has ended. */
-  #reconciliationOf(slot: Slot): Reconciliation | undefined {
-    const open = this.#open.get(slot);
-    if (open === undefined || this.#isRunning(slot, open.period)) return open?.reconciliation;
-    this.#open.delete(slot);
-    this.#show(slot);
+  #reconciliationOf(row: BucketIndex): Reconciliation | undefined {
+    const open = this.#open.get(row);
+    if (open === undefined || this.#isRunning(row, open.period)) return open?.reconciliation;
+    this.#open.delete(row);
+    this.#show(row);
     return undefined;
   }
 
-  #close(slot: Slot, reconciliation: Reconciliation, occasion: string, nowMs: number): void {
+  #close(row: BucketIndex, reconciliation: Reconciliation, occasion: string, nowMs: number): void {
     const { returned, remainders } = reconciliation.close();
-    this.#open.delete(slot);
-    this.#show(slot);
-    giveBack(this.#tables.buckets, slot, returned);
-    if (returned > 0) this.#tables.freed(slot, nowMs);
+    this.#open.delete(row);
+    this.#show(row);
+    returnLeased(this.#tables.buckets, row, returned);
+    if (returned > 0) this.#tables.freed(row, nowMs);
     for (const remainder of remainders)
-      this.writeOff(slot, { ...remainder, occasion: `${occasion} ${remainder.cause}` });
-    this.#durable.rewrite(slot);
+      this.writeOff(row, { ...remainder, occasion: `${occasion} ${remainder.cause}` });
+    this.#durable.rewrite(row);
   }
 
   /** Views count unconfirmed units as remaining, like leased units. */
-  #show(slot: Slot): void {
-    this.#tables.standings.setUnconfirmed(slot, this.#open.get(slot)?.reconciliation.unconfirmed ?? 0);
+  #show(row: BucketIndex): void {
+    this.#tables.statuses.setUnconfirmed(row, this.#open.get(row)?.reconciliation.unconfirmed ?? 0);
   }
 
-  #periodOf(slot: Slot): Period {
+  #periodOf(row: BucketIndex): Period {
     const { buckets } = this.#tables;
-    return { budget: buckets.sides[slot], endMs: buckets.periodEndMs(slot) };
+    return { budget: buckets.sides[row], endMs: buckets.periodEndMs(row) };
   }
 
-  #isRunning(slot: Slot, period: Period | undefined): boolean {
+  #isRunning(row: BucketIndex, period: Period | undefined): boolean {
     const { buckets } = this.#tables;
     return (
       period !== undefined &&
-      period.budget === buckets.sides[slot] &&
-      period.endMs === buckets.periodEndMs(slot)
+      period.budget === buckets.sides[row] &&
+      period.endMs === buckets.periodEndMs(row)
     );
   }
 
-  #chargedOf(slot: Slot): number {
+  #chargedOf(row: BucketIndex): number {
     const { buckets } = this.#tables;
-    return buckets.capacityOf(slot) - buckets.undrawnOf(slot) - buckets.levelOf(slot);
+    return buckets.capacityOf(row) - buckets.undrawnOf(row) - buckets.levelOf(row);
   }
 }
 

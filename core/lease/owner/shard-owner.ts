@@ -5,20 +5,20 @@
 //
 // For a change of owner, read takeover.ts, limit-shares.ts, bucket-shares.ts and free-units.ts, in that order.
 
-import type { Slot } from '../../bucket/bucket-shape.ts';
+import type { BucketIndex } from '../../bucket/bucket-shape.ts';
 import type { BudgetAction, BudgetResult } from '../../budgets/budget-action.ts';
 import type { Correction } from '../../budgets/correction.ts';
 import { Decider } from '../../decide/decider.ts';
-import type { BucketName, DueUse, UseRecord } from '../../key/durable-use.ts';
+import type { BucketName, DueUsage, UsageRecord } from '../../key/durable-use.ts';
 import type { Trust } from '../../key/key.ts';
 import type { LimitRule, PolicySet } from '../../policy/plan.ts';
 import { highestIn, NORMAL, type Priorities, type PriorityRule, weightUnder } from '../../policy/priority.ts';
-import type { KeyStanding } from '../../view/standing.ts';
+import type { KeyStatus } from '../../view/standing.ts';
 import type { OwnerReply, SidecarReport } from '../protocol/reserve-messages.ts';
-import type { ShareAnswers } from '../protocol/share-messages.ts';
+import type { ShareReplies } from '../protocol/share-messages.ts';
 import { ChunkHolder, toDrawn } from './chunk-holder.ts';
 import { ChunkLedger } from './chunk-ledger.ts';
-import { type HeldShare, isOfSlots, isResumed, type SidecarDeath } from './held-share.ts';
+import { isResumed, isSlotShare, type ShareRecord, type SidecarDeath } from './held-share.ts';
 import { findOutstanding } from './outstanding.ts';
 import type { OwnerContext } from './owner-context.ts';
 import { OwnerSession, type PendingSessions } from './owner-session.ts';
@@ -65,7 +65,7 @@ export class ShardOwner {
   readonly #pending: PendingSessions = new Set();
   readonly #takeover: Takeover;
   /** The budget shares that missing sidecars have from an earlier owner, by sidecar. */
-  readonly #inherited = new Map<string, readonly HeldShare[]>();
+  readonly #inherited = new Map<string, readonly ShareRecord[]>();
   readonly #books: ShardBooks;
   #wokenAtMs: number;
   #revision = -1;
@@ -103,7 +103,7 @@ export class ShardOwner {
     else
       this.holder = new ChunkHolder(start.shard, start.chunks?.id, {
         ...context,
-        recall: (slot, atMs) => this.#shares.recallAll(slot, atMs),
+        recall: (row, atMs) => this.#shares.recallAll(row, atMs),
         waiting: () => this.#handler.drawing,
       });
     const parts = { grants: this.#grants, shares: this.#shares, slots: this.#slots, holder: this.holder };
@@ -128,8 +128,8 @@ export class ShardOwner {
   }
 
   /** The status of every bucket of a rule. Charges nothing. */
-  standingsByKey(rule: LimitRule, nowMs: number): Iterable<KeyStanding> {
-    return this.#decider.standingsByKey(rule, nowMs);
+  statusesByKey(rule: LimitRule, nowMs: number): Iterable<KeyStatus> {
+    return this.#decider.statusesByKey(rule, nowMs);
   }
 
   /** The open requests of each sidecar, and the time since it was last seen. */
@@ -147,8 +147,8 @@ export class ShardOwner {
     return this.#shares.holdings(silentMs, nowMs);
   }
 
-  /** True if leases of slots wait for `takeHeldShares` and its write. */
-  get isHeldSharesDue(): boolean {
+  /** True if leases of slots wait for `takeShareRecords` and its write. */
+  get areShareRecordsDue(): boolean {
     return this.#slots.isSaveDue;
   }
 
@@ -156,13 +156,13 @@ export class ShardOwner {
    * Returns the sidecars' slot and budget shares to save, one write at a time. The next owner uses them to determine
    * what is in use, or lost if a sidecar never reports.
    */
-  takeHeldShares(nowMs: number): readonly HeldShare[] {
-    const budgets = [...this.#shares.heldShares, ...[...this.#inherited.values()].flat()];
+  takeShareRecords(nowMs: number): readonly ShareRecord[] {
+    const budgets = [...this.#shares.shareRecords, ...[...this.#inherited.values()].flat()];
     return [...this.#slots.beginSave(nowMs), ...budgets];
   }
 
-  /** Call this after the write of `takeHeldShares` has succeeded, with the entries that fit into it. */
-  heldSharesSaved(shares: readonly HeldShare[], nowMs: number): void {
+  /** Call this after the write of `takeShareRecords` has succeeded, with the entries that fit into it. */
+  shareRecordsSaved(shares: readonly ShareRecord[], nowMs: number): void {
     this.#slots.saved(shares, nowMs);
   }
 
@@ -184,7 +184,7 @@ export class ShardOwner {
   }
 
   /** Applies a sidecar's report. If its epoch or session is wrong, it only gets a reply with the right ones. */
-  take(sidecar: string, report: SidecarReport, nowMs: number): void {
+  applyReport(sidecar: string, report: SidecarReport, nowMs: number): void {
     const session = this.#sessionOf(sidecar, nowMs);
     if (report.epoch !== this.#epoch || report.session !== session.number) {
       session.adopt();
@@ -203,29 +203,29 @@ export class ShardOwner {
     const knowsRules = this.#revision >= report.revision;
     const isCounted = knowsRules || equalParts.length + shares.length + slotShares.length === 0;
     if (this.#leasesSlots) this.#slots.report(sidecar, slotShares, knowsRules, nowMs);
-    if (this.#supportsShares && this.#revision >= 0) this.#takeShares(sidecar, report, nowMs);
+    if (this.#supportsShares && this.#revision >= 0) this.#applyShareReports(sidecar, report, nowMs);
     // A sidecar's first report lists all its allowances and shares. With `toldRunning`, its running calls are known too.
     if (report.toldRunning && isCounted) this.#markReported(sidecar, nowMs);
-    this.#handler.take(sidecar, session, report, nowMs);
-    if (report.leaving) this.gone(sidecar, nowMs, 'permanent');
+    this.#handler.applyReport(sidecar, session, report, nowMs);
+    if (report.leaving) this.removeSidecar(sidecar, nowMs, 'permanent');
     // Returned units go to waiting calls first.
     this.#handler.decideWaiting(nowMs);
     this.#shares.grantLeases(sidecar, nowMs);
     this.#slots.grantLeases(sidecar, nowMs);
-    this.#answer(nowMs);
+    this.#queueReplies(nowMs);
   }
 
   /** Records that the sidecar has never used this shard. Returns whether that changes anything. */
-  hasNothing(sidecar: string, nowMs: number): boolean {
+  markUnused(sidecar: string, nowMs: number): boolean {
     if (!this.#markReported(sidecar, nowMs)) return false;
     this.#decideAndReply(nowMs);
     return true;
   }
 
   /** Removes a sidecar that died or left. Its open calls are written off, and their slots are freed. */
-  gone(sidecar: string, nowMs: number, death: SidecarDeath = 'process'): void {
-    this.#shares.gone(sidecar, death, nowMs);
-    this.#slots.gone(sidecar, nowMs);
+  removeSidecar(sidecar: string, nowMs: number, death: SidecarDeath = 'process'): void {
+    this.#shares.removeSidecar(sidecar, death, nowMs);
+    this.#slots.removeSidecar(sidecar, nowMs);
     const inherited = this.#inherited.get(sidecar) ?? [];
     const lost = inherited.filter((share) => !isResumed(share, death));
     this.#books.writeOffShares(lost, nowMs);
@@ -263,22 +263,22 @@ export class ShardOwner {
   changeBudget(action: BudgetAction, mayWait: boolean, nowMs: number): BudgetResult {
     if (this.#revision < 0) return { outcome: 'pending' };
     const { budgets } = this.#decider;
-    const slot = budgets.find(action.bucket, nowMs);
-    if (typeof slot === 'string') return { outcome: slot };
-    if (mayWait && budgets.wantsLeased(slot, action, nowMs) && this.#shares.recallAll(slot, nowMs))
+    const row = budgets.find(action.bucket, nowMs);
+    if (typeof row === 'string') return { outcome: row };
+    if (mayWait && budgets.wantsLeased(row, action, nowMs) && this.#shares.recallAll(row, nowMs))
       return { outcome: 'pending' };
     const result = budgets.change(action, nowMs);
-    this.#shares.notifyHolders(slot);
+    this.#shares.notifyHolders(row);
     // Requests that wait for recalled units may fit now.
     this.#decideAndReply(nowMs);
     return result;
   }
 
-  /** See `BudgetEditor.correct`. The next `takeDueUse` includes the change. */
+  /** See `BudgetEditor.correct`. The next `takeDueUsage` includes the change. */
   correct(correction: Correction, nowMs: number): void {
-    const slot = this.#decider.budgets.correct(correction, nowMs);
-    if (slot === undefined) return;
-    this.#shares.notifyHolders(slot);
+    const row = this.#decider.budgets.correct(correction, nowMs);
+    if (row === undefined) return;
+    this.#shares.notifyHolders(row);
     this.#decideAndReply(nowMs);
   }
 
@@ -330,7 +330,7 @@ export class ShardOwner {
     };
     // Iterate over a copy: sessions that must keep waiting add themselves again.
     for (const session of [...this.#pending]) {
-      const reply = session.takeReply(from, (sidecar) => this.#takeAnswers(sidecar, nowMs));
+      const reply = session.takeReply(from, (sidecar) => this.#takeShareReplies(sidecar, nowMs));
       if (reply !== undefined) replies.set(session.sidecar, reply);
     }
     return replies;
@@ -338,16 +338,16 @@ export class ShardOwner {
 
   /**
    * The usage to write atomically before the replies that depend on it can be sent. Undefined if there is none, or if a
-   * write is running. After the write, call `useSaved` or `useNotSaved`.
+   * write is running. After the write, call `usageSaved` or `usageSaveFailed`.
    */
-  takeDueUse(): DueUse | undefined {
-    const due = this.#grants.takeDueUse();
+  takeDueUsage(): DueUsage | undefined {
+    const due = this.#grants.takeDueUsage();
     return due && this.#withBooks(due, false);
   }
 
   /** Call this after the write has succeeded. */
-  useSaved(due: DueUse, nowMs: number): void {
-    this.#grants.useSaved(due);
+  usageSaved(due: DueUsage, nowMs: number): void {
+    this.#grants.usageSaved(due);
     this.#decideAndReply(nowMs);
   }
 
@@ -355,13 +355,13 @@ export class ShardOwner {
    * Call this after the write has failed. Requests that were waiting for it are denied and not charged, unless their
    * calls are already running.
    */
-  useNotSaved(nowMs: number): void {
-    this.#handler.useNotSaved(nowMs);
+  usageSaveFailed(nowMs: number): void {
+    this.#handler.usageSaveFailed(nowMs);
     this.#decideAndReply(nowMs);
   }
 
   /** The exact usage of slow limits and budgets, to save when the ownership ends gracefully. */
-  exactUse(nowMs: number): DueUse | undefined {
+  exactUsage(nowMs: number): DueUsage | undefined {
     const exact = this.#decider.durable?.exact(nowMs);
     return exact && this.#withBooks(exact, true);
   }
@@ -370,23 +370,23 @@ export class ShardOwner {
    * The usage of buckets that are not persisted, to hand over to the next owner. Undefined while this owner's knowledge
    * of it is incomplete.
    */
-  handover(nowMs: number): readonly UseRecord[] | undefined {
+  handover(nowMs: number): readonly UsageRecord[] | undefined {
     return nowMs < this.#takeover.knowsAllFromMs
       ? undefined
       : [...(this.#decider.durable?.exactOfFast(nowMs) ?? []), ...this.#takeover.unclaimed(nowMs)];
   }
 
-  #withBooks(due: DueUse, isFinal: boolean): DueUse {
+  #withBooks(due: DueUsage, isFinal: boolean): DueUsage {
     const { buckets } = this.#decider.ownerBuckets.tables;
     const { maxMarks, maxFinalMarks } = this.#tuning.budgets;
     const outstandingOf = findOutstanding(this.accounts);
     const records = due.records.map((record, at) => {
-      const slot = due.slots[at] as Slot;
-      if (!buckets.isBudget(slot)) return record;
-      const outstanding = outstandingOf(slot);
+      const row = due.rows[at] as BucketIndex;
+      if (!buckets.isBudget(row)) return record;
+      const outstanding = outstandingOf(row);
       const books = isFinal
-        ? this.#books.toSaved(slot, outstanding, maxFinalMarks)
-        : this.#books.toSaved(slot, { ...outstanding, isComplete: false }, maxMarks);
+        ? this.#books.toSaved(row, outstanding, maxFinalMarks)
+        : this.#books.toSaved(row, { ...outstanding, isComplete: false }, maxMarks);
       return { ...record, books };
     });
     return { ...due, records };
@@ -420,19 +420,19 @@ export class ShardOwner {
     (this.holder ?? this.ledger)?.apply(this.rules, nowMs);
   }
 
-  #inherit(share: HeldShare): void {
-    if (isOfSlots(share)) this.#slots.inherit(share);
+  #inherit(share: ShareRecord): void {
+    if (isSlotShare(share)) this.#slots.inherit(share);
     else this.#inherited.set(share.sidecar, [...(this.#inherited.get(share.sidecar) ?? []), share]);
   }
 
-  #takeAnswers(sidecar: string, nowMs: number): ShareAnswers | undefined {
-    const answers = this.#shares.takeAnswers(sidecar, nowMs);
-    if (answers === undefined) return undefined;
-    const slotShares = this.#slots.takeAnswers(sidecar);
-    return slotShares.length === 0 ? answers : { ...answers, slotShares };
+  #takeShareReplies(sidecar: string, nowMs: number): ShareReplies | undefined {
+    const shareReplies = this.#shares.takeReplies(sidecar, nowMs);
+    if (shareReplies === undefined) return undefined;
+    const slotShares = this.#slots.takeReplies(sidecar);
+    return slotShares.length === 0 ? shareReplies : { ...shareReplies, slotShares };
   }
 
-  #takeShares(sidecar: string, report: SidecarReport, nowMs: number): void {
+  #applyShareReports(sidecar: string, report: SidecarReport, nowMs: number): void {
     this.#shares.report(sidecar, report, nowMs);
     // The inherited shares have accounts now, and must not be written off twice.
     if (report.shares.length > 0) this.#inherited.delete(sidecar);
@@ -456,7 +456,7 @@ export class ShardOwner {
 
   #decideAndReply(nowMs: number): void {
     this.#handler.decideWaiting(nowMs);
-    this.#answer(nowMs);
+    this.#queueReplies(nowMs);
   }
 
   /** Marks the sidecar as no longer missing. If it was the last, releases what was set aside and returns true. */
@@ -470,13 +470,15 @@ export class ShardOwner {
   }
 
   /** Queues the grants and acknowledgements whose usage is saved. */
-  #answer(nowMs: number): void {
+  #queueReplies(nowMs: number): void {
     const seqOf = (sidecar: string): number => this.#sessions.get(sidecar)?.seq ?? 0;
-    const saved = this.#grants.takeSaved(seqOf, nowMs);
+    const saved = this.#grants.consumeSaved(seqOf, nowMs);
     for (const session of this.#pending)
-      session.acknowledge(({ slots, version }) => this.#decider.durable?.isUnsaved(slots, version) === true);
+      session.acknowledge(
+        ({ rows: slots, version }) => this.#decider.durable?.isUnsaved(slots, version) === true,
+      );
     for (const { sidecar, state } of saved)
-      if (state.kind === 'granted') this.#sessions.get(sidecar)?.answer(state.answer);
+      if (state.kind === 'granted') this.#sessions.get(sidecar)?.reply(state.answer);
   }
 }
 

@@ -3,7 +3,7 @@
 // - A sidecar gets no reply about shares while any of its leases is unsaved.
 // - Units that may have been spent from an unknown bucket are charged to every bucket of the limit.
 
-import type { Slot } from '../../bucket/bucket-shape.ts';
+import type { BucketIndex } from '../../bucket/bucket-shape.ts';
 import { bucketOfCall } from '../../budgets/budget-name.ts';
 import type { Call } from '../../call/call.ts';
 import { chargeAtOf } from '../../chain/chain.ts';
@@ -19,18 +19,18 @@ import {
   MAX_CHARGED_BUCKETS,
 } from '../protocol/safety.ts';
 import type {
-  EqualAllowanceAnswer,
+  EqualAllowanceReply,
   EqualAllowanceReport,
-  ShareAnswer,
-  ShareAnswers,
+  ShareReplies,
+  ShareReply,
   ShareReport,
   ShareReports,
 } from '../protocol/share-messages.ts';
-import { toWholeCall } from '../protocol/shared-call.ts';
+import { toFullCall } from '../protocol/shared-call.ts';
 import { isLeasable } from '../protocol/shared-limit.ts';
 import { BucketShares, type Holding } from './bucket-shares.ts';
-import { FreeUnits, NOTHING_ELSEWHERE } from './free-units.ts';
-import type { HeldShare, SidecarDeath } from './held-share.ts';
+import { FreeUnits, NO_EXTERNAL_UNITS } from './free-units.ts';
+import type { ShareRecord, SidecarDeath } from './held-share.ts';
 import { LimitShares } from './limit-shares.ts';
 import type { OwnerContext } from './owner-context.ts';
 
@@ -52,7 +52,7 @@ export type CallAtOwner = Pick<ReserveRequest, 'rules' | 'cost'> & {
 /** The expected availability of leased buckets for a reserve request. */
 export type SharesOutlook = {
   /** Keyed by bucket row: units that the request must leave for other sidecars. */
-  readonly forOthers: ReadonlyMap<Slot, number>;
+  readonly forOthers: ReadonlyMap<BucketIndex, number>;
   /** The deadline for other sidecars to return the missing units. */
   readonly comesByMs: number;
   /**
@@ -74,7 +74,7 @@ type SidecarAccount = {
   closed: readonly number[];
   unknown: readonly EqualAllowanceReport[];
   /** Replies for keys that have no bucket of their own here. */
-  overflowed: ShareAnswer[];
+  overflowed: ShareReply[];
   /**
    * The saved-usage version at the sidecar's last report or lease. Replies to it are delayed until a later version is
    * saved.
@@ -89,7 +89,7 @@ export class ShardShares {
   #limits: ReadonlyMap<string, LimitShares> | undefined;
   /** Removed rules, retained while any sidecar has a share of them, because a rule may be added again. */
   readonly #retired = new Map<string, LimitShares>();
-  readonly #buckets = new Map<Slot, BucketShares>();
+  readonly #buckets = new Map<BucketIndex, BucketShares>();
   /** The one bucket of each limit that has no keys. */
   readonly #onlyBuckets = new WeakMap<LimitShares, BucketShares>();
   /** When a share of an overflow bucket was last reported. */
@@ -100,7 +100,7 @@ export class ShardShares {
   #sweptMs: number;
   #closedMs: number;
   /** When a sidecar last reconnected. The units set aside for it are released a moment later. */
-  #cameBackMs = Number.NEGATIVE_INFINITY;
+  #returnedMs = Number.NEGATIVE_INFINITY;
 
   constructor(owner: OwnerContext, nowMs: number) {
     this.#owner = owner;
@@ -110,7 +110,7 @@ export class ShardShares {
   }
 
   /** The accounts of all buckets that have any. */
-  get buckets(): ReadonlyMap<Slot, BucketShares> {
+  get buckets(): ReadonlyMap<BucketIndex, BucketShares> {
     return this.#buckets;
   }
 
@@ -121,7 +121,7 @@ export class ShardShares {
     return [...this.#accounts].flatMap(([sidecar, { buckets }]) =>
       [...new Set(buckets.values())].flatMap((bucket) => {
         const holding = bucket.holdingOf(sidecar, nowMs);
-        const key = keys.get(bucket.free.slot) ?? [];
+        const key = keys.get(bucket.free.row) ?? [];
         return holding === undefined
           ? []
           : { ...holding, sidecar, rule: bucket.free.rule, key, silentMs: silentMs(sidecar) };
@@ -130,9 +130,9 @@ export class ShardShares {
   }
 
   /** The sidecars' budget shares. */
-  get heldShares(): HeldShare[] {
+  get shareRecords(): ShareRecord[] {
     return [...this.#buckets.values()].flatMap((bucket) =>
-      [...bucket.accounts.keys()].flatMap((sidecar) => this.#heldOf(sidecar, bucket) ?? []),
+      [...bucket.accounts.keys()].flatMap((sidecar) => this.#shareRecordOf(sidecar, bucket) ?? []),
     );
   }
 
@@ -153,13 +153,13 @@ export class ShardShares {
 
   /** Call this before a reserve request is decided. Recalls shares from other sidecars if units are missing. */
   beforeRequest(requested: CallAtOwner, nowMs: number): SharesOutlook {
-    const forOthers = new Map<Slot, number>();
+    const forOthers = new Map<BucketIndex, number>();
     let comesByMs = nowMs;
     let isUnknown = false;
     for (const { bucket, units } of this.#bucketsOf(requested, nowMs)) {
       bucket.granter.note(requested.sidecar, requested.call, true);
       const outlook = bucket.beforeRequest(requested.sidecar, units, nowMs);
-      if (outlook.forOthers > 0) forOthers.set(bucket.free.slot, outlook.forOthers);
+      if (outlook.forOthers > 0) forOthers.set(bucket.free.row, outlook.forOthers);
       comesByMs = Math.max(
         comesByMs,
         outlook.comesByMs,
@@ -173,15 +173,15 @@ export class ShardShares {
   }
 
   /** See `LeaseGranter.recallAll`. */
-  recallAll(slot: Slot, nowMs: number): boolean {
-    const isRecalled = this.#buckets.get(slot)?.granter.recallAll(nowMs) === true;
-    if (isRecalled) this.notifyHolders(slot);
+  recallAll(row: BucketIndex, nowMs: number): boolean {
+    const isRecalled = this.#buckets.get(row)?.granter.recallAll(nowMs) === true;
+    if (isRecalled) this.notifyHolders(row);
     return isRecalled;
   }
 
   /** Sends the status of this bucket to every sidecar that has a share of it. */
-  notifyHolders(slot: Slot): void {
-    const bucket = this.#buckets.get(slot);
+  notifyHolders(row: BucketIndex): void {
+    const bucket = this.#buckets.get(row);
     if (bucket !== undefined)
       for (const sidecar of bucket.accounts.keys()) this.#notify(sidecar).dueBuckets.add(bucket);
   }
@@ -193,9 +193,9 @@ export class ShardShares {
   }
 
   /** Records the final usage of a granted call. */
-  settled(sidecar: string, slot: Slot, units: number, nowMs: number): void {
-    this.#ownerBuckets.countUse(slot, units, nowMs);
-    this.#buckets.get(slot)?.accounts.get(sidecar)?.hourlyUse?.add(units, nowMs);
+  settled(sidecar: string, row: BucketIndex, units: number, nowMs: number): void {
+    this.#ownerBuckets.countUsage(row, units, nowMs);
+    this.#buckets.get(row)?.accounts.get(sidecar)?.hourlyUsage?.add(units, nowMs);
   }
 
   /** Handles a reserve request that was denied because it did not fit. */
@@ -217,7 +217,7 @@ export class ShardShares {
     for (const report of equalParts) {
       const limitShares = this.#limits?.get(report.rule);
       if (limitShares === undefined) continue;
-      if (report.acked === 0 && report.part > 0) this.#cameBackMs = nowMs;
+      if (report.acked === 0 && report.part > 0) this.#returnedMs = nowMs;
       this.#chargeAll(limitShares, limitShares.report(sidecar, report, nowMs), nowMs);
       account.dueLimits.add(limitShares);
       this.#notifyChanged(limitShares);
@@ -236,7 +236,7 @@ export class ShardShares {
   /** Counts the timed leases that a sidecar of an earlier version has from an earlier owner, until they expire. */
   addOldLeases(sidecar: string, leases: readonly LeaseReport[], nowMs: number): void {
     for (const { before } of leases) {
-      const bucket = before && this.#find(before.rule, toWholeCall(before.call), nowMs);
+      const bucket = before && this.#find(before.rule, toFullCall(before.call), nowMs);
       if (before === undefined || bucket === undefined) continue;
       bucket.addOldLease(sidecar, before.part, nowMs);
       this.#accountOf(sidecar).oldLeases.add(bucket);
@@ -244,17 +244,17 @@ export class ShardShares {
   }
 
   /** Consumes the replies that are due to this sidecar. Undefined while any of its leases is not saved. */
-  takeAnswers(sidecar: string, nowMs: number): ShareAnswers | undefined {
+  takeReplies(sidecar: string, nowMs: number): ShareReplies | undefined {
     const account = this.#accountOf(sidecar);
     const { dueBuckets, dueLimits, closed, unknown } = account;
     const buckets = [...dueBuckets];
-    const slots = buckets.map(({ free }) => free.slot);
-    if (this.#owner.decider.durable?.isUnsaved(slots, account.version)) return undefined;
+    const rows = buckets.map(({ free }) => free.row);
+    if (this.#owner.decider.durable?.isUnsaved(rows, account.version)) return undefined;
     const equalParts = [...dueLimits].flatMap(
       (limitShares) =>
-        limitShares.answer(sidecar, this.#onlyBuckets.get(limitShares)?.isCalm(nowMs) ?? true, nowMs) ?? [],
+        limitShares.reply(sidecar, this.#onlyBuckets.get(limitShares)?.isCalm(nowMs) ?? true, nowMs) ?? [],
     );
-    const shares = buckets.flatMap((bucket) => bucket.answer(sidecar, nowMs) ?? []);
+    const shares = buckets.flatMap((bucket) => bucket.buildReply(sidecar, nowMs) ?? []);
     shares.push(...account.overflowed.splice(0));
     dueBuckets.clear();
     dueLimits.clear();
@@ -271,16 +271,16 @@ export class ShardShares {
   }
 
   /** Removes a sidecar that died or holds nothing any more. */
-  gone(sidecar: string, death: SidecarDeath, nowMs: number): void {
+  removeSidecar(sidecar: string, death: SidecarDeath, nowMs: number): void {
     const account = this.#accounts.get(sidecar);
     if (account === undefined) return;
     this.#accounts.delete(sidecar);
-    for (const bucket of account.buckets.values()) bucket.gone(sidecar, death, nowMs);
+    for (const bucket of account.buckets.values()) bucket.removeSidecar(sidecar, death, nowMs);
     for (const bucket of account.oldLeases)
-      if (this.#buckets.get(bucket.free.slot) === bucket)
-        bucket.addOldLease(sidecar, NOTHING_ELSEWHERE.oldLeases, nowMs);
+      if (this.#buckets.get(bucket.free.row) === bucket)
+        bucket.addOldLease(sidecar, NO_EXTERNAL_UNITS.oldLeases, nowMs);
     for (const limitShares of [...(this.#limits?.values() ?? []), ...this.#retired.values()]) {
-      this.#chargeAll(limitShares, limitShares.gone(sidecar, nowMs), nowMs);
+      this.#chargeAll(limitShares, limitShares.removeSidecar(sidecar, nowMs), nowMs);
       this.#notifyChanged(limitShares);
     }
   }
@@ -302,7 +302,7 @@ export class ShardShares {
   }
 
   /** The sidecar's share of a budget. Undefined for a rate, or if the share is empty. */
-  #heldOf(sidecar: string, shares: BucketShares): HeldShare | undefined {
+  #shareRecordOf(sidecar: string, shares: BucketShares): ShareRecord | undefined {
     const [bucket, account] = [this.#budgetNames.get(shares), shares.accounts.get(sidecar)];
     if (bucket === undefined || account === undefined || account.leased === 0) return undefined;
     const { periodEndMs } = shares.free;
@@ -329,11 +329,11 @@ export class ShardShares {
 
   #close(nowMs: number): void {
     this.#closedMs = nowMs;
-    for (const [slot, bucket] of this.#buckets) {
+    for (const [row, bucket] of this.#buckets) {
       if (this.#isOverflowing(bucket) || !bucket.close(nowMs)) continue;
-      this.#buckets.delete(slot);
+      this.#buckets.delete(row);
       this.#onlyBuckets.delete(bucket.limitShares);
-      this.#ownerBuckets.unpin(slot);
+      this.#ownerBuckets.unpin(row);
     }
     if (this.#retired.size === 0) return;
     const used = new Set(Array.from(this.#buckets.values(), ({ limitShares }) => limitShares));
@@ -354,22 +354,22 @@ export class ShardShares {
     const { of: named, bucket: number } = report;
     const known = buckets.get(number);
     // The accounts may have been closed, and their bucket row reassigned to another key.
-    const isOpen = known !== undefined && this.#buckets.get(known.free.slot) === known;
-    const bucket = isOpen ? known : named && this.#find(named.rule, toWholeCall(named.call), nowMs);
+    const isOpen = known !== undefined && this.#buckets.get(known.free.row) === known;
+    const bucket = isOpen ? known : named && this.#find(named.rule, toFullCall(named.call), nowMs);
     if (bucket === undefined) return;
     if (report.isOver) buckets.delete(number);
     else buckets.set(number, bucket);
     // Several shares of one sidecar may map to the same overflow bucket.
-    if (this.#ownerBuckets.tables.keys.isOverflow(bucket.free.slot)) {
+    if (this.#ownerBuckets.tables.keys.isOverflow(bucket.free.row)) {
       bucket.charge(report.refilled - report.refilledKnown + Math.max(0, -report.level), nowMs);
       this.#overflowedMs.set(bucket, nowMs);
       overflowed.push(toNoShare(report, bucket.free));
       return;
     }
-    this.#ownerBuckets.countUse(bucket.free.slot, bucket.report(sidecar, report, nowMs), nowMs);
+    this.#ownerBuckets.countUsage(bucket.free.row, bucket.report(sidecar, report, nowMs), nowMs);
     dueBuckets.add(bucket);
     if (named === undefined) return;
-    const call = toWholeCall(named.call);
+    const call = toFullCall(named.call);
     bucket.granter.note(sidecar, call, false);
     if (bucket.limitShares.limit.isBudget)
       this.#budgetNames.set(bucket, bucketOfCall(bucket.limitShares.rule, call));
@@ -385,7 +385,7 @@ export class ShardShares {
     // Keep waiting while the whole limit is set aside, because a denial could not give an accurate retry time.
     if (limitShares.missingEqual === HALF_OF_RATE) return nowMs + DISCONNECTION_SWEEP_MS;
     return Math.max(
-      this.#cameBackMs + this.#owner.tuning.recall.slowWaitMs,
+      this.#returnedMs + this.#owner.tuning.recall.slowWaitMs,
       this.#owner.takeover.reportedByMs,
     );
   }
@@ -406,7 +406,7 @@ export class ShardShares {
     )
       return false;
     const knownMs = Math.max(
-      this.#cameBackMs + this.#owner.tuning.recall.slowWaitMs,
+      this.#returnedMs + this.#owner.tuning.recall.slowWaitMs,
       limitShares.emptyAtMs + limitShares.limit.fillMs,
     );
     return limitShares.missingEqual > 0 || nowMs < knownMs;
@@ -417,19 +417,19 @@ export class ShardShares {
     const units = Math.floor(spent);
     if (units === 0) return;
     const { buckets, keys } = this.#ownerBuckets.tables;
-    for (const slot of this.#ownerBuckets.keysOf(limitShares.rule).keys()) {
-      const own = limitShares.scaledTo(limitShares.limitOf(keys.ruleAt(limitShares.rule, slot)), units);
+    for (const row of this.#ownerBuckets.keysOf(limitShares.rule).keys()) {
+      const own = limitShares.scaledTo(limitShares.limitOf(keys.ruleAt(limitShares.rule, row)), units);
       if (
         this.#buckets.size < MAX_CHARGED_BUCKETS ||
-        this.#buckets.has(slot) ||
+        this.#buckets.has(row) ||
         limitShares.rule.per.length === 0
       ) {
-        this.#bucketAt(limitShares, slot, nowMs).charge(own, nowMs);
+        this.#bucketAt(limitShares, row, nowMs).charge(own, nowMs);
         continue;
       }
       // This charge is saved with the key's next call. Writing all keys now would delay every grant in the shard.
-      buckets.refill(slot, nowMs);
-      buckets.chargeMore(slot, own);
+      buckets.refill(row, nowMs);
+      buckets.chargeMore(row, own);
     }
     limitShares.addLostUnits(units, nowMs);
   }
@@ -455,7 +455,7 @@ export class ShardShares {
   }
 
   #notifyChanged(limitShares: LimitShares): void {
-    for (const sidecar of limitShares.takeChanged()) this.#notify(sidecar).dueLimits.add(limitShares);
+    for (const sidecar of limitShares.consumeChanged()) this.#notify(sidecar).dueLimits.add(limitShares);
   }
 
   /** The request's buckets that are leased as shares, with the call's cost in each. */
@@ -478,20 +478,20 @@ export class ShardShares {
     const limitShares = this.#limits?.get(ruleId);
     return (
       limitShares &&
-      this.#bucketAt(limitShares, this.#ownerBuckets.tables.keys.slotOf(limitShares.rule, call, nowMs), nowMs)
+      this.#bucketAt(limitShares, this.#ownerBuckets.tables.keys.rowOf(limitShares.rule, call, nowMs), nowMs)
     );
   }
 
-  #bucketAt(limitShares: LimitShares, slot: Slot, nowMs: number): BucketShares {
-    const known = this.#buckets.get(slot);
+  #bucketAt(limitShares: LimitShares, row: BucketIndex, nowMs: number): BucketShares {
+    const known = this.#buckets.get(row);
     if (known !== undefined) return known;
     const bucket = new BucketShares(
       limitShares,
-      new FreeUnits(this.#ownerBuckets.tables, slot, limitShares),
+      new FreeUnits(this.#ownerBuckets.tables, row, limitShares),
       nowMs,
     );
-    this.#ownerBuckets.pin(slot);
-    this.#buckets.set(slot, bucket);
+    this.#ownerBuckets.pin(row);
+    this.#buckets.set(row, bucket);
     if (limitShares.rule.per.length === 0) this.#onlyBuckets.set(limitShares, bucket);
     return bucket;
   }
@@ -501,7 +501,7 @@ export class ShardShares {
 function toNoShare(
   { bucket, session, acked, seq, leasedTotal, level }: ShareReport,
   free: FreeUnits,
-): ShareAnswer {
+): ShareReply {
   return {
     bucket,
     session,
@@ -521,6 +521,6 @@ function toNoShare(
 }
 
 /** An allowance of 0, so that a sidecar with outdated policies cannot fall back on a removed limit. */
-function toNoAllowance({ rule, session, acked }: EqualAllowanceReport): EqualAllowanceAnswer {
+function toNoAllowance({ rule, session, acked }: EqualAllowanceReport): EqualAllowanceReply {
   return { rule, session, number: acked + 1, part: 0, goodMs: IDLE_VALIDITY_MS, isCalm: false, silentMs: 0 };
 }

@@ -13,10 +13,10 @@
 //   A starts 9 calls, 3 of them on its share    free 0   granted 6   leased 6
 //   A starts one more, and B is recalled        free 2   granted 7   leased 3
 
-import type { Slot } from '../../bucket/bucket-shape.ts';
+import type { BucketIndex } from '../../bucket/bucket-shape.ts';
 import type { DeciderTables } from '../../decide/owner-buckets.ts';
 import type { BucketName } from '../../key/durable-use.ts';
-import { MOST_SLOTS, type SlotAnswer, type SlotReport } from '../protocol/share-messages.ts';
+import { MAX_SLOTS, type SlotReply, type SlotReport } from '../protocol/share-messages.ts';
 import { hasLeasableSlots } from '../protocol/shared-limit.ts';
 import type { OwnerContext } from './owner-context.ts';
 import type { OwnerTuning } from './tuning.ts';
@@ -43,7 +43,7 @@ export type SlotAccount = {
 
 export class SlotBucket {
   /** The index of the bucket in its table. */
-  readonly slot: Slot;
+  readonly row: BucketIndex;
   readonly name: BucketName;
   readonly accounts = new Set<SlotAccount>();
   readonly #tables: DeciderTables;
@@ -55,10 +55,10 @@ export class SlotBucket {
   #recalledMs = Number.NEGATIVE_INFINITY;
   #busyUntilMs = Number.NEGATIVE_INFINITY;
 
-  constructor({ decider, tuning }: OwnerContext, slot: Slot, name: BucketName) {
+  constructor({ decider, tuning }: OwnerContext, row: BucketIndex, name: BucketName) {
     this.#tables = decider.ownerBuckets.tables;
     this.#tuning = tuning.slots;
-    this.slot = slot;
+    this.row = row;
     this.name = name;
   }
 
@@ -69,18 +69,18 @@ export class SlotBucket {
   /** Takes slots from the bucket, into debt if necessary. A negative number frees them. */
   charge(slots: number, nowMs: number): void {
     this.#leased += slots;
-    this.#tables.buckets.chargeMore(this.slot, slots);
-    if (slots < 0) this.#tables.freed(this.slot, nowMs);
+    this.#tables.buckets.chargeMore(this.row, slots);
+    if (slots < 0) this.#tables.freed(this.row, nowMs);
   }
 
   /** Opens an account from the first report of a share. Its slots were leased and persisted by an earlier owner. */
   open(sidecar: string, report: SlotReport, nowMs: number): SlotAccount {
     const { leasedTotal, returned } = report;
-    const held = leasedTotal - returned;
-    const totals = { leasedTotal, returned, share: held, saved: held, answered: 0, idle: 0 };
+    const leasedSlots = leasedTotal - returned;
+    const totals = { leasedTotal, returned, share: leasedSlots, saved: leasedSlots, answered: 0, idle: 0 };
     const account = { sidecar, bucket: this, report, reportedMs: nowMs, ...totals };
     this.accounts.add(account);
-    this.charge(held, nowMs);
+    this.charge(leasedSlots, nowMs);
     return account;
   }
 
@@ -94,7 +94,7 @@ export class SlotBucket {
 
   /** Frees all slots of a share that is closed, or whose sidecar is dead. */
   close(account: SlotAccount, nowMs: number): void {
-    this.charge(-heldOf(account), nowMs);
+    this.charge(-leasedOf(account), nowMs);
     account.returned = account.leasedTotal;
     this.#countIdle(account, nowMs);
     this.accounts.delete(account);
@@ -121,9 +121,9 @@ export class SlotBucket {
 
   /** The share that the sidecar should have. It is 0 unless `max` is at least twice the number of sidecars. */
   targetOf({ report }: SlotAccount, nowMs: number): number {
-    const isBusy = nowMs < this.#busyUntilMs || this.#free < 0 || this.#tables.isAwaited(this.slot);
+    const isBusy = nowMs < this.#busyUntilMs || this.#free < 0 || this.#tables.isAwaited(this.row);
     const equal = isBusy ? 0 : Math.floor(this.#half / this.accounts.size);
-    return Math.min(equal, Math.max(this.#tuning.minShare, 2 * report.largest), MOST_SLOTS);
+    return Math.min(equal, Math.max(this.#tuning.minShare, 2 * report.largest), MAX_SLOTS);
   }
 
   /** Moves a share towards its target, and with `mayLease` leases more. Returns true if the sidecar needs a reply. */
@@ -136,14 +136,14 @@ export class SlotBucket {
     // If fewer than `room` slots are free, granted calls use over half of the limit, so a new lease would soon be
     // recalled.
     const isLeasing = mayLease && isConnected && this.#free >= room;
-    const more = isLeasing ? Math.max(0, Math.min(room, account.share - heldOf(account))) : 0;
+    const more = isLeasing ? Math.max(0, Math.min(room, account.share - leasedOf(account))) : 0;
     account.leasedTotal += more;
     this.charge(more, nowMs);
     this.#countIdle(account, nowMs);
     return more > 0 || account.share !== before || (isConnected && this.#unacknowledged.has(account));
   }
 
-  answer(account: SlotAccount): SlotAnswer {
+  buildReply(account: SlotAccount): SlotReply {
     account.answered += 1;
     const { report, answered: number, leasedTotal, share, idle } = account;
     const elsewhere = Math.max(0, this.#free + this.#idle - idle);
@@ -151,29 +151,29 @@ export class SlotBucket {
   }
 
   get #free(): number {
-    return this.#tables.buckets.levelOf(this.slot);
+    return this.#tables.buckets.levelOf(this.row);
   }
 
   /** The cap on the sum of all shares. Keys that share an overflow bucket get none. */
   get #half(): number {
     const { keys } = this.#tables;
     const rule = keys.ruleOf(this.name.ruleId);
-    if (rule === undefined || !hasLeasableSlots(rule) || keys.isOverflow(this.slot)) return 0;
-    return Math.floor(keys.ruleAt(rule, this.slot).shape.capacity / 2);
+    if (rule === undefined || !hasLeasableSlots(rule) || keys.isOverflow(this.row)) return 0;
+    return Math.floor(keys.ruleAt(rule, this.row).shape.capacity / 2);
   }
 
   /** A disconnected sidecar's slots cannot be recalled, so they are reported as in use. */
   #countIdle(account: SlotAccount, nowMs: number): void {
     const isConnected = nowMs < account.reportedMs + this.#tuning.disconnectedMs;
-    const idle = isConnected ? Math.max(0, heldOf(account) - runningOf(account)) : 0;
+    const idle = isConnected ? Math.max(0, leasedOf(account) - runningOf(account)) : 0;
     this.#idle += idle - account.idle;
     account.idle = idle;
-    this.#tables.standings.setElsewhere(this.slot, this.#idle);
+    this.#tables.statuses.setElsewhere(this.row, this.#idle);
   }
 }
 
 /** The slots that the sidecar may have. */
-export function heldOf({ leasedTotal, returned }: SlotAccount): number {
+export function leasedOf({ leasedTotal, returned }: SlotAccount): number {
   return leasedTotal - returned;
 }
 

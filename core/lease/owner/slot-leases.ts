@@ -2,19 +2,19 @@
 // Invariant: slots that a previous owner saved for a sidecar remain set aside and persisted until that sidecar reports
 // or is declared dead.
 
-import type { Slot } from '../../bucket/bucket-shape.ts';
+import type { BucketIndex } from '../../bucket/bucket-shape.ts';
 import { bucketOfCall } from '../../budgets/budget-name.ts';
 import { chargeAtOf } from '../../chain/chain.ts';
 import type { OwnerBuckets } from '../../decide/owner-buckets.ts';
 import type { BucketName } from '../../key/durable-use.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import { REPORT_BOUNDS } from '../protocol/reserve-messages.ts';
-import type { SlotAnswer, SlotReport } from '../protocol/share-messages.ts';
-import { toWholeCall } from '../protocol/shared-call.ts';
-import type { HeldShare } from './held-share.ts';
+import type { SlotReply, SlotReport } from '../protocol/share-messages.ts';
+import { toFullCall } from '../protocol/shared-call.ts';
+import type { ShareRecord } from './held-share.ts';
 import type { OwnerContext } from './owner-context.ts';
 import type { CallAtOwner } from './shard-shares.ts';
-import { heldOf, runningOf, type SlotAccount, SlotBucket } from './slot-bucket.ts';
+import { leasedOf, runningOf, type SlotAccount, SlotBucket } from './slot-bucket.ts';
 
 /** The shares of one sidecar, and the replies that are due to it. */
 type SidecarSlots = {
@@ -26,19 +26,19 @@ type SidecarSlots = {
 };
 
 /** Slots of a missing sidecar. `bucket` is undefined until their limit is active. */
-type SetAside = { readonly share: HeldShare; bucket: SlotBucket | undefined };
+type SetAside = { readonly share: ShareRecord; bucket: SlotBucket | undefined };
 
 export class SlotLeases {
   /** True if a share needs a save (`beginSave`) before it can grow. */
   isSaveDue = false;
   readonly #ownerBuckets: OwnerBuckets;
   readonly #owner: OwnerContext;
-  readonly #buckets = new Map<Slot, SlotBucket>();
+  readonly #buckets = new Map<BucketIndex, SlotBucket>();
   readonly #sidecars = new Map<string, SidecarSlots>();
   /** Keyed by sidecar. */
   readonly #setAside = new Map<string, SetAside[]>();
   /** The entries of the write that began last. */
-  #saving = new Map<HeldShare, SlotAccount>();
+  #saving = new Map<ShareRecord, SlotAccount>();
   #sweptMs = Number.NEGATIVE_INFINITY;
 
   constructor(owner: OwnerContext) {
@@ -48,7 +48,7 @@ export class SlotLeases {
 
   /** The buckets that have leased slots, and the slots that are set aside in them. */
   get accounts(): {
-    readonly buckets: ReadonlyMap<Slot, SlotBucket>;
+    readonly buckets: ReadonlyMap<BucketIndex, SlotBucket>;
     readonly setAside: readonly SetAside[];
   } {
     return { buckets: this.#buckets, setAside: [...this.#setAside.values()].flat() };
@@ -69,7 +69,7 @@ export class SlotLeases {
   }
 
   /** Adds slots that an earlier owner saved for a sidecar that has not reported. Call it before `apply`. */
-  inherit(share: HeldShare): void {
+  inherit(share: ShareRecord): void {
     const known = this.#setAside.get(share.sidecar) ?? [];
     this.#setAside.set(share.sidecar, [...known, { share, bucket: undefined }]);
   }
@@ -80,9 +80,9 @@ export class SlotLeases {
     for (const entry of this.accounts.setAside) {
       const { bucket: name, units } = entry.share;
       const rule = entry.bucket === undefined ? this.#gaugeOf(name.ruleId) : undefined;
-      const slot = rule && keys.slotOfName(rule, name, nowMs);
-      if (slot === undefined) continue;
-      entry.bucket = this.#bucketAt(slot, name);
+      const row = rule && keys.rowOfName(rule, name, nowMs);
+      if (row === undefined) continue;
+      entry.bucket = this.#bucketAt(row, name);
       entry.bucket.charge(units, nowMs);
     }
     this.sweep(nowMs);
@@ -113,7 +113,7 @@ export class SlotLeases {
   }
 
   /** Frees the slots of a sidecar that died or left. */
-  gone(sidecar: string, nowMs: number): void {
+  removeSidecar(sidecar: string, nowMs: number): void {
     const own = this.#sidecars.get(sidecar);
     if (own !== undefined) for (const account of own.accounts.values()) this.#close(own, account, nowMs);
     this.#sidecars.delete(sidecar);
@@ -128,9 +128,9 @@ export class SlotLeases {
     const { keys, buckets } = this.#ownerBuckets.tables;
     let comesByMs = nowMs;
     for (const rule of rules.flatMap((id) => this.#gaugeOf(id) ?? [])) {
-      const bucket = this.#buckets.get(keys.slotOf(rule, call, nowMs));
+      const bucket = this.#buckets.get(keys.rowOf(rule, call, nowMs));
       const units = cost[chargeAtOf(rule)] ?? 0;
-      if (bucket === undefined || units === 0 || units <= buckets.levelOf(bucket.slot)) continue;
+      if (bucket === undefined || units === 0 || units <= buckets.levelOf(bucket.row)) continue;
       if (bucket.recall(nowMs)) this.#adjust(bucket.accounts, nowMs);
       comesByMs = Math.max(comesByMs, bucket.comesByMs);
     }
@@ -143,24 +143,24 @@ export class SlotLeases {
   }
 
   /** Consumes the replies that are due to this sidecar. */
-  takeAnswers(sidecar: string): SlotAnswer[] {
+  takeReplies(sidecar: string): SlotReply[] {
     const own = this.#sidecars.get(sidecar);
     if (own === undefined) return [];
-    const answers = Array.from(own.due, (account) => account.bucket.answer(account));
-    answers.push(...own.uncounted.map(toNoSlots));
+    const replies = Array.from(own.due, (account) => account.bucket.buildReply(account));
+    replies.push(...own.uncounted.map(toNoSlots));
     own.due.clear();
     own.uncounted = [];
-    return answers;
+    return replies;
   }
 
   /** Adjusts all shares, and forgets unused buckets. */
   sweep(nowMs: number): void {
     this.#sweptMs = nowMs;
-    for (const [slot, bucket] of this.#buckets) {
+    for (const [row, bucket] of this.#buckets) {
       this.#adjust(bucket.accounts, nowMs);
       if (bucket.accounts.size > 0 || bucket.leased !== 0) continue;
-      this.#buckets.delete(slot);
-      this.#ownerBuckets.unpin(slot);
+      this.#buckets.delete(row);
+      this.#ownerBuckets.unpin(row);
     }
   }
 
@@ -168,13 +168,13 @@ export class SlotLeases {
    * Returns each sidecar's current and upcoming leases. Current leases come first, in case the write cannot fit them
    * all.
    */
-  beginSave(nowMs: number): HeldShare[] {
+  beginSave(nowMs: number): ShareRecord[] {
     this.isSaveDue = false;
     this.#saving = new Map();
     const accounts = [...this.#buckets.values()].flatMap((bucket) => [...bucket.accounts]);
-    for (const account of accounts.sort((a, b) => heldOf(b) - heldOf(a))) {
+    for (const account of accounts.sort((a, b) => leasedOf(b) - leasedOf(a))) {
       const { sidecar, bucket } = account;
-      const units = Math.max(heldOf(account), bucket.targetOf(account, nowMs));
+      const units = Math.max(leasedOf(account), bucket.targetOf(account, nowMs));
       // Lower the bound now, because the write may take effect long before it is confirmed.
       account.saved = Math.min(account.saved, units);
       if (units > 0)
@@ -184,7 +184,7 @@ export class SlotLeases {
   }
 
   /** Call with the entries from the last `beginSave` that were stored. */
-  saved(shares: readonly HeldShare[], nowMs: number): void {
+  saved(shares: readonly ShareRecord[], nowMs: number): void {
     const written = new Set(shares);
     for (const [share, account] of this.#saving) account.saved = written.has(share) ? share.units : 0;
     this.#saving.clear();
@@ -213,9 +213,9 @@ export class SlotLeases {
     const rule = of && this.#gaugeOf(of.rule);
     if (of === undefined || rule === undefined || isOver) return undefined;
     if (own.accounts.size >= REPORT_BOUNDS.slotShares) return undefined;
-    const call = toWholeCall(of.call);
-    const slot = this.#ownerBuckets.tables.keys.slotOf(rule, call, nowMs);
-    const account = this.#bucketAt(slot, bucketOfCall(rule, call)).open(sidecar, report, nowMs);
+    const call = toFullCall(of.call);
+    const row = this.#ownerBuckets.tables.keys.rowOf(rule, call, nowMs);
+    const account = this.#bucketAt(row, bucketOfCall(rule, call)).open(sidecar, report, nowMs);
     own.accounts.set(report.bucket, account);
     return account;
   }
@@ -232,14 +232,14 @@ export class SlotLeases {
     return rule?.shape.windowMs === 0 ? rule : undefined;
   }
 
-  #bucketAt(slot: Slot, name: BucketName): SlotBucket {
-    const bucket = this.#buckets.get(slot) ?? new SlotBucket(this.#owner, slot, name);
-    this.#buckets.set(slot, bucket);
-    this.#ownerBuckets.pin(slot);
+  #bucketAt(row: BucketIndex, name: BucketName): SlotBucket {
+    const bucket = this.#buckets.get(row) ?? new SlotBucket(this.#owner, row, name);
+    this.#buckets.set(row, bucket);
+    this.#ownerBuckets.pin(row);
     return bucket;
   }
 }
 
-function toNoSlots({ bucket, seq, leasedTotal }: SlotReport): SlotAnswer {
+function toNoSlots({ bucket, seq, leasedTotal }: SlotReport): SlotReply {
   return { bucket, number: 0, asOf: seq, leasedTotal, share: 0, elsewhere: 0 };
 }

@@ -2,12 +2,12 @@
 // Invariant: no new call is granted until those grants have expired. A rate whose usage is unknown then starts empty.
 
 import { RESERVATION_DEADLINE_MS } from '../../chain/engine.ts';
-import { SLOW_MS, type UseRecord } from '../../key/durable-use.ts';
-import type { KeyBounds, Past } from '../../key/key-table.ts';
+import { SLOW_MS, type UsageRecord } from '../../key/durable-use.ts';
+import type { InheritedState, KeyBounds } from '../../key/key-table.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import type { ChunkRole } from '../protocol/chunk-messages.ts';
 import { atOwnerMs, GRANT_MEMORY_MS, REPORT_TIMEOUT_MS } from '../protocol/safety.ts';
-import type { HeldShare } from './held-share.ts';
+import type { ShareRecord } from './held-share.ts';
 import type { BudgetShares } from './hourly-use.ts';
 import type { OwnerTuning } from './tuning.ts';
 
@@ -21,11 +21,11 @@ export type OwnerStart = {
   /** Whether the shard has never had an owner, so every bucket is full. */
   readonly isFirst: boolean;
   /** Usage that earlier owners saved. */
-  readonly saved: readonly UseRecord[];
+  readonly saved: readonly UsageRecord[];
   /** Whether the previous owner saved its exact usage, and no other owner has served the shard since. */
   readonly isFinal?: boolean | undefined;
   /** All other usage, if the previous owner ended gracefully. Buckets that are not listed are full. */
-  readonly handedOver?: readonly UseRecord[] | undefined;
+  readonly handedOver?: readonly UsageRecord[] | undefined;
   /**
    * Every sidecar that may have an allowance, a share or a running call from an earlier owner. A sidecar is registered
    * in etcd before any owner reads its reports: see operator/sidecars/sidecar-register.ts.
@@ -38,7 +38,7 @@ export type OwnerStart = {
   /** Whether slots of concurrency limits are leased too. Default: `on`. */
   readonly concurrencyShares?: 'on' | 'off' | undefined;
   /** The sidecars' budget and slot shares, as last saved by an earlier owner. */
-  readonly heldShares?: readonly HeldShare[];
+  readonly heldShares?: readonly ShareRecord[];
   /** Counts the buckets of the replica's other shards. */
   readonly bucketsElsewhere?: KeyBounds['bucketsElsewhere'];
   /** This owner's role for multi-cluster budgets. If undefined, such budgets get no units. */
@@ -53,7 +53,7 @@ const RESERVATIONS_EXPIRE_MS = atOwnerMs(RESERVATION_DEADLINE_MS);
 /** Tracks the missing sidecars: those that are expected and have not reported. */
 export class Takeover {
   /** The usage that the buckets start with. */
-  readonly past: Past;
+  readonly past: InheritedState;
   /**
    * By this time all grants of earlier owners are used or expired. The new owner grants no reserve request
    * before it. It may lease shares of rates and budgets, since its levels already account for those grants: they were
@@ -68,7 +68,7 @@ export class Takeover {
   readonly #missing: Set<string>;
 
   /** Handed-over usage of limits that have not been active here yet. */
-  #unclaimed: readonly UseRecord[];
+  #unclaimed: readonly UsageRecord[];
 
   constructor({ isFirst, saved, handedOver, expected, budgetShares }: OwnerStart, nowMs: number) {
     const knowsAll = isFirst || handedOver !== undefined;
@@ -112,7 +112,7 @@ export class Takeover {
    * The handed-over usage that no active limit has absorbed, to pass on to the next owner. Empty once those buckets
    * would have refilled.
    */
-  unclaimed(nowMs: number): readonly UseRecord[] {
+  unclaimed(nowMs: number): readonly UsageRecord[] {
     return nowMs < this.startedAtMs + SLOW_MS ? this.#unclaimed : [];
   }
 

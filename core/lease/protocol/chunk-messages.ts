@@ -6,10 +6,10 @@
 import type { Chunk, ChunkAccount } from '../../bucket/chunk.ts';
 import type { BucketName } from '../../key/durable-use.ts';
 import type { LimitRule } from '../../policy/plan.ts';
-import type { ShareAnswer } from './share-messages.ts';
+import type { ShareReply } from './share-messages.ts';
 
 /** Maximum number of chunks in one message. */
-export const MOST_CHUNKS = 100;
+export const MAX_CHUNKS = 100;
 
 /** A cluster's report of one chunk. `periodEndMs: 0` closes a chunk whose rule is removed and whose period is over. */
 export type ChunkReport = Omit<Chunk, 'untilMs'> & {
@@ -25,8 +25,8 @@ export type ChunkReport = Omit<Chunk, 'untilMs'> & {
 };
 
 /** The hub's reply about one chunk. With a `refusal` it only repeats the name, holder and period. */
-export type ChunkAnswer = Omit<ChunkAccount, 'cluster' | 'spent'> &
-  Pick<ShareAnswer, 'share' | 'elsewhere'> & {
+export type ChunkReply = Omit<ChunkAccount, 'cluster' | 'spent'> &
+  Pick<ShareReply, 'share' | 'elsewhere'> & {
     readonly name: BucketName;
     readonly refusal?: 'unknown' | 'period' | 'overflow' | undefined;
   };
@@ -42,7 +42,7 @@ export type Draw = {
 };
 
 /** The hub's reply to a draw. If `session` has changed, the cluster must report every chunk again. */
-export type DrawReply = { readonly session: string; readonly chunks: readonly ChunkAnswer[] };
+export type DrawReply = { readonly session: string; readonly chunks: readonly ChunkReply[] };
 
 /** The clusters that must report before the hub leases any units of a rule. The rule id '' represents every rule. */
 export type Awaited = readonly (readonly [cluster: string, ruleId: string])[];

@@ -12,7 +12,7 @@ export type BucketPart = {
 };
 
 /** A timed lease of an earlier owner. `rule` and `call` name the bucket. `floor` is the fallback allowance. */
-export type HeldLease = {
+export type PreviousLease = {
   readonly rule: string;
   readonly call: SharedCall;
   readonly part: BucketPart;
@@ -24,7 +24,7 @@ export type LeaseReport = {
   /** The sidecar's number for the bucket. Numbers are never reused. */
   readonly bucket: number;
   /** Identifies the bucket. Sent while no lease of this session is active. */
-  readonly before: HeldLease | undefined;
+  readonly before: PreviousLease | undefined;
   /** The newest lease that the sidecar applied in this session; 0 for none. It will not use an older one again. */
   readonly leaseSeq: number;
   /** Total units that the sidecar gave up in this session because its lease shrank. The owner may reuse them. */

@@ -8,7 +8,7 @@ import type { Sums } from '../../chain/decide-request.ts';
 import type { DenyClass, Reason, WaitCauses } from '../../denial/denial.ts';
 import type { Priorities } from '../../policy/priority.ts';
 import type { LeaseReport } from './old-lease-messages.ts';
-import type { BucketOfCall, ShareAnswers, ShareReports } from './share-messages.ts';
+import type { BucketOfCall, ShareReplies, ShareReports } from './share-messages.ts';
 import type { SharedCall } from './shared-call.ts';
 
 /** A request to reserve the cost of one call under some limits of one shard. */
@@ -79,7 +79,7 @@ export const REPORT_BOUNDS = {
  */
 export const SENT_TOP_UPS = 500;
 /** Like SENT_TOP_UPS, for a report that also needs space for slot shares. */
-export const SENT_TOP_UPS_BESIDE_SLOTS = 250;
+export const SENT_TOP_UPS_WITH_SLOTS = 250;
 
 /** The number of characters in a reserve request. */
 export function textLengthOf({ rules, call }: Pick<ReserveRequest, 'rules' | 'call'>): number {
@@ -188,7 +188,7 @@ export type ReserveReply = {
 );
 
 /** The message from the owner of a shard to a sidecar. */
-export type OwnerReply = ShareAnswers & {
+export type OwnerReply = ShareReplies & {
   readonly shard: number;
   readonly epoch: number;
   readonly session: number;

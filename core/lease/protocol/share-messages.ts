@@ -3,13 +3,13 @@
 // sidecar may use while its owner is unavailable. The field `part` always holds an allowance. Units are integers.
 // Invariant: amounts are totals since the share began, so lost, duplicated and late messages do no harm.
 
-import type { HeldLease } from './old-lease-messages.ts';
+import type { PreviousLease } from './old-lease-messages.ts';
 
 /** The largest share of a concurrency limit. */
-export const MOST_SLOTS = 4_096;
+export const MAX_SLOTS = 4_096;
 
 /** Identifies a bucket by a rule and a call that uses the bucket. */
-export type BucketOfCall = Pick<HeldLease, 'rule' | 'call'>;
+export type BucketOfCall = Pick<PreviousLease, 'rule' | 'call'>;
 
 /** A sidecar's report of one fallback allowance. */
 export type AllowanceReport = {
@@ -24,7 +24,7 @@ export type AllowanceReport = {
 };
 
 /** The owner's reply about one fallback allowance. */
-export type AllowanceAnswer = {
+export type AllowanceReply = {
   readonly session: number;
   /** The reply's sequence number. */
   readonly number: number;
@@ -44,7 +44,7 @@ export type EqualAllowanceReport = AllowanceReport & {
   readonly spentBefore: number;
 };
 
-export type EqualAllowanceAnswer = AllowanceAnswer & {
+export type EqualAllowanceReply = AllowanceReply & {
   readonly rule: string;
   /** No sidecar has been using its allowance for longer than this. */
   readonly silentMs: number;
@@ -92,7 +92,7 @@ export type ShareReport = AllowanceReport & {
 };
 
 /** The owner's reply about the share of one bucket. */
-export type ShareAnswer = AllowanceAnswer & {
+export type ShareReply = AllowanceReply & {
   /** As in ShareReport. */
   readonly bucket: number;
   /** The sequence number of the last report of this share that the owner has processed. */
@@ -124,8 +124,8 @@ export type SlotReport = Pick<
 >;
 
 /** The reply to a `SlotReport`. With `number` 0 the owner does not count the share, so no call may start on it. */
-export type SlotAnswer = Pick<
-  ShareAnswer,
+export type SlotReply = Pick<
+  ShareReply,
   'bucket' | 'number' | 'asOf' | 'leasedTotal' | 'share' | 'elsewhere'
 >;
 
@@ -138,17 +138,17 @@ export type ShareReports = {
 };
 
 /** The fields of a reply that are about shares. */
-export type ShareAnswers = {
-  readonly equalParts: readonly EqualAllowanceAnswer[];
-  readonly shares: readonly ShareAnswer[];
+export type ShareReplies = {
+  readonly equalParts: readonly EqualAllowanceReply[];
+  readonly shares: readonly ShareReply[];
   /** Numbers of the shares whose closing the owner acknowledges. */
   readonly closed: readonly number[];
   /** The replies on slot shares. Omitted if there are none. */
-  readonly slotShares?: readonly SlotAnswer[];
+  readonly slotShares?: readonly SlotReply[];
 };
 
 /** The value for a reply without share updates. */
-export const NO_SHARE_ANSWERS: ShareAnswers = { equalParts: [], shares: [], closed: [] };
+export const NO_SHARE_REPLIES: ShareReplies = { equalParts: [], shares: [], closed: [] };
 
 /** The leased units that a sidecar has spent. */
 export function spentOf({ leasedTotal, returned, level }: ShareReport): number {

@@ -41,7 +41,7 @@ function pickValues(keys: CallKeys, rules: readonly LimitRule[]): CustomValues {
 }
 
 /** Fills in the other fields with defaults. Avoids spreading, which is slow: this runs several times per request. */
-export function toWholeCall(call: SharedCall): Call {
+export function toFullCall(call: SharedCall): Call {
   const { tenant, agent, agentListed, user, userVerified, session, tool, model, upstream, pod } = call;
   const whole: Call = {
     kind: 'HTTP',

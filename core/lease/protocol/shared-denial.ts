@@ -14,7 +14,7 @@ const UNLEASED_DETAIL =
 export function toSharedDenial(denial: Denial, rules: readonly LimitRule[]): SharedDenial {
   const { class: denyClass, reason, waitMs, violations } = denial;
   const shorts = violations.map((violation) => ({
-    rule: rules.find((rule) => isOf(rule, violation))?.id ?? '',
+    rule: rules.find((rule) => isViolationOf(rule, violation))?.id ?? '',
     remaining: violation.remaining,
     requested: violation.requested,
     ...waitCausesOf(violation),
@@ -23,7 +23,7 @@ export function toSharedDenial(denial: Denial, rules: readonly LimitRule[]): Sha
 }
 
 /** Rebuilds the denial at the sidecar. `rules` are those of the reserve request. */
-export function toWholeDenial(shared: SharedDenial, rules: readonly LimitRule[]): Denial {
+export function toFullDenial(shared: SharedDenial, rules: readonly LimitRule[]): Denial {
   const { class: denyClass, reason, waitMs, shorts } = shared;
   const violations = shorts.flatMap(({ rule: id, remaining, requested, ...causes }) => {
     const rule = rules.find((each) => each.id === id);
@@ -34,7 +34,7 @@ export function toWholeDenial(shared: SharedDenial, rules: readonly LimitRule[])
   return { ...denial, detail: shared.isOverflow ? OVERFLOW_DETAIL : '' };
 }
 
-function isOf(rule: LimitRule, { policy, limit, unit, windowSeconds }: Violation): boolean {
+function isViolationOf(rule: LimitRule, { policy, limit, unit, windowSeconds }: Violation): boolean {
   const isSameLimit =
     rule.policy === policy.name && rule.namespace === policy.namespace && rule.limit === limit;
   return isSameLimit && rule.unit === unit && windowSecondsOf(rule.shape) === windowSeconds;

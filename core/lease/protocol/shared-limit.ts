@@ -101,7 +101,7 @@ export function leasable(limit: SharedLimit, left: number): number {
  * refilled while disconnected for this long. Under a fast rate they may have filled their buckets before that time.
  * Each sidecar keeps within this bound (`Share.returnExcess`), so a new owner can assume it for the missing ones.
  */
-export function mostHeld(limit: SharedLimit, allowance: number, disconnectedMs: number): number {
+export function maxAllowanceUnits(limit: SharedLimit, allowance: number, disconnectedMs: number): number {
   const refilled = refilledIn(limit, disconnectedMs);
   const most = limit.isSlow
     ? Math.min(limit.burst, refilled + SLACK * leasable(limit, limit.burst))

@@ -4,7 +4,7 @@
 
 import type { LimitRule } from '../../policy/plan.ts';
 import { LONGEST_OUTAGE_MS } from '../protocol/safety.ts';
-import type { EqualAllowanceAnswer, EqualAllowanceReport } from '../protocol/share-messages.ts';
+import type { EqualAllowanceReply, EqualAllowanceReport } from '../protocol/share-messages.ts';
 import { type SharedLimit, scaleOf, toWidestLimit } from '../protocol/shared-limit.ts';
 import { type AllowanceContext, FallbackAllowance, type SavedAllowance } from './fallback-allowance.ts';
 import { spentAhead } from './saved-share.ts';
@@ -86,13 +86,13 @@ export class EqualAllowance {
   }
 
   /** Applies a reply. Returns false if it is stale. */
-  take(answer: EqualAllowanceAnswer, nowMs: number): boolean {
+  applyReply(reply: EqualAllowanceReply, nowMs: number): boolean {
     this.fallback.expire(nowMs);
     const { allowance: part, acked } = this.fallback;
-    if (!this.fallback.take(answer, nowMs)) return false;
-    if (answer.part < part - this.#tuning.urgentReduction) this.fallback.hurry();
+    if (!this.fallback.applyReply(reply, nowMs)) return false;
+    if (reply.part < part - this.#tuning.urgentReduction) this.fallback.hurry();
     this.#isSettling ||= acked === 0 && part > 0;
-    this.#outageSinceMs = nowMs - answer.silentMs;
+    this.#outageSinceMs = nowMs - reply.silentMs;
     this.#spentBefore = 0;
     this.isAnswered = true;
     return true;

@@ -2,7 +2,7 @@
 // tracks the owner's last reply, when it expires and when to renew it. `Share` spends the allowance.
 // Invariant: only a newer reply of the current session is applied. A reply that expires ends its session.
 
-import type { AllowanceAnswer } from '../protocol/share-messages.ts';
+import type { AllowanceReply } from '../protocol/share-messages.ts';
 import type { SidecarTuning } from './tuning.ts';
 
 /** The state of an allowance that persists across restarts. `part` is the allowance. */
@@ -35,7 +35,7 @@ export class FallbackAllowance {
   validUntilMs = Number.NEGATIVE_INFINITY;
   reportedMs = Number.NEGATIVE_INFINITY;
   readonly #context: AllowanceContext;
-  #isAnswered = false;
+  #hasReply = false;
   #isUrgent = true;
 
   constructor(context: AllowanceContext) {
@@ -66,19 +66,19 @@ export class FallbackAllowance {
   }
 
   /** Applies a reply. Returns false if it is stale. */
-  take(answer: AllowanceAnswer, nowMs: number): boolean {
+  applyReply(reply: AllowanceReply, nowMs: number): boolean {
     this.expire(nowMs);
     // A late reply of an ended session would add its lease to what the allowance has refilled since.
-    if (answer.session !== this.session || answer.number <= this.acked) return false;
+    if (reply.session !== this.session || reply.number <= this.acked) return false;
     // The owner relies on the previous reply until this one is acknowledged.
     const wasSetAside = this.acked === 0 && this.validUntilMs > Number.NEGATIVE_INFINITY;
-    if (wasSetAside || (this.acked > 0 && answer.goodMs > this.goodMs)) this.hurry();
-    this.#isAnswered = true;
-    this.acked = answer.number;
-    this.allowance = answer.part;
-    this.isCalm = answer.isCalm;
-    this.goodMs = answer.goodMs;
-    this.validUntilMs = nowMs + answer.goodMs;
+    if (wasSetAside || (this.acked > 0 && reply.goodMs > this.goodMs)) this.hurry();
+    this.#hasReply = true;
+    this.acked = reply.number;
+    this.allowance = reply.part;
+    this.isCalm = reply.isCalm;
+    this.goodMs = reply.goodMs;
+    this.validUntilMs = nowMs + reply.goodMs;
     return true;
   }
 
@@ -97,7 +97,7 @@ export class FallbackAllowance {
     // A new owner assumes that the first report lists everything that the sidecar has.
     if (isSending && this.acked === 0 && this.allowance > 0) return true;
     const { renewals, retryMs, renewalRetries, minRenewalRetryMs } = this.#context.tuning;
-    if (this.#isAnswered) return sinceMs * (isSending ? 2 * renewals : renewals) >= this.goodMs;
+    if (this.#hasReply) return sinceMs * (isSending ? 2 * renewals : renewals) >= this.goodMs;
     return (
       sinceMs >= (this.goodMs === 0 ? retryMs : Math.max(minRenewalRetryMs, this.goodMs / renewalRetries))
     );
@@ -106,7 +106,7 @@ export class FallbackAllowance {
   /** Records that a report is being sent. */
   reported(nowMs: number): void {
     this.reportedMs = nowMs;
-    this.#isAnswered = false;
+    this.#hasReply = false;
     this.#isUrgent = false;
   }
 }

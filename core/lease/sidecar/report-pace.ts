@@ -39,7 +39,7 @@ export class ReportPace {
   }
 
   /** Records that the owner has read all reports up to this one. */
-  answered(seq: number, nowMs: number): void {
+  acknowledged(seq: number, nowMs: number): void {
     const newest = this.#sent.findLast((sent) => sent.seq <= seq);
     if (newest !== undefined) {
       this.#lateMs = this.#latenessOf(newest, nowMs);
@@ -57,7 +57,7 @@ export class ReportPace {
    * meantime.
    */
   adopted(nowMs: number): void {
-    this.answered(this.#sent[0]?.seq ?? 0, nowMs);
+    this.acknowledged(this.#sent[0]?.seq ?? 0, nowMs);
     this.#sent = [];
     this.#last.isAwaited = false;
   }

@@ -13,7 +13,7 @@ import {
   type ReserveRequest,
   type ReserveTopUp,
   SENT_TOP_UPS,
-  SENT_TOP_UPS_BESIDE_SLOTS,
+  SENT_TOP_UPS_WITH_SLOTS,
   type SidecarReport,
   textLengthOf,
 } from '../protocol/reserve-messages.ts';
@@ -25,12 +25,12 @@ import type { ShareHolder } from './share-holder.ts';
 import { SIDECAR_TUNING, type SidecarTuning } from './tuning.ts';
 
 /** A reserve request before it is assigned an id. */
-export type Wanted = Omit<ReserveRequest, 'id' | 'isRunning'>;
+export type NewRequest = Omit<ReserveRequest, 'id' | 'isRunning'>;
 
 type SentRequest = {
   /** The id that the caller knows. It stays the same when the request is sent under a new number. */
   readonly id: number;
-  readonly wanted: Wanted;
+  readonly wanted: NewRequest;
   /** When the call was first requested. Its hold time is measured from then, across retries and owners. */
   readonly sinceMs: number;
   /** The request in its wire form. It is rebuilt for each new owner. */
@@ -101,7 +101,7 @@ export class ReserveClient {
   }
 
   /** Queues a reserve request and returns its id. */
-  reserve(wanted: Wanted, nowMs: number): number {
+  reserve(wanted: NewRequest, nowMs: number): number {
     const id = this.#nextId++;
     this.#add({ id, wanted, sinceMs: nowMs, charged: undefined, over: undefined }, false);
     return id;
@@ -145,11 +145,11 @@ export class ReserveClient {
    * Applies a message from the owner. Returns the replies for callers, with the ids that they know. A grant that has
    * expired is not returned: its request is sent again.
    */
-  take(reply: OwnerReply, nowMs: number): readonly ReserveReply[] {
+  applyReply(reply: OwnerReply, nowMs: number): readonly ReserveReply[] {
     const isOlder = reply.epoch === this.#epoch ? reply.session < this.#session : reply.epoch < this.#epoch;
     // Ignore an earlier owner, because the new one may have granted the same units.
     if (isOlder) return [];
-    this.#pace.answered(reply.inReplyTo, nowMs);
+    this.#pace.acknowledged(reply.inReplyTo, nowMs);
     this.#shares?.setOwnerLeases(reply.spreads, nowMs);
     if (reply.epoch !== this.#epoch || reply.session !== this.#session) {
       this.#pace.adopted(nowMs);
@@ -157,8 +157,8 @@ export class ReserveClient {
       return [];
     }
     for (const id of reply.ended) this.#ends.delete(id);
-    this.#shares?.take(reply, nowMs);
-    return reply.answers.flatMap((answer) => this.#answered(answer, nowMs) ?? []);
+    this.#shares?.applyReplies(reply, nowMs);
+    return reply.answers.flatMap((reserveReply) => this.#applyReserveReply(reserveReply, nowMs) ?? []);
   }
 
   /** Consumes the report to send now; undefined if none is due. `revision` is the active policy revision. */
@@ -224,7 +224,7 @@ export class ReserveClient {
   }
 
   #takeTopUps(hasSlotShares: boolean): ReserveTopUp[] {
-    const most = hasSlotShares ? SENT_TOP_UPS_BESIDE_SLOTS : SENT_TOP_UPS;
+    const most = hasSlotShares ? SENT_TOP_UPS_WITH_SLOTS : SENT_TOP_UPS;
     const topUps = [...this.#topUps.values()].slice(0, most);
     for (const { id } of topUps) this.#topUps.delete(id);
     return topUps;
@@ -265,7 +265,7 @@ export class ReserveClient {
   }
 
   /** Call this after the machine was suspended. Grants in reply to earlier reports count as expired. */
-  slept(): void {
+  resumeAfterSuspend(): void {
     this.#sentMs.clear();
   }
 
@@ -302,19 +302,19 @@ export class ReserveClient {
     this.#topUps.delete(request.id);
   }
 
-  #answered(answer: ReserveReply, nowMs: number): ReserveReply | undefined {
-    const open = this.#waiting.get(answer.id);
+  #applyReserveReply(reserveReply: ReserveReply, nowMs: number): ReserveReply | undefined {
+    const open = this.#waiting.get(reserveReply.id);
     if (open === undefined) return undefined;
     const { id, wanted, sinceMs, request } = open;
-    if (answer.kind === 'refused') {
+    if (reserveReply.kind === 'refused') {
       this.#drop(open);
       this.#decided.push(request.id);
       // If the call is already running, it continues without being counted.
-      return request.isRunning ? undefined : { ...answer, id };
+      return request.isRunning ? undefined : { ...reserveReply, id };
     }
-    const isGood = nowMs < (this.#sentMs.get(answer.asOf) ?? DUE) + GRANT_MS;
+    const isValid = nowMs < (this.#sentMs.get(reserveReply.asOf) ?? DUE) + GRANT_MS;
     // The owner may have given this grant's capacity to others. Using it could exceed the burst.
-    if (!isGood && !request.isRunning) {
+    if (!isValid && !request.isRunning) {
       this.end(id, createCostVector());
       this.#add({ id, wanted, sinceMs, charged: undefined, over: undefined }, false);
       return undefined;
@@ -325,9 +325,9 @@ export class ReserveClient {
     this.#decided.push(request.id);
     this.#waiting.delete(request.id);
     open.isGranted = true;
-    if (!request.isRunning) open.tally = this.#shares?.tallyOf(wanted.call, answer.limits, nowMs);
+    if (!request.isRunning) open.tally = this.#shares?.tallyOf(wanted.call, reserveReply.limits, nowMs);
     if (open.over !== undefined) this.end(id, open.over.used);
-    return request.isRunning ? undefined : { ...answer, id };
+    return request.isRunning ? undefined : { ...reserveReply, id };
   }
 
   /**
@@ -358,7 +358,14 @@ export class ReserveClient {
   #reportRunning({ rule, call }: BucketOfCall, nowMs: number): () => void {
     const id = this.#nextId++;
     const cost = createRequestCost();
-    const wanted: Wanted = { rules: [rule], call, cost, metering: 'complete', maxHoldMs: 0, callerHash: 0 };
+    const wanted: NewRequest = {
+      rules: [rule],
+      call,
+      cost,
+      metering: 'complete',
+      maxHoldMs: 0,
+      callerHash: 0,
+    };
     this.#add({ id, wanted, sinceMs: nowMs, charged: createCostVector(), over: undefined }, true);
     return () => this.end(id, undefined);
   }

@@ -5,7 +5,7 @@ import { type Call, CLEAN_ID, UNKNOWN } from '../../call/call.ts';
 import { isFixedPart } from '../../call/custom-parts.ts';
 import { keyOf } from '../../key/key.ts';
 import type { LimitRule } from '../../policy/plan.ts';
-import { type SharedCall, toWholeCall } from '../protocol/shared-call.ts';
+import { type SharedCall, toFullCall } from '../protocol/shared-call.ts';
 import type { SharedLimit } from '../protocol/shared-limit.ts';
 import type { SavedAllowance } from './fallback-allowance.ts';
 import type { SidecarTuning } from './tuning.ts';
@@ -27,7 +27,7 @@ export type SavedShare = ShareState & {
 };
 
 /** The fields of a call that identify the sidecar. */
-export type Self = Pick<SharedCall, 'tenant' | 'agent' | 'pod'>;
+export type SidecarFields = Pick<SharedCall, 'tenant' | 'agent' | 'pod'>;
 
 /** The state to save for a share, with a safety margin. */
 export function aheadOf(
@@ -81,7 +81,7 @@ export function bucketOf(rule: LimitRule, call: Call): readonly string[] {
 export function callFor(
   bucket: readonly string[],
   rule: LimitRule,
-  { tenant, agent, pod }: Self,
+  { tenant, agent, pod }: SidecarFields,
 ): Call | undefined {
   const [, , verifiedUser = '', ...values] = bucket;
   const named = rule.per.map((part, at) => [part, values[at] ?? UNKNOWN] as const);
@@ -102,7 +102,7 @@ export function callFor(
   if (![call.user, ...values].every((value) => CLEAN_ID.test(value))) return undefined;
   return [true, false]
     .flatMap((agentListed) =>
-      [false, true].map((podSession) => toWholeCall({ ...call, agentListed, podSession })),
+      [false, true].map((podSession) => toFullCall({ ...call, agentListed, podSession })),
     )
     .find((each) => bucketOf(rule, each).join('\n') === bucket.join('\n'));
 }

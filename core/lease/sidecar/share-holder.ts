@@ -3,7 +3,7 @@
 // - Units returned in a report are removed from the saved state before the report is sent. Otherwise a restart would
 //   spend them again.
 
-import type { Slot } from '../../bucket/bucket-shape.ts';
+import type { BucketIndex } from '../../bucket/bucket-shape.ts';
 import type { Call } from '../../call/call.ts';
 import type { CostVector } from '../../call/unit.ts';
 import { chargeAtOf, knownAtOf } from '../../chain/chain.ts';
@@ -16,12 +16,12 @@ import {
   type RemainingUnits,
   type ReserveRequest,
 } from '../protocol/reserve-messages.ts';
-import type { ShareAnswers, ShareReport, ShareReports } from '../protocol/share-messages.ts';
-import { type SharedCall, toSharedCall, toWholeCall } from '../protocol/shared-call.ts';
+import type { ShareReplies, ShareReport, ShareReports } from '../protocol/share-messages.ts';
+import { type SharedCall, toFullCall, toSharedCall } from '../protocol/shared-call.ts';
 import { isLeasable } from '../protocol/shared-limit.ts';
 import { EqualAllowance, type SavedEqualAllowance } from './equal-allowance.ts';
 import { GrantTally } from './grant-tally.ts';
-import { callFor, type SavedShare, type Self } from './saved-share.ts';
+import { callFor, type SavedShare, type SidecarFields } from './saved-share.ts';
 import { Share, type ShareContext } from './share.ts';
 import { SlotHolder } from './slot-holder.ts';
 import type { SlotShare } from './slot-share.ts';
@@ -34,15 +34,15 @@ export type SavedShares = {
 };
 
 /** The tables that the holders of all shards have in common. */
-export type HolderTables = Pick<ShareContext, 'buckets' | 'standings' | 'reservedOf'> & {
-  readonly keys: Pick<KeyTable, 'slotOf' | 'ruleOf' | 'ruleAt'>;
+export type HolderTables = Pick<ShareContext, 'buckets' | 'statuses' | 'reservedOf'> & {
+  readonly keys: Pick<KeyTable, 'rowOf' | 'ruleOf' | 'ruleAt'>;
   /** Keyed by bucket row. */
   readonly shares: (Share | undefined)[];
-  readonly slotShares: Map<Slot, SlotShare>;
+  readonly slotShares: Map<BucketIndex, SlotShare>;
 };
 
 /** A call, and its bucket under a rule. */
-type CallBucket = { readonly rule: LimitRule; readonly slot: Slot; readonly call: Call };
+type CallBucket = { readonly rule: LimitRule; readonly row: BucketIndex; readonly call: Call };
 
 export class ShareHolder {
   /** The shares of concurrency limits. */
@@ -79,7 +79,7 @@ export class ShareHolder {
     this.#tables = tables;
     this.#context = {
       buckets: tables.buckets,
-      standings: tables.standings,
+      statuses: tables.statuses,
       keys: tables.keys,
       reservedOf: tables.reservedOf,
       tuning,
@@ -122,11 +122,11 @@ export class ShareHolder {
   }
 
   /** Opens a share of the call's bucket; undefined if that is not possible. `isAlone`: the owner is unavailable. */
-  open({ rule, slot, call }: CallBucket, isAlone: boolean, nowMs: number): Share | undefined {
+  open({ rule, row, call }: CallBucket, isAlone: boolean, nowMs: number): Share | undefined {
     const equal = this.#limits.get(rule.id);
     if (!this.#isOn || equal === undefined) return undefined;
     // An override of 0 makes a strict rate a window log.
-    if (!isLeasable(this.#tables.keys.ruleAt(equal.rule, slot))) return undefined;
+    if (!isLeasable(this.#tables.keys.ruleAt(equal.rule, row))) return undefined;
     const of = { rule: rule.id, call: toSharedCall(call, [rule]) };
     const hasRoom =
       this.#shares.size < REPORT_BOUNDS.shares &&
@@ -137,9 +137,9 @@ export class ShareHolder {
       return undefined;
     }
     this.#lastNumber += 1;
-    const name = { number: this.#lastNumber, slot, of, isExtra: !hasRoom };
+    const name = { number: this.#lastNumber, row, of, isExtra: !hasRoom };
     const share = new Share(this.#context, equal, name, nowMs);
-    this.#tables.shares[name.slot] = share;
+    this.#tables.shares[name.row] = share;
     if (hasRoom) {
       this.#shares.set(name.number, share);
       this.#textLength += nameLengthOf(of);
@@ -152,12 +152,12 @@ export class ShareHolder {
    * wait for that.
    */
   localAtMs(rule: LimitRule, { call, cost }: Pick<DecideRequest, 'call' | 'cost'>, nowMs: number): number {
-    if (!this.#limits.has(rule.id) && !this.slots.holds(rule)) return Number.POSITIVE_INFINITY;
-    const slot = this.#tables.keys.slotOf(rule, call, nowMs);
+    if (!this.#limits.has(rule.id) && !this.slots.hasLeasedSlots(rule)) return Number.POSITIVE_INFINITY;
+    const row = this.#tables.keys.rowOf(rule, call, nowMs);
     const units = unitsOf(rule, cost);
-    if (this.#tables.slotShares.get(slot)?.isLocal(units, nowMs)) return nowMs;
-    const known = this.#tables.shares[slot];
-    const share = known ?? this.open({ rule, slot, call }, true, nowMs);
+    if (this.#tables.slotShares.get(row)?.isLocal(units, nowMs)) return nowMs;
+    const known = this.#tables.shares[row];
+    const share = known ?? this.open({ rule, row, call }, true, nowMs);
     if (known === undefined) share?.count(units, nowMs);
     return share?.localAtMs(units, nowMs) ?? Number.POSITIVE_INFINITY;
   }
@@ -225,13 +225,13 @@ export class ShareHolder {
     return reports;
   }
 
-  take({ equalParts, shares, closed, slotShares = [] }: ShareAnswers, nowMs: number): void {
-    this.slots.take(slotShares, nowMs);
+  applyReplies({ equalParts, shares, closed, slotShares = [] }: ShareReplies, nowMs: number): void {
+    this.slots.applyReplies(slotShares, nowMs);
     for (const number of closed) this.#closing.delete(number);
-    for (const answer of shares) this.#shares.get(answer.bucket)?.take(answer, nowMs);
-    for (const answer of equalParts) {
-      const equal = this.#limits.get(answer.rule);
-      if (equal?.take(answer, nowMs)) this.#reconnect(equal, nowMs);
+    for (const reply of shares) this.#shares.get(reply.bucket)?.applyReply(reply, nowMs);
+    for (const reply of equalParts) {
+      const equal = this.#limits.get(reply.rule);
+      if (equal?.applyReply(reply, nowMs)) this.#reconnect(equal, nowMs);
     }
     for (const share of this.#shares.values()) share.returnExcess(nowMs);
     for (const { bucket } of shares) this.#forget(this.#shares.get(bucket), nowMs);
@@ -243,7 +243,7 @@ export class ShareHolder {
    * Call this when the stream to the owner has changed. No units are returned until the owner replies, because a new
    * owner would not credit them.
    */
-  doubt(): void {
+  markInDoubt(): void {
     this.#isInDoubt = true;
   }
 
@@ -279,22 +279,22 @@ export class ShareHolder {
   }
 
   /** Restores the state that an earlier process saved. Call it after `apply` and before any call. */
-  resume({ equalParts, shares }: SavedShares, self: Self, nowMs: number): void {
+  resume({ equalParts, shares }: SavedShares, self: SidecarFields, nowMs: number): void {
     this.#isOn ||= equalParts.length + shares.length > 0;
     for (const saved of equalParts) this.#limits.get(saved.rule)?.resume(saved, nowMs);
     for (const saved of shares) {
       const rule = this.#limits.get(saved.bucket[0] ?? '')?.rule;
       const call = rule && callFor(saved.bucket, rule, self);
       if (rule === undefined || call === undefined) continue;
-      const slot = this.#tables.keys.slotOf(rule, call, nowMs);
-      if (this.#tables.shares[slot] === undefined)
-        this.open({ rule, slot, call }, false, nowMs)?.resume(saved, nowMs);
+      const row = this.#tables.keys.rowOf(rule, call, nowMs);
+      if (this.#tables.shares[row] === undefined)
+        this.open({ rule, row, call }, false, nowMs)?.resume(saved, nowMs);
     }
   }
 
   #findShare(ruleId: string, call: SharedCall, nowMs: number): Share | undefined {
     const rule = this.#limits.get(ruleId)?.rule;
-    return rule && this.#tables.shares[this.#tables.keys.slotOf(rule, toWholeCall(call), nowMs)];
+    return rule && this.#tables.shares[this.#tables.keys.rowOf(rule, toFullCall(call), nowMs)];
   }
 
   #setLimits(limits: readonly EqualAllowance[]): void {
@@ -341,7 +341,7 @@ export class ShareHolder {
       if (share.equal !== equal) continue;
       share.reconnect(nowMs);
       if (!share.name.isExtra) continue;
-      if (this.#isOpen(share.name.slot)) share.drain(nowMs);
+      if (this.#isOpen(share.name.row)) share.drain(nowMs);
       else this.#close(share, nowMs);
     }
   }
@@ -350,7 +350,7 @@ export class ShareHolder {
   #sweep(nowMs: number): void {
     this.#sweptMs = nowMs;
     for (const share of this.#extra) {
-      if (this.#isOpen(share.name.slot) || !share.isAsNew(nowMs)) continue;
+      if (this.#isOpen(share.name.row) || !share.isAsNew(nowMs)) continue;
       this.#close(share, nowMs);
       this.#closing.delete(share.name.number);
     }
@@ -371,18 +371,18 @@ export class ShareHolder {
     // The owner cannot evict an idle key while a sidecar has a share of it.
     const isBrief = isCrowded || share.equal.rule.idleMs !== undefined;
     const isOld = nowMs - share.calledAtMs >= (isBrief ? this.tuning.crowdedUnusedMs : this.tuning.unusedMs);
-    if (isOld && !this.#isOpen(share.name.slot) && share.totals.inherited === 0) this.#close(share, nowMs);
+    if (isOld && !this.#isOpen(share.name.row) && share.totals.inherited === 0) this.#close(share, nowMs);
   }
 
   /** Whether the bucket has an open call, which may still incur more cost. */
-  #isOpen(slot: Slot): boolean {
-    return this.#tables.buckets.isOpen(slot);
+  #isOpen(row: BucketIndex): boolean {
+    return this.#tables.buckets.isOpen(row);
   }
 
   #close(share: Share, nowMs: number): void {
-    const { number, slot, of } = share.name;
+    const { number, row, of } = share.name;
     this.#closing.set(number, { report: share.close(nowMs), sentMs: Number.NEGATIVE_INFINITY });
-    this.#tables.shares[slot] = undefined;
+    this.#tables.shares[row] = undefined;
     if (this.#extra.delete(share)) return;
     this.#shares.delete(number);
     this.#textLength -= nameLengthOf(of);

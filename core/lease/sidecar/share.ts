@@ -20,17 +20,17 @@
 // - When the bucket's limit is lowered by d, d units of the share are frozen until the owner replies to a later report.
 //   The sum of all shares therefore falls by at least d, or to 0, whether or not their sidecars are connected.
 
-import type { Slot } from '../../bucket/bucket-shape.ts';
+import type { BucketIndex } from '../../bucket/bucket-shape.ts';
 import type { BucketTable } from '../../bucket/bucket-table.ts';
 import { endShare, expectUnits, setShare } from '../../bucket/lease-rows.ts';
 import type { LimitTables } from '../../decide/shared-buckets.ts';
 import type { KeyTable } from '../../key/key-table.ts';
 import type { LimitRule } from '../../policy/plan.ts';
-import type { Standings } from '../../view/standing.ts';
+import type { LimitStatusReader } from '../../view/standing.ts';
 import { SLACK, UNREPORTED_FRACTION } from '../protocol/safety.ts';
-import type { BucketOfCall, ShareAnswer, ShareReport } from '../protocol/share-messages.ts';
-import { toWholeCall } from '../protocol/shared-call.ts';
-import { mostHeld, type SharedLimit, toSharedLimit } from '../protocol/shared-limit.ts';
+import type { BucketOfCall, ShareReply, ShareReport } from '../protocol/share-messages.ts';
+import { toFullCall } from '../protocol/shared-call.ts';
+import { maxAllowanceUnits, type SharedLimit, toSharedLimit } from '../protocol/shared-limit.ts';
 import type { EqualAllowance } from './equal-allowance.ts';
 import { type AllowanceContext, FallbackAllowance } from './fallback-allowance.ts';
 import {
@@ -49,7 +49,7 @@ const NEVER = Number.POSITIVE_INFINITY;
 /** State shared by all of a sidecar's shares in one shard. */
 export type ShareContext = AllowanceContext & {
   readonly buckets: BucketTable;
-  readonly standings: Standings;
+  readonly statuses: LimitStatusReader;
   readonly keys: Pick<KeyTable, 'ruleOf' | 'ruleAt'>;
   readonly reservedOf: LimitTables['reservedOf'];
   /** True while the owner may have changed. */
@@ -65,7 +65,7 @@ export type ShareContext = AllowanceContext & {
 /** Identifies a share: its bucket, and the sidecar's number for it. */
 export type ShareName = {
   readonly number: number;
-  readonly slot: Slot;
+  readonly row: BucketIndex;
   readonly of: BucketOfCall;
   /** Whether the share did not fit into reports or into the saved state. */
   readonly isExtra: boolean;
@@ -99,8 +99,8 @@ export class Share {
   #frozenSeq = 0;
   /** True once the local bucket holds this share. Before that it only mirrors the owner's bucket. */
   #hasBucket = false;
-  #answer: ShareAnswer | undefined;
-  #answeredMs = Number.NEGATIVE_INFINITY;
+  #reply: ShareReply | undefined;
+  #repliedMs = Number.NEGATIVE_INFINITY;
   #fallback: Fallback | undefined;
   #periodEndMs = 0;
   /** When the sidecar learned that the previous period had ended. */
@@ -124,7 +124,7 @@ export class Share {
     this.byUse = new FallbackAllowance(context);
     this.equal = equal;
     this.name = name;
-    this.#rule = context.keys.ruleAt(equal.rule, name.slot);
+    this.#rule = context.keys.ruleAt(equal.rule, name.row);
     this.#limit = toSharedLimit(this.#rule);
     this.calledAtMs = nowMs;
   }
@@ -182,8 +182,8 @@ export class Share {
   /** Units that may be spent. Negative if the share is in debt. */
   levelAt(nowMs: number): number {
     if (!this.#hasBucket) return 0;
-    this.#context.buckets.refill(this.name.slot, nowMs);
-    return this.#context.buckets.levelOf(this.name.slot);
+    this.#context.buckets.refill(this.name.row, nowMs);
+    return this.#context.buckets.levelOf(this.name.row);
   }
 
   /**
@@ -192,12 +192,12 @@ export class Share {
    * in the share, which is equivalent to having reserved less.
    */
   refund(units: number, sinceMs: number): void {
-    if (this.#fallback !== undefined || sinceMs > Math.max(this.byUse.reportedMs, this.#answeredMs)) return;
+    if (this.#fallback !== undefined || sinceMs > Math.max(this.byUse.reportedMs, this.#repliedMs)) return;
     // Keep the units if the owner may have changed, because a new owner would write them off.
     if (this.#limit.isBudget && this.#context.isInDoubt() && sinceMs >= this.#periodSinceMs) return;
     this.#add(-units);
     this.passRefund(units, sinceMs);
-    this.#context.standings.addElsewhere(this.name.slot, units);
+    this.#context.statuses.addElsewhere(this.name.row, units);
   }
 
   /** Adds to the totals of granted calls, and puts the share into the next report. See `GrantTally`. */
@@ -224,7 +224,7 @@ export class Share {
     const sinceMs = nowMs - this.byUse.reportedMs;
     if (sinceMs < this.#context.tuning.topUpMs) return false;
     const level = this.levelAt(nowMs);
-    const isLow = 2 * level < (this.#answer?.share ?? 0);
+    const isLow = 2 * level < (this.#reply?.share ?? 0);
     const mayGet = nowMs >= this.#denied.untilMs && !this.#round.isAhead(nowMs);
     return this.totals.hasChanged(level) && (sinceMs >= this.#context.tuning.reportMs || (isLow && mayGet));
   }
@@ -235,7 +235,7 @@ export class Share {
     if (this.#short > 0 && mayReturn && this.byUse.acked > 0)
       this.#giveBack(Math.max(0, this.levelAt(nowMs) - this.#short), nowMs);
     this.#short = 0;
-    this.#round.use(this.#context.tuning.roundAnswerMs, nowMs);
+    this.#round.consume(this.#context.tuning.roundAnswerMs, nowMs);
     const report = this.#toReport(nowMs);
     this.byUse.reported(nowMs);
     this.totals.sent(report, this.#context.tuning.maxUnanswered);
@@ -243,39 +243,39 @@ export class Share {
   }
 
   /** Applies the owner's reply, unless it is stale. Returns units above the target share to the owner. */
-  take(answer: ShareAnswer, nowMs: number): void {
+  applyReply(reply: ShareReply, nowMs: number): void {
     this.#fallBackIfExpired(nowMs);
-    if (!this.byUse.take(answer, nowMs)) return;
+    if (!this.byUse.applyReply(reply, nowMs)) return;
     this.reconnect(nowMs);
     if (!this.#hasBucket) this.#setBucket(0, this.#limit.burst, nowMs);
-    this.#add(answer.leasedTotal - this.totals.leasedTotal);
-    this.#answer = answer;
-    this.totals.leasedTotal = answer.leasedTotal;
-    if (this.#periodEndMs > 0 && answer.periodEndMs > this.#periodEndMs) this.#periodSinceMs = nowMs;
-    this.#periodEndMs = answer.periodEndMs;
+    this.#add(reply.leasedTotal - this.totals.leasedTotal);
+    this.#reply = reply;
+    this.totals.leasedTotal = reply.leasedTotal;
+    if (this.#periodEndMs > 0 && reply.periodEndMs > this.#periodEndMs) this.#periodSinceMs = nowMs;
+    this.#periodEndMs = reply.periodEndMs;
     this.hasOwed = false;
-    if (answer.asOf > this.#frozenSeq) this.#frozen = 0;
-    this.totals.acknowledge(answer.asOf);
-    if (answer.deniedUnits > 0) this.#denied = { units: answer.deniedUnits, untilMs: nowMs + answer.denyMs };
-    this.#round.apply(answer, nowMs);
-    const returned = this.levelAt(nowMs) > SLACK * answer.share ? this.#giveBack(answer.share, nowMs) : 0;
+    if (reply.asOf > this.#frozenSeq) this.#frozen = 0;
+    this.totals.acknowledge(reply.asOf);
+    if (reply.deniedUnits > 0) this.#denied = { units: reply.deniedUnits, untilMs: nowMs + reply.denyMs };
+    this.#round.apply(reply, nowMs);
+    const returned = this.levelAt(nowMs) > SLACK * reply.share ? this.#giveBack(reply.share, nowMs) : 0;
     // Report immediately: a call is waiting for these units, or they would be unavailable for a long time if the owner
     // died.
-    if (returned > 0 && (answer.share === 0 || this.#limit.isSlow)) this.#hurry();
-    this.#context.standings.setElsewhere(this.name.slot, answer.elsewhere + this.totals.backUnknown);
+    if (returned > 0 && (reply.share === 0 || this.#limit.isSlow)) this.#hurry();
+    this.#context.statuses.setElsewhere(this.name.row, reply.elsewhere + this.totals.backUnknown);
     this.#expect();
   }
 
   /** Returns units above the maximum that a new owner would assume for this allowance. Call it after each reply. */
   returnExcess(nowMs: number): void {
     if (this.#limit.isBudget || this.#fallback !== undefined) return;
-    const most = mostHeld(this.#limit, this.#allowance, 0);
+    const most = maxAllowanceUnits(this.#limit, this.#allowance, 0);
     if (this.levelAt(nowMs) > most) this.#giveBack(most, nowMs);
   }
 
   /** Ends the fallback, because an owner has replied. The bucket stops refilling by itself. */
   reconnect(nowMs: number): void {
-    this.#answeredMs = nowMs;
+    this.#repliedMs = nowMs;
     if (this.#fallback === undefined) return;
     const { sinceMs, allowance, burst, level } = this.#fallback;
     this.#fallback = undefined;
@@ -292,7 +292,7 @@ export class Share {
   /** Applies an edit of the rule. */
   reshape(nowMs: number): void {
     const before = this.#limit;
-    this.#rule = this.#context.keys.ruleAt(this.equal.rule, this.name.slot);
+    this.#rule = this.#context.keys.ruleAt(this.equal.rule, this.name.row);
     this.#limit = toSharedLimit(this.#rule);
     const { burst, perMs, isBudget } = this.#limit;
     if (burst === before.burst && perMs === before.perMs) return;
@@ -335,8 +335,8 @@ export class Share {
   close(nowMs: number): ShareReport {
     this.drain(nowMs);
     const report = { ...this.#toReport(nowMs), of: this.name.of, isOver: true };
-    endShare(this.#context.buckets, this.name.slot, this.#rule.shape);
-    this.#context.standings.setElsewhere(this.name.slot, undefined);
+    endShare(this.#context.buckets, this.name.row, this.#rule.shape);
+    this.#context.statuses.setElsewhere(this.name.row, undefined);
     return report;
   }
 
@@ -361,7 +361,7 @@ export class Share {
     if (this.#fallback !== undefined || !this.#hasBucket) return;
     const level = this.levelAt(nowMs);
     this.#fallback = { sinceMs: nowMs, allowance: this.#allowance, burst: 0, spent: 0, level };
-    this.#add(this.#answer?.elsewhere ?? this.#limit.burst);
+    this.#add(this.#reply?.elsewhere ?? this.#limit.burst);
     this.#sizeFallback(this.#fallback, nowMs);
   }
 
@@ -380,7 +380,7 @@ export class Share {
   save(nowMs: number): SavedShare | undefined {
     const ahead = aheadOf(this.#stateAt(nowMs), this.#limit, this.#context.tuning);
     this.#saved = ahead.part + ahead.level + ahead.spent > 0 ? ahead : undefined;
-    return this.#saved && { ...ahead, bucket: bucketOf(this.#rule, toWholeCall(this.name.of.call)) };
+    return this.#saved && { ...ahead, bucket: bucketOf(this.#rule, toFullCall(this.name.of.call)) };
   }
 
   get #allowance(): number {
@@ -441,7 +441,7 @@ export class Share {
     if (this.#fallback !== undefined) return !this.#limit.isBudget && this.#fillsAtMs(units, nowMs) === NEVER;
     if (nowMs < this.#denied.untilMs && units >= this.#denied.units) return true;
     if (this.#round.isAhead(nowMs)) return !this.#round.reservesAhead(units);
-    this.#round.use(this.#context.tuning.roundAnswerMs, nowMs);
+    this.#round.consume(this.#context.tuning.roundAnswerMs, nowMs);
     this.#short += units;
     this.#hurry();
     return false;
@@ -518,20 +518,20 @@ export class Share {
 
   /** Makes the local bucket refill at `fraction` of the rate, up to `burst`. */
   #setBucket(fraction: number, burst: number, fromMs: number): void {
-    const { buckets, standings } = this.#context;
+    const { buckets, statuses } = this.#context;
     this.#hasBucket = true;
-    setShare(buckets, this.name.slot, { milliPerS: 1e6 * fraction * this.#limit.perMs, burst }, fromMs);
-    standings.setElsewhere(this.name.slot, 'unknown');
+    setShare(buckets, this.name.row, { milliPerS: 1e6 * fraction * this.#limit.perMs, burst }, fromMs);
+    statuses.setElsewhere(this.name.row, 'unknown');
   }
 
   /** Sets the rate from which waits are estimated: the allowance, or the whole rate until there is one. */
   #expect(): void {
     const milliPerS = 1e6 * (this.#allowance || 1) * this.#limit.perMs;
-    expectUnits(this.#context.buckets, this.name.slot, { milliPerS, periodEndMs: this.#periodEndMs });
+    expectUnits(this.#context.buckets, this.name.row, { milliPerS, periodEndMs: this.#periodEndMs });
   }
 
   #add(units: number): void {
-    this.#context.buckets.chargeMore(this.name.slot, -units);
+    this.#context.buckets.chargeMore(this.name.row, -units);
   }
 
   /** Gives all but `keeps` units back to the owner, and returns the number given back. */
@@ -539,7 +539,7 @@ export class Share {
     const units = Math.max(0, this.levelAt(nowMs) - keeps);
     this.#add(-units);
     this.totals.returned += units;
-    this.#context.standings.addElsewhere(this.name.slot, units);
+    this.#context.statuses.addElsewhere(this.name.row, units);
     return units;
   }
 
@@ -565,7 +565,7 @@ export class Share {
       isOver: false,
       ...this.totals.toReport(level, nowMs),
       ...(this.#limit.isBudget &&
-        this.totals.toBooks(level, this.#context.reservedOf(this.name.slot, this.#periodSinceMs))),
+        this.totals.toBooks(level, this.#context.reservedOf(this.name.row, this.#periodSinceMs))),
     };
   }
 }

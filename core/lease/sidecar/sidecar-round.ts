@@ -1,7 +1,7 @@
 // A sidecar's next round at a contended bucket. The owner's side is core/lease/owner/rounds.ts. Invariant: while the
 // sidecar waits for its round, at most one call of this share is reserved at the owner.
 
-import type { ShareAnswer } from '../protocol/share-messages.ts';
+import type { ShareReply } from '../protocol/share-messages.ts';
 
 /** The round of one share. */
 export class SidecarRound {
@@ -17,7 +17,7 @@ export class SidecarRound {
   }
 
   /** Applies the owner's reply. */
-  apply({ turnMs, share }: Pick<ShareAnswer, 'turnMs' | 'share'>, nowMs: number): void {
+  apply({ turnMs, share }: Pick<ShareReply, 'turnMs' | 'share'>, nowMs: number): void {
     this.#atMs = turnMs > 0 ? nowMs + turnMs : undefined;
     this.#share = share;
   }
@@ -29,11 +29,11 @@ export class SidecarRound {
 
   /**
    * Call this when the share is reported. If the round is due, the report consumes it, and other calls wait up to
-   * `answerMs` for the reply.
+   * `replyMs` for the reply.
    */
-  use(answerMs: number, nowMs: number): void {
+  consume(replyMs: number, nowMs: number): void {
     if (this.#atMs === undefined || nowMs < this.#atMs) return;
-    this.#atMs = nowMs + answerMs;
+    this.#atMs = nowMs + replyMs;
     this.#hasReservedAhead = false;
   }
 

@@ -1,7 +1,7 @@
 // All shares of this sidecar. The decider uses them to check whether a call is decided locally or at the owner.
 // Invariant: a bucket has at most one share, and is pinned for as long as it has one.
 
-import type { Slot } from '../../bucket/bucket-shape.ts';
+import type { BucketIndex } from '../../bucket/bucket-shape.ts';
 import type { LimitTables, SharedBuckets, SharedDemand } from '../../decide/shared-buckets.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import { shardOf } from '../protocol/shard.ts';
@@ -25,7 +25,7 @@ export class SidecarShares implements SharedBuckets {
   }
 
   /** The holder of the shares in this shard. */
-  of(shard: number): ShareHolder {
+  holderOf(shard: number): ShareHolder {
     const holder = this.#holders.get(shard) ?? new ShareHolder(this.#tables, this.#tuning);
     this.#holders.set(shard, holder);
     return holder;
@@ -35,59 +35,59 @@ export class SidecarShares implements SharedBuckets {
     const own = rules.filter((rule) => rule.shared && rule.isDelegated !== true);
     const leasable = own.filter((rule) => isLeasable(rule) || hasLeasableSlots(rule));
     this.#byRule.clear();
-    for (const rule of leasable) this.#byRule.set(rule.id, this.of(shardOf(rule)));
+    for (const rule of leasable) this.#byRule.set(rule.id, this.holderOf(shardOf(rule)));
     for (const holder of this.#holders.values()) {
-      const ofShard = leasable.filter((rule) => this.#byRule.get(rule.id) === holder);
-      holder.apply(ofShard.filter(isLeasable), nowMs);
-      holder.slots.apply(ofShard.filter(hasLeasableSlots));
+      const shardRules = leasable.filter((rule) => this.#byRule.get(rule.id) === holder);
+      holder.apply(shardRules.filter(isLeasable), nowMs);
+      holder.slots.apply(shardRules.filter(hasLeasableSlots));
     }
   }
 
   /** Opens a share of the bucket if there is none yet. */
-  isLocal(rule: LimitRule, slot: Slot, { call, cost, isNew }: SharedDemand, nowMs: number): boolean {
+  isLocal(rule: LimitRule, row: BucketIndex, { call, cost, isNew }: SharedDemand, nowMs: number): boolean {
     if (rule.shape.windowMs === 0) {
       // Keys that share an overflow bucket here may have their own buckets at the owner.
-      const holder = this.#tables.keys.isOverflow(slot) ? undefined : this.#byRule.get(rule.id);
-      return holder?.slots.isLocal({ rule, slot, call }, unitsOf(rule, cost), nowMs) === true;
+      const holder = this.#tables.keys.isOverflow(row) ? undefined : this.#byRule.get(rule.id);
+      return holder?.slots.isLocal({ rule, row, call }, unitsOf(rule, cost), nowMs) === true;
     }
     const share =
-      this.#tables.shares[slot] ?? this.#byRule.get(rule.id)?.open({ rule, slot, call }, false, nowMs);
+      this.#tables.shares[row] ?? this.#byRule.get(rule.id)?.open({ rule, row, call }, false, nowMs);
     if (share === undefined) return false;
     const units = unitsOf(rule, cost);
     if (isNew) share.count(units, nowMs);
     return share.isLocal(units, nowMs);
   }
 
-  takeOver(slot: Slot, nowMs: number): void {
-    this.#tables.shares[slot]?.takeOver(nowMs);
-    this.#tables.slotShares.get(slot)?.close();
+  takeOver(row: BucketIndex, nowMs: number): void {
+    this.#tables.shares[row]?.takeOver(nowMs);
+    this.#tables.slotShares.get(row)?.close();
   }
 
-  beforeSettling(slots: Int32Array, nowMs: number): void {
-    for (let at = 0; at < slots.length; at++)
-      this.#levels[at] = this.#tables.shares[slots[at] as Slot]?.levelAt(nowMs) ?? 0;
+  beforeSettling(rows: Int32Array, nowMs: number): void {
+    for (let at = 0; at < rows.length; at++)
+      this.#levels[at] = this.#tables.shares[rows[at] as BucketIndex]?.levelAt(nowMs) ?? 0;
   }
 
-  afterSettling(slots: Int32Array, sinceMs: number, nowMs: number): void {
-    for (let at = 0; at < slots.length; at++) {
-      const share = this.#tables.shares[slots[at] as Slot];
+  afterSettling(rows: Int32Array, sinceMs: number, nowMs: number): void {
+    for (let at = 0; at < rows.length; at++) {
+      const share = this.#tables.shares[rows[at] as BucketIndex];
       const unused = (share?.levelAt(nowMs) ?? 0) - (this.#levels[at] as number);
       if (unused > 0) share?.refund(unused, sinceMs);
-      this.#tables.slotShares.get(slots[at] as Slot)?.returnExcess();
+      this.#tables.slotShares.get(rows[at] as BucketIndex)?.returnExcess();
     }
   }
 
-  lookAtAll<T>(slots: Iterable<Slot>, look: () => T): T {
-    const { buckets, standings } = this.#tables;
-    const shares = [...slots].filter((slot) => buckets.shares.has(slot));
-    for (const slot of shares) buckets.chargeMore(slot, -standings.elsewhereOf(slot));
+  withRemoteUnits<T>(rows: Iterable<BucketIndex>, look: () => T): T {
+    const { buckets, statuses } = this.#tables;
+    const shares = [...rows].filter((row) => buckets.shares.has(row));
+    for (const row of shares) buckets.chargeMore(row, -statuses.elsewhereOf(row));
     const seen = look();
-    for (const slot of shares) buckets.chargeMore(slot, standings.elsewhereOf(slot));
+    for (const row of shares) buckets.chargeMore(row, statuses.elsewhereOf(row));
     return seen;
   }
 
   /** Whether this process has or has requested a share of the bucket. */
-  isPinned(slot: Slot): boolean {
-    return this.#tables.shares[slot] !== undefined || this.#tables.slotShares.has(slot);
+  isPinned(row: BucketIndex): boolean {
+    return this.#tables.shares[row] !== undefined || this.#tables.slotShares.has(row);
   }
 }

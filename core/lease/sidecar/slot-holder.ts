@@ -1,11 +1,11 @@
 // A sidecar's shares of the concurrency limits in one shard. They are not persisted, because running calls end when the
 // process exits. Invariant: all of them fit into one report, so a new owner learns of them together.
 
-import type { Slot } from '../../bucket/bucket-shape.ts';
+import type { BucketIndex } from '../../bucket/bucket-shape.ts';
 import type { Call } from '../../call/call.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import { nameLengthOf, REPORT_BOUNDS } from '../protocol/reserve-messages.ts';
-import type { SlotAnswer, SlotReport } from '../protocol/share-messages.ts';
+import type { SlotReply, SlotReport } from '../protocol/share-messages.ts';
 import { toSharedCall } from '../protocol/shared-call.ts';
 import { type ReportRunning, type SlotContext, SlotShare } from './slot-share.ts';
 
@@ -24,7 +24,7 @@ export class SlotHolder {
   }
 
   /** Whether this sidecar has leased slots of the rule, under any key. */
-  holds({ id }: LimitRule): boolean {
+  hasLeasedSlots({ id }: LimitRule): boolean {
     return (
       this.#rules.has(id) &&
       this.all.some((share) => share.name.of.rule === id && share.idle + share.running > 0)
@@ -39,18 +39,18 @@ export class SlotHolder {
       if (!this.#rules.has(id)) share.recall();
       // Look up the rule even if it is no longer leasable: the bucket gets this shape when the share closes.
       const rule = this.#context.keys.ruleOf(id);
-      if (rule !== undefined) share.reshape(this.#context.keys.ruleAt(rule, share.name.slot));
+      if (rule !== undefined) share.reshape(this.#context.keys.ruleAt(rule, share.name.row));
     }
   }
 
   /** Whether the call can start on a leased slot of this bucket. Opens a share if there is none yet. */
   isLocal(
-    { rule, slot, call }: { readonly rule: LimitRule; readonly slot: Slot; readonly call: Call },
+    { rule, row, call }: { readonly rule: LimitRule; readonly row: BucketIndex; readonly call: Call },
     units: number,
     nowMs: number,
   ): boolean {
     if (!this.#rules.has(rule.id)) return false;
-    const share = this.#context.slotShares.get(slot) ?? this.#add(rule, slot, call, nowMs);
+    const share = this.#context.slotShares.get(row) ?? this.#add(rule, row, call, nowMs);
     return share?.isLocal(units, nowMs) === true;
   }
 
@@ -80,10 +80,10 @@ export class SlotHolder {
     return due.map((share) => share.report(nowMs));
   }
 
-  take(answers: readonly SlotAnswer[], nowMs: number): void {
-    for (const answer of answers) {
-      const share = this.#shares.get(answer.bucket);
-      if (share?.take(answer) !== true) continue;
+  applyReplies(replies: readonly SlotReply[], nowMs: number): void {
+    for (const reply of replies) {
+      const share = this.#shares.get(reply.bucket);
+      if (share?.applyReply(reply) !== true) continue;
       if (share.isOver) this.#delete(share);
       // Close only right after a reply, because the next call could not get a new share if the owner were unavailable.
       else if (nowMs >= share.calledAtMs + this.#forgetMs) this.#closeIfUnused(share);
@@ -100,21 +100,21 @@ export class SlotHolder {
     return isCrowded ? this.#context.tuning.crowdedUnusedMs : this.#context.tuning.unusedMs;
   }
 
-  #add(rule: LimitRule, slot: Slot, call: Call, nowMs: number): SlotShare | undefined {
+  #add(rule: LimitRule, row: BucketIndex, call: Call, nowMs: number): SlotShare | undefined {
     // Calls allowed under `failureMode: Open` do not use leased slots.
-    if (this.#ownerLeases === false || this.#context.buckets.isOpen(slot)) return undefined;
+    if (this.#ownerLeases === false || this.#context.buckets.isOpen(row)) return undefined;
     if (this.#shares.size >= REPORT_BOUNDS.slotShares) return undefined;
     const of = { rule: rule.id, call: toSharedCall(call, [rule]) };
     if (this.#textLength + nameLengthOf(of) > REPORT_BOUNDS.slotText) return undefined;
     this.#lastNumber += 1;
     this.#textLength += nameLengthOf(of);
-    const share = new SlotShare(this.#context, rule, { number: this.#lastNumber, slot, of }, nowMs);
+    const share = new SlotShare(this.#context, rule, { number: this.#lastNumber, row, of }, nowMs);
     this.#shares.set(this.#lastNumber, share);
     return share;
   }
 
   #closeIfUnused(share: SlotShare): void {
-    if (!share.isOver && !this.#context.buckets.isOpen(share.name.slot)) share.close();
+    if (!share.isOver && !this.#context.buckets.isOpen(share.name.row)) share.close();
   }
 
   #delete({ name }: SlotShare): void {

@@ -11,22 +11,22 @@
 //   the owner lowers the share to 0           idle 0   running 2   leasedTotal 3   returned 1
 //   one call ends                             idle 0   running 1   leasedTotal 3   returned 2
 
-import type { Slot } from '../../bucket/bucket-shape.ts';
+import type { BucketIndex } from '../../bucket/bucket-shape.ts';
 import { endShare, setSlotShare } from '../../bucket/lease-rows.ts';
 import type { LimitRule } from '../../policy/plan.ts';
-import type { BucketOfCall, SlotAnswer, SlotReport } from '../protocol/share-messages.ts';
+import type { BucketOfCall, SlotReply, SlotReport } from '../protocol/share-messages.ts';
 import type { ShareContext } from './share.ts';
 
-export type SlotContext = Pick<ShareContext, 'buckets' | 'standings' | 'keys' | 'tuning' | 'hurry'> & {
+export type SlotContext = Pick<ShareContext, 'buckets' | 'statuses' | 'keys' | 'tuning' | 'hurry'> & {
   /** The open shares of all shards, by bucket. */
-  readonly slotShares: Map<Slot, SlotShare>;
+  readonly slotShares: Map<BucketIndex, SlotShare>;
 };
 
 /** Reports one running call by a reserve request. Returns the function that ends the request. */
 export type ReportRunning = (of: BucketOfCall) => () => void;
 
-/** `slot` is the index of the bucket in its table. */
-type SlotShareName = { readonly number: number; readonly slot: Slot; readonly of: BucketOfCall };
+/** `row` is the index of the bucket in its table. */
+type SlotShareName = { readonly number: number; readonly row: BucketIndex; readonly of: BucketOfCall };
 
 export class SlotShare {
   readonly name: SlotShareName;
@@ -42,7 +42,7 @@ export class SlotShare {
   #acked = 0;
   #seq = 0;
   #reported = { atMs: Number.NEGATIVE_INFINITY, running: 0, largest: 0 };
-  #isAnswered = false;
+  #hasReply = false;
   #isUrgent = false;
   /** Functions that end the reserve requests representing running calls, used when the owner does not lease slots. */
   readonly #requests: (() => void)[] = [];
@@ -53,15 +53,15 @@ export class SlotShare {
     this.#rule = rule;
     this.name = name;
     this.calledAtMs = nowMs;
-    context.slotShares.set(name.slot, this);
-    context.standings.setElsewhere(name.slot, context.buckets.levelOf(name.slot));
-    setSlotShare(context.buckets, name.slot, rule.shape.capacity);
+    context.slotShares.set(name.row, this);
+    context.statuses.setElsewhere(name.row, context.buckets.levelOf(name.row));
+    setSlotShare(context.buckets, name.row, rule.shape.capacity);
     this.#hurry();
   }
 
   /** The leased slots on which no call runs. */
   get idle(): number {
-    return this.isOver ? 0 : this.#context.buckets.levelOf(this.name.slot);
+    return this.isOver ? 0 : this.#context.buckets.levelOf(this.name.row);
   }
 
   get running(): number {
@@ -82,8 +82,8 @@ export class SlotShare {
     const excess = Math.min(idle, running + idle - this.#share);
     if (excess <= 0) return;
     this.#returned += excess;
-    this.#context.buckets.chargeMore(this.name.slot, excess);
-    this.#context.standings.addElsewhere(this.name.slot, excess);
+    this.#context.buckets.chargeMore(this.name.row, excess);
+    this.#context.statuses.addElsewhere(this.name.row, excess);
     this.#hurry();
   }
 
@@ -97,7 +97,7 @@ export class SlotShare {
   reshape(rule: LimitRule): void {
     if (rule.shape.capacity < this.#rule.shape.capacity) this.recall();
     this.#rule = rule;
-    setSlotShare(this.#context.buckets, this.name.slot, rule.shape.capacity);
+    setSlotShare(this.#context.buckets, this.name.row, rule.shape.capacity);
   }
 
   /** Switches to a new owner or session. `reportRunning` is set if that owner leases no slots. */
@@ -113,7 +113,7 @@ export class SlotShare {
     // A new owner assumes that the first report lists everything that the sidecar has.
     if (this.#isUrgent || (isSending && this.#acked === 0)) return true;
     const { atMs, running, largest } = this.#reported;
-    const isKnown = this.#isAnswered && running === this.running && largest === this.#largest;
+    const isKnown = this.#hasReply && running === this.running && largest === this.#largest;
     const { slotHeartbeatMs, slotReportMs } = this.#context.tuning;
     return nowMs >= atMs + (isKnown ? slotHeartbeatMs : slotReportMs);
   }
@@ -122,7 +122,7 @@ export class SlotShare {
   report(nowMs: number): SlotReport {
     this.#seq += 1;
     this.#reported = { atMs: nowMs, running: this.running, largest: this.#largest };
-    this.#isAnswered = false;
+    this.#hasReply = false;
     this.#isUrgent = false;
     return {
       bucket: this.name.number,
@@ -138,36 +138,36 @@ export class SlotShare {
   }
 
   /** Applies a reply. Returns true if the owner has counted the last report, and nothing waits to be reported. */
-  take(answer: SlotAnswer): boolean {
-    this.#isAnswered ||= answer.asOf === this.#seq;
-    if (answer.number === 0) this.recall();
-    else if (answer.number > this.#acked && !this.isOver) this.#apply(answer);
-    return this.#isAnswered && !this.#isUrgent;
+  applyReply(reply: SlotReply): boolean {
+    this.#hasReply ||= reply.asOf === this.#seq;
+    if (reply.number === 0) this.recall();
+    else if (reply.number > this.#acked && !this.isOver) this.#apply(reply);
+    return this.#hasReply && !this.#isUrgent;
   }
 
   /** Releases all slots. Running calls remain charged to the bucket, which reverts to an ordinary bucket. */
   close(): void {
-    const { buckets, standings } = this.#context;
-    const { slot } = this.name;
-    const running = buckets.isOpen(slot) ? this.running : 0;
+    const { buckets, statuses } = this.#context;
+    const { row } = this.name;
+    const running = buckets.isOpen(row) ? this.running : 0;
     for (const end of this.#requests.splice(0)) end();
-    endShare(buckets, slot, this.#rule.shape);
-    buckets.chargeMore(slot, buckets.levelOf(slot) - (this.#rule.shape.capacity - running));
-    standings.setElsewhere(slot, undefined);
-    this.#context.slotShares.delete(slot);
+    endShare(buckets, row, this.#rule.shape);
+    buckets.chargeMore(row, buckets.levelOf(row) - (this.#rule.shape.capacity - running));
+    statuses.setElsewhere(row, undefined);
+    this.#context.slotShares.delete(row);
     this.#returned = this.#leasedTotal;
     this.isOver = true;
     this.#hurry();
   }
 
-  #apply({ number, leasedTotal, share, elsewhere }: SlotAnswer): void {
-    const { buckets, standings } = this.#context;
+  #apply({ number, leasedTotal, share, elsewhere }: SlotReply): void {
+    const { buckets, statuses } = this.#context;
     // Report immediately, because calls at the owner may be waiting for this acknowledgement.
     if (share < this.#share) this.#hurry();
     // End the per-call requests: this owner counts the share, so it would otherwise count those calls twice.
     for (const end of this.#requests.splice(0)) end();
-    buckets.chargeMore(this.name.slot, this.#leasedTotal - leasedTotal);
-    standings.setElsewhere(this.name.slot, elsewhere);
+    buckets.chargeMore(this.name.row, this.#leasedTotal - leasedTotal);
+    statuses.setElsewhere(this.name.row, elsewhere);
     this.#acked = number;
     this.#leasedTotal = leasedTotal;
     this.#share = share;

@@ -28,7 +28,7 @@ const COLUMNS = [
   { name: 'Warning', type: 'string', jsonPath: '.status.conditions[?(@.type=="Warning")].reason' },
 ];
 
-const whole = (description: string): Schema => ({
+const nonNegativeInteger = (description: string): Schema => ({
   type: 'integer',
   format: 'int64',
   minimum: 0,
@@ -43,19 +43,19 @@ const STATUS: Schema = {
   default: { observedGeneration: -1 },
   properties: {
     observedGeneration: {
-      ...whole(
+      ...nonNegativeInteger(
         'The metadata.generation that this status is based on; -1 until an operator has observed the policy.',
       ),
       minimum: -1,
     },
-    revision: whole('Revision under which the policy was published to the sidecars.'),
+    revision: nonNegativeInteger('Revision under which the policy was published to the sidecars.'),
     targets: {
       type: 'object',
       description: 'The pods that the policy selects.',
       properties: {
-        pods: whole('Pods that are selected and running, including agents that opted out.'),
-        injected: whole('Selected pods that have a sidecar.'),
-        enforcing: whole('Selected pods whose sidecar enforces this revision.'),
+        pods: nonNegativeInteger('Pods that are selected and running, including agents that opted out.'),
+        injected: nonNegativeInteger('Selected pods that have a sidecar.'),
+        enforcing: nonNegativeInteger('Selected pods whose sidecar enforces this revision.'),
       },
     },
     lastConfirmedTime: {
@@ -70,7 +70,7 @@ const STATUS: Schema = {
         'The shared limit with the highest usage at lastConfirmedTime. Absent if usage is unknown.',
       properties: {
         name: { type: 'string', description: 'The name of the limit.' },
-        usedPercent: whole(
+        usedPercent: nonNegativeInteger(
           'The usage of the most heavily used key, in percent. For a rate, this is a percentage of its burst.',
         ),
       },
@@ -97,7 +97,7 @@ const STATUS: Schema = {
             enum: ['True', 'False', 'Unknown'],
             description: 'Whether the condition is met.',
           },
-          observedGeneration: whole('The metadata.generation that the condition is based on.'),
+          observedGeneration: nonNegativeInteger('The metadata.generation that the condition is based on.'),
           lastTransitionTime: {
             type: 'string',
             format: 'date-time',

@@ -24,10 +24,10 @@ export function checkIdle(
 /** One warning for each budget that would keep every session forever. */
 export function warnAboutSessionBudgets({ limits }: Policy): string[] {
   return limits.flatMap(({ per, bound }, position) => {
-    const isForGood =
+    const isPermanent =
       bound.kind === 'budget' && bound.calendar.period === 'Total' && bound.idleMs === undefined;
     const cause = 'never expires idle sessions, so new sessions will eventually share one bucket';
-    return isForGood && per.includes('session')
+    return isPermanent && per.includes('session')
       ? [`spec.limits[${position}].budget ${cause}: add resetAfterIdle, such as 24h`]
       : [];
   });

@@ -33,7 +33,9 @@ export function checkKeys(spec: Fields): Finding[] {
     ...listOf(spec.limits)
       .map(mapOf)
       .flatMap(({ per, match }, at) => [
-        ...listOf(per).flatMap((part, position) => checkSlip(part, ['spec', 'limits', at, 'per', position])),
+        ...listOf(per).flatMap((part, position) =>
+          checkMisspelledPart(part, ['spec', 'limits', at, 'per', position]),
+        ),
         ...Object.entries(mapOf(mapOf(match).keys)).flatMap(([part, globs]) =>
           checkRepeats(globs, ['spec', 'limits', at, 'match', 'keys', part]),
         ),
@@ -42,7 +44,7 @@ export function checkKeys(spec: Fields): Finding[] {
 }
 
 /** Reports a misspelled fixed key part. Other invalid parts are reported by schema validation. */
-function checkSlip(part: unknown, path: Path): Finding[] {
+function checkMisspelledPart(part: unknown, path: Path): Finding[] {
   if (KEY_PARTS.some((known) => known === part) || (typeof part === 'string' && isCustomPart(part)))
     return [];
   const hint = hintFor(KEY_PARTS, part);

@@ -5,7 +5,7 @@ import { attempt } from '../../common/attempt.ts';
 import { isTimeZone } from '../../common/calendar.ts';
 import { listOf, mapOf } from '../../common/plain-value.ts';
 import { parseTimestamp } from '../../common/timestamp.ts';
-import { doubtful, type Finding, invalid, outdated, type Path } from '../finding.ts';
+import { type Finding, invalid, outdated, type Path, suspicious } from '../finding.ts';
 import { isLogged, leastStrictBucket, MOST_LOGGED } from '../strict.ts';
 import { parseAmount, spellAmounts } from '../value/amount.ts';
 import { parseDuration } from '../value/duration.ts';
@@ -49,7 +49,7 @@ export function checkLimit(limit: Fields, path: Path): Finding[] {
     ...checkBounds(limit, path),
     ...(unit === undefined ? [] : checkUnit(limit, unit, path)),
     ...(unit === 'Sessions' ? checkSessions(limit, path) : []),
-    ...checkLasting(limit, unit, path),
+    ...checkBudgetConservation(limit, unit, path),
     ...(unit === undefined ? [] : checkSum(limit, unit, path)),
     ...checkRates(limit, unit, [...path, 'rates']),
     ...checkBudget(mapOf(limit.budget), unit, [...path, 'budget']),
@@ -148,7 +148,7 @@ export function checkAmount(fields: Fields, name: string, unit: Unit, path: Path
   const [thousands, decimal] = spellAmounts(unit, raw);
   if (decimal === undefined) return [];
   return [
-    doubtful(
+    suspicious(
       [...path, name],
       `is interpreted as ${decimal}, because the dot is a decimal point: use ${decimal} or ${thousands}`,
     ),
@@ -224,7 +224,7 @@ export function checkRepeats(list: unknown, path: Path): Finding[] {
 }
 
 /** Findings in `budget.pace`, `budget.tellModelAtPercent` and `cheaperModels` of the raw limit at `path`. */
-function checkLasting(limit: Fields, unit: Unit | undefined, path: Path): Finding[] {
+function checkBudgetConservation(limit: Fields, unit: Unit | undefined, path: Path): Finding[] {
   return [
     ...checkPace(mapOf(limit.budget), [...path, 'budget', 'pace']),
     ...checkTellModel(mapOf(limit.budget), unit, [...path, 'budget', 'tellModelAtPercent']),
@@ -356,7 +356,7 @@ function checkTimeZone(name: unknown, path: Path): Finding[] {
     return usual === undefined
       ? []
       : [
-          doubtful(
+          suspicious(
             path,
             `does not observe daylight saving time: use a location-based time zone such as ${usual}`,
           ),

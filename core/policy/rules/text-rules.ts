@@ -5,7 +5,7 @@ import { CALL_KINDS } from '../../call/call.ts';
 import { findOddity, toBareText } from '../../common/plain-text.ts';
 import { isMap, mapOf } from '../../common/plain-value.ts';
 import { BUILT_IN_NAMES, PROVIDER_NAMES } from '../../providers/names.ts';
-import { doubtful, type Finding, invalid, outdated, type Path } from '../finding.ts';
+import { type Finding, invalid, outdated, type Path, suspicious } from '../finding.ts';
 import { hintFor, oneOf } from '../shape.ts';
 import { matchesGlob } from '../value/glob.ts';
 import { MAX_SOURCE_LENGTH, textsIn, type WrittenText } from '../when/when.ts';
@@ -67,7 +67,7 @@ function toFindings(found: readonly (Flaw | undefined)[], path: Path): Finding[]
   if (flaws.length === 0) return [];
   const message = [...new Set(flaws.map((flaw) => flaw.message))].join('; it ');
   return [
-    flaws.some(({ isCertain }) => isCertain) ? outdated(path, message, MEANWHILE) : doubtful(path, message),
+    flaws.some(({ isCertain }) => isCertain) ? outdated(path, message, MEANWHILE) : suspicious(path, message),
   ];
 }
 

@@ -18,7 +18,7 @@ export const NAMESPACE_NAME_LABEL = 'kubernetes.io/metadata.name';
 export const EVERYTHING: Selector = [];
 
 /** Whether these labels meet every requirement. */
-export function holdsFor(selector: Selector, labels: LabelSet): boolean {
+export function matchesLabels(selector: Selector, labels: LabelSet): boolean {
   return selector.every((requirement) => isMet(requirement, labels));
 }
 

@@ -1,6 +1,6 @@
 // Warns about tool rules that cover fewer calls than they seem to.
 
-import { countsAgentTools, isSpecificGlob, matchesAgentTools, speaksOfTools } from '../agent-tools.ts';
+import { countsAgentTools, isSpecificGlob, matchesAgentTools, targetsTools } from '../agent-tools.ts';
 import type { Limit, Policy } from '../policy.ts';
 import { readsAttribute } from '../when/when.ts';
 import { warnAboutToolGlobs } from './glob-warnings.ts';
@@ -14,7 +14,7 @@ export function warnAboutTools(policy: Policy): string[] {
     ...warnAboutToolGlobs(policy),
     ...(policy.agentTools === undefined ? warnAboutAllTools(policy) : []),
     ...policy.limits.flatMap((limit, at) => {
-      const cause = whyBlind(limit, policy);
+      const cause = explainUncountedTools(limit, policy);
       return cause === undefined
         ? []
         : [`spec.limits[${at}] does not apply to tools inside the agent: ${cause}`];
@@ -55,7 +55,7 @@ function isForToolsAlone({ unit, match: { kinds, ...match } }: Limit): boolean {
     mayMeanModels
   )
     return false;
-  return kinds?.every((kind) => kind === 'Tool') === true || speaksOfTools({ unit, per: [], match });
+  return kinds?.every((kind) => kind === 'Tool') === true || targetsTools({ unit, per: [], match });
 }
 
 /** Warns about rules whose behavior would change with `governAgentTools: All`. */
@@ -86,7 +86,7 @@ function warnAboutAllTools(policy: Policy): string[] {
 }
 
 /** Why a limit that seems to apply to tools inside the agent does not; undefined for any other limit. */
-function whyBlind(limit: Limit, { agentTools }: Policy): string | undefined {
+function explainUncountedTools(limit: Limit, { agentTools }: Policy): string | undefined {
   const { unit, match } = limit;
   if (match.upstreams !== undefined) return undefined;
   if (['ComputeSeconds', 'Concurrency', 'Sessions'].includes(unit))
@@ -96,7 +96,7 @@ function whyBlind(limit: Limit, { agentTools }: Policy): string | undefined {
   const { when, kinds } = match;
   if (unit !== 'Requests' || when === undefined || kinds !== undefined || agentTools === 'Named')
     return undefined;
-  return !speaksOfTools(limit) && (readsAttribute(when, 'tool') || readsAttribute(when, 'args'))
+  return !targetsTools(limit) && (readsAttribute(when, 'tool') || readsAttribute(when, 'args'))
     ? 'list them in match.tools in addition to match.when (or set governAgentTools: Named to keep the current behavior)'
     : undefined;
 }

@@ -110,16 +110,17 @@ export function compileWhen(source: string): CallCondition {
   const claims = [...new Set(customPartsBelow(expression.ast))].filter((part) => part.startsWith('claim:'));
   const isTrue = (call: Call): boolean => evaluate(expression, call) !== false;
   let last: Call | undefined;
-  let answer = false;
+  let lastResult = false;
   return (call) => {
-    if (call === last) return answer;
+    if (call === last) return lastResult;
     const { pathTool } = call;
     // If the expression names an MCP server's path as a tool, it matches the whole server, as `match.tools` does.
     const meant = pathTool !== undefined && named.includes(pathTool) ? { ...call, tool: pathTool } : call;
     const tested = withMeantAgent(meant, agentTexts);
-    answer = claims.length === 0 ? isTrue(tested) : (toCallPerMember(tested, claims)?.some(isTrue) ?? true);
+    lastResult =
+      claims.length === 0 ? isTrue(tested) : (toCallPerMember(tested, claims)?.some(isTrue) ?? true);
     last = call;
-    return answer;
+    return lastResult;
   };
 }
 
@@ -238,7 +239,7 @@ function textsBelow(node: ASTNode): WrittenText[] {
 let prepared: ReadonlyMap<string, ParseResult> = new Map();
 
 /** The number of characters to parse per step, which takes a few milliseconds. */
-const CHARACTERS_AT_ONCE = 1_024;
+const CHARACTERS_PER_STEP = 1_024;
 
 /** Pre-parses expressions in short steps. The other functions reuse the results until this function is called again. */
 export function* prepareWhen(sources: Iterable<string>): Generator<undefined, void> {
@@ -249,7 +250,7 @@ export function* prepareWhen(sources: Iterable<string>): Generator<undefined, vo
     characters += prepared.has(source) ? 1 : source.length;
     const expression = parseIfValid(source);
     if (expression !== undefined) next.set(source, expression);
-    if (characters < CHARACTERS_AT_ONCE) continue;
+    if (characters < CHARACTERS_PER_STEP) continue;
     characters = 0;
     yield;
   }

@@ -27,20 +27,20 @@ export class Draft {
   readonly #oldById: ReadonlyMap<string, PublishedModel>;
   readonly #published: ReadProvider | undefined;
   /** Rejection reasons by model id. */
-  readonly #refused = new Map<string, string>();
+  readonly #rejected = new Map<string, string>();
 
   constructor(old: PublishedProvider, published: ReadProvider | undefined) {
     this.old = old;
     this.#oldById = new Map(old.models.map((model) => [model.id, model]));
     this.#published = published;
     if (published === undefined) {
-      this.#refused.set('*', VANISHED);
+      this.#rejected.set('*', VANISHED);
       return;
     }
     const listed = new Set(published.models.map(({ id }) => id));
     for (const id of [...this.#oldById.keys(), ...published.unusable.keys()])
-      if (!listed.has(id)) this.#refused.set(id, published.unusable.get(id) ?? VANISHED);
-    this.counts.vanished = [...this.#refused.values()].filter((why) => why === VANISHED).length;
+      if (!listed.has(id)) this.#rejected.set(id, published.unusable.get(id) ?? VANISHED);
+    this.counts.vanished = [...this.#rejected.values()].filter((why) => why === VANISHED).length;
     for (const model of published.models) this.#offer(model);
   }
 
@@ -68,18 +68,18 @@ export class Draft {
   }
 
   /** Rejects the entry if its price for this name is implausible. Returns 1 if it was rejected, otherwise 0. */
-  refuseFor(name: string, model: PublishedModel, [doubt]: readonly string[]): number {
+  rejectIfImplausible(name: string, model: PublishedModel, [doubt]: readonly string[]): number {
     if (doubt === undefined) return 0;
     this.taken.delete(model);
-    this.#refused.set(model.id, name === model.id ? doubt : `under the name ${name}, ${doubt}`);
+    this.#rejected.set(model.id, name === model.id ? doubt : `under the name ${name}, ${doubt}`);
     return 1;
   }
 
   /** Rejects entries that are missing the latest change to their standard price. */
-  refuseOutdated(): void {
+  rejectOutdated(): void {
     for (const [model, old] of this.#replacements())
       if (lastStartDate(model, 'standard') < lastStartDate(old, 'standard'))
-        this.refuseFor(model.id, model, [OUTDATED]);
+        this.rejectIfImplausible(model.id, model, [OUTDATED]);
   }
 
   /** The entries whose input or output price would drop by more than half from now on. */
@@ -108,7 +108,7 @@ export class Draft {
         before === after ? `${after}; other prices changed` : `${before} -> ${after}`,
       );
     });
-    const refused = [...this.#refused].map(([id, why]) => {
+    const refused = [...this.#rejected].map(([id, why]) => {
       const model = this.#published?.models.find((each) => each.id === id);
       return change(id, 'refused', model ? `${why} (published: ${describe(model, wallMs)})` : why);
     });

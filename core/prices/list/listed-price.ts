@@ -79,7 +79,8 @@ const DAY_MS = 86_400_000;
 /** The model's price at `wallMs`. Undefined if it is billed only in units that Flyball cannot meter, such as pages. */
 export function listedPrice({ model, facts, geography = '' }: Listing, wallMs: number): Price | undefined {
   const periods = conditionalPrices(model);
-  const own = (periods.findLast(({ constraint }) => holds(constraint, wallMs)) ?? periods[0])?.prices ?? {};
+  const own =
+    (periods.findLast(({ constraint }) => isSatisfied(constraint, wallMs)) ?? periods[0])?.prices ?? {};
   const prices = { ...facts.prices, ...own };
   const unitMicros = unitsOf(prices, facts);
   const hasTokens = own.input_mtok !== undefined || own.output_mtok !== undefined;
@@ -128,7 +129,7 @@ function timeOfDay(wallMs: number): number {
   return ((wallMs % DAY_MS) + DAY_MS) % DAY_MS;
 }
 
-function holds(constraint: Constraint | undefined, wallMs: number): boolean {
+function isSatisfied(constraint: Constraint | undefined, wallMs: number): boolean {
   if (constraint === undefined) return true;
   if ('start_date' in constraint) return wallMs >= Date.parse(constraint.start_date);
   const startMs = parseTime(constraint.start_time);
@@ -140,7 +141,12 @@ function variantsOf(model: PublishedModel, wallMs: number): ReadonlyMap<string, 
   const tiers = new Map<string, PublishedPrices>();
   for (const { when, constraint, prices } of model.price_variants ?? []) {
     const [[key = '', tier = ''] = [], ...others] = Object.entries(when);
-    if (others.length === 0 && TIER_KEYS.includes(key) && tier !== 'default' && holds(constraint, wallMs))
+    if (
+      others.length === 0 &&
+      TIER_KEYS.includes(key) &&
+      tier !== 'default' &&
+      isSatisfied(constraint, wallMs)
+    )
       tiers.set(tier, { ...prices, ...tiers.get(tier) });
   }
   return tiers;

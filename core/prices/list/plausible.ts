@@ -17,7 +17,7 @@ const MAX_CACHE_DISCOUNT = 100;
  * Returns why `next` is implausible given `known`, in any tier or context length, now or later; undefined if it is
  * plausible. `isSuccessor`: both entries are from the same provider.
  */
-export function doubtAfter(
+export function checkAgainstPrevious(
   known: Listing,
   next: Listing,
   wallMs: number,
@@ -34,7 +34,7 @@ export function doubtAfter(
 }
 
 /** Returns why a new model's input or output price is implausible compared with its `relatives`, if it is. */
-export function doubtBeside(
+export function checkAgainstRelatives(
   relatives: readonly Listing[],
   next: Listing,
   wallMs: number,

@@ -80,8 +80,8 @@ export class PriceBook {
     for (;;) {
       const nearest = nearestRelatives(name, left, versions);
       if (nearest.length === 0) break;
-      const dearest = this.#dearest(nearest, seller, wallMs, sumOfRates);
-      if (dearest !== undefined) return dearest;
+      const mostExpensive = this.#mostExpensive(nearest, seller, wallMs, sumOfRates);
+      if (mostExpensive !== undefined) return mostExpensive;
       left = left.filter((each) => !nearest.includes(each.name));
     }
     return seller === undefined ? undefined : this.guess(model, undefined, wallMs, versions);
@@ -91,8 +91,8 @@ export class PriceBook {
    * Returns the price with the most expensive output, marked as a guess. This is slow, because it parses most price
    * lists.
    */
-  dearest(wallMs: number): DatedPrice | undefined {
-    return this.#dearest(this.names(), undefined, wallMs, (price) => price.outputMicrosPerMTok);
+  mostExpensive(wallMs: number): DatedPrice | undefined {
+    return this.#mostExpensive(this.names(), undefined, wallMs, (price) => price.outputMicrosPerMTok);
   }
 
   /**
@@ -107,27 +107,28 @@ export class PriceBook {
     return [...models.keys(), ...prefixes.map(([prefix]) => `${prefix}*`)];
   }
 
-  #dearest(
+  #mostExpensive(
     names: readonly string[],
     seller: string | undefined,
     wallMs: number,
     costOf: (price: Price) => number,
   ): DatedPrice | undefined {
-    let [most, dearest]: [number, DatedPrice | undefined] = [0, undefined];
+    let [most, mostExpensive]: [number, DatedPrice | undefined] = [0, undefined];
     for (const name of names) {
       const dated = this.find(name, seller);
       const price = dated?.at(wallMs);
-      if (dated && price && costOf(price) > most) [most, dearest] = [costOf(price), asGuess(dated, name)];
+      if (dated && price && costOf(price) > most)
+        [most, mostExpensive] = [costOf(price), asGuess(dated, name)];
     }
-    return dearest;
+    return mostExpensive;
   }
 
   #toDated(entry: TableEntry | undefined): DatedPrice | undefined {
-    return typeof entry === 'string' ? this.listed(entry) : entry && forEver(entry);
+    return typeof entry === 'string' ? this.listed(entry) : entry && toConstantPrice(entry);
   }
 }
 
-function forEver(price: Price): DatedPrice {
+function toConstantPrice(price: Price): DatedPrice {
   return { at: () => price, nextChangeMs: () => Number.POSITIVE_INFINITY };
 }
 

@@ -23,9 +23,9 @@ export type ReadPublished =
   | { readonly kind: 'damaged'; readonly problem: string };
 
 /** Thrown if the file violates its schema. */
-class Damaged extends Error {}
+class SchemaError extends Error {}
 /** Thrown if a model uses a feature that a newer schema may allow but this version does not support. */
-class Unusable extends Error {}
+class UnsupportedError extends Error {}
 
 const MAX_MODELS = 5_000;
 const MAX_ITEMS = 100;
@@ -49,10 +49,11 @@ export function readPublished(raw: unknown, ids: readonly string[]): ReadPublish
   if (!Array.isArray(providers)) return { kind: 'damaged', problem: 'expected a list of providers' };
   try {
     const wanted = ids.flatMap((id) => providers.filter((each) => isMap(each) && each.id === id).slice(0, 1));
-    if (wanted.length === 0) throw new Damaged(`none of the expected providers was found: ${ids.join(', ')}`);
+    if (wanted.length === 0)
+      throw new SchemaError(`none of the expected providers was found: ${ids.join(', ')}`);
     return { kind: 'read', providers: wanted.map(readProvider) };
   } catch (error) {
-    if (error instanceof Damaged) return { kind: 'damaged', problem: error.message };
+    if (error instanceof SchemaError) return { kind: 'damaged', problem: error.message };
     throw error;
   }
 }
@@ -67,8 +68,8 @@ function readProvider(raw: Readonly<Record<string, unknown>>): ReadProvider {
     try {
       models.push(readModel(name, fields));
     } catch (error) {
-      if (error instanceof Damaged) throw new Damaged(`${id}/${name}: ${error.message}`);
-      if (!(error instanceof Unusable)) throw error;
+      if (error instanceof SchemaError) throw new SchemaError(`${id}/${name}: ${error.message}`);
+      if (!(error instanceof UnsupportedError)) throw error;
       unusable.set(name, error.message);
     }
   }
@@ -79,11 +80,11 @@ function readProvider(raw: Readonly<Record<string, unknown>>): ReadProvider {
 
 function readModel(id: string, raw: Readonly<Record<string, unknown>>): PublishedModel {
   const match = readRule(raw.match, 0);
-  if (NO_MODELS.some(toMatcher(match))) throw new Unusable('its match rule accepts every model name');
+  if (NO_MODELS.some(toMatcher(match))) throw new UnsupportedError('its match rule accepts every model name');
   const prices = Array.isArray(raw.prices)
     ? toList(raw.prices, 'prices').map(readConditional)
     : readPrices(raw.prices);
-  if (Array.isArray(prices) && prices.length === 0) throw new Damaged('the list of prices is empty');
+  if (Array.isArray(prices) && prices.length === 0) throw new SchemaError('the list of prices is empty');
   const variants = toList(raw.price_variants ?? [], 'price_variants').map((variant) => {
     const when = Object.entries(toMap(toMap(variant, 'a variant').when, 'when'));
     const names = when.map(([key, value]) => [toName(key, 'when'), toName(value, 'when')]);
@@ -106,7 +107,7 @@ function readRule(raw: unknown, depth: number): MatchRule {
   if (TEXT_RULES.includes(kind)) return { [kind]: toName(value, 'match') } as MatchRule;
   if (kind === 'regex') return { regex: readPattern(toName(value, 'match')) };
   if ((kind !== 'or' && kind !== 'and') || depth === MAX_RULE_DEPTH)
-    throw new Unusable('its model name match rule is not supported');
+    throw new UnsupportedError('its model name match rule is not supported');
   const rules = toList(value, 'match').map((each) => readRule(each, depth + 1));
   return kind === 'or' ? { or: rules } : { and: rules };
 }
@@ -118,11 +119,11 @@ function readPattern(pattern: string): string {
   const shape = pattern.replaceAll(/\\[^1-9k]|\[[^\]]*\]/g, 'x').replaceAll(/\(\?[:=!]/g, '(');
   const count = (of: RegExp): number => shape.match(of)?.length ?? 0;
   if (/\)[*+{]|\\/.test(shape) || count(/[*+,]/g) > 1 || count(/[?|]/g) > 8)
-    throw new Unusable('its model name pattern could be slow to evaluate');
+    throw new UnsupportedError('its model name pattern could be slow to evaluate');
   try {
     return new RegExp(pattern) && pattern;
   } catch {
-    throw new Unusable('its model name pattern is invalid');
+    throw new UnsupportedError('its model name pattern is invalid');
   }
 }
 
@@ -141,7 +142,7 @@ function readConstraint(raw: unknown): Constraint {
     ...others
   } = toMap(raw, 'a constraint');
   if (Object.keys(others).length > 0 || (date === undefined) === (start === undefined))
-    throw new Unusable('its prices have an unsupported constraint');
+    throw new UnsupportedError('its prices have an unsupported constraint');
   if (typeof date === 'string' && /^\d{4}-\d\d-\d\d$/.test(date) && Number.isFinite(Date.parse(date)))
     return { start_date: date };
   if (
@@ -150,14 +151,14 @@ function readConstraint(raw: unknown): Constraint {
     Number.isFinite(parseTime(start) + parseTime(end))
   )
     return { start_time: start, end_time: end };
-  throw new Damaged('a price entry has an invalid date or time');
+  throw new SchemaError('a price entry has an invalid date or time');
 }
 
 function readPrices(raw: unknown): PublishedPrices {
   const given = Object.entries(toMap(raw, 'prices')).filter(([, amount]) => amount !== null);
   const [unknown] = given.find(([key]) => !PRICE_KEYS.has(key)) ?? [];
   if (unknown !== undefined)
-    throw new Unusable(`its price field ${toName(unknown, 'a price').slice(0, 60)} is not supported`);
+    throw new UnsupportedError(`its price field ${toName(unknown, 'a price').slice(0, 60)} is not supported`);
   return Object.fromEntries(given.map(([key, amount]) => [key, readAmount(amount, key)]));
 }
 
@@ -166,7 +167,7 @@ function readAmount(raw: unknown, key: string): PublishedAmount {
   const tiers = toList(raw.tiers, key).map((tier) => {
     const { start, price } = toMap(tier, key);
     if (typeof start !== 'number' || !Number.isSafeInteger(start) || start < 0)
-      throw new Damaged(`a price tier of ${key} has an invalid start`);
+      throw new SchemaError(`a price tier of ${key} has an invalid start`);
     return { start, price: toUsd(price, key) };
   });
   return { base: toUsd(raw.base, key), tiers };
@@ -174,20 +175,20 @@ function readAmount(raw: unknown, key: string): PublishedAmount {
 
 function toUsd(raw: unknown, key: string): number {
   if (typeof raw === 'number' && raw >= 0 && raw * MICROS_PER_USD < MOST_MICROS) return raw;
-  throw new Damaged(`${key} must be an amount from 0 to 1 million dollars`);
+  throw new SchemaError(`${key} must be an amount from 0 to 1 million dollars`);
 }
 
 function toMap(raw: unknown, what: string): Readonly<Record<string, unknown>> {
   if (isMap(raw)) return raw;
-  throw new Damaged(`${what} must be an object`);
+  throw new SchemaError(`${what} must be an object`);
 }
 
 function toList(raw: unknown, what: string, most = MAX_ITEMS): readonly unknown[] {
   if (Array.isArray(raw) && raw.length <= most) return raw;
-  throw new Damaged(`${what} must be a list of at most ${most} items`);
+  throw new SchemaError(`${what} must be a list of at most ${most} items`);
 }
 
 function toName(raw: unknown, what: string): string {
   if (typeof raw === 'string' && NAME.test(raw)) return raw;
-  throw new Damaged(`${what} must be a string of 1 to 256 plain characters`);
+  throw new SchemaError(`${what} must be a string of 1 to 256 plain characters`);
 }

@@ -7,7 +7,7 @@
 import { nearestRelatives } from '../relatives.ts';
 import { Draft, type PriceChange } from './draft.ts';
 import type { Listing } from './listed-price.ts';
-import { doubtAfter, doubtBeside, MAX_FACTOR } from './plausible.ts';
+import { checkAgainstPrevious, checkAgainstRelatives, MAX_FACTOR } from './plausible.ts';
 import { BUILT_IN, PriceList, type PublishedData } from './price-list.ts';
 import { type PublishedProvider, spelledNames } from './published.ts';
 import { readPublished } from './read-published.ts';
@@ -41,8 +41,8 @@ export function* revisePrices(
     );
     yield;
   }
-  const tooOld = refuseOutdated(drafts);
-  if (tooOld !== undefined) return refusal(tooOld);
+  const tooOld = rejectOutdated(drafts);
+  if (tooOld !== undefined) return toRejection(tooOld);
   const known = [new PriceList(current), ...(current === BUILT_IN ? [] : [new PriceList(BUILT_IN)])];
   let implausible = 0;
   for (let round = 1; round <= MAX_ROUNDS; round += 1) {
@@ -51,18 +51,18 @@ export function* revisePrices(
     if (isMany(implausible, total(drafts, 'offered'))) break;
     if (refused === 0) return conclude(drafts, wallMs);
   }
-  return refusal(`${implausible} of its prices are more than ${MAX_FACTOR} times too high or too low`);
+  return toRejection(`${implausible} of its prices are more than ${MAX_FACTOR} times too high or too low`);
 }
 
 /**
  * Rejects entries that are missing their latest price change. If there are many, returns a reason to reject the entire
  * file.
  */
-function refuseOutdated(drafts: readonly Draft[]): string | undefined {
+function rejectOutdated(drafts: readonly Draft[]): string | undefined {
   // Models are added often and rarely removed, so a net gain indicates a newer file. Only a newer file may cancel an
   // announced price change.
   if (total(drafts, 'added') > total(drafts, 'vanished')) return undefined;
-  for (const draft of drafts) draft.refuseOutdated();
+  for (const draft of drafts) draft.rejectOutdated();
   const outdated = total(drafts, 'outdated');
   return isMany(outdated, total(drafts, 'dated'))
     ? `it is older than the active prices: it is missing the latest price change for ${outdated} models`
@@ -72,7 +72,7 @@ function refuseOutdated(drafts: readonly Draft[]): string | undefined {
 function conclude(drafts: readonly Draft[], wallMs: number): Revision {
   const halved = drafts.flatMap((draft) => draft.halved(wallMs)).length;
   if (isMany(halved, total(drafts, 'offered')))
-    return refusal(`${halved} of its models would cost less than half their current price`);
+    return toRejection(`${halved} of its models would cost less than half their current price`);
   const changes = drafts.flatMap((draft) => draft.changes(wallMs));
   return { kind: 'revised', providers: drafts.map((draft) => draft.provider), changes };
 }
@@ -86,7 +86,7 @@ function isMany(models: number, of: number): boolean {
   return models >= 10 && models * 5 > of;
 }
 
-function refusal(problem: string): Revision {
+function toRejection(problem: string): Revision {
   return { kind: 'refused', problem };
 }
 
@@ -105,8 +105,8 @@ function* judge(
       if (place % 50 === 0) yield;
       const listing = next.find(name, seller);
       if (listing === undefined || !draft.taken.has(listing.model)) continue;
-      const doubts = known.flatMap((list) => doubtOf(name, draft, { list, listing }, wallMs) ?? []);
-      refused += draft.refuseFor(name, listing.model, doubts);
+      const doubts = known.flatMap((list) => checkPlausibility(name, draft, { list, listing }, wallMs) ?? []);
+      refused += draft.rejectIfImplausible(name, listing.model, doubts);
     }
   }
   return refused;
@@ -121,7 +121,7 @@ function namesOf({ old, taken }: Draft, known: readonly PriceList[]): readonly s
 }
 
 /** Checks a name's new `listing` against its entry in `list`, or else against its model family. */
-function doubtOf(
+function checkPlausibility(
   name: string,
   draft: Draft,
   { list, listing }: { readonly list: PriceList; readonly listing: Listing },
@@ -129,11 +129,11 @@ function doubtOf(
 ): string | undefined {
   const seller = draft.old.id;
   const old = list.find(name, seller);
-  if (old !== undefined) return doubtAfter(old, listing, wallMs, draft.had(old.model.id));
+  if (old !== undefined) return checkAgainstPrevious(old, listing, wallMs, draft.had(old.model.id));
   // OpenRouter uses this suffix for free models, and reports the cost of each call.
   if (seller === 'openrouter' && name.endsWith(':free')) return undefined;
   const family = nearestRelatives(name, list.near(name, seller), 'all').flatMap(
     (each) => list.find(each, seller) ?? [],
   );
-  return doubtBeside(family, listing, wallMs);
+  return checkAgainstRelatives(family, listing, wallMs);
 }

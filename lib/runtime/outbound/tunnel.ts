@@ -34,9 +34,9 @@ export async function openTunnel(
   const abort = (): void => failed.reject(signal.reason);
   signal.addEventListener('abort', abort);
   socket.on('error', failed.reject);
-  const ask = proxy.protocol.startsWith('socks') ? askSocksProxy : askHttpProxy;
+  const requestTunnel = proxy.protocol.startsWith('socks') ? requestSocksTunnel : requestHttpTunnel;
   try {
-    await Promise.race([ask(socket, proxy, destination), failed.promise]);
+    await Promise.race([requestTunnel(socket, proxy, destination), failed.promise]);
     return socket;
   } catch (error) {
     socket.destroy();
@@ -47,7 +47,7 @@ export async function openTunnel(
 }
 
 /** Requests a tunnel with HTTP CONNECT (RFC 9110, section 9.3.6). */
-async function askHttpProxy(socket: Socket, proxy: URL, { host, port }: HostAndPort): Promise<void> {
+async function requestHttpTunnel(socket: Socket, proxy: URL, { host, port }: HostAndPort): Promise<void> {
   const path = `${isIPv6(host) ? `[${host}]` : host}:${port}`;
   const login = Buffer.from(decode(`${proxy.username}:${proxy.password}`)).toString('base64');
   const headers = { host: path, ...(proxy.username !== '' && { 'proxy-authorization': `Basic ${login}` }) };
@@ -71,7 +71,7 @@ const CONNECT = 1;
 const ADDRESS_TYPE = { ipv4: 1, name: 3, ipv6: 4 } as const;
 
 /** Requests a SOCKS5 tunnel (RFC 1928, and RFC 1929 for the password). The proxy resolves the host name. */
-async function askSocksProxy(socket: Socket, proxy: URL, { host, port }: HostAndPort): Promise<void> {
+async function requestSocksTunnel(socket: Socket, proxy: URL, { host, port }: HostAndPort): Promise<void> {
   const sized = (text: string): number[] => [Buffer.byteLength(text), ...Buffer.from(text)];
   const methods = proxy.username === '' ? [NO_LOGIN] : [NO_LOGIN, WITH_PASSWORD];
   socket.write(Buffer.from([SOCKS_VERSION, methods.length, ...methods]));

@@ -60,8 +60,9 @@ function describeStop(action: StopAction): PlacedEvent {
 }
 
 function describeApproval({ id, namespace, agent, state, by, what, budget }: Approval): PlacedEvent {
-  const wish = budget === undefined ? `a call to ${what}` : `a top-up of ${partsOfRule(budget.rule).label}`;
-  const request = `request ${id} from agent ${agent} for ${wish}`;
+  const requested =
+    budget === undefined ? `a call to ${what}` : `a top-up of ${partsOfRule(budget.rule).label}`;
+  const request = `request ${id} from agent ${agent} for ${requested}`;
   const placed = { namespace, type: 'Normal' } as const;
   if (state === 'open')
     return {

@@ -54,7 +54,7 @@ const SEARCH_PAUSES_MS = [10, 40, 100, 200, 400, 800, 1_500, 2_000, 2_000, 4_000
 const MAX_REPLY_BYTES = 2 ** 20;
 
 /** How long an object is kept for its author to read. */
-const KEPT_MS = 60_000;
+const RETENTION_MS = 60_000;
 
 /**
  * The maximum number of objects that a sweep reads at once. With their replies, all of them could exceed an operator's
@@ -113,7 +113,7 @@ export class AdminRequests {
       const query = { limit: String(SWEEP_PAGE), ...(next !== '' && { continue: next }) };
       const { items, metadata } = await client.send({ method: 'GET', path: PATH, query });
       for (const { name, creationTimestamp } of listOf(items).map((item) => mapOf(mapOf(item).metadata)))
-        if (Date.parse(String(creationTimestamp)) + KEPT_MS < clock.wallMs())
+        if (Date.parse(String(creationTimestamp)) + RETENTION_MS < clock.wallMs())
           await client.send({ method: 'DELETE', path: `${PATH}/${name}` }).catch(undefinedIfAbsent);
       next = String(mapOf(metadata).continue ?? '');
     } while (next !== '');
@@ -141,7 +141,7 @@ export class AdminRequests {
     // Charge the quota only after verification, or a forged call could exhaust another user's quota.
     const { username } = claim.user;
     this.#allowance.charge(username, REQUEST_BYTES);
-    const status = await carryOut(claim.path, admin).catch((error: unknown) => this.#toFailure(error));
+    const status = await execute(claim.path, admin).catch((error: unknown) => this.#toFailure(error));
     if ('reply' in status) this.#allowance.charge(username, Math.max(0, status.reply.length - REQUEST_BYTES));
     const path = `${PATH}/${claim.name}/status`;
     await this.#parts.client.send({ method: 'PUT', path, body: { ...stored, status } });
@@ -189,7 +189,7 @@ function readClaim({ object, userInfo }: Review): Claim {
   return { name, uid, user, path, namespace: (typeof namespace === 'string' && namespace) || undefined };
 }
 
-async function carryOut(pathAndQuery: string, admin: ReplicaAdmin): Promise<AdminRequestStatus> {
+async function execute(pathAndQuery: string, admin: ReplicaAdmin): Promise<AdminRequestStatus> {
   const [, path = '', query = ''] = /^([^?]*)\??(.*)$/s.exec(pathAndQuery) ?? [];
   const { views, actions } = adminRoutes(admin);
   const handle = new Map(Object.entries({ ...views, ...actions })).get(path);

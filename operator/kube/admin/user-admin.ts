@@ -1,8 +1,8 @@
 // Admin actions restricted to one user's permissions. Inputs are untrusted, so their actor, permissions and timestamp
 // are overwritten with verified values.
 
-import type { PersonAnswer } from '../../../core/approvals/approval.ts';
-import type { AnswerOutcome } from '../../../core/approvals/approval-list.ts';
+import type { ApproverVerdict } from '../../../core/approvals/approval.ts';
+import type { VerdictOutcome } from '../../../core/approvals/approval-list.ts';
 import type { BudgetAction } from '../../../core/budgets/budget-action.ts';
 import { partsOfRule } from '../../../core/budgets/budget-name.ts';
 import { type BudgetSearch, type FoundBudgets, isNamed } from '../../../core/budgets/budget-search.ts';
@@ -15,7 +15,7 @@ import { MAX_REASON_LENGTH } from '../../../core/policy/stop-rule.ts';
 import { partsOf } from '../../../core/stops/target-words.ts';
 import type { ReplicaAdmin } from '../../../lib/admin/admin.ts';
 import { authorizeStop, checkRight } from '../../../lib/admin/rights.ts';
-import { shownAdmin } from '../../../lib/admin/shown-admin.ts';
+import { filteredAdmin } from '../../../lib/admin/shown-admin.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import { toPrintable } from '../../../lib/runtime/printable.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
@@ -29,7 +29,7 @@ import type { Viewer } from '../../../web/server/access.ts';
  */
 export function userAdmin(whole: ReplicaAdmin, user: Viewer, clock: Pick<Clock, 'wallMs'>): ReplicaAdmin {
   const { name: by, reads, acts } = user;
-  const admin = shownAdmin(whole, { reads, shown: reads });
+  const admin = filteredAdmin(whole, { reads, shown: reads });
   const signed = () => ({ by, atMs: Math.floor(clock.wallMs()) });
   // Do not spread `admin`: a new action must fail to compile until it has a permission check.
   return {
@@ -42,7 +42,7 @@ export function userAdmin(whole: ReplicaAdmin, user: Viewer, clock: Pick<Clock, 
     },
     approvals: admin.approvals,
     approvalHistory: admin.approvalHistory,
-    answer: (given) => answer(admin, acts, { ...given, by }),
+    answer: (given) => recordVerdict(admin, acts, { ...given, by }),
     findBudgets: (search) => findBudgets(whole, reads, search),
     budgetHistory: admin.budgetHistory,
     changeBudget: async (action) => {
@@ -67,11 +67,11 @@ function checkText(what: string, text: string, maxLength: number): void {
  * Records a verdict. Users with namespace-level permissions can change only their own verdict, because another may come
  * from a more privileged user.
  */
-async function answer(
+async function recordVerdict(
   admin: ReplicaAdmin,
   acts: NamespaceScope,
-  given: PersonAnswer,
-): Promise<AnswerOutcome> {
+  given: ApproverVerdict,
+): Promise<VerdictOutcome> {
   const request = (await admin.approvals()).find(({ id }) => id === given.id);
   if (request === undefined) return { outcome: 'unknown' };
   checkRight(acts, namespaceOfRequest(request));

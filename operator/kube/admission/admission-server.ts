@@ -135,15 +135,15 @@ export class AdmissionServer {
       return;
     }
     const startMs = clock.nowMs();
-    const { status, body } = await this.#answer(request, handlers[path]);
+    const { status, body } = await this.#respond(request, handlers[path]);
     this.#send(response, status, body);
     metrics.webhookRequests.at({ webhook: path, code: String(status) }).add(1);
     metrics.webhookLatency.at({ webhook: path }).record((clock.nowMs() - startMs) / 1_000);
   }
 
-  async #answer(request: IncomingMessage, admit: AdmissionHandler): Promise<WebhookResponse> {
+  async #respond(request: IncomingMessage, admit: AdmissionHandler): Promise<WebhookResponse> {
     try {
-      return await this.#memory.use(request, async (body) => {
+      return await this.#memory.withBody(request, async (body) => {
         const review = readReview(body);
         const response = toResponse(review.request.uid, await admit(review.request));
         return { status: 200, body: { ...review, request: undefined, response } };
@@ -217,9 +217,9 @@ export class RequestMemory {
    *
    * @throws Problem (TOO_LARGE, EXHAUSTED, INVALID), or the error from `answer`.
    */
-  async use<Answer>(request: Readable, answer: (body: string) => Promise<Answer>): Promise<Answer> {
+  async withBody<Answer>(request: Readable, respond: (body: string) => Promise<Answer>): Promise<Answer> {
     try {
-      return await answer(await this.#read(request));
+      return await respond(await this.#read(request));
     } finally {
       this.#leave(request);
     }
@@ -230,7 +230,7 @@ export class RequestMemory {
     try {
       // Keep the connection open for the error response.
       for await (const chunk of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
-        this.#take(request, chunk.length);
+        this.#charge(request, chunk.length);
         chunks.push(chunk);
       }
     } catch (error) {
@@ -239,7 +239,7 @@ export class RequestMemory {
     return Buffer.concat(chunks).toString();
   }
 
-  #take(request: Readable, bytes: number): void {
+  #charge(request: Readable, bytes: number): void {
     const size = (this.#open.get(request) ?? 0) + bytes;
     if (size > MAX_OPEN_BYTES) throw new Problem('TOO_LARGE', 'request body is too large');
     this.#open.set(request, size);

@@ -49,14 +49,12 @@ export class PodAdmission {
       // Do not wait for the CA bundle. The sidecar can wait for it, whereas a webhook timeout would create the pod
       // without a sidecar.
       if (injection.kind === 'injected')
-        void bundles
-          .ensure(namespace, clock.nowMs())
-          .catch((error: unknown) =>
-            log.warn('failed to provide the CA bundle for the sidecars in a namespace', {
-              name: namespace,
-              error,
-            }),
-          );
+        void bundles.ensure(namespace, clock.nowMs()).catch((error: unknown) =>
+          log.warn('failed to provide the CA bundle for the sidecars in a namespace', {
+            name: namespace,
+            error,
+          }),
+        );
       this.#report(injection, namespace, object);
       // Count each pod once. The API server calls the webhook again if another webhook changed the pod after injection.
       if (!readAgentPod(object).isInjected) metrics.injections.at({ outcome: injection.kind }).add(1);

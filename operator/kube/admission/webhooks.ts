@@ -59,7 +59,7 @@ export type WebhookParts = {
 };
 
 /** How often CA bundles are distributed to namespaces. A new pod also triggers that for its namespace. */
-const SPREAD_MS = 10_000;
+const DISTRIBUTE_MS = 10_000;
 
 /**
  * How often certificates and CA bundles are reconciled. A replica that starts while their Secret is missing creates a
@@ -83,7 +83,7 @@ export const WEBHOOKS_STOP_MS = DRAIN.maxMs + CLOSE_GRACE_MS;
 export async function serveWebhooks(parts: WebhookParts): Promise<() => Promise<void>> {
   const { settings, injection, clock, log, lifecycle, metrics } = parts;
   const { certificates, access, watch, policies, deletions, events } = parts;
-  const bundles = spreadTrust(parts);
+  const bundles = distributeTrust(parts);
   const labelsOf = (namespace: string): Promise<LabelSet> => watch.labelsOf(namespace);
   const bounds = new BoundsWatch(parts.client, log);
   lifecycle.onStop('bounds watch', () => bounds.close(), 0);
@@ -153,7 +153,7 @@ async function keepTrust(keeper: TrustKeeper, { log, lifecycle }: WebhookParts):
 }
 
 /** Distributes the CA bundle to the namespaces of sidecars, now and whenever it changes. */
-function spreadTrust(parts: WebhookParts): TrustBundles {
+function distributeTrust(parts: WebhookParts): TrustBundles {
   const { settings, client, clock, log, lifecycle, certificates, owner, watch } = parts;
   const bundles = new TrustBundles({
     client,
@@ -162,9 +162,9 @@ function spreadTrust(parts: WebhookParts): TrustBundles {
     trusted: () => certificates.trusted,
     namespaces: () => [settings.namespace, ...watch.governedNamespaces()],
   });
-  const spread = (): Promise<void> => bundles.spread(clock.nowMs());
-  void spread();
-  const stop = repeat(SPREAD_MS, spread, (error) =>
+  const distribute = (): Promise<void> => bundles.distribute(clock.nowMs());
+  void distribute();
+  const stop = repeat(DISTRIBUTE_MS, distribute, (error) =>
     log.error('failed to distribute the CA bundle', { error }),
   );
   lifecycle.onStop('trust bundles', stop, 0);

@@ -50,7 +50,7 @@ export class ApiClient {
   readonly #connection: ApiConnection;
   readonly #silenceMs: number;
   readonly #closed = new AbortController();
-  /** The callback for a busy API server. It is set only while `patiently` runs. */
+  /** The callback for a busy API server. It is set only while `withUnlimitedRetries` runs. */
   #onBusy: ((waitMs: number) => void) | undefined;
 
   private constructor(connection: ApiConnection, silenceMs: number) {
@@ -108,7 +108,10 @@ export class ApiClient {
    * While `task` runs, requests retry a busy API server without a time limit, and never fail with 429. `onBusy` is
    * called before each wait.
    */
-  async patiently<Result>(task: () => Promise<Result>, onBusy: (waitMs: number) => void): Promise<Result> {
+  async withUnlimitedRetries<Result>(
+    task: () => Promise<Result>,
+    onBusy: (waitMs: number) => void,
+  ): Promise<Result> {
     this.#onBusy = onBusy;
     try {
       return await task();

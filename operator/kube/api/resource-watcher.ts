@@ -6,7 +6,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { mapOf } from '../../../core/common/plain-value.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
-import { onceATurn } from '../../once-per-tick.ts';
+import { oncePerTick } from '../../once-per-tick.ts';
 import type { ApiClient, WatchEvent } from './api-client.ts';
 import type { Resource } from './resource.ts';
 
@@ -71,7 +71,7 @@ export class ResourceWatcher<Item> {
   constructor(options: ResourceWatcherOptions<Item>) {
     this.#options = options;
     this.#pace = { ...PACE, ...options.pace };
-    this.#notify = onceATurn(() => {
+    this.#notify = oncePerTick(() => {
       if (!this.#stopped.signal.aborted) options.changed?.();
     });
     void this.#run();
@@ -174,13 +174,13 @@ export class ResourceWatcher<Item> {
         timeoutSeconds: String(Math.round(seconds)),
       };
       const startMs = performance.now();
-      for await (const event of client.watch(path, query, signal)) this.#take(event);
+      for await (const event of client.watch(path, query, signal)) this.#applyEvent(event);
       if (performance.now() - startMs < this.#pace.shortWatchMs)
         throw new Error('the watch closed immediately');
     }
   }
 
-  #take({ type, object }: WatchEvent): void {
+  #applyEvent({ type, object }: WatchEvent): void {
     if (type === 'ERROR') throw new Error(`the watch ended: ${object.reason}`);
     this.#version = versionOf(object);
     this.#receivedMs = performance.now();

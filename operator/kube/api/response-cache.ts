@@ -4,33 +4,33 @@ type CachedResponse<T> = { readonly untilMs: number; readonly value: Promise<T> 
 
 /** Concurrent requests for one key share one response. Failures are not cached. */
 export class ResponseCache<T> {
-  readonly #keptMs: number;
-  readonly #maxAnswers: number;
-  readonly #answers = new Map<string, CachedResponse<T>>();
+  readonly #ttlMs: number;
+  readonly #maxEntries: number;
+  readonly #entries = new Map<string, CachedResponse<T>>();
 
-  constructor(keptMs: number, maxAnswers: number) {
-    this.#keptMs = keptMs;
-    this.#maxAnswers = maxAnswers;
+  constructor(ttlMs: number, maxEntries: number) {
+    this.#ttlMs = ttlMs;
+    this.#maxEntries = maxEntries;
   }
 
   /** True if the key has an entry, even a pending or expired one. */
   has(key: string): boolean {
-    return this.#answers.has(key);
+    return this.#entries.has(key);
   }
 
   clear(): void {
-    this.#answers.clear();
+    this.#entries.clear();
   }
 
   get(key: string, nowMs: number, request: () => Promise<T>): Promise<T> {
-    const known = this.#answers.get(key);
+    const known = this.#entries.get(key);
     if (known !== undefined && nowMs < known.untilMs) return known.value;
-    if (this.#answers.size >= this.#maxAnswers) this.#answers.clear();
-    const answer = { untilMs: nowMs + this.#keptMs, value: request() };
-    this.#answers.set(key, answer);
-    answer.value.catch(() => {
-      if (this.#answers.get(key) === answer) this.#answers.delete(key);
+    if (this.#entries.size >= this.#maxEntries) this.#entries.clear();
+    const entry = { untilMs: nowMs + this.#ttlMs, value: request() };
+    this.#entries.set(key, entry);
+    entry.value.catch(() => {
+      if (this.#entries.get(key) === entry) this.#entries.delete(key);
     });
-    return answer.value;
+    return entry.value;
   }
 }

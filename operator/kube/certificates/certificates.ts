@@ -97,11 +97,11 @@ export class Certificates {
    */
   async #revise(kept: readonly KeyPair[], wallMs: number): Promise<readonly KeyPair[]> {
     const known = new Map([...kept, ...this.#authorities].map((pair) => [pair.cert, pair]));
-    const good = [...known.values()].filter((pair) => termOf(pair).untilMs > wallMs).sort(byAge);
-    const newest = good.at(-1);
+    const unexpired = [...known.values()].filter((pair) => termOf(pair).untilMs > wallMs).sort(byAge);
+    const newest = unexpired.at(-1);
     return newest !== undefined && !isDue(newest, wallMs)
-      ? good
-      : [...good, await createAuthority(AUTHORITY_LASTS_MS, wallMs)];
+      ? unexpired
+      : [...unexpired, await createAuthority(AUTHORITY_LASTS_MS, wallMs)];
   }
 }
 

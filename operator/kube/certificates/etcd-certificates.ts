@@ -60,8 +60,10 @@ export class EtcdCertificates {
     const authority =
       readPair(files, 'ca') ?? this.#authority ?? (await createAuthority(AUTHORITY_LASTS_MS, wallMs));
     const kept = readPair(files, 'tls');
-    const isGood = kept !== undefined && !isDue(kept, wallMs) && isSigned(kept, authority);
-    const members = isGood ? kept : await issue(authority, { names: this.#names, lastsMs: LASTS_MS }, wallMs);
+    const isValid = kept !== undefined && !isDue(kept, wallMs) && isSigned(kept, authority);
+    const members = isValid
+      ? kept
+      : await issue(authority, { names: this.#names, lastsMs: LASTS_MS }, wallMs);
     return { ...toFiles(authority, 'ca'), ...toFiles(members, 'tls') };
   }
 

@@ -59,14 +59,14 @@ export class TrustBundles {
     await this.#written.get(namespace, nowMs, () => this.#write(namespace));
   }
 
-  /** Makes the next `spread` rewrite every ConfigMap. Call it when the CAs or the owner have changed. */
+  /** Makes the next `distribute` rewrite every ConfigMap. Call it when the CAs or the owner have changed. */
   renew(owner = this.#owner): void {
     this.#owner = owner;
     this.#written.clear();
   }
 
   /** Writes the ConfigMap to every namespace that needs it and has not received it recently. Never rejects. */
-  async spread(nowMs: number): Promise<void> {
+  async distribute(nowMs: number): Promise<void> {
     this.#rewrittenMs ??= nowMs;
     if (nowMs >= this.#rewrittenMs + REWRITE_MS) {
       this.#rewrittenMs = nowMs;

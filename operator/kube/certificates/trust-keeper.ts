@@ -91,7 +91,7 @@ export class TrustKeeper {
     const { bundles, clock } = this.#options;
     bundles.renew(this.#owner);
     // Do not await: thousands of namespaces take minutes, and the Secrets must not wait for them.
-    void bundles.spread(clock.nowMs());
+    void bundles.distribute(clock.nowMs());
   }
 
   async #trustWebhooks(): Promise<void> {

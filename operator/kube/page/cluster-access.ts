@@ -96,7 +96,7 @@ export class ClusterAccess implements PageAccess {
   }
 
   async #toViewer(pass: Pass): Promise<Viewer> {
-    const user = pass.kind === 'link' ? pass.maker : await this.#parts.users.of(pass.token);
+    const user = pass.kind === 'link' ? pass.maker : await this.#parts.users.resolve(pass.token);
     const { name, scope } = pass.kind === 'link' ? pass : { name: user.username, scope: { mayAct: true } };
     const { reads, acts } = await this.#parts.rights.of(user, scope);
     if (reads === 'all' || reads.size > 0) return { name, reads, acts };

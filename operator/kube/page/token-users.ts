@@ -21,12 +21,12 @@ export class TokenUsers {
   readonly #client: Pick<ApiClient, 'send'>;
   readonly #clock: Pick<Clock, 'nowMs'>;
   /** Cached reviews, keyed by token digest. */
-  readonly #answers = new ResponseCache<ClusterUser | undefined>(REMEMBERED_MS, MAX_REMEMBERED);
+  readonly #cache = new ResponseCache<ClusterUser | undefined>(REMEMBERED_MS, MAX_REMEMBERED);
   /**
    * Digests of tokens that passed their last review, oldest first. They bypass the rate limit, so a flood signs no user
    * out.
    */
-  readonly #good = new BoundedMap<true>(MAX_REMEMBERED);
+  readonly #verified = new BoundedMap<true>(MAX_REMEMBERED);
   /** The time at which the rate limit has fully refilled. */
   #paidMs = Number.NEGATIVE_INFINITY;
 
@@ -41,9 +41,9 @@ export class TokenUsers {
    * @throws Problem (UNAUTHENTICATED) for an invalid token, (EXHAUSTED) after too many invalid tokens, or
    * (UNAVAILABLE).
    */
-  async of(token: string): Promise<ClusterUser> {
+  async resolve(token: string): Promise<ClusterUser> {
     const digest = hash('sha256', token);
-    const user = await this.#answers.get(digest, this.#clock.nowMs(), () => this.#rationed(token, digest));
+    const user = await this.#cache.get(digest, this.#clock.nowMs(), () => this.#rationed(token, digest));
     if (user !== undefined) return user;
     throw new Problem(
       'UNAUTHENTICATED',
@@ -56,7 +56,7 @@ export class TokenUsers {
    * cache.
    */
   #rationed(token: string, digest: string): Promise<ClusterUser | undefined> {
-    const priceMs = this.#good.has(digest) ? 0 : MISS_EVERY_MS;
+    const priceMs = this.#verified.has(digest) ? 0 : MISS_EVERY_MS;
     const nowMs = this.#clock.nowMs();
     const paidMs = Math.max(this.#paidMs, nowMs) + priceMs;
     if (priceMs > 0 && paidMs > nowMs + MAX_MISSES * MISS_EVERY_MS)
@@ -66,10 +66,10 @@ export class TokenUsers {
       );
     this.#paidMs = paidMs;
     return this.#review(token).then((user) => {
-      this.#good.delete(digest);
+      this.#verified.delete(digest);
       if (user === undefined) return undefined;
       this.#paidMs -= priceMs;
-      this.#good.set(digest, true);
+      this.#verified.set(digest, true);
       return user;
     });
   }

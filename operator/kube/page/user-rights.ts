@@ -44,7 +44,7 @@ const NOWHERE: NamespaceScope = new Set();
 
 export class UserRights {
   readonly #options: UserRightsOptions;
-  readonly #answers = new ResponseCache<NamespaceRights>(REMEMBERED_MS, MAX_REMEMBERED);
+  readonly #cache = new ResponseCache<NamespaceRights>(REMEMBERED_MS, MAX_REMEMBERED);
   /** The result of the last full search. Until the next one, only these namespaces are reviewed. */
   readonly #found = new Map<string, { readonly names: ReadonlySet<string>; readonly untilMs: number }>();
   #searches = 0;
@@ -61,7 +61,7 @@ export class UserRights {
    */
   of(user: ClusterUser, { namespaces, mayAct }: RightsScope): Promise<NamespaceRights> {
     const key = hash('sha256', JSON.stringify([user, namespaces, mayAct]));
-    return this.#answers.get(key, this.#options.clock.nowMs(), async () => {
+    return this.#cache.get(key, this.#options.clock.nowMs(), async () => {
       const reads = await this.#reach(key, user, 'list', namespaces ? new Set(namespaces) : 'all');
       return { reads, acts: mayAct ? await this.#reach(key, user, 'update', reads) : NOWHERE };
     });
@@ -76,39 +76,43 @@ export class UserRights {
   async about(user: ClusterUser, namespace: string): Promise<NamespaceRights> {
     const here = await this.of(user, { namespaces: [namespace], mayAct: true });
     const isClusterWide = async (verb: Verb): Promise<boolean> => {
-      const may = this.#may(user, verb);
-      return (await may()) && may(undefined, POLICY_PLURALS.ClusterRateLimitPolicy);
+      const isAllowed = this.#permissionCheck(user, verb);
+      return (await isAllowed()) && isAllowed(undefined, POLICY_PLURALS.ClusterRateLimitPolicy);
     };
     if (!(await isClusterWide('list'))) return here;
     return { reads: 'all', acts: (await isClusterWide('update')) ? 'all' : here.acts };
   }
 
-  #may(user: ClusterUser, verb: Verb) {
+  #permissionCheck(user: ClusterUser, verb: Verb) {
     return (namespace?: string, resource = POLICY_PLURALS.RateLimitPolicy): Promise<boolean> =>
       this.#review(user, { group: 'flyball.dev', resource, verb, namespace });
   }
 
   async #reach(key: string, user: ClusterUser, verb: Verb, within: NamespaceScope): Promise<NamespaceScope> {
-    const may = this.#may(user, verb);
+    const isAllowed = this.#permissionCheck(user, verb);
     const names = within === 'all' ? this.#options.namespaces() : [...within];
-    if (!(await may())) return new Set(await this.#search(`${verb} ${key}`, names, may));
-    const isAll = within === 'all' && (await may(undefined, POLICY_PLURALS.ClusterRateLimitPolicy));
+    if (!(await isAllowed())) return new Set(await this.#search(`${verb} ${key}`, names, isAllowed));
+    const isAll = within === 'all' && (await isAllowed(undefined, POLICY_PLURALS.ClusterRateLimitPolicy));
     return isAll ? 'all' : new Set(names);
   }
 
-  async #search(key: string, names: readonly string[], may: May): Promise<readonly string[]> {
+  async #search(
+    key: string,
+    names: readonly string[],
+    isAllowed: PermissionCheck,
+  ): Promise<readonly string[]> {
     const nowMs = this.#options.clock.nowMs();
     const last = this.#found.get(key);
     if (last !== undefined && nowMs < last.untilMs)
       return keepAllowed(
         names.filter((name) => last.names.has(name)),
-        may,
+        isAllowed,
       );
-    if (names.length <= MAX_REVIEWS) return keepAllowed(names, may);
+    if (names.length <= MAX_REVIEWS) return keepAllowed(names, isAllowed);
     if (this.#searches >= MAX_SEARCHES)
       throw new Problem('EXHAUSTED', 'Too many permission checks are in progress. Try again soon.');
     this.#searches += 1;
-    const found = await keepAllowed(names, may).finally(() => {
+    const found = await keepAllowed(names, isAllowed).finally(() => {
       this.#searches -= 1;
     });
     if (this.#found.size >= MAX_REMEMBERED) this.#found.clear();
@@ -142,15 +146,15 @@ const OLD_CHART =
   'The operator may not create subjectaccessreviews: upgrade the chart to grant this permission.';
 const UNAVAILABLE = 'Failed to check your permissions with the API server. Try again.';
 
-type May = (namespace: string) => Promise<boolean>;
+type PermissionCheck = (namespace: string) => Promise<boolean>;
 
 /** Returns the allowed names, sorted. Rejects at the first review that fails. */
-async function keepAllowed(names: readonly string[], may: May): Promise<readonly string[]> {
+async function keepAllowed(names: readonly string[], isAllowed: PermissionCheck): Promise<readonly string[]> {
   const allowed: string[] = [];
   for (let at = 0; at < names.length; at += MAX_REVIEWS) {
     const some = names.slice(at, at + MAX_REVIEWS);
-    const answers = await Promise.all(some.map((name) => may(name)));
-    allowed.push(...some.filter((_, i) => answers[i]));
+    const results = await Promise.all(some.map((name) => isAllowed(name)));
+    allowed.push(...some.filter((_, i) => results[i]));
   }
   return allowed.sort();
 }

@@ -1,6 +1,6 @@
 // Finds the pods whose calls bypass their sidecar, from the reports of those sidecars.
 
-import { PAST_MEMORY_MS, type PodTraffic, type Sighting } from '../../../lib/wire/pod-traffic.ts';
+import { BYPASS_MEMORY_MS, type BypassConnection, type PodTraffic } from '../../../lib/wire/pod-traffic.ts';
 
 /**
  * The newest traffic report of each pod, by `keyOf`. Several replicas list a sidecar, and a dead or disconnected
@@ -20,7 +20,7 @@ export function newestTraffic<Sidecar extends { readonly traffic?: PodTraffic }>
 }
 
 /** The `Enforced` condition of a policy that selects these pods; undefined if no pod is known to bypass its sidecar. */
-export function toBypassVerdict<Pod extends { readonly past?: Sighting | undefined }>(
+export function toBypassVerdict<Pod extends { readonly past?: BypassConnection | undefined }>(
   pods: readonly Pod[],
   namesOf: (pods: readonly Pod[]) => string,
 ): { readonly status: 'False'; readonly reason: string; readonly message: string } | undefined {
@@ -31,7 +31,7 @@ export function toBypassVerdict<Pod extends { readonly past?: Sighting | undefin
     `${passing.length} of ${pods.length} pods make calls that bypass their sidecar and count against no limit: ${namesOf(passing)}`,
     `Detected: ${first.upstream} at ${first.address}`,
     'Configure the agent to read its base URL from the environment, or annotate its pods with flyball.dev/capture: hooks for Node and Python, all for other programs (docs/kubernetes/security.md#fix-a-bypass)',
-    `This clears ${PAST_MEMORY_MS / 60_000} minutes after the last such connection`,
+    `This clears ${BYPASS_MEMORY_MS / 60_000} minutes after the last such connection`,
   ].join('. ');
   return { status: 'False', reason: 'CallsPastSidecar', message };
 }

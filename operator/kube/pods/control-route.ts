@@ -4,8 +4,8 @@
 import { BlockList, isIP } from 'node:net';
 import type * as k8s from '@kubernetes/client-node';
 import {
-  holdsFor,
   type LabelSet,
+  matchesLabels,
   NAMESPACE_NAME_LABEL,
   type Requirement,
 } from '../../../core/policy/value/selector.ts';
@@ -227,7 +227,7 @@ function isSelected(
 ): boolean {
   const equal = Object.entries(matchLabels).map(([key, value]) => ({ key, operator: 'In', values: [value] }));
   // The cast is safe: the API server validates selector operators.
-  return holdsFor([...equal, ...matchExpressions] as Requirement[], labels);
+  return matchesLabels([...equal, ...matchExpressions] as Requirement[], labels);
 }
 
 function isInRange(ip = '', range: string): boolean {

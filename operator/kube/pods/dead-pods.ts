@@ -25,15 +25,15 @@ export async function findDead(
   sidecars: readonly Sidecar[],
   pods: ReadonlyMap<string, AgentPod>,
 ): Promise<readonly string[]> {
-  const missing = sidecars.filter((sidecar) => !livesIn(sidecar, pods.get(nameOf(sidecar))));
+  const missing = sidecars.filter((sidecar) => !runsIn(sidecar, pods.get(nameOf(sidecar))));
   const nodes = new Set(missing.flatMap(({ node }) => node ?? []));
-  const lost = new Set(await filterInTurn([...nodes], (node) => isLost(client, node)));
+  const lost = new Set(await filterInBatches([...nodes], (node) => isLost(client, node)));
   const certain = missing.filter(({ node }) => node === undefined || !lost.has(node));
-  const dead = await filterInTurn(certain, (sidecar) => isGone(client, sidecar));
+  const dead = await filterInBatches(certain, (sidecar) => isGone(client, sidecar));
   return dead.map(({ instance }) => instance);
 }
 
-async function filterInTurn<Item>(
+async function filterInBatches<Item>(
   items: readonly Item[],
   isWanted: (item: Item) => Promise<boolean>,
 ): Promise<readonly Item[]> {
@@ -47,7 +47,7 @@ async function filterInTurn<Item>(
  * Whether the sidecar still runs in this pod. Compares the uid, because another pod may have reused the name. Replicas
  * of early versions registered no uid.
  */
-function livesIn({ podUid = '' }: Sidecar, pod: AgentPod | undefined): boolean {
+function runsIn({ podUid = '' }: Sidecar, pod: AgentPod | undefined): boolean {
   return pod?.hasEnded === false && (podUid === '' || podUid === pod.uid);
 }
 
@@ -55,7 +55,7 @@ async function isGone(client: Pick<ApiClient, 'send'>, sidecar: Sidecar): Promis
   const { namespace, name } = sidecar;
   const path = `/api/v1/namespaces/${namespace}/pods/${name}`;
   const pod = await client.send({ method: 'GET', path }).catch(undefinedIfAbsent);
-  return !livesIn(sidecar, pod && readAgentPod(pod));
+  return !runsIn(sidecar, pod && readAgentPod(pod));
 }
 
 /** True if the node exists and is not Ready. Its containers may keep running even after their pods were deleted. */

@@ -34,7 +34,7 @@ export class PodAccess implements SidecarAccess {
 
   identify(metadata: Metadata): Promise<VerifiedIdentity> {
     const [given = ''] = metadata.get('authorization');
-    return this.#identities.of(toToken(String(given)), this.#clock.nowMs());
+    return this.#identities.resolve(toToken(String(given)), this.#clock.nowMs());
   }
 
   /** Switches to the new certificate. Open connections keep the old one. */

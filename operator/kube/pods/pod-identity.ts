@@ -23,7 +23,7 @@ const MAX_REMEMBERED = 10_000;
 export class PodIdentities {
   readonly #client: Pick<ApiClient, 'send'>;
   /** Cached reviews, keyed by token digest. */
-  readonly #answers = new ResponseCache<VerifiedIdentity>(REMEMBERED_MS, MAX_REMEMBERED);
+  readonly #cache = new ResponseCache<VerifiedIdentity>(REMEMBERED_MS, MAX_REMEMBERED);
   readonly #waiting: (() => void)[] = [];
   #reviews = 0;
 
@@ -36,12 +36,14 @@ export class PodIdentities {
    *
    * @throws Problem (UNAUTHENTICATED) for an invalid token, or the API server's error.
    */
-  async of(token: string, nowMs: number): Promise<VerifiedIdentity> {
+  async resolve(token: string, nowMs: number): Promise<VerifiedIdentity> {
     if (token === '') throw new Problem('UNAUTHENTICATED', 'the token is missing');
-    return this.#answers.get(hash('sha256', token), nowMs, () => this.#inTurn(() => this.#review(token)));
+    return this.#cache.get(hash('sha256', token), nowMs, () =>
+      this.#withConcurrencyLimit(() => this.#review(token)),
+    );
   }
 
-  async #inTurn<Result>(task: () => Promise<Result>): Promise<Result> {
+  async #withConcurrencyLimit<Result>(task: () => Promise<Result>): Promise<Result> {
     if (this.#waiting.length >= MAX_WAITING)
       throw new Problem('EXHAUSTED', 'too many identity checks are in progress; try again');
     if (this.#reviews >= MAX_REVIEWS) await new Promise<void>((resolve) => this.#waiting.push(resolve));

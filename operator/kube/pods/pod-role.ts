@@ -36,18 +36,18 @@ export function readPodRole({ metadata, spec }: Partial<Pod>): PodRole {
   const labels = metadata?.labels ?? {};
   const annotations = metadata?.annotations ?? {};
   if (metadata?.namespace === 'kube-system' || 'kubernetes.io/config.mirror' in annotations) return 'system';
-  const wish = readWish(labels, annotations);
-  if (wish === 'opted-in') return wish;
+  const preference = readPreference(labels, annotations);
+  if (preference === 'opted-in') return preference;
   const containers = spec?.containers ?? [];
   if (containers.some(({ env }) => env?.some(({ name }) => isProviderVariable(name))))
-    return wish === undefined ? 'agent' : 'opted-out-agent';
+    return preference === undefined ? 'agent' : 'opted-out-agent';
   if (isDatabase(containers[0])) return 'database';
-  if (wish === undefined) return 'unknown';
-  return labels['app.kubernetes.io/name'] === 'flyball' ? 'system' : wish;
+  if (preference === undefined) return 'unknown';
+  return labels['app.kubernetes.io/name'] === 'flyball' ? 'system' : preference;
 }
 
 /** Reads the pod's opt-in or opt-out. An invalid value does not opt the pod out. */
-function readWish(labels: LabelSet, annotations: LabelSet): 'opted-in' | 'opted-out' | undefined {
+function readPreference(labels: LabelSet, annotations: LabelSet): 'opted-in' | 'opted-out' | undefined {
   const label = readPodKey(POD_KEYS.injectLabel, labels);
   const annotation = readPodKey(POD_KEYS.inject, annotations);
   if (label === undefined && annotation === undefined) return undefined;

@@ -6,7 +6,7 @@ import { KEY_PREFIX, type Store } from '../../store/store.ts';
 const PREFIX = `${KEY_PREFIX}v1/deletions/`;
 
 /** How long the author of a deletion is retained. Every deletion is published within this time. */
-const KEPT_MS = 3_600_000;
+const RETENTION_MS = 3_600_000;
 
 export class Deletions {
   readonly #store: Pick<Store, 'read' | 'write'>;
@@ -22,7 +22,9 @@ export class Deletions {
    */
   async note(policy: string, by: string, wallMs: number): Promise<void> {
     const { entries } = await this.#store.read(PREFIX);
-    const old = entries.filter(({ value }) => wallMs - Number(value.slice(0, value.indexOf(' '))) > KEPT_MS);
+    const old = entries.filter(
+      ({ value }) => wallMs - Number(value.slice(0, value.indexOf(' '))) > RETENTION_MS,
+    );
     const key = PREFIX + policy;
     const changes = old
       .slice(0, 100)

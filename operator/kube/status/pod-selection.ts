@@ -2,7 +2,7 @@
 // an error, and users should not be asked to restart those.
 
 import type { Policy } from '../../../core/policy/policy.ts';
-import { holdsFor, type LabelSet, type Selector } from '../../../core/policy/value/selector.ts';
+import { type LabelSet, matchesLabels, type Selector } from '../../../core/policy/value/selector.ts';
 import { POD_KEYS } from '../../inject/pod-keys.ts';
 import type { AgentPod } from '../pods/agent-pod.ts';
 
@@ -35,20 +35,20 @@ export function selectPods<Pod extends AgentPod>(
   { namespace, selector, namespaceSelector }: Policy,
   view: SelectablePods<Pod>,
 ): PodSelection<Pod> {
-  const namesNamespace = namespace !== undefined || asksForLabel(namespaceSelector);
+  const namesNamespace = namespace !== undefined || requiresLabel(namespaceSelector);
   const parts = (namespace === undefined ? [...view.pods.keys()].sort() : [namespace]).flatMap((name) => {
     const labels = view.namespaceLabels.get(name) ?? {};
-    if (!holdsFor(namespaceSelector, labels)) return [];
+    if (!matchesLabels(namespaceSelector, labels)) return [];
     const all = view.pods.get(name) ?? [];
     const isBare = !all.some(({ isInjected }) => isInjected);
-    const wish = labels[POD_KEYS.injectLabel.key];
-    const countsUnknown = wish === 'enabled' || asksForLabel(selector) || (isBare && namesNamespace);
+    const preference = labels[POD_KEYS.injectLabel.key];
+    const countsUnknown = preference === 'enabled' || requiresLabel(selector) || (isBare && namesNamespace);
     const counts = (pod: Pod): boolean =>
-      pod.isInjected || (!isExempt(pod, wish) && (pod.role !== 'unknown' || countsUnknown));
-    const matching = all.filter((pod) => holdsFor(selector, pod.labels));
-    const isListed = isBare && matching.some((pod) => !isExempt(pod, wish));
+      pod.isInjected || (!isExempt(pod, preference) && (pod.role !== 'unknown' || countsUnknown));
+    const matching = all.filter((pod) => matchesLabels(selector, pod.labels));
+    const isListed = isBare && matching.some((pod) => !isExempt(pod, preference));
     const leftOut = matching.filter((pod) => !counts(pod));
-    const optedOut = leftOut.filter((pod) => hasOptedOut(pod, wish));
+    const optedOut = leftOut.filter((pod) => hasOptedOut(pod, preference));
     return [{ name, isListed, pods: matching.filter(counts), leftOut, optedOut }];
   });
   return {
@@ -68,16 +68,16 @@ export function isAgent({ role }: AgentPod): boolean {
 }
 
 /** Whether a pod is exempt from needing a sidecar. `wish` is the inject label of the pod's namespace. */
-function isExempt(pod: AgentPod, wish: string | undefined): boolean {
-  return pod.role === 'system' || pod.role === 'database' || hasOptedOut(pod, wish);
+function isExempt(pod: AgentPod, preference: string | undefined): boolean {
+  return pod.role === 'system' || pod.role === 'database' || hasOptedOut(pod, preference);
 }
 
-function hasOptedOut({ role }: AgentPod, wish: string | undefined): boolean {
+function hasOptedOut({ role }: AgentPod, preference: string | undefined): boolean {
   if (role === 'opted-out' || role === 'opted-out-agent') return true;
-  return wish === 'disabled' && (role === 'agent' || role === 'unknown');
+  return preference === 'disabled' && (role === 'agent' || role === 'unknown');
 }
 
 /** True if the selector requires a label. A selector that only excludes also matches unrelated pods. */
-function asksForLabel(selector: Selector): boolean {
+function requiresLabel(selector: Selector): boolean {
   return selector.some(({ operator }) => operator === 'In' || operator === 'Exists');
 }

@@ -5,7 +5,7 @@ import { isShareable } from '../../../core/policy/plan.ts';
 import type { Policy } from '../../../core/policy/policy.ts';
 import { describeProblem } from '../../../core/policy/problem.ts';
 import { toPrintable } from '../../../lib/runtime/printable.ts';
-import type { Sighting } from '../../../lib/wire/pod-traffic.ts';
+import type { BypassConnection } from '../../../lib/wire/pod-traffic.ts';
 import { POD_KEYS } from '../../inject/pod-keys.ts';
 import { conditionOf } from '../api/resource.ts';
 import type { AgentPod } from '../pods/agent-pod.ts';
@@ -25,7 +25,7 @@ export type RunningPod = AgentPod & {
   /** True if its sidecar has just started and has not reported yet. Such a pod does not count. */
   readonly isStarting?: boolean;
   /** Set if the pod is known to bypass its sidecar. */
-  readonly past?: Sighting | undefined;
+  readonly past?: BypassConnection | undefined;
   /** Set if the sidecar's labels may differ from the pod's current labels. */
   readonly labelLag?: LabelLag | undefined;
 };

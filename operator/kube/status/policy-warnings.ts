@@ -5,7 +5,7 @@ import { ListedModels } from '../../../core/names/listed-models.ts';
 import { type KnownNames, warnAboutExpired, warnAboutNames } from '../../../core/names/policy-warnings.ts';
 import { namesIn, recentNamesQuery } from '../../../core/names/used-names.ts';
 import type { Policy } from '../../../core/policy/policy.ts';
-import { holdsFor, type LabelSet } from '../../../core/policy/value/selector.ts';
+import { type LabelSet, matchesLabels } from '../../../core/policy/value/selector.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import { within } from '../../../lib/runtime/within.ts';
 import { ADMISSION_WAIT_MS } from '../api/api-client.ts';
@@ -80,11 +80,11 @@ export class PolicyWarnings {
   #knownTo({ namespace, namespaceSelector, selector }: Policy): KnownNames {
     const namespaces = new Map(
       [...this.#cluster.namespaceLabels].filter(
-        ([name, labels]) => (namespace ?? name) === name && holdsFor(namespaceSelector, labels),
+        ([name, labels]) => (namespace ?? name) === name && matchesLabels(namespaceSelector, labels),
       ),
     );
     const pods = [...namespaces.keys()].flatMap((name) => this.#agentPodsIn(name));
-    const selected = pods.filter(({ labels }) => holdsFor(selector, labels));
+    const selected = pods.filter(({ labels }) => matchesLabels(selector, labels));
     const used = this.#used.filter((row) => namespaces.has(row.namespace ?? ''));
     // The history has no labels, so it is used only for agents that have no pod now.
     const withPods = new Set(pods.flatMap(agentNamesOf));

@@ -114,7 +114,7 @@ export class ClusterViewer {
     const ownerless = this.#ownerless.find(ownerships);
     const isKnown = policies.isSynced && watch.isSynced;
     if (!isPublisher || !isKnown || registry === undefined || this.#register === undefined) return undefined;
-    this.#revisions.take(registry);
+    this.#revisions.record(registry);
     const hub = this.#options.hub?.();
     const version = [
       policies.version,
@@ -177,7 +177,7 @@ export class ClusterViewer {
       pods: byNamespace(pods),
       namespaceLabels: watch.namespaceLabels,
       ownerless,
-      revisionOf: (text) => this.#revisions.of(text),
+      revisionOf: (text) => this.#revisions.activeSince(text),
       warningsOf: (policy) => warnings.find(policy),
     };
   }
@@ -225,7 +225,7 @@ export class RevisionLog {
   }
 
   /** Records the active policies. Those of the first call count as active since that revision. */
-  take(registry: RegistryState): void {
+  record(registry: RegistryState): void {
     if (registry.kind !== 'current' || registry.policies.revision === this.#newest) return;
     const { revision, documents } = registry.policies;
     this.#since = new Map(documents.map((text) => [text, this.#since.get(text) ?? revision]));
@@ -233,7 +233,7 @@ export class RevisionLog {
   }
 
   /** The revision since which this text has been active without a break; undefined if it is not active. */
-  of(text: string): number | undefined {
+  activeSince(text: string): number | undefined {
     return this.#since.get(text);
   }
 }

@@ -45,7 +45,7 @@ export class StatusConfirmer {
    * When each policy was last processed, by UID. Rejected writes count too, so that one policy cannot starve the
    * others.
    */
-  readonly #turnsMs = new Map<string, number>();
+  readonly #processedAtMs = new Map<string, number>();
   #usage: { readonly limits: FullestLimits; readonly atMs: number } | undefined;
 
   constructor(options: StatusConfirmerOptions) {
@@ -80,10 +80,10 @@ export class StatusConfirmer {
   #findDue(view: ClusterView | undefined): readonly PolicyResource[] {
     if (view === undefined) return [];
     const uids = new Set(view.policies.map(({ uid }) => uid));
-    for (const uid of this.#turnsMs.keys()) if (!uids.has(uid)) this.#turnsMs.delete(uid);
+    for (const uid of this.#processedAtMs.keys()) if (!uids.has(uid)) this.#processedAtMs.delete(uid);
     const nowMs = this.#options.clock.nowMs();
     const waitOf = ({ uid }: PolicyResource): number =>
-      nowMs - (this.#turnsMs.get(uid) ?? Number.MIN_SAFE_INTEGER);
+      nowMs - (this.#processedAtMs.get(uid) ?? Number.MIN_SAFE_INTEGER);
     return view.policies
       .filter((policy) => waitOf(policy) >= CONFIRM_EVERY_MS)
       .sort((a, b) => waitOf(b) - waitOf(a) || confirmedMsOf(a.status) - confirmedMsOf(b.status));
@@ -107,14 +107,14 @@ export class StatusConfirmer {
   async #write(policy: PolicyResource, status: Resource): Promise<void> {
     const { client, clock } = this.#options;
     const apply = (path: string, body: Resource) => client.apply(path, body, FIELD_MANAGER);
-    this.#turnsMs.set(policy.uid, clock.nowMs());
+    this.#processedAtMs.set(policy.uid, clock.nowMs());
     try {
       await applyStatus({ apply }, policy, status, policy.resourceVersion);
     } catch (error) {
       const { code } = toProblem(error);
       if (code !== 'CONFLICT' && code !== 'NOT_FOUND') throw error;
       // The policy has changed or is gone. If it still exists, the next round checks it again.
-      this.#turnsMs.delete(policy.uid);
+      this.#processedAtMs.delete(policy.uid);
     }
   }
 }

@@ -45,7 +45,7 @@ export type ControlListener = {
   /** Called when the owners, or the streams to them, have changed. */
   changed(): void;
   /** The shards that this sidecar has ever used. */
-  asked(): readonly number[];
+  usedShards(): readonly number[];
 };
 
 export type ControlLinkOptions = {
@@ -82,10 +82,10 @@ type OwnerTable = {
 };
 
 /** The window over which connections to a new replica are spread, because many sidecars discover it simultaneously. */
-const SPREAD_MS = 1_000;
+const CONNECT_JITTER_MS = 1_000;
 
 const FOREIGN = 'control replica uses another registry and is ignored: restart this sidecar to switch to it';
-const FOREIGN_TO_KEPT =
+const FOREIGN_TO_SAVED =
   'control replica uses another registry and is ignored: to switch to it, delete the saved policies file and restart this sidecar, or replace its pod';
 
 /** Maintains a stream to each replica. The constructor starts connecting. */
@@ -95,7 +95,7 @@ export class ControlLink {
   readonly #links = new Map<string, ReplicaLink>();
   #owners: OwnerTable = { revision: -1n, replicas: new Map(), shards: new Map() };
   /** The last logged problem of each link, by address. */
-  readonly #troubles = new Map<string, 'lost' | 'foreign'>();
+  readonly #loggedProblems = new Map<string, 'lost' | 'foreign'>();
   /** The lineage of the registry in use; empty until the first welcome message. */
   #lineage: string;
 
@@ -186,8 +186,8 @@ export class ControlLink {
         );
         return;
       case 'owners': {
-        this.#take(message.value);
-        const value = { revision: this.#owners.revision, asked: [...listener.asked()] };
+        this.#applyOwners(message.value);
+        const value = { revision: this.#owners.revision, asked: [...listener.usedShards()] };
         stream.send({ message: { case: 'ownersTaken', value } });
         return;
       }
@@ -215,7 +215,7 @@ export class ControlLink {
     }
   }
 
-  #take({ revision, replicas, shards }: Owners): void {
+  #applyOwners({ revision, replicas, shards }: Owners): void {
     if (revision <= this.#owners.revision) return;
     this.#owners = {
       revision,
@@ -225,7 +225,7 @@ export class ControlLink {
     this.#connectAll();
     // Skip the backoff: a replica that has rejoined will soon own shards.
     for (const address of this.#owners.replicas.keys())
-      this.#links.get(address)?.hurry(Math.random() * SPREAD_MS);
+      this.#links.get(address)?.shortenBackoff(Math.random() * CONNECT_JITTER_MS);
     this.#options.listener.changed();
   }
 
@@ -233,7 +233,7 @@ export class ControlLink {
   #connectAll(): void {
     for (const [address, name] of this.#owners.replicas) {
       if (!this.#links.has(address) && this.#connectionTo(name) === undefined)
-        this.#add(address, Math.random() * SPREAD_MS);
+        this.#add(address, Math.random() * CONNECT_JITTER_MS);
     }
     for (const [address, link] of this.#links) {
       const { spareFor, connection } = link;
@@ -241,9 +241,9 @@ export class ControlLink {
       if (!isKnown && connection === undefined) {
         void link.close();
         this.#links.delete(address);
-        this.#troubles.delete(address);
+        this.#loggedProblems.delete(address);
       } else if (spareFor !== undefined && this.#connectionTo(spareFor) === undefined) {
-        link.connect(Math.random() * SPREAD_MS);
+        link.connect(Math.random() * CONNECT_JITTER_MS);
       }
     }
   }
@@ -259,14 +259,14 @@ export class ControlLink {
     const { log, keptIn } = this.#options;
     const { address } = link;
     const trouble = link.isForeign ? 'foreign' : problem && 'lost';
-    if (trouble === this.#troubles.get(address)) return;
+    if (trouble === this.#loggedProblems.get(address)) return;
     if (trouble === undefined) {
-      this.#troubles.delete(address);
+      this.#loggedProblems.delete(address);
       log.warn('reconnected to control replica', { address });
       return;
     }
-    this.#troubles.set(address, trouble);
-    if (trouble === 'foreign' && keptIn !== undefined) log.error(FOREIGN_TO_KEPT, { address, file: keptIn });
+    this.#loggedProblems.set(address, trouble);
+    if (trouble === 'foreign' && keptIn !== undefined) log.error(FOREIGN_TO_SAVED, { address, file: keptIn });
     else if (trouble === 'foreign') log.error(FOREIGN, { address });
     else log.warn('control replica is not connected', { address, ...toFields(problem) });
   }

@@ -27,10 +27,10 @@ export async function lockInstance(name: string, folder?: string): Promise<Insta
       readFile('/proc/sys/kernel/random/boot_id', 'utf8'),
       readlink('/proc/self/ns/net'),
     ]);
-    await hold(server, name);
+    await bindLockSocket(server, name);
     const id = `${boot.trim()} ${network}`;
     return {
-      id: folder === undefined ? id : await keepId(id, join(folder, FILE)).catch(() => id),
+      id: folder === undefined ? id : await loadOrStoreId(id, join(folder, FILE)).catch(() => id),
       close: () => void server.close(),
     };
   } catch {
@@ -42,7 +42,7 @@ export async function lockInstance(name: string, folder?: string): Promise<Insta
  * Returns the id that was first stored in this file. A copy of the file, or the same image on another host, gets a new
  * id.
  */
-async function keepId(id: string, path: string): Promise<string> {
+async function loadOrStoreId(id: string, path: string): Promise<string> {
   await appendFile(path, '', { mode: 0o600 });
   const { ino, birthtimeMs } = await stat(path);
   const file = `${hostname()} ${ino} ${birthtimeMs}`;
@@ -53,7 +53,7 @@ async function keepId(id: string, path: string): Promise<string> {
 }
 
 /** Binds the abstract socket for `name`. The name is hashed, because socket names must be short. */
-function hold(server: Server, name: string): Promise<void> {
+function bindLockSocket(server: Server, name: string): Promise<void> {
   return new Promise((resolve, reject) => {
     server.once('error', reject);
     server.listen(`\0flyball/${hash('sha256', name)}`, resolve).unref();

@@ -92,7 +92,7 @@ export class ReplicaLink {
   }
 
   /** Shortens the backoff to `delayMs`, because other replicas have announced this one. */
-  hurry(delayMs: number): void {
+  shortenBackoff(delayMs: number): void {
     const state = this.#state;
     if (state.kind !== 'waiting' || state.isForeign) return;
     if (state.untilMs <= this.#context.clock.nowMs() + delayMs) return;
@@ -102,7 +102,7 @@ export class ReplicaLink {
 
   /** Closes the stream once the replica has received what was sent, and leaves the link idle. Never rejects. */
   close(): Promise<void> {
-    return this.#rest(undefined);
+    return this.#becomeIdle(undefined);
   }
 
   #wait(delayMs: number, isForeign: boolean): void {
@@ -110,7 +110,7 @@ export class ReplicaLink {
     this.#state = { kind: 'waiting', timer, untilMs: this.#context.clock.nowMs() + delayMs, isForeign };
   }
 
-  async #rest(replica: string | undefined): Promise<void> {
+  async #becomeIdle(replica: string | undefined): Promise<void> {
     const state = this.#state;
     this.#state = { kind: 'resting', replica };
     if (state.kind === 'waiting') clearTimeout(state.timer);
@@ -143,7 +143,7 @@ export class ReplicaLink {
     if (verdict === 'taken') {
       this.#state = { kind: 'connected', stream, replica, sinceMs: this.#context.clock.nowMs() };
     } else {
-      void this.#rest(replica);
+      void this.#becomeIdle(replica);
       if (verdict === 'foreign') this.#wait(backoffMs(FOREIGN_FAILURES, Math.random(), 'unknown'), true);
     }
     this.#context.changed(this);

@@ -9,7 +9,7 @@ import { SIDECAR_TUNING } from '../../../core/lease/sidecar/tuning.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { Priorities } from '../../../core/policy/priority.ts';
 import { type Clock, type ClockReading, readClock, wasSuspended } from '../../../lib/runtime/clock.ts';
-import type { SharedAnswer, SharedLimits } from '../../call/shared-limits.ts';
+import type { SharedLimits, SharedReply } from '../../call/shared-limits.ts';
 import type { ReplicaStream } from '../link/replica-stream.ts';
 import type { ReserveOutcome } from './reserve-outcome.ts';
 import { ReservingCall, type ShardRules } from './reserving-call.ts';
@@ -32,7 +32,7 @@ export type OwnerClientOptions = {
 const CHECK_MS = 100;
 
 /** If a timer fires this late, the process is assumed to have been frozen. */
-const STANDSTILL_MS = 1_000;
+const FREEZE_THRESHOLD_MS = 1_000;
 
 /** The client for all owners. It keeps a `ShardClient` for each shard in which this process has limits. */
 export class OwnerClient implements SharedLimits {
@@ -55,14 +55,14 @@ export class OwnerClient implements SharedLimits {
   reserve(
     request: DecideRequest,
     rules: readonly LimitRule[],
-    answered: (answer: SharedAnswer) => void,
+    onReply: (reply: SharedReply) => void,
   ): () => void {
     const { clock, ended } = this.#options;
     const call = new ReservingCall({
       clock,
       request,
       parts: this.#partsOf(rules),
-      answered,
+      onReply,
       ended: (outcome, tookMs) => {
         this.#waiting.delete(call);
         ended(outcome, tookMs);
@@ -90,8 +90,8 @@ export class OwnerClient implements SharedLimits {
   }
 
   /** Handles an owner's reply. */
-  take(reply: OwnerReply): void {
-    this.#shardClients.get(reply.shard)?.take(reply, this.#options.clock.nowMs());
+  handleReply(reply: OwnerReply): void {
+    this.#shardClients.get(reply.shard)?.handleReply(reply, this.#options.clock.nowMs());
     this.#sendSoon();
   }
 
@@ -152,7 +152,7 @@ export class OwnerClient implements SharedLimits {
     const hasSlept = wasSuspended(this.#ticked, now);
     this.#ticked = now;
     for (const shardClient of this.#shardClients.values()) {
-      if (hasSlept) shardClient.slept();
+      if (hasSlept) shardClient.afterSuspend();
       shardClient.tick(now.nowMs);
     }
   }
@@ -183,7 +183,7 @@ export class OwnerClient implements SharedLimits {
   #checkTimeouts(dueMs: number): void {
     const nowMs = this.#options.clock.nowMs();
     // After a process freeze, read pending replies before checking for timeouts.
-    if (nowMs < dueMs + STANDSTILL_MS) for (const call of this.#waiting) call.checkTimeouts(nowMs);
+    if (nowMs < dueMs + FREEZE_THRESHOLD_MS) for (const call of this.#waiting) call.checkTimeouts(nowMs);
     this.#checker = undefined;
     if (this.#waiting.size > 0) this.#checkLater();
   }

@@ -21,7 +21,9 @@ export function effectWithoutOwner(
   shares: ShareHolder | undefined,
 ): 'part' | 'unshared' | 'refused' {
   if (mayEnforceAlone(rule)) return 'unshared';
-  return shares?.isOn === true && (isLeasable(rule) || shares.slots.holds(rule)) ? 'part' : 'refused';
+  return shares?.isOn === true && (isLeasable(rule) || shares.slots.hasLeasedSlots(rule))
+    ? 'part'
+    : 'refused';
 }
 
 /**

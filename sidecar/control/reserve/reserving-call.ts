@@ -12,10 +12,10 @@ import { memberIdOf } from '../../../core/key/member-rules.ts';
 import type { ReserveReply } from '../../../core/lease/protocol/reserve-messages.ts';
 import { GRANT_MS } from '../../../core/lease/protocol/safety.ts';
 import { toSharedCall } from '../../../core/lease/protocol/shared-call.ts';
-import { toWholeDenial } from '../../../core/lease/protocol/shared-denial.ts';
+import { toFullDenial } from '../../../core/lease/protocol/shared-denial.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
-import type { SharedAnswer, SharedGrant } from '../../call/shared-limits.ts';
+import type { SharedGrant, SharedReply } from '../../call/shared-limits.ts';
 import { mayEnforceAlone } from './owner-unavailable.ts';
 import type { ReserveOutcome } from './reserve-outcome.ts';
 import type { ShardClient } from './shard-client.ts';
@@ -28,7 +28,7 @@ export type ReservingCallOptions = {
   readonly request: DecideRequest;
   readonly parts: readonly ShardRules[];
   /** Called once, asynchronously. */
-  readonly answered: (answer: SharedAnswer) => void;
+  readonly onReply: (reply: SharedReply) => void;
   /** Called once, before `answered`. */
   readonly ended: (outcome: ReserveOutcome, tookMs: number) => void;
 };
@@ -56,7 +56,7 @@ export class ReservingCall implements SharedGrant {
   #outputCap = Number.POSITIVE_INFINITY;
   /** The longest time for which any owner held the call. */
   #heldMs = 0;
-  #isOver = false;
+  #hasEnded = false;
 
   constructor(options: ReservingCallOptions) {
     const { clock, request, parts } = options;
@@ -69,7 +69,7 @@ export class ReservingCall implements SharedGrant {
     this.#holdMs = Math.min(request.hold.maxHoldMs, Math.max(...maxWaitMs));
     this.#parts = parts.map((part) => this.#start(part));
     // The callbacks must not run before the constructor returns.
-    if (this.#parts.every(({ state }) => state === 'alone')) queueMicrotask(() => this.#grantIfWhole());
+    if (this.#parts.every(({ state }) => state === 'alone')) queueMicrotask(() => this.#grantIfComplete());
   }
 
   get #options(): ReservingCallOptions {
@@ -82,20 +82,20 @@ export class ReservingCall implements SharedGrant {
       if (state === 'granted') shardClient.end(id, actual);
   }
 
-  topUp(usedSoFar: CostVector, held: CostVector): void {
+  topUp(usedSoFar: CostVector, toReserve: CostVector): void {
     for (const { shardClient, id, state } of this.#parts)
-      if (state === 'granted') shardClient.topUp(id, usedSoFar, held);
+      if (state === 'granted') shardClient.topUp(id, usedSoFar, toReserve);
   }
 
   /** Cancels the reserve requests because the caller has disconnected. */
   giveUp(): void {
-    if (!this.#isOver) this.#end('abandoned');
+    if (!this.#hasEnded) this.#end('abandoned');
   }
 
   /** Continues without the owners that have timed out. Call it periodically. */
   checkTimeouts(nowMs: number): void {
     for (const part of this.#parts) {
-      if (this.#isOver) return;
+      if (this.#hasEnded) return;
       if (part.state === 'pending') this.#checkTimeout(part, nowMs);
     }
   }
@@ -144,7 +144,11 @@ export class ReservingCall implements SharedGrant {
       callerHash: callerHash(),
     };
     part.state = 'pending';
-    part.id = part.shardClient.reserve(wanted, (answer) => this.#take(part, answer), this.#clock.nowMs());
+    part.id = part.shardClient.reserve(
+      wanted,
+      (reply) => this.#handleReply(part, reply),
+      this.#clock.nowMs(),
+    );
   }
 
   /** Reserves again at owners whose grants expired while another owner held the call. */
@@ -158,25 +162,25 @@ export class ReservingCall implements SharedGrant {
     }
   }
 
-  #take(part: ShardRequest, answer: ReserveReply): void {
-    this.#heldMs = Math.max(this.#heldMs, answer.heldMs);
-    if (answer.kind === 'refused') {
+  #handleReply(part: ShardRequest, reply: ReserveReply): void {
+    this.#heldMs = Math.max(this.#heldMs, reply.heldMs);
+    if (reply.kind === 'refused') {
       const isShadow = part.rules.every(({ shadow }) => shadow);
       // If the denial names no limit, this sidecar is outdated. Enforcing a removed limit locally would bypass the
       // current ones.
-      if (answer.reason === 'OWNER_MISSING' && (isShadow || answer.shorts.length === 0))
+      if (reply.reason === 'OWNER_MISSING' && (isShadow || reply.shorts.length === 0))
         this.#continueWithout(part, isShadow);
-      else this.#deny('refused', toWholeDenial(answer, part.rules));
+      else this.#deny('refused', toFullDenial(reply, part.rules));
       return;
     }
     part.state = 'granted';
     part.grantedMs = this.#clock.nowMs();
-    part.shadow = answer.shadow && toWholeDenial(answer.shadow, part.rules);
-    this.#outputCap = Math.min(this.#outputCap, answer.outputCap ?? Number.POSITIVE_INFINITY);
+    part.shadow = reply.shadow && toFullDenial(reply.shadow, part.rules);
+    this.#outputCap = Math.min(this.#outputCap, reply.outputCap ?? Number.POSITIVE_INFINITY);
     const members = part.rules[0]?.members;
-    for (const { rule: id, remaining } of answer.limits)
+    for (const { rule: id, remaining } of reply.limits)
       this.#remaining.set(memberIdOf({ id, members }), remaining);
-    this.#grantIfWhole();
+    this.#grantIfComplete();
   }
 
   #continueWithout(part: ShardRequest, isAllowed: boolean): void {
@@ -187,17 +191,17 @@ export class ReservingCall implements SharedGrant {
     }
     shardClient.end(id, UNSENT);
     part.state = 'alone';
-    this.#grantIfWhole();
+    this.#grantIfComplete();
   }
 
-  #grantIfWhole(): void {
+  #grantIfComplete(): void {
     const isPending = (): boolean => this.#parts.some(({ state }) => state === 'pending');
-    if (this.#isOver || isPending()) return;
+    if (this.#hasEnded || isPending()) return;
     this.#renew(this.#clock.nowMs());
     if (isPending()) return;
     const alone = this.#parts.flatMap(({ state, rules }) => (state === 'alone' ? rules : []));
-    this.#isOver = true;
-    const { ended, answered } = this.#options;
+    this.#hasEnded = true;
+    const { ended, onReply } = this.#options;
     this.#undecided = undefined;
     ended(alone.length > 0 ? 'alone' : 'granted', this.#clock.nowMs() - this.#sinceMs);
     const granted = {
@@ -208,17 +212,17 @@ export class ReservingCall implements SharedGrant {
       outputCap: this.#outputCap,
       shadow: this.#parts.find(({ state, shadow }) => state === 'granted' && shadow !== undefined)?.shadow,
     };
-    answered({ kind: 'granted', heldMs: this.#heldMs, ...granted });
+    onReply({ kind: 'granted', heldMs: this.#heldMs, ...granted });
   }
 
   #deny(outcome: ReserveOutcome, denial: Denial): void {
     this.#end(outcome);
-    this.#options.answered({ kind: 'denied', heldMs: this.#heldMs, denial });
+    this.#options.onReply({ kind: 'denied', heldMs: this.#heldMs, denial });
   }
 
   /** Ends a call that will not be sent. Releases its grants and cancels its open requests. */
   #end(outcome: ReserveOutcome): void {
-    this.#isOver = true;
+    this.#hasEnded = true;
     const { ended } = this.#options;
     for (const { shardClient, id, state } of this.#parts) if (state !== 'alone') shardClient.end(id, UNSENT);
     ended(outcome, this.#clock.nowMs() - this.#sinceMs);

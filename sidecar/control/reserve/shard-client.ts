@@ -3,7 +3,7 @@
 import type { CostVector } from '../../../core/call/unit.ts';
 import type { DecideRequest } from '../../../core/chain/decide-request.ts';
 import type { OwnerReply, ReserveReply } from '../../../core/lease/protocol/reserve-messages.ts';
-import { ReserveClient, type Wanted } from '../../../core/lease/sidecar/reserve-client.ts';
+import { type NewRequest, ReserveClient } from '../../../core/lease/sidecar/reserve-client.ts';
 import type { ShareHolder } from '../../../core/lease/sidecar/share-holder.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { NORMAL } from '../../../core/policy/priority.ts';
@@ -22,7 +22,7 @@ export class ShardClient {
   /** This sidecar's shares in the shard; undefined if it uses no shares. */
   readonly shares: ShareHolder | undefined;
   readonly #notify: () => void;
-  readonly #waiting = new Map<number, (answer: ReserveReply) => void>();
+  readonly #waiting = new Map<number, (reply: ReserveReply) => void>();
   #stream: OwnerStream | undefined;
   /** The time at which the stream to the owner was lost; undefined while connected. */
   #missingSinceMs: number | undefined;
@@ -82,9 +82,9 @@ export class ShardClient {
   }
 
   /** Queues a reserve request. `answered` is called at most once, and not after `end`. */
-  reserve(wanted: Wanted, answered: (answer: ReserveReply) => void, nowMs: number): number {
+  reserve(wanted: NewRequest, onReply: (reply: ReserveReply) => void, nowMs: number): number {
     const id = this.#client.reserve(wanted, nowMs);
-    this.#waiting.set(id, answered);
+    this.#waiting.set(id, onReply);
     this.#notify();
     return id;
   }
@@ -96,8 +96,8 @@ export class ShardClient {
     this.#notify();
   }
 
-  topUp(id: number, usedSoFar: CostVector, held: CostVector): void {
-    this.#client.topUp(id, usedSoFar, held);
+  topUp(id: number, usedSoFar: CostVector, toReserve: CostVector): void {
+    this.#client.topUp(id, usedSoFar, toReserve);
     this.#notify();
   }
 
@@ -107,14 +107,14 @@ export class ShardClient {
   }
 
   /** Handles a message from the owner. */
-  take(reply: OwnerReply, nowMs: number): void {
+  handleReply(reply: OwnerReply, nowMs: number): void {
     this.#hasTimedOut = false;
     this.#lastSeenMs = nowMs;
     if (reply.holdsMs !== undefined) this.#heldUntilMs = nowMs + reply.holdsMs + OWNER_TIMEOUT_MS;
-    for (const answer of this.#client.take(reply, nowMs)) {
-      const answered = this.#waiting.get(answer.id);
+    for (const answer of this.#client.applyReply(reply, nowMs)) {
+      const onReply = this.#waiting.get(answer.id);
       this.#waiting.delete(answer.id);
-      answered?.(answer);
+      onReply?.(answer);
     }
   }
 
@@ -128,7 +128,7 @@ export class ShardClient {
     this.#heldUntilMs = Number.NEGATIVE_INFINITY;
     this.#hasTimedOut = false;
     this.#missingSinceMs = stream === undefined ? nowMs : undefined;
-    this.shares?.doubt();
+    this.shares?.markInDoubt();
     if (stream !== undefined) this.#client.repeat();
   }
 
@@ -148,8 +148,8 @@ export class ShardClient {
   }
 
   /** Call this after the machine was suspended, which also stopped the monotonic clock. */
-  slept(): void {
-    this.#client.slept();
+  afterSuspend(): void {
+    this.#client.resumeAfterSuspend();
   }
 
   /** Announces that the sidecar is shutting down. Every call must have ended. */

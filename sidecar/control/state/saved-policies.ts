@@ -10,7 +10,7 @@ import { Problem } from '../../../lib/runtime/problem.ts';
 import { isMissing } from '../../../lib/state-file/replace-file.ts';
 import { SavedFile } from '../../../lib/state-file/saved-file.ts';
 import { digestOf } from '../../../lib/wire/digest.ts';
-import { readWhole } from '../../../lib/wire/field.ts';
+import { readInteger } from '../../../lib/wire/field.ts';
 import type { PolicyRevision } from '../../../lib/wire/policies-message.ts';
 
 /** Policies that were active, and the lineage of their registry. */
@@ -50,7 +50,7 @@ export class SavedPolicies {
   }
 
   /** Replaces the saved policies in the background. A failure is logged once, and the old file stays. */
-  keep(policies: SavedRevision): void {
+  save(policies: SavedRevision): void {
     this.#file.keep(format(policies));
   }
 
@@ -78,7 +78,7 @@ function parse(text: string): SavedRevision {
     throw new Problem('INVALID', 'the file is corrupt');
   if (typeof lineage !== 'string' || !CLEAN_ID.test(lineage))
     throw new Problem('INVALID', 'the file does not specify a registry');
-  return { lineage, revision: readWhole('revision', Number(revision), 1), documents };
+  return { lineage, revision: readInteger('revision', Number(revision), 1), documents };
 }
 
 function parseHead(line: string): Readonly<Record<string, unknown>> | undefined {

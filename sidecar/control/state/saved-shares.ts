@@ -2,7 +2,7 @@
 
 import { closeSync, fsyncSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { isMap, isWhole } from '../../../core/common/plain-value.ts';
+import { isMap, isNonNegativeInteger } from '../../../core/common/plain-value.ts';
 import type { SavedEqualAllowance } from '../../../core/lease/sidecar/equal-allowance.ts';
 import type { SavedShare } from '../../../core/lease/sidecar/saved-share.ts';
 import type { SavedShares } from '../../../core/lease/sidecar/share-holder.ts';
@@ -115,9 +115,14 @@ function isEqualAllowance(saved: unknown): saved is SavedEqualAllowance {
 }
 
 function isShare(saved: unknown): saved is SavedShare {
-  if (!isMap(saved) || !hasAllowance(saved) || !isWhole(saved.level) || !isWhole(saved.periodEndMs))
+  if (
+    !isMap(saved) ||
+    !hasAllowance(saved) ||
+    !isNonNegativeInteger(saved.level) ||
+    !isNonNegativeInteger(saved.periodEndMs)
+  )
     return false;
-  if (saved.burst !== undefined && !isWhole(saved.burst)) return false;
+  if (saved.burst !== undefined && !isNonNegativeInteger(saved.burst)) return false;
   return Array.isArray(saved.bucket) && saved.bucket.every((value) => typeof value === 'string');
 }
 
@@ -126,8 +131,8 @@ function hasAllowance({ part, goodMs, isCalm, spent }: Readonly<Record<string, u
     typeof part === 'number' &&
     part >= 0 &&
     part <= 1 &&
-    isWhole(goodMs) &&
-    isWhole(spent) &&
+    isNonNegativeInteger(goodMs) &&
+    isNonNegativeInteger(spent) &&
     typeof isCalm === 'boolean'
   );
 }

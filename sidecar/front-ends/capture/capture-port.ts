@@ -5,7 +5,7 @@
 // - CONNECT to a captured host: it is accepted, and the following bytes are classified again.
 // - A gRPC TLS handshake after a CONNECT: it is tunnelled to its host without inspection.
 // - A request for a captured host: it is captured, including in absolute form and over HTTP/2.
-// - Anything else was meant for a proxy, and is passed to `Others` without inspection.
+// - Anything else was meant for a proxy, and is passed to `OtherHostHandler` without inspection.
 
 import { createServer, type Server, type Socket } from 'node:net';
 import type { Server as TlsServer } from 'node:tls';
@@ -27,21 +27,21 @@ import { toServerOptions } from './server-certificates.ts';
  * The first bytes of a connection. `request` is set if they begin with a complete request head; `rest` is the
  * remainder.
  */
-export type Opening = {
+export type InitialBytes = {
   readonly bytes: Buffer;
   readonly request?: RequestHead | undefined;
   readonly rest: Buffer;
 };
 
 /** Handles a paused connection that is not for a captured host. */
-export type Others = (socket: Socket, opening: Opening) => void;
+export type OtherHostHandler = (socket: Socket, opening: InitialBytes) => void;
 
 export type CapturePortOptions = {
   readonly hosts: CapturedHosts;
   readonly certificates: CaptureCertificates;
   readonly proxy: { accept(open: OpenSocket, requests: CapturedRequests): void };
   readonly requests: Readonly<Record<'http' | 'https', CapturedRequests>>;
-  readonly others: Others;
+  readonly others: OtherHostHandler;
   /**
    * Tunnels a gRPC client to `HOST:PORT`. Undefined if tunnels are subject to limits, because this tunnel would bypass
    * them.
@@ -57,12 +57,12 @@ const TLS_HANDSHAKE = 0x16;
 const HTTP2_PREFACE = 'PRI * HTTP/2.0';
 
 /** Proxies accept Kerberos tickets of up to 48 KiB in a header. */
-const MAX_OPENING_BYTES = 64 * 1_024;
+const MAX_INITIAL_BYTES = 64 * 1_024;
 
 /**
  * The timeout for a connection's first bytes. It is long because a client may connect well before it sends anything.
  */
-const OPENING_MS = 65_000;
+const INITIAL_BYTES_TIMEOUT_MS = 65_000;
 
 const MAX_NAMED_HOSTS = 100;
 
@@ -105,16 +105,21 @@ export class CapturePort {
     const giveUp = (): void => void socket.destroy();
     const take = (more: Buffer): void => {
       bytes = Buffer.concat([bytes, more]);
-      const opening = toOpening(bytes);
+      const opening = toInitialBytes(bytes);
       if (opening === undefined) return;
       socket.pause().setTimeout(0).off('data', take).off('end', giveUp).off('timeout', giveUp);
       this.#route(socket, opening, tunnel);
     };
-    socket.setTimeout(OPENING_MS).on('data', take).on('end', giveUp).on('timeout', giveUp).resume();
+    socket
+      .setTimeout(INITIAL_BYTES_TIMEOUT_MS)
+      .on('data', take)
+      .on('end', giveUp)
+      .on('timeout', giveUp)
+      .resume();
     take(Buffer.alloc(0));
   }
 
-  #route(socket: Socket, opening: Opening, tunnel: string | undefined): void {
+  #route(socket: Socket, opening: InitialBytes, tunnel: string | undefined): void {
     const { hosts, proxy, requests, others } = this.#options;
     const { bytes, request, rest } = opening;
     if (bytes[0] === TLS_HANDSHAKE) this.#open(socket, bytes, tunnel);
@@ -128,11 +133,11 @@ export class CapturePort {
     else
       others(
         socket,
-        hosts.hasPlainRemote || request?.target.startsWith('https:') ? closingAfterOne(opening) : opening,
+        hosts.hasPlainRemote || request?.target.startsWith('https:') ? withConnectionClose(opening) : opening,
       );
   }
 
-  #isCaptured({ bytes, request }: Opening): boolean {
+  #isCaptured({ bytes, request }: InitialBytes): boolean {
     if (bytes.toString('latin1', 0, HTTP2_PREFACE.length) === HTTP2_PREFACE) return true;
     if (request === undefined) return false;
     const { hosts, isOwnHost } = this.#options;
@@ -183,7 +188,7 @@ export class CapturePort {
  * Adds `Connection: close` to a plain HTTP proxy request. A second request on the same connection might be for a
  * captured host.
  */
-function closingAfterOne(opening: Opening): Opening {
+function withConnectionClose(opening: InitialBytes): InitialBytes {
   const { bytes, request, rest } = opening;
   if (
     request === undefined ||
@@ -199,11 +204,11 @@ function closingAfterOne(opening: Opening): Opening {
 /**
  * Parses the first bytes of a connection. Returns undefined until a complete request head or TLS record has arrived.
  */
-function toOpening(bytes: Buffer): Opening | undefined {
+function toInitialBytes(bytes: Buffer): InitialBytes | undefined {
   if (bytes[0] === TLS_HANDSHAKE) return isHelloComplete(bytes) ? { bytes, rest: bytes } : undefined;
   const end = bytes.indexOf('\r\n\r\n') + 4;
   const mayBeHead = /^[A-Z-]*(?: |$)/.test(bytes.toString('latin1', 0, 20));
-  if (!mayBeHead || (end < 4 && bytes.length > MAX_OPENING_BYTES)) return { bytes, rest: bytes };
+  if (!mayBeHead || (end < 4 && bytes.length > MAX_INITIAL_BYTES)) return { bytes, rest: bytes };
   if (end < 4) return undefined;
   return { bytes, request: parseRequestHead(bytes.toString('latin1', 0, end)), rest: bytes.subarray(end) };
 }

@@ -13,7 +13,7 @@ export type CaptureCertificates = {
 };
 
 /** Selects which calls that ignore the base URLs are captured: see docs/guides/agents-and-providers.md#capture. */
-export type CaptureWish = {
+export type CaptureOptions = {
   readonly mode: 'hooks' | 'all';
   /** Resolves to the certificates for these DNS names. A host that they do not cover is not captured. */
   certify(names: readonly string[]): Promise<CaptureCertificates>;
@@ -23,7 +23,7 @@ export type CaptureWish = {
 
 /** The settings that redirect an agent's connections to the sidecar. */
 export type Captured = {
-  readonly mode: CaptureWish['mode'];
+  readonly mode: CaptureOptions['mode'];
   readonly port: number;
   /** The PEM-encoded CA certificate. */
   readonly ca: string;

@@ -4,7 +4,7 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import type { CaptureWish } from './captured.ts';
+import type { CaptureOptions } from './captured.ts';
 
 /** The bundled certificate-process.ts. */
 const PROGRAM = join(import.meta.dirname, 'certificate-process.js');
@@ -13,7 +13,7 @@ const PROGRAM = join(import.meta.dirname, 'certificate-process.js');
 const MAX_MS = 60_000;
 
 /** Generates certificates in a child process. Either call `certify` once, or call `cancel` to terminate the process. */
-export type Certifier = Pick<CaptureWish, 'certify'> & { cancel(): void };
+export type Certifier = Pick<CaptureOptions, 'certify'> & { cancel(): void };
 
 /**
  * Starts the process now, so that it is ready when the names are known. If it fails, certificates are generated

@@ -21,7 +21,7 @@ import { toUpstreamOptions } from '../../upstream/upstream-table.ts';
 import { hostOf, portOf } from '../forward-proxy/destination.ts';
 import { toRelayDenial } from '../http/denial-format.ts';
 import { isSigned } from '../http/signed-requests.ts';
-import type { CaptureWish } from './captured.ts';
+import type { CaptureOptions } from './captured.ts';
 import type { CapturedCalls, CapturedRequests } from './captured-requests.ts';
 import type { HostObserver } from './host-sighting.ts';
 import { type CaptureContext, openCapture } from './open-capture.ts';
@@ -56,14 +56,17 @@ const SIGNED =
  * @throws Problem (INVALID) if the URL of the user's proxy is invalid.
  */
 export async function openJoinedCapture(
-  wish: CaptureWish,
+  captureOptions: CaptureOptions,
   joined: JoinedSidecarAddress,
   { settings, clock, log }: JoinedContext,
 ): ReturnType<typeof openCapture> {
   const options = toUpstreamOptions(settings, log);
-  const calls = new JoinedCalls(joined, options, settings.userTokenHeader, { log, observer: wish.observer });
+  const calls = new JoinedCalls(joined, options, settings.userTokenHeader, {
+    log,
+    observer: captureOptions.observer,
+  });
   const server = new HttpServer(calls.toHandler(undefined), BOUNDS);
-  const captured = await openCapture(wish, {
+  const captured = await openCapture(captureOptions, {
     table: { upstreams: calls.upstreams, providers: PROVIDERS, options },
     proxy: { accept: (open, requests) => server.accept(open, calls.toHandler(requests)) },
     ownProxy: settings.forwardProxy ? { url: joined.url, take: toOwnProxy(joined.url) } : undefined,
@@ -87,7 +90,7 @@ class JoinedCalls implements CapturedCalls {
     joined: JoinedSidecarAddress,
     options: UpstreamOptions,
     header: string,
-    { log, observer }: Pick<CaptureContext, 'log'> & Pick<CaptureWish, 'observer'>,
+    { log, observer }: Pick<CaptureContext, 'log'> & Pick<CaptureOptions, 'observer'>,
   ) {
     this.#sidecar = createUpstream('sidecar', joined.url, OTHER_SERVICE, { ...options, proxy: undefined });
     const { dispatcher } = this.#sidecar;

@@ -8,8 +8,8 @@ import { toProxyUrl } from '../../../lib/runtime/outbound/egress.ts';
 import { hostOf, portOf } from '../forward-proxy/destination.ts';
 import type { HostSources } from '../forward-proxy/host-table.ts';
 import { findAllProxy } from '../forward-proxy/next-hop.ts';
-import { CapturePort, type CapturePortOptions, type Others } from './capture-port.ts';
-import type { Captured, CaptureWish } from './captured.ts';
+import { CapturePort, type CapturePortOptions, type OtherHostHandler } from './capture-port.ts';
+import type { Captured, CaptureOptions } from './captured.ts';
 import { CapturedHosts } from './captured-hosts.ts';
 import { CapturedRequests, type UnknownRequestListener } from './captured-requests.ts';
 import { toWatched, watchDirectCalls } from './direct-watch.ts';
@@ -19,7 +19,7 @@ export type CaptureContext = {
   readonly table: HostSources;
   readonly proxy: CapturePortOptions['proxy'];
   /** Set if the sidecar is the agent's proxy: its URL, and its handler for connections to other hosts. */
-  readonly ownProxy: { readonly url: URL; readonly take: Others } | undefined;
+  readonly ownProxy: { readonly url: URL; readonly take: OtherHostHandler } | undefined;
   readonly clock: Clock;
   readonly log: Pick<Log, 'warn'>;
 };
@@ -37,7 +37,7 @@ const MAX_LISTED_HOSTS = 10;
 
 /** Starts listening, and resolves to the settings for the agent's hooks. Close it after the HTTP port. */
 export async function openCapture(
-  { mode, certify, observer }: CaptureWish,
+  { mode, certify, observer }: CaptureOptions,
   { table, proxy, ownProxy, clock, log }: CaptureContext,
   portInPod?: number,
 ): Promise<Captured & { close(): Promise<void> }> {

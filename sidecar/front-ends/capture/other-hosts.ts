@@ -13,13 +13,13 @@ import {
 } from '../forward-proxy/destination.ts';
 import { dial } from '../forward-proxy/next-hop.ts';
 import { toEstablished } from '../forward-proxy/tunnel-head.ts';
-import type { CapturePortOptions, Others } from './capture-port.ts';
+import type { CapturePortOptions, OtherHostHandler } from './capture-port.ts';
 import type { HostObserver } from './host-sighting.ts';
 
 const BAD_GATEWAY = 'HTTP/1.1 502 Bad Gateway\r\ncontent-length: 0\r\nconnection: close\r\n\r\n';
 
 /** Wraps a connection handler so that each connection's target host is first reported to the observer. */
-export function observed(others: Others, observer: HostObserver | undefined): Others {
+export function observed(others: OtherHostHandler, observer: HostObserver | undefined): OtherHostHandler {
   if (observer === undefined) return others;
   return (near, opening) => {
     const { method, target = '' } = opening.request ?? {};
@@ -32,7 +32,7 @@ export function observed(others: Others, observer: HostObserver | undefined): Ot
 }
 
 /** Relays each connection to the user's proxy unchanged, so that any authentication scheme works. */
-export function toOwnProxy(hop: URL | undefined): Others {
+export function toOwnProxy(hop: URL | undefined): OtherHostHandler {
   return (near, { bytes }) => {
     if (hop === undefined) near.resume().end(BAD_GATEWAY);
     else join(near, connect({ host: hostOf(hop), port: portOf(hop), noDelay: true }), bytes);
@@ -43,7 +43,7 @@ export function toOwnProxy(hop: URL | undefined): Others {
  * Opens each tunnel as the client would have: directly, or through the user's proxy. For a plain request to an `https`
  * URL, it also makes the TLS connection. All other connections are passed to `otherwise`.
  */
-export function toTunnels(options: UpstreamOptions, otherwise: Others): Others {
+export function toTunnels(options: UpstreamOptions, otherwise: OtherHostHandler): OtherHostHandler {
   return (near, opening) => {
     const { request, bytes, rest } = opening;
     // This port's URL has no password, so a request with credentials is meant for the user's proxy.

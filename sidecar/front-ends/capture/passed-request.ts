@@ -10,29 +10,32 @@ import type { Upstream } from '../../upstream/upstream.ts';
 import { upstreamFailed } from '../../upstream/upstream-error.ts';
 import { DEFAULT_IDLE_TIMEOUT_MS } from '../http/caller.ts';
 import type { ForwardPort } from '../http/forward-front-end.ts';
-import { readAnswerHeaders, readRequestHeaders } from '../http/header-pass.ts';
+import { readRequestHeaders, readResponseHeaders } from '../http/header-pass.ts';
 
 /** Sends the error response if the next hop is unreachable, and identifies the header that must not be forwarded. */
 export type PassingPort = Pick<ForwardPort, 'deny'> & {
   readonly context: { readonly callers: { readonly userTokens: { readonly header: string } } };
 };
 
-type Passage = Pick<OutgoingRequest, 'target' | 'fields'> & { readAnswer(fields: Fields): Fields };
+type PassThrough = Pick<OutgoingRequest, 'target' | 'fields'> & {
+  readResponseFields(fields: Fields): Fields;
+};
 
-const OF_ONE_HOP = [...FIXED_ROLES].flatMap(([name, role]) => (role === 'hop' ? name : []));
+const HOP_BY_HOP_HEADERS = [...FIXED_ROLES].flatMap(([name, role]) => (role === 'hop' ? name : []));
 
 /**
  * Headers that would make a sidecar treat the request as coming from a web page. Web pages cannot reach the capture
  * port.
  */
-const OF_PAGES = ['origin', 'sec-fetch-site'];
+const BROWSER_HEADERS = ['origin', 'sec-fetch-site'];
 
 /** Forwards the request to its target host, without Flyball's own headers. */
 export function passOn(messages: Messages, host: Upstream, port: PassingPort): void {
   const { target, fields } = messages.request;
   const { forwarded } = readRequestHeaders(fields, fixedRoleOf, port.context.callers.userTokens.header);
-  const readAnswer = (answered: Fields): Fields => readAnswerHeaders(answered).forwarded;
-  pass(messages, host, { target, fields: forwarded, readAnswer }, port);
+  const readResponseFields = (responseFields: Fields): Fields =>
+    readResponseHeaders(responseFields).forwarded;
+  pass(messages, host, { target, fields: forwarded, readResponseFields }, port);
 }
 
 /** Forwards the request to another sidecar, keeping Flyball's own headers. */
@@ -42,11 +45,15 @@ export function passToSidecar(
   target: string,
   port: PassingPort,
 ): void {
-  const readAnswer = (fields: Fields): Fields => withoutFields(fields, OF_ONE_HOP);
+  const readResponseFields = (fields: Fields): Fields => withoutFields(fields, HOP_BY_HOP_HEADERS);
   pass(
     messages,
     sidecar,
-    { target, fields: withoutFields(messages.request.fields, [...OF_ONE_HOP, ...OF_PAGES]), readAnswer },
+    {
+      target,
+      fields: withoutFields(messages.request.fields, [...HOP_BY_HOP_HEADERS, ...BROWSER_HEADERS]),
+      readResponseFields,
+    },
     port,
   );
 }
@@ -58,7 +65,7 @@ export function passToSidecar(
 function pass(
   messages: Messages,
   { dispatcher, timeouts }: Upstream,
-  passage: Passage,
+  passage: PassThrough,
   port: PassingPort,
 ): void {
   const { request, body, response, switchProtocols } = messages;
@@ -79,7 +86,10 @@ function pass(
     },
     onHead: ({ status, fields }) => {
       if (status < 200) return;
-      const [forwarded, contentLength] = [passage.readAnswer(fields), fieldValue(fields, 'content-length')];
+      const [forwarded, contentLength] = [
+        passage.readResponseFields(fields),
+        fieldValue(fields, 'content-length'),
+      ];
       response.begin(
         status,
         contentLength === undefined ? forwarded : [...forwarded, 'content-length', contentLength],

@@ -41,7 +41,7 @@ const SAVED_CERTIFICATES = z.discriminatedUnion('format', [
 ]);
 
 /** Certificates with less remaining validity are replaced at startup. */
-const LEAST_VALID_MS = 30 * 86_400_000;
+const MIN_VALIDITY_MS = 30 * 86_400_000;
 
 /** How often the pod's CAs are checked for a change. */
 const CHECK_MS = 1_000;
@@ -118,7 +118,7 @@ async function readSaved(
     const saved = SAVED_CERTIFICATES.parse(JSON.parse(await readFile(file, 'utf8')));
     const servers = saved.format === 1 ? [{ names: saved.names, cert: saved.cert }] : saved.servers;
     const isValid = ({ cert }: ServerCertificate): boolean =>
-      new X509Certificate(cert).validToDate.getTime() - wallMs > LEAST_VALID_MS;
+      new X509Certificate(cert).validToDate.getTime() - wallMs > MIN_VALIDITY_MS;
     if (servers.length > 0 && servers.every(isValid)) return { ca: saved.ca, key: saved.key, servers };
   } catch (error) {
     if (isMissing(error)) return undefined;

@@ -42,13 +42,13 @@ const BAD_URL = malformed(
 const FIRST_BYTES_MS = 5_000;
 
 /** The caller and the requested destination. */
-type Asked = { readonly destination: ProxyDestination; readonly caller: ProxyCaller };
+type ProxyRequest = { readonly destination: ProxyDestination; readonly caller: ProxyCaller };
 
 export class ForwardProxy implements ForwardFrontEnd {
   readonly #sources: HostSources;
   readonly #hosts: HostTable;
   /** The connections that carry plain HTTP inside a CONNECT, as `fetch` of Node 22 and 24 sends it. */
-  readonly #tunnelled = new WeakMap<Messages['connection'], Asked>();
+  readonly #tunnelled = new WeakMap<Messages['connection'], ProxyRequest>();
 
   constructor(sources: HostSources) {
     const { options } = sources;
@@ -83,7 +83,7 @@ export class ForwardProxy implements ForwardFrontEnd {
       port.deny(messages, problem ? identityInvalid(problem) : BAD_CALLER);
       return true;
     }
-    if (caller.agent !== undefined) port.roster.take(caller.agent);
+    if (caller.agent !== undefined) port.roster.register(caller.agent);
     if (method === 'CONNECT') this.#connect(messages, port, caller);
     else this.#request(messages, port, caller, (outer?.destination.url.origin ?? '') + target);
     return true;
@@ -147,7 +147,7 @@ export class ForwardProxy implements ForwardFrontEnd {
   #exchange(
     messages: Messages,
     port: ForwardPort,
-    { destination, caller }: Asked,
+    { destination, caller }: ProxyRequest,
     pathAndQuery: string,
   ): void {
     const [whole = ''] = pathAndQuery.split('?', 1);

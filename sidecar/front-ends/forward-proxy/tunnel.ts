@@ -144,7 +144,7 @@ export class Tunnel implements TrackedRequest {
     allowed.watched?.served(this.#context.clock.nowMs());
     if (pathAndQuery === undefined) {
       const fields = ['flyball-decision', allowed.id];
-      appendLimitHeaders(fields, this.#context.governor.views.standings(allowed.chain));
+      appendLimitHeaders(fields, this.#context.governor.views.limitStatuses(allowed.chain));
       near.write(toEstablished(fields), 'latin1');
     } else {
       const fields = ['host', host.authority, 'connection', 'Upgrade', 'upgrade', 'websocket'];

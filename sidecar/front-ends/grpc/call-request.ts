@@ -224,7 +224,8 @@ function toDeclaredCost(
     return kind === 'LLM' ? { ...COUNTED, metering: 'unreadable' } : COUNTED;
   }
   const estimate = toEstimate(declared);
-  const spend = declared.costMicros === undefined ? price && spendOf(price, estimate) : exactly(declared);
+  const spend =
+    declared.costMicros === undefined ? price && spendOf(price, estimate) : toExactSpend(declared);
   const cost = withTool(createModelCost(estimate, spend), declared.computeMs, tool);
   return { cost, metering: meteringOf(kind, declared, spend !== undefined), costMicros: spend?.learned };
 }
@@ -266,7 +267,7 @@ function toEstimate({ inputTokens = 0, maxOutputTokens = 0, estimated }: Declare
   };
 }
 
-function exactly({ costMicros = 0, estimated }: DeclaredAmounts): ReturnType<typeof spendOf> {
+function toExactSpend({ costMicros = 0, estimated }: DeclaredAmounts): ReturnType<typeof spendOf> {
   const known = estimated ? 0 : costMicros;
   return {
     learned: costMicros,

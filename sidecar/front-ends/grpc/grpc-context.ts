@@ -3,7 +3,7 @@
 import type { AdmissionStep } from '../../call/admission-step.ts';
 import type { CallContext } from '../../call/call-context.ts';
 import type { AgentRoster } from '../../identity/agent-roster.ts';
-import type { OwnStanding, ViewQuery } from '../../observe/views/limits-view.ts';
+import type { OwnLimitStatus, ViewQuery } from '../../observe/views/limits-view.ts';
 import type { Prices } from '../../protocol/meter/prices.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
 
@@ -13,5 +13,5 @@ export type GrpcContext = CallContext & {
   readonly roster: AgentRoster;
   readonly upstreams: ReadonlyMap<string, Upstream>;
   /** The current status of one agent's limits. */
-  standings(query: ViewQuery): OwnStanding[];
+  limitStatuses(query: ViewQuery): OwnLimitStatus[];
 };

@@ -4,7 +4,7 @@
 import { create, toBinary } from '@bufbuild/protobuf';
 import { type Any, anyPack } from '@bufbuild/protobuf/wkt';
 import { Metadata, type ServerErrorResponse, status } from '@grpc/grpc-js';
-import { toWhole } from '../../../core/denial/amount.ts';
+import { toBoundedInteger } from '../../../core/denial/amount.ts';
 import { type BackpressureContext, toBackpressure } from '../../../core/denial/backpressure.ts';
 import type { Denial, Violation } from '../../../core/denial/denial.ts';
 import { DENY_CLASS_RULES } from '../../../core/denial/deny-class.ts';
@@ -138,7 +138,7 @@ function toQuotaViolation(violation: Violation): {
     description: toReadingWords(violation),
     quotaMetric: wire,
     quotaId: limitName(policy.name, limit),
-    quotaValue: BigInt(toWhole(quota)),
+    quotaValue: BigInt(toBoundedInteger(quota)),
   };
 }
 

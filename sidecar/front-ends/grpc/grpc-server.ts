@@ -47,7 +47,7 @@ const KEEPALIVE_MS = 5_000;
 const KEEPALIVE_TIMEOUT_MS = 5_000;
 
 /** The time allowed for sending the final responses at shutdown. */
-const LAST_ANSWERS_MS = 500;
+const LAST_RESPONSES_MS = 500;
 
 /** The addresses to listen on. Undefined addresses are skipped. */
 export type GrpcAddresses = {
@@ -123,8 +123,8 @@ export class GrpcServer {
     if (this.#reservations.claims > 0 && this.#connections.size > 0) await this.#idle(graceMs);
     this.#watchers.close();
     this.#reservations.stop();
-    this.#injector.drain(LAST_ANSWERS_MS);
-    await Promise.race([Promise.all(closed), pause(LAST_ANSWERS_MS, undefined, { ref: false })]);
+    this.#injector.drain(LAST_RESPONSES_MS);
+    await Promise.race([Promise.all(closed), pause(LAST_RESPONSES_MS, undefined, { ref: false })]);
     this.#connections.destroy();
     await Promise.all(closed);
     this.#server.forceShutdown();

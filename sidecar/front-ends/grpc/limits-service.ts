@@ -39,10 +39,10 @@ import { agentProblemOf, type ReadCall, readCall, readQuery, unreadCall } from '
 import type { Connections } from './connections.ts';
 import { type FieldProblem, FieldProblems } from './field-problems.ts';
 import { type GrpcDenial, toGrpcDenial, toGrpcError } from './grpc-denial.ts';
-import { checkUsage, type ReportedOutcome, toReportedUse } from './reported-use.ts';
+import { checkUsage, type ReportedOutcome, toReportedUsage } from './reported-use.ts';
 import { MAX_OPEN, MAX_OPEN_PER_CONNECTION, MAX_TTL_MS } from './reservation-registry.ts';
 import { type ReserveContext, repeatableOf, reserveCall } from './reserve-call.ts';
-import { toStandingMessage } from './standing-message.ts';
+import { toLimitStatusMessage } from './standing-message.ts';
 import type { Watchers } from './watchers.ts';
 
 /** The dependencies of the service. */
@@ -93,8 +93,8 @@ function reserve(
     reply(tooManyOpen());
     return;
   }
-  context.roster.take(read.requested.call.agent);
-  const trace = context.tracing?.ofReserve((name) => rpc.metadata.get(name).join(',') || undefined);
+  context.roster.register(read.requested.call.agent);
+  const trace = context.tracing?.traceReserve((name) => rpc.metadata.get(name).join(',') || undefined);
   reserveCall(context, {
     connection,
     request,
@@ -127,7 +127,7 @@ function settle(
   if (found.kind === 'open')
     reservations.settle(
       found.reservation,
-      toReportedUse(
+      toReportedUsage(
         found.reservation,
         { outcome, usage: request.usage, ranMs: found.reservation.allowed.ranMs },
         prices,
@@ -184,7 +184,7 @@ function check(
 }
 
 function watch(
-  { roster, governor, watchers, standings }: LimitsContext,
+  { roster, governor, watchers, limitStatuses }: LimitsContext,
   stream: ServerWritableStream<Received<typeof WatchRequestSchema>, WatchResponse>,
 ): void {
   const problems = new FieldProblems();
@@ -201,7 +201,9 @@ function watch(
   watchers.add(WatchResponseSchema, stream, () =>
     create(WatchResponseSchema, {
       revision: BigInt(governor.active.policies.revision),
-      limits: standings(query).map(({ standing, key }) => toStandingMessage(standing, key)),
+      limits: limitStatuses(query).map(({ status: limitStatus, key }) =>
+        toLimitStatusMessage(limitStatus, key),
+      ),
     }),
   );
 }
@@ -216,7 +218,7 @@ function toCheckResponse(preview: Preview, governor: LimitsContext['governor']):
     limits:
       chain === undefined
         ? []
-        : governor.views.standings(chain).map((standing) => toStandingMessage(standing)),
+        : governor.views.limitStatuses(chain).map((limitStatus) => toLimitStatusMessage(limitStatus)),
     revision: BigInt(governor.active.policies.revision),
   };
   if (denial !== undefined)

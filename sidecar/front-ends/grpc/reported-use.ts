@@ -17,7 +17,7 @@ import type { Reservation, ReservedAmounts } from './reservation.ts';
 export type ReportedOutcome = 'complete' | 'failed' | 'not-sent';
 
 /** The final charge of a call, and the usage behind it. */
-export type ReportedUse = {
+export type ReportedUsage = {
   readonly outcome: CallOutcome;
   /** The amounts by unit; NaN means "as reserved". If undefined, all units are charged as reserved. */
   readonly actual: CostVector | undefined;
@@ -48,7 +48,7 @@ export function checkUsage(usage: UsageMessage | undefined, problems: FieldProbl
 export function asReserved(
   { reserved, allowed }: Pick<Reservation, 'reserved' | 'allowed'>,
   outcome: CallOutcome,
-): ReportedUse {
+): ReportedUsage {
   const { inputTokens, outputTokens, costMicros: spendMicros } = reserved;
   const isMetered = isTokenCall(reserved);
   return {
@@ -73,26 +73,26 @@ export type ClientReport = {
  * Computes the charge from the client's report. A failed call without usage is charged only the call itself, and a
  * tool's run time.
  */
-export function toReportedUse(
+export function toReportedUsage(
   reservation: Pick<Reservation, 'reserved' | 'allowed' | 'tool'>,
   report: ClientReport,
   prices: Prices,
-): ReportedUse {
+): ReportedUsage {
   const { outcome, usage, ranMs } = report;
-  if (outcome === 'not-sent') return nothing(outcome, actualOf({ kind: 'unsent' }));
+  if (outcome === 'not-sent') return withoutUsage(outcome, actualOf({ kind: 'unsent' }));
   if (outcome === 'complete') reservation.tool?.ran(ranMs);
-  if (usage !== undefined) return used(reservation, { outcome, usage, ranMs }, prices);
+  if (usage !== undefined) return fromUsage(reservation, { outcome, usage, ranMs }, prices);
   if (outcome === 'failed')
-    return nothing(outcome, actualOf(reservation.tool ? { kind: 'ran', ranMs } : { kind: 'failed' }));
+    return withoutUsage(outcome, actualOf(reservation.tool ? { kind: 'ran', ranMs } : { kind: 'failed' }));
   const asIs = asReserved(reservation, 'complete');
-  return reservation.tool === undefined ? asIs : { ...asIs, actual: unknownBut(ranMs) };
+  return reservation.tool === undefined ? asIs : { ...asIs, actual: computeOnlyCost(ranMs) };
 }
 
-function used(
+function fromUsage(
   { reserved, allowed, tool }: Pick<Reservation, 'reserved' | 'allowed' | 'tool'>,
   { outcome, usage: reportedUsage, ranMs }: ClientReport & { readonly usage: UsageMessage },
   prices: Prices,
-): ReportedUse {
+): ReportedUsage {
   const hasInput = inputFields(reportedUsage).some((tokens) => tokens !== undefined);
   const hasOutput = reportedUsage.outputTokens !== undefined;
   const hasTokens = hasInput || hasOutput;
@@ -103,7 +103,7 @@ function used(
     usage,
   );
   const counted = countedTokens(usage);
-  const actual = unknownBut(computeOf(reportedUsage, tool === undefined ? Number.NaN : ranMs));
+  const actual = computeOnlyCost(computeOf(reportedUsage, tool === undefined ? Number.NaN : ranMs));
   if (hasInput) writeInput(actual, 0, counted);
   if (hasOutput) actual[UNIT_INDEX.OutputTokens] = counted.output;
   if (hasTokens) writeTotals(actual, 0, counted, counted.output);
@@ -123,7 +123,7 @@ function computeOf({ computeMs }: UsageMessage, otherwise: number): number {
 }
 
 /** A cost with only the compute time set. All other units are NaN, and so are charged as reserved. */
-function unknownBut(computeMs: number): CostVector {
+function computeOnlyCost(computeMs: number): CostVector {
   const actual = createCostVector();
   actual.fill(Number.NaN);
   actual[UNIT_INDEX.ComputeSeconds] = computeMs;
@@ -148,7 +148,7 @@ function toSpend(
   report: UsageMessage,
   price: Price | undefined,
   usage: Usage,
-): Pick<ReportedUse, 'spendMicros' | 'isPriceGuessed'> | undefined {
+): Pick<ReportedUsage, 'spendMicros' | 'isPriceGuessed'> | undefined {
   if (report.costMicros !== undefined) return { spendMicros: Number(report.costMicros) };
   return price && { spendMicros: costMicros(price, usage), isPriceGuessed: isGuess(price, undefined) };
 }
@@ -157,7 +157,7 @@ function isTokenCall({ inputTokens, outputTokens }: ReservedAmounts): boolean {
   return inputTokens !== undefined || outputTokens !== undefined;
 }
 
-function nothing(outcome: ReportedOutcome, actual: CostVector): ReportedUse {
+function withoutUsage(outcome: ReportedOutcome, actual: CostVector): ReportedUsage {
   return {
     outcome: OUTCOME_OF[outcome],
     actual,

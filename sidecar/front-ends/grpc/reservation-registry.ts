@@ -5,7 +5,7 @@
 import { randomFillSync } from 'node:crypto';
 import { fromBase32, PAIRS } from '../../../core/common/base32.ts';
 import { Ending } from '../../../proto/gen/flyball/v1/limits_service_pb.ts';
-import { asReserved, type ReportedUse } from './reported-use.ts';
+import { asReserved, type ReportedUsage } from './reported-use.ts';
 import type { GrpcConnection, Reservation } from './reservation.ts';
 
 /** Maximum open reservations, in total and per connection. A call claims capacity before it is decided. */
@@ -16,7 +16,7 @@ export const MAX_OPEN_PER_CONNECTION = 1_024;
  * The number of table rows. It ensures that an ended reservation is remembered until at least MAX_OPEN more have been
  * made.
  */
-const SLOTS = 2 * MAX_OPEN;
+const ROWS = 2 * MAX_OPEN;
 
 /** Maximum lifetime of a reservation, including one that has no TTL and is bound to its connection. */
 export const MAX_TTL_MS = 86_400_000;
@@ -34,7 +34,7 @@ export type OpenedReservation = Pick<Reservation, 'allowed' | 'reserved' | 'tool
 
 /** Open reservations, and recently ended ones. */
 export class ReservationRegistry {
-  readonly #slots = new ReservationSlots<Reservation, Ending>(SLOTS);
+  readonly #table = new ReservationTable<Reservation, Ending>(ROWS);
   readonly #released: () => void;
   #claims = 0;
 
@@ -77,19 +77,19 @@ export class ReservationRegistry {
       connection,
       ttlTimer: undefined,
     };
-    opened.at = this.#slots.take(opened);
+    opened.at = this.#table.insert(opened);
     if (ttlMs === undefined) opened.connection.bound.add(opened);
     else opened.ttlTimer = this.#expireAfter(ttlMs, opened);
-    return this.#slots.idOf(opened.at);
+    return this.#table.idOf(opened.at);
   }
 
   /** The reservation with this id; undefined if it is unknown or was evicted. */
   find(id: string): FoundReservation | undefined {
-    const at = this.#slots.find(id);
+    const at = this.#table.find(id);
     if (at === undefined) return undefined;
-    const reservation = this.#slots.openAt(at);
+    const reservation = this.#table.openAt(at);
     return reservation === undefined
-      ? { kind: 'ended', ending: this.#slots.endingAt(at) }
+      ? { kind: 'ended', ending: this.#table.endingAt(at) }
       : { kind: 'open', reservation };
   }
 
@@ -103,8 +103,8 @@ export class ReservationRegistry {
   }
 
   /** Ends an open reservation with the usage that its client reported. */
-  settle(reservation: Reservation, use: ReportedUse): void {
-    this.#end(reservation, Ending.SETTLED, use);
+  settle(reservation: Reservation, usage: ReportedUsage): void {
+    this.#end(reservation, Ending.SETTLED, usage);
   }
 
   /** Ends the reservations that are bound to a closed connection. */
@@ -115,7 +115,7 @@ export class ReservationRegistry {
 
   /** Ends all reservations that are still open. */
   stop(): void {
-    for (const reservation of this.#slots.open())
+    for (const reservation of this.#table.open())
       this.#end(reservation, Ending.STOPPED, asReserved(reservation, 'shutdown'));
   }
 
@@ -125,22 +125,22 @@ export class ReservationRegistry {
     return setTimeout(expire, ttlMs).unref();
   }
 
-  #end(reservation: Reservation, ending: Ending, use: ReportedUse): void {
+  #end(reservation: Reservation, ending: Ending, usage: ReportedUsage): void {
     const { connection, ttlTimer, allowed } = reservation;
-    this.#slots.end(reservation.at, ending);
+    this.#table.end(reservation.at, ending);
     if (ttlTimer === undefined) connection.bound.remove(reservation);
     else clearTimeout(ttlTimer);
     this.release(connection);
-    allowed.settle({ ...use, status: 0, failure: undefined, estimateError: undefined });
+    allowed.settle({ ...usage, status: 0, failure: undefined, estimateError: undefined });
   }
 }
 
 /** Random numbers are fetched in batches, because one system call each would be the largest cost. */
 const POOL_NUMBERS = 1_024;
 
-const SLOT_LENGTH = 4;
+const ROW_LENGTH = 4;
 const SECRET_LENGTH = 6;
-const ID_LENGTH = SLOT_LENGTH + 2 * SECRET_LENGTH;
+const ID_LENGTH = ROW_LENGTH + 2 * SECRET_LENGTH;
 const SECRET_MASK = 2 ** 30 - 1;
 const PAIR_MASK = 1_023;
 
@@ -152,7 +152,7 @@ const PAIR_MASK = 1_023;
  * A table of open reservations, which also records how each row's last reservation ended. It supports at most 2^20
  * rows.
  */
-class ReservationSlots<Reservation, Ending extends number> {
+class ReservationTable<Reservation, Ending extends number> {
   readonly #open: (Reservation | undefined)[];
   readonly #secrets: Int32Array;
   readonly #endings: Uint8Array;
@@ -161,60 +161,60 @@ class ReservationSlots<Reservation, Ending extends number> {
   #next = 0;
 
   /**
-   * `slots` must exceed the maximum number of open reservations. The surplus determines how long ended ones are
+   * `rows` must exceed the maximum number of open reservations. The surplus determines how long ended ones are
    * retained.
    */
-  constructor(slots: number) {
-    this.#open = new Array<Reservation | undefined>(slots).fill(undefined);
-    this.#secrets = new Int32Array(2 * slots);
-    this.#endings = new Uint8Array(slots);
+  constructor(rows: number) {
+    this.#open = new Array<Reservation | undefined>(rows).fill(undefined);
+    this.#secrets = new Int32Array(2 * rows);
+    this.#endings = new Uint8Array(rows);
   }
 
   /** Stores a reservation in the next free row, overwriting any ended reservation. */
-  take(reservation: Reservation): number {
+  insert(reservation: Reservation): number {
     // Most rows are free, so the search is short.
     while (this.#open[this.#next] !== undefined) this.#next = (this.#next + 1) % this.#open.length;
-    const slot = this.#next;
-    this.#next = (slot + 1) % this.#open.length;
-    this.#open[slot] = reservation;
-    this.#secrets[2 * slot] = this.#random();
-    this.#secrets[2 * slot + 1] = this.#random();
-    return slot;
+    const row = this.#next;
+    this.#next = (row + 1) % this.#open.length;
+    this.#open[row] = reservation;
+    this.#secrets[2 * row] = this.#random();
+    this.#secrets[2 * row + 1] = this.#random();
+    return row;
   }
 
   /** The id of the reservation in this row: 16 characters. */
-  idOf(slot: number): string {
-    const high = this.#secrets[2 * slot] as number;
-    const low = this.#secrets[2 * slot + 1] as number;
-    return pair(slot >> 10) + pair(slot) + triple(high) + triple(low);
+  idOf(row: number): string {
+    const high = this.#secrets[2 * row] as number;
+    const low = this.#secrets[2 * row + 1] as number;
+    return pair(row >> 10) + pair(row) + triple(high) + triple(low);
   }
 
   /** Returns the row for an id, or undefined if the id is invalid or its reservation was evicted. */
   find(id: string): number | undefined {
     if (id.length !== ID_LENGTH) return undefined;
-    const slot = fromBase32(id, 0, SLOT_LENGTH);
-    const middle = SLOT_LENGTH + SECRET_LENGTH;
+    const row = fromBase32(id, 0, ROW_LENGTH);
+    const middle = ROW_LENGTH + SECRET_LENGTH;
     const isKnown =
-      this.#secrets[2 * slot] === fromBase32(id, SLOT_LENGTH, middle) &&
-      this.#secrets[2 * slot + 1] === fromBase32(id, middle, ID_LENGTH) &&
-      (this.#open[slot] !== undefined || this.#endings[slot] !== 0);
-    return isKnown ? slot : undefined;
+      this.#secrets[2 * row] === fromBase32(id, ROW_LENGTH, middle) &&
+      this.#secrets[2 * row + 1] === fromBase32(id, middle, ID_LENGTH) &&
+      (this.#open[row] !== undefined || this.#endings[row] !== 0);
+    return isKnown ? row : undefined;
   }
 
   /** The reservation in a row; undefined if it has ended. */
-  openAt(slot: number): Reservation | undefined {
-    return this.#open[slot];
+  openAt(row: number): Reservation | undefined {
+    return this.#open[row];
   }
 
   /** How the reservation in this row ended. */
-  endingAt(slot: number): Ending {
-    return this.#endings[slot] as Ending; // The cast is safe because only `end` writes these values.
+  endingAt(row: number): Ending {
+    return this.#endings[row] as Ending; // The cast is safe because only `end` writes these values.
   }
 
   /** Marks the reservation in this row as ended. `ending` is a number from 1 to 255. */
-  end(slot: number, ending: Ending): void {
-    this.#open[slot] = undefined;
-    this.#endings[slot] = ending;
+  end(row: number, ending: Ending): void {
+    this.#open[row] = undefined;
+    this.#endings[row] = ending;
   }
 
   /** All open reservations. */

@@ -15,7 +15,7 @@ import type { GrpcContext } from './grpc-context.ts';
 import { toGrpcDenial } from './grpc-denial.ts';
 import type { GrpcConnection } from './reservation.ts';
 import type { ReservationRegistry } from './reservation-registry.ts';
-import { toStandingMessage } from './standing-message.ts';
+import { toLimitStatusMessage } from './standing-message.ts';
 
 /** The dependencies of a Reserve RPC. */
 export type ReserveContext = GrpcContext & AdmissionContext & { readonly reservations: ReservationRegistry };
@@ -40,11 +40,11 @@ export function reserveCall(context: ReserveContext, given: ReserveArguments): v
   const { call, cost, metering } = requested;
   const hasDeadline = deadlineMs < Number.POSITIVE_INFINITY;
   const timeoutMs = deadlineMs - context.clock.wallMs();
-  const askedMs = request.maxHoldMs ?? Number.POSITIVE_INFINITY;
+  const requestedHoldMs = request.maxHoldMs ?? Number.POSITIVE_INFINITY;
   const toRepeatable = () => repeatableOf(call, connection, request.attempt);
   const hold: HoldPolicy = {
-    maxHoldMs: Math.min(askedMs, holdBoundMs(timeoutMs)),
-    maxApprovalWaitMs: hasDeadline ? Math.min(askedMs, approvalWaitBoundMs(timeoutMs)) : undefined,
+    maxHoldMs: Math.min(requestedHoldMs, holdBoundMs(timeoutMs)),
+    maxApprovalWaitMs: hasDeadline ? Math.min(requestedHoldMs, approvalWaitBoundMs(timeoutMs)) : undefined,
     hasKnownTimeout: hasDeadline,
     prefersHold: hasDeadline,
   };
@@ -80,7 +80,7 @@ function sendAllowed(context: ReserveContext, given: ReserveArguments, allowed: 
     decisionId: allowed.id,
     heldMs: allowed.decided.waited.heldMs,
   };
-  if (tightest !== undefined) response.tightest = toStandingMessage(tightest.standing);
+  if (tightest !== undefined) response.tightest = toLimitStatusMessage(tightest.status);
   reply(null, response);
   allowed.record();
 }

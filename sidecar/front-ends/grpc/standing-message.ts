@@ -4,7 +4,7 @@ import { windowSecondsOf } from '../../../core/bucket/bucket-shape.ts';
 import { policyLabel } from '../../../core/denial/denial.ts';
 import { UNIT_LABELS } from '../../../core/denial/unit-label.ts';
 import { type LimitRule, policyOf } from '../../../core/policy/plan.ts';
-import { type Standing, toKeyByPart } from '../../../core/view/standing.ts';
+import { type LimitStatus, toKeyByPart } from '../../../core/view/standing.ts';
 import type { LimitStanding } from '../../../proto/gen/flyball/v1/limit_standing_pb.ts';
 
 /** The fields of a rule that are the same in every message. */
@@ -18,8 +18,8 @@ const texts = new WeakMap<LimitRule, RuleText>();
 const NO_KEY: Record<string, string> = {};
 
 /** The message for a limit's status. If given, `key` has the values of the parts in `rule.per`. */
-export function toStandingMessage(standing: Standing, key?: readonly string[]): LimitStanding {
-  const { rule, remaining, usedPercent, resetMs } = standing;
+export function toLimitStatusMessage(limitStatus: LimitStatus, key?: readonly string[]): LimitStanding {
+  const { rule, remaining, usedPercent, resetMs } = limitStatus;
   const { policy, limit, unit, quota, windowSeconds, burst, shadow, period, timeZone } = textOf(rule);
   const message: LimitStanding = {
     $typeName: 'flyball.v1.LimitStanding',

@@ -9,7 +9,7 @@ const MAX_PATH_BYTES = 103;
 
 /** File mode that lets only the owner connect. */
 const OWNER_ONLY = 0o600;
-const NOBODY_ELSE = 0o177;
+const OWNER_ONLY_UMASK = 0o177;
 
 /**
  * Listens on a path, replacing a stale socket file. Never removes a socket that is in use, or a file that is not a
@@ -26,7 +26,7 @@ export async function listenOnUnixSocket(server: Server, path: string): Promise<
   }
   await clearStale(path);
   // Without the umask, other users could connect between `listen` and `chmod`.
-  const before = process.umask(NOBODY_ELSE);
+  const before = process.umask(OWNER_ONLY_UMASK);
   try {
     await listen(server, path);
   } finally {
@@ -43,7 +43,7 @@ async function clearStale(path: string): Promise<void> {
       'INVALID',
       `${path} exists and is not a socket: choose another path with --grpc-socket`,
     );
-  if (await isAnswered(path))
+  if (await hasListener(path))
     throw new Problem(
       'CONFLICT',
       `another process is listening on ${path}: choose another path with --grpc-socket`,
@@ -51,12 +51,12 @@ async function clearStale(path: string): Promise<void> {
   await unlink(path);
 }
 
-function isAnswered(path: string): Promise<boolean> {
+function hasListener(path: string): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect(path);
-    const finish = (answered: boolean): void => {
+    const finish = (isConnected: boolean): void => {
       socket.destroy();
-      resolve(answered);
+      resolve(isConnected);
     };
     socket.once('connect', () => finish(true));
     // Any other error, such as a lack of permission, does not prove that the socket is unused.

@@ -11,12 +11,12 @@ import { idleTimeoutMs } from './caller.ts';
 import { planCapEdits } from './cap-edits.ts';
 import { restoreKey } from './client-limits.ts';
 import { ForwardedCall } from './forwarded-call.ts';
-import { type ForwardedRequest, Forwarding, type Sending } from './forwarding.ts';
+import { type ForwardedRequest, Forwarding, type SendState } from './forwarding.ts';
 import { withForwarded } from './header-pass.ts';
 import type { ProxiedRequest } from './proxied-request.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import type { AllowedRequest, MeteredRequest, ReadRequest } from './read-request.ts';
-import { askingForUsage, toUpstreamRequest, withSplices } from './upstream-request.ts';
+import { toUpstreamRequest, withSplices, withUsageOption } from './upstream-request.ts';
 
 /** Creates the `Forwarding` for an allowed request. Nothing is sent until its `start` method is called. */
 export function createForwarding(
@@ -41,12 +41,12 @@ export function createForwarding(
   const request = toUpstreamRequest(messages, upstream, target, sent);
   const splice = needsUsage(context, upstream, allowed) ? facts.usageSplice : undefined;
   const { trial } = cap;
-  const sending: Sending = {
+  const sending: SendState = {
     request,
-    toAskingRequest: splice && (() => askingForUsage(request, sent, splice)),
+    toAskingRequest: splice && (() => withUsageOption(request, sent, splice)),
     trial: trial && {
-      toRequest: (plain, asksForUsage) =>
-        withSplices(plain, sent, asksForUsage && splice ? [trial.splice, splice] : [trial.splice]),
+      toRequest: (plain, requestsUsage) =>
+        withSplices(plain, sent, requestsUsage && splice ? [trial.splice, splice] : [trial.splice]),
       onRejected: trial.onRejected,
     },
     modelCall: endpoint === undefined || job !== undefined ? undefined : { read, result },

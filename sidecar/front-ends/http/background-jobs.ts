@@ -13,7 +13,7 @@ import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { Timer, Timers } from '../../../lib/runtime/timers.ts';
 import { type LateSettlements, toLateKey } from '../../late/late-settlements.ts';
 import type { PriceSource } from '../../protocol/meter/prices.ts';
-import type { AnswerEnd, JobState, UsageReader } from '../../protocol/protocol.ts';
+import type { JobState, ResponseEnding, UsageReader } from '../../protocol/protocol.ts';
 import type { ServedByHeaders } from '../../protocol/served-usage.ts';
 import { whenRead } from '../../protocol/when-read.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
@@ -28,7 +28,7 @@ const SWEEP_MS = 10_000;
 const LOOKUPS_PER_SWEEP = 100;
 
 /** A reservation must end before the governor expires it, which might charge an amount other than its estimate. */
-const HOLD_MS = RESERVATION_DEADLINE_MS - 2 * SWEEP_MS;
+const MAX_RESERVATION_MS = RESERVATION_DEADLINE_MS - 2 * SWEEP_MS;
 
 type JobUpstream = Pick<Upstream, 'origin' | 'paths' | 'seller'>;
 
@@ -43,13 +43,13 @@ export type BackgroundContext = {
 };
 
 /** The subset of a call that a job needs. */
-export type KeptCall = Pick<ForwardedCall, 'renew' | 'settle' | 'pricedBy' | 'progressAt'> & {
+export type JobCall = Pick<ForwardedCall, 'renew' | 'settle' | 'pricedBy' | 'progressAt'> & {
   readonly allowed: Pick<ForwardedCall['allowed'], 'toLateCall' | 'defer' | 'ranMs'>;
 };
 
 /** A job whose reservation is open in this process. */
-type HeldJob = {
-  readonly call: KeptCall;
+type ReservedJob = {
+  readonly call: JobCall;
   readonly estimate: CostVector;
   readonly status: number;
   /** The model and tier from the first response's headers. Poll responses may omit them. */
@@ -68,7 +68,7 @@ type Poll = { readonly reader: UsageReader; readonly served: ServedByHeaders | u
 export class BackgroundJobs {
   readonly #context: BackgroundContext;
   /** Keyed by `toLateKey`. Ordered by last renewal, oldest first. */
-  readonly #held = new Map<string, HeldJob>();
+  readonly #reservedJobs = new Map<string, ReservedJob>();
   #timer: Timer | undefined;
 
   constructor(context: BackgroundContext) {
@@ -78,20 +78,20 @@ export class BackgroundJobs {
   /** Whether the job is open: some process has started it, and no process has settled it. */
   async isOpen({ upstream, id }: JobKey): Promise<boolean> {
     const key = toLateKey(upstream, id);
-    return this.#held.has(key) || (await this.#context.late.stateOf(key)) === 'open';
+    return this.#reservedJobs.has(key) || (await this.#context.late.stateOf(key)) === 'open';
   }
 
   /**
    * Takes over a call whose exchange has ended, if its response reports that it is still running. Otherwise returns
    * false, and the caller must settle the call.
    */
-  keep(upstream: JobUpstream, call: KeptCall, { status, reader, served }: ForwardedEnd): boolean {
+  keep(upstream: JobUpstream, call: JobCall, { status, reader, served }: ForwardedEnd): boolean {
     const job = reader?.job;
     if (job === undefined || job.isOver || status >= 400) return false;
     const key = toLateKey(upstream, job.id);
     // If the provider reuses an id, later responses refer to the new call.
     this.#defer(key);
-    if (this.#held.size >= MAX_OPEN_JOBS) this.#defer(this.#held.keys().next().value ?? '');
+    if (this.#reservedJobs.size >= MAX_OPEN_JOBS) this.#defer(this.#reservedJobs.keys().next().value ?? '');
     const progress = call.progressAt(reader?.outputBytes ?? 0);
     const stored = call.allowed.toLateCall({ ...call.pricedBy, served }, progress);
     this.#context.late.open(key, { id: job.id, calls: [stored] }, call.allowed.ranMs);
@@ -113,65 +113,65 @@ export class BackgroundJobs {
 
   /** Ends all reservations, charging their estimates. */
   close(): void {
-    for (const key of this.#held.keys()) this.#defer(key);
+    for (const key of this.#reservedJobs.keys()) this.#defer(key);
     this.#timer?.cancel();
   }
 
   #keepRunning(key: string): void {
-    const job = this.#held.get(key);
+    const job = this.#reservedJobs.get(key);
     if (job !== undefined && job.renewedAtMs + RENEWAL_INTERVAL_MS <= this.#context.clock.nowMs())
       this.#renew(key, job);
   }
 
   /** Extends the reservation's deadline and moves the job to the end of `#held`. */
-  #renew(key: string, job: Omit<HeldJob, 'renewedAtMs'>): void {
+  #renew(key: string, job: Omit<ReservedJob, 'renewedAtMs'>): void {
     job.call.renew();
-    this.#held.delete(key);
-    this.#held.set(key, { ...job, renewedAtMs: this.#context.clock.nowMs() });
+    this.#reservedJobs.delete(key);
+    this.#reservedJobs.set(key, { ...job, renewedAtMs: this.#context.clock.nowMs() });
   }
 
   #settle(key: string, { seller }: JobUpstream, { reader, served }: Poll): void {
     const { late, prices } = this.#context;
     const usage = reader.usage();
     const toUsage = (job: LateJob) => [usage && priceResponse(job, usage, { prices, seller, served })];
-    const held = this.#held.get(key);
-    if (held === undefined || usage === undefined || !isPlausible(usage)) {
+    const reservedJob = this.#reservedJobs.get(key);
+    if (reservedJob === undefined || usage === undefined || !isPlausible(usage)) {
       this.#defer(key);
       late.settle(key, toUsage);
       return;
     }
-    this.#held.delete(key);
-    const { call, estimate, status } = held;
+    this.#reservedJobs.delete(key);
+    const { call, estimate, status } = reservedJob;
     // Renew the reservation so that it does not expire during the store request.
     call.renew();
     const end = { outcome: 'complete', wasSent: true, isBackground: true, status, reader } as const;
     late.settle(key, toUsage, {
-      settle: () => call.settle({ ...end, served: served ?? held.served }),
+      settle: () => call.settle({ ...end, served: served ?? reservedJob.served }),
       defer: () => call.allowed.defer(estimate, status),
     });
   }
 
   #defer(key: string): void {
-    const job = this.#held.get(key);
-    this.#held.delete(key);
+    const job = this.#reservedJobs.get(key);
+    this.#reservedJobs.delete(key);
     job?.call.allowed.defer(job.estimate, job.status);
   }
 
   #sweep(): void {
     const nowMs = this.#context.clock.nowMs();
     let lookups = 0;
-    for (const [key, job] of this.#held) {
+    for (const [key, job] of this.#reservedJobs) {
       const idleMs = nowMs - job.renewedAtMs;
-      if (idleMs >= HOLD_MS) this.#defer(key);
+      if (idleMs >= MAX_RESERVATION_MS) this.#defer(key);
       else if (idleMs < SWEEP_MS || lookups++ === LOOKUPS_PER_SWEEP) break;
       else void this.#deferIfClosed(key, job);
     }
   }
 
   /** Frees the slot of a job that another process has settled. */
-  async #deferIfClosed(key: string, job: HeldJob): Promise<void> {
+  async #deferIfClosed(key: string, job: ReservedJob): Promise<void> {
     const state = await this.#context.late.stateOf(key);
-    if (state === 'closed' && this.#held.get(key) === job) this.#defer(key);
+    if (state === 'closed' && this.#reservedJobs.get(key) === job) this.#defer(key);
   }
 }
 
@@ -189,7 +189,7 @@ class JobReader implements UsageReader {
     return this.#reader.outputBytes;
   }
 
-  get ending(): AnswerEnd {
+  get ending(): ResponseEnding {
     return this.#reader.ending ?? 'open';
   }
 

@@ -6,7 +6,7 @@ import type { Usage } from '../../../core/call/usage.ts';
 import { isMap, listOf, mapOf } from '../../../core/common/plain-value.ts';
 import type { LateJob } from '../../../core/late/late-job.ts';
 import { CallPricing } from '../../protocol/meter/call-pricing.ts';
-import type { MeteredUse } from '../../protocol/meter/meter.ts';
+import type { MeteredUsage } from '../../protocol/meter/meter.ts';
 import type { PriceSource } from '../../protocol/meter/prices.ts';
 import type { CallFacts, RequestFacts, Seller } from '../../protocol/protocol.ts';
 import type { ServedByHeaders } from '../../protocol/served-usage.ts';
@@ -39,7 +39,7 @@ export function priceResponse(
   { calls: [{ caller, details }], startedMs }: LateJob,
   usage: Usage,
   { prices, seller, served }: PriceContext,
-): MeteredUse | undefined {
+): MeteredUsage | undefined {
   if (!isPlausible(usage)) return undefined;
   const stored = mapOf(details);
   const others = listOf(stored.otherModels).filter(isOtherModel);
@@ -57,7 +57,7 @@ export function priceResponse(
   };
   const atStart: PriceSource = { of: (model, call) => prices.of(model, call), wallMs: () => startedMs };
   const pricing = new CallPricing(atStart, facts, { ...request, seller });
-  return pricing.toUse({ ...usage, ...(served ?? parseServed(stored.served)) });
+  return pricing.toMeteredUsage({ ...usage, ...(served ?? parseServed(stored.served)) });
 }
 
 function parseServed(data: unknown): ServedByHeaders {

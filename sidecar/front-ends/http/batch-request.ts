@@ -95,8 +95,8 @@ export class BatchRequest {
 
   /** Whether any rule, enforced or Shadow, needs the cost or the tools of a batch. */
   get #isNeeded(): boolean {
-    const { policies, readsToolCallsInAnswers } = this.#context.governor.active;
-    return readsToolCallsInAnswers || policies.rules.some(({ unit }) => METERED_UNITS.has(unit));
+    const { policies, readsToolCallsInResponses } = this.#context.governor.active;
+    return readsToolCallsInResponses || policies.rules.some(({ unit }) => METERED_UNITS.has(unit));
   }
 
   #upload(): void {

@@ -9,12 +9,12 @@ import { subjectOf } from '../../../core/call/subject.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import { stopping } from '../../call/denials.ts';
 import { maxDecodedBytes } from '../../protocol/content-encoding.ts';
-import { type AnswerRoom, COPIES } from '../../protocol/response/answer-room.ts';
+import { COPIES, type ResponseMemory } from '../../protocol/response/answer-room.ts';
 import { fieldValue, sizeOf } from '../../transport/http1/fields.ts';
 import { type BodyGate, READ_AHEAD_BYTES } from '../../transport/http1/incoming-body.ts';
 import type { Messages } from '../../transport/http1/request-handler.ts';
 import type { Claim, Claimant } from './body-memory.ts';
-import { tooMuchHeld } from './http-denials.ts';
+import { tooMuchBuffered } from './http-denials.ts';
 import type { ProxyContext } from './proxy-context.ts';
 
 /**
@@ -41,19 +41,19 @@ type ClaimHost = {
   deny(denial: Denial): void;
 };
 
-export class BodyClaim implements BodyGate, Claimant, AnswerRoom {
+export class BodyClaim implements BodyGate, Claimant, ResponseMemory {
   readonly #context: ProxyContext;
   readonly #messages: Messages;
   #host: ClaimHost;
   #claim: Claim | undefined;
-  #answer: Claim | undefined;
+  #responseClaim: Claim | undefined;
   #isOver = false;
   #deadline: NodeJS.Timeout | undefined;
   /** The size that is reserved for a body that is still being read; 0 at other times. */
   #expectedBytes = 0;
-  #pressedSeconds = 0;
+  #pressureSeconds = 0;
   #unreadSeconds = 0;
-  #keptBytes = 0;
+  #retainedBytes = 0;
   #work: Promise<unknown> | undefined;
   /** Releases the body. Set while the claim is in the `spare` state. */
   #drop: (() => void) | undefined;
@@ -112,14 +112,14 @@ export class BodyClaim implements BodyGate, Claimant, AnswerRoom {
     const claim = this.#context.bodyMemory.reserve(this, COPIES * bodyBytes, this.#claim);
     if (claim === undefined) return false;
     this.#claim = claim;
-    this.#keptBytes = COPIES * bodyBytes;
+    this.#retainedBytes = COPIES * bodyBytes;
     this.#drop = undefined;
     return true;
   }
 
   /** Call after reading the body, with the sizes of the outgoing bytes and of the retained copies. */
   keep(sentBytes: number, { decodedBytes = 0, copiedBytes = 0 }: BodyCopies): void {
-    this.#keptBytes = Math.max(sentBytes + this.#unusedBytes + decodedBytes, COPIES * copiedBytes);
+    this.#retainedBytes = Math.max(sentBytes + this.#unusedBytes + decodedBytes, COPIES * copiedBytes);
     this.#count('busy');
   }
 
@@ -133,7 +133,7 @@ export class BodyClaim implements BodyGate, Claimant, AnswerRoom {
    * may be called later. Set `mayReuse` only if no write of the body is pending, and nothing reads it after its
    * release.
    */
-  answered(drop: (() => void) | undefined, { mayReuse }: { readonly mayReuse: boolean }): void {
+  onResponse(drop: (() => void) | undefined, { mayReuse }: { readonly mayReuse: boolean }): void {
     if (!mayReuse) this.#buffer = undefined;
     if (this.#claim === undefined || this.#messages.body.isRetained) return;
     if (drop === undefined) {
@@ -143,21 +143,21 @@ export class BodyClaim implements BodyGate, Claimant, AnswerRoom {
     this.#drop = drop;
   }
 
-  keepAnswer(bytes: number): void {
+  setResponseBytes(bytes: number): void {
     const { bodyMemory } = this.#context;
     const isSmall = this.#isOver || bytes <= COPIES * READ_AHEAD_BYTES;
-    if (isSmall) bodyMemory.release(this.#answer);
-    this.#answer = isSmall ? undefined : bodyMemory.countAnswer(this, bytes, this.#answer);
+    if (isSmall) bodyMemory.release(this.#responseClaim);
+    this.#responseClaim = isSmall ? undefined : bodyMemory.countResponse(this, bytes, this.#responseClaim);
   }
 
   mayGrow(resume: () => void): boolean {
-    return this.#answer === undefined || this.#context.bodyMemory.mayGrow(this.#answer, resume);
+    return this.#responseClaim === undefined || this.#context.bodyMemory.mayGrow(this.#responseClaim, resume);
   }
 
   /** Call when the response is no longer referenced. */
-  endAnswer(): void {
+  endResponse(): void {
     this.#isOver = true;
-    this.keepAnswer(0);
+    this.setResponseBytes(0);
   }
 
   release(): void {
@@ -204,25 +204,25 @@ export class BodyClaim implements BodyGate, Claimant, AnswerRoom {
       return;
     }
     body.unwatch();
-    this.#host.deny((this.#context.admissions.isDraining ? stopping : tooMuchHeld)(connection.id));
+    this.#host.deny((this.#context.admissions.isDraining ? stopping : tooMuchBuffered)(connection.id));
   }
 
-  pressed(): void {
+  onPressure(): void {
     const { body, response } = this.#messages;
-    this.#unreadSeconds = this.#answer && response.isBehind ? this.#unreadSeconds + 1 : 0;
+    this.#unreadSeconds = this.#responseClaim && response.isBehind ? this.#unreadSeconds + 1 : 0;
     if (this.#unreadSeconds > STARTING_SECONDS + SENDING_SECONDS) response.destroy();
     if (this.#expectedBytes === 0 || body.isComplete) return;
-    this.#pressedSeconds += 1;
-    const dueBytes = (this.#expectedBytes * (this.#pressedSeconds - STARTING_SECONDS)) / SENDING_SECONDS;
+    this.#pressureSeconds += 1;
+    const dueBytes = (this.#expectedBytes * (this.#pressureSeconds - STARTING_SECONDS)) / SENDING_SECONDS;
     if (body.waitingBytes < dueBytes) this.evicted();
   }
 
   /** A small body is treated as per-connection overhead and is not counted, unless its call is held. */
-  #count(use: 'busy' | 'held' | 'spare'): void {
-    const bytes = this.#keptBytes;
+  #count(state: 'busy' | 'held' | 'spare'): void {
+    const bytes = this.#retainedBytes;
     this.#endClaim();
-    const headBytes = use === 'held' ? sizeOf(this.#messages.request.fields, 32) : 0;
-    if (use === 'held' || bytes > READ_AHEAD_BYTES)
-      this.#claim = this.#context.bodyMemory.count(this, use, bytes + headBytes);
+    const headBytes = state === 'held' ? sizeOf(this.#messages.request.fields, 32) : 0;
+    if (state === 'held' || bytes > READ_AHEAD_BYTES)
+      this.#claim = this.#context.bodyMemory.count(this, state, bytes + headBytes);
   }
 }

@@ -43,7 +43,7 @@ const HUGE_CLAIM_BYTES = 16 * MIB;
  * - held: the call is held. It can be evicted in favor of a caller that uses less memory.
  * - spare: the body is kept only in case it is needed again. It can be evicted in favor of any other claim.
  */
-type Use = 'busy' | 'held' | 'spare';
+type ClaimState = 'busy' | 'held' | 'spare';
 
 export interface Claimant {
   /** Identifies the caller, for fair sharing. Called only when memory is scarce. */
@@ -51,7 +51,7 @@ export interface Claimant {
   /** Called when the claim is evicted, either because its memory is needed or because it may not wait. */
   evicted(): void;
   /** Called every second while any claim is waiting for memory. */
-  pressed?(): void;
+  onPressure?(): void;
 }
 
 /**
@@ -61,7 +61,7 @@ export interface Claimant {
 export type Claim = {
   claimant: Claimant | undefined;
   subject?: FairnessSubject;
-  use: Use | 'waiting';
+  state: ClaimState | 'waiting';
   /** The bytes granted or, while waiting, requested. */
   bytes: number;
   bufferedBytes: number;
@@ -74,7 +74,7 @@ export class BodyMemory {
   readonly #claims = new Set<Claim>();
   readonly #waiting = new Set<Claim>();
   /** The claims for responses, and the resume callbacks of the paused ones. */
-  readonly #answers = new Set<Claim>();
+  readonly #responses = new Set<Claim>();
   readonly #paused = new Map<Claim, () => void>();
   readonly #pool: BufferPool;
   #bytes = 0;
@@ -98,9 +98,9 @@ export class BodyMemory {
   }
 
   /** Counts bytes that are in memory already. If the budget is exceeded, claims are evicted before more is read. */
-  count(claimant: Claimant, use: Use, bytes: number): Claim {
-    const claim = { claimant, use, bytes: this.#capped(bytes), bufferedBytes: 0 };
-    this.#take(claim);
+  count(claimant: Claimant, state: ClaimState, bytes: number): Claim {
+    const claim = { claimant, state, bytes: this.#capped(bytes), bufferedBytes: 0 };
+    this.#addClaim(claim);
     return claim;
   }
 
@@ -111,7 +111,7 @@ export class BodyMemory {
     if (moreBytes > 0 && !this.#evictSpare(moreBytes, instead)) return undefined;
     this.release(instead);
     this.#collectBefore(moreBytes);
-    return this.count(claimant, instead?.use === 'held' ? 'held' : 'busy', bytes);
+    return this.count(claimant, instead?.state === 'held' ? 'held' : 'busy', bytes);
   }
 
   /**
@@ -119,7 +119,7 @@ export class BodyMemory {
    * or `granted` is called.
    */
   wait(claimant: Claimant, bytes: number, bufferedBytes: number, granted: () => void): Claim {
-    const claim: Claim = { claimant, use: 'waiting', bytes: this.#capped(bytes), bufferedBytes, granted };
+    const claim: Claim = { claimant, state: 'waiting', bytes: this.#capped(bytes), bufferedBytes, granted };
     this.#waiting.add(claim);
     this.#balanceSoon();
     return claim;
@@ -128,26 +128,26 @@ export class BodyMemory {
   /**
    * Counts a response at its peak size, so that the largest response keeps its priority. The claim is never evicted.
    */
-  countAnswer(claimant: Claimant, bytes: number, claim = this.count(claimant, 'busy', 0)): Claim {
-    this.#answers.add(claim);
+  countResponse(claimant: Claimant, bytes: number, claim = this.count(claimant, 'busy', 0)): Claim {
+    this.#responses.add(claim);
     this.#collectBefore(this.#capped(bytes) - claim.bytes);
     this.#bytes -= claim.bytes;
     claim.bytes = Math.max(claim.bytes, this.#capped(bytes));
-    this.#take(claim);
+    this.#addClaim(claim);
     return claim;
   }
 
   /** Whether more of a response may be read. If not, `resume` is called when it is time to check again. */
-  mayGrow(answer: Claim, resume: () => void): boolean {
-    const mayGrow = this.#bytes <= this.#maxBytes / 2 || this.#growing().has(answer);
-    if (!mayGrow) this.#paused.set(answer, resume);
+  mayGrow(response: Claim, resume: () => void): boolean {
+    const mayGrow = this.#bytes <= this.#maxBytes / 2 || this.#growing().has(response);
+    if (!mayGrow) this.#paused.set(response, resume);
     return mayGrow;
   }
 
   /** Releases a claim. Idempotent. */
   release(claim: Claim | undefined): void {
     if (claim === undefined) return;
-    this.#answers.delete(claim);
+    this.#responses.delete(claim);
     this.#paused.delete(claim);
     if (this.#claims.delete(claim)) this.#bytes -= claim.bytes;
     else this.#waiting.delete(claim);
@@ -159,7 +159,7 @@ export class BodyMemory {
   /** Performs periodic maintenance. Call it every second. */
   tick(): void {
     this.#pool.tick();
-    if (this.#isPressed) for (const claimant of claimantsOf(this.#claims)) claimant?.pressed?.();
+    if (this.#isUnderPressure) for (const claimant of claimantsOf(this.#claims)) claimant?.onPressure?.();
   }
 
   /** Evicts all waiting claims at shutdown. Later claims do not wait. */
@@ -168,7 +168,7 @@ export class BodyMemory {
     this.#balanceSoon();
   }
 
-  get #isPressed(): boolean {
+  get #isUnderPressure(): boolean {
     return this.#waiting.size + this.#paused.size > 0;
   }
 
@@ -177,11 +177,11 @@ export class BodyMemory {
    * grow, so that it finishes and frees memory.
    */
   #growing(): ReadonlySet<Claim> {
-    const answers = [...this.#answers];
+    const responses = [...this.#responses];
     const fits = this.#evictSpare(0);
-    if (fits && sumOf(answers) <= this.#maxBytes / 2) return this.#answers;
-    const mustWait = !fits && claimantsOf(this.#inUse('busy')).size > claimantsOf(answers).size;
-    return new Set(mustWait ? [] : answers.sort((a, b) => b.bytes - a.bytes).slice(0, 1));
+    if (fits && sumOf(responses) <= this.#maxBytes / 2) return this.#responses;
+    const mustWait = !fits && claimantsOf(this.#claimsInState('busy')).size > claimantsOf(responses).size;
+    return new Set(mustWait ? [] : responses.sort((a, b) => b.bytes - a.bytes).slice(0, 1));
   }
 
   #capped(bytes: number): number {
@@ -196,7 +196,7 @@ export class BodyMemory {
     if (moreBytes >= HUGE_CLAIM_BYTES) collectAbove(PROCESS_BYTES + this.#maxBytes - moreBytes);
   }
 
-  #take(claim: Claim): void {
+  #addClaim(claim: Claim): void {
     this.#claims.add(claim);
     this.#bytes += claim.bytes;
     this.#pool.shrinkTo(this.#maxBytes - this.#bytes);
@@ -205,7 +205,7 @@ export class BodyMemory {
 
   /** Deferred, because the governor may be waking the very call that must be evicted. */
   #balanceSoon(): void {
-    if (this.#isDue || (!this.#isPressed && this.#bytes <= this.#maxBytes)) return;
+    if (this.#isDue || (!this.#isUnderPressure && this.#bytes <= this.#maxBytes)) return;
     this.#isDue = true;
     queueMicrotask(() => {
       try {
@@ -213,10 +213,10 @@ export class BodyMemory {
       } finally {
         this.#isDue = false;
       }
-      const growing = this.#paused.size > 0 ? this.#growing() : this.#answers;
-      for (const [answer, resume] of [...this.#paused]) {
-        if (!growing.has(answer) || !this.#paused.delete(answer)) continue;
-        this.#collectBefore(answer.bytes);
+      const growing = this.#paused.size > 0 ? this.#growing() : this.#responses;
+      for (const [response, resume] of [...this.#paused]) {
+        if (!growing.has(response) || !this.#paused.delete(response)) continue;
+        this.#collectBefore(response.bytes);
         resume();
       }
     });
@@ -228,12 +228,12 @@ export class BodyMemory {
       const next = this.#choose([...this.#waiting], 'least');
       if (next === undefined) return;
       if (this.#makeRoom(next)) this.#grant(next);
-      else if (!this.#isDraining && !this.#isCrowded()) return;
+      else if (!this.#isDraining && !this.#isQueueFull()) return;
       else this.#evict(this.#choose([...this.#waiting], 'most'));
     }
   }
 
-  #isCrowded(): boolean {
+  #isQueueFull(): boolean {
     const bufferedBytes = [...this.#waiting].reduce((sum, claim) => sum + claim.bufferedBytes, 0);
     return bufferedBytes > WAITING_SHARE * this.#maxBytes;
   }
@@ -241,9 +241,9 @@ export class BodyMemory {
   #grant(claim: Claim): void {
     const { granted } = claim;
     this.#waiting.delete(claim);
-    claim.use = 'busy';
+    claim.state = 'busy';
     claim.granted = undefined;
-    this.#take(claim);
+    this.#addClaim(claim);
     this.#collectBefore(claim.bytes);
     granted?.();
   }
@@ -253,9 +253,9 @@ export class BodyMemory {
    * Returns true if `next` then fits.
    */
   #makeRoom(next: Claim | undefined): boolean {
-    if (next !== undefined && sumOf(this.#inUse('busy')) + next.bytes > this.#maxBytes) return false;
+    if (next !== undefined && sumOf(this.#claimsInState('busy')) + next.bytes > this.#maxBytes) return false;
     while (!this.#evictSpare(next?.bytes ?? 0)) {
-      const held = this.#inUse('held');
+      const held = this.#claimsInState('held');
       const heaviest = this.#choose(next === undefined ? held : [...held, next], 'most');
       if (heaviest === next) return false;
       this.#evict(heaviest);
@@ -266,14 +266,14 @@ export class BodyMemory {
   /** Makes room for these bytes. Evicts nothing and returns false if all spare claims together are too small. */
   #evictSpare(bytes: number, except?: Claim): boolean {
     if (this.#bytes + bytes <= this.#maxBytes) return true;
-    const spare = (): Claim[] => this.#inUse('spare').filter((claim) => claim !== except);
+    const spare = (): Claim[] => this.#claimsInState('spare').filter((claim) => claim !== except);
     const mayFit = this.#bytes + bytes - sumOf(spare()) <= this.#maxBytes;
     while (mayFit && this.#bytes + bytes > this.#maxBytes) this.#evict(this.#choose(spare(), 'most'));
     return mayFit;
   }
 
-  #inUse(use: Use): Claim[] {
-    return [...this.#claims].filter((claim) => claim.use === use);
+  #claimsInState(state: ClaimState): Claim[] {
+    return [...this.#claims].filter((claim) => claim.state === state);
   }
 
   #evict(claim: Claim | undefined): void {
@@ -291,19 +291,19 @@ export class BodyMemory {
     const best = (among: readonly Claim[], weigh: (claim: Claim) => number): Claim =>
       among.reduce((a, b) => (weigh(b) >= weigh(a) === (wanted === 'most') ? b : a));
     if (candidates.length <= 1) return candidates[0];
-    const wish = (claim: Claim): number => (wanted === 'least' ? claim.bytes : 0);
+    const extraBytesOf = (claim: Claim): number => (wanted === 'least' ? claim.bytes : 0);
     let left = candidates;
     let rivals = [...new Set([...this.#claims, ...(wanted === 'most' ? candidates : [])])];
     for (const level of ['party', 'user', 'session'] as const) {
       const nameOf = (claim: Claim) => subjectOfClaim(claim)?.[level];
       const sums = new Map<string | undefined, number>();
       for (const claim of rivals) sums.set(nameOf(claim), (sums.get(nameOf(claim)) ?? 0) + claim.bytes);
-      const name = nameOf(best(left, (claim) => (sums.get(nameOf(claim)) ?? 0) + wish(claim)));
+      const name = nameOf(best(left, (claim) => (sums.get(nameOf(claim)) ?? 0) + extraBytesOf(claim)));
       left = left.filter((claim) => nameOf(claim) === name);
       rivals = rivals.filter((claim) => nameOf(claim) === name);
     }
     // A session's new request does not evict its own older ones.
-    const waiting = left.filter(({ use }) => use === 'waiting');
+    const waiting = left.filter(({ state }) => state === 'waiting');
     return best(waiting.length > 0 ? waiting : left, ({ bytes }) => bytes);
   }
 }

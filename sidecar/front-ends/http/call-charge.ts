@@ -5,7 +5,7 @@ import type { Usage } from '../../../core/call/usage.ts';
 import type { CallEnding } from '../../../core/decide/settlement.ts';
 import type { Reason } from '../../../core/denial/denial.ts';
 import type { CallOutcome } from '../../call/call-observer.ts';
-import type { CutOff, EstimateError, MeteredModelCall, MeteredUse } from '../../protocol/meter/meter.ts';
+import type { CutOff, EstimateError, MeteredModelCall, MeteredUsage } from '../../protocol/meter/meter.ts';
 import type { UsageReader } from '../../protocol/protocol.ts';
 import type { ServedByHeaders } from '../../protocol/served-usage.ts';
 
@@ -44,7 +44,7 @@ export type EndedCall = {
 export type CallCharge = {
   /** The final usage; undefined if the call is charged as reserved. */
   readonly ending: CallEnding | undefined;
-  readonly metered: MeteredUse | undefined;
+  readonly metered: MeteredUsage | undefined;
   readonly estimated: boolean;
   readonly error: EstimateError | undefined;
   /** Whether the response reached the output cap that the sidecar imposed. */
@@ -157,7 +157,7 @@ function isSuccess(status: number): boolean {
   return status >= 200 && status < 300;
 }
 
-function toEnding({ tokens, spendMicros }: MeteredUse): CallEnding {
+function toEnding({ tokens, spendMicros }: MeteredUsage): CallEnding {
   return { kind: 'used', tokens, spendMicros };
 }
 

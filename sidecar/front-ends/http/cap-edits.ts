@@ -4,7 +4,7 @@
 
 import type { AllowedCall } from '../../call/allowed-call.ts';
 import type { Splice } from '../../protocol/json/body-splice.ts';
-import { TAKES_COMPLETION_TOKENS } from '../../protocol/openai/chat/request.ts';
+import { ACCEPTS_COMPLETION_TOKENS } from '../../protocol/openai/chat/request.ts';
 import { openai } from '../../protocol/openai/protocol.ts';
 import type { OutputField } from '../../protocol/protocol.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
@@ -81,7 +81,7 @@ function secondCapNeed(
   const { seller, service, origin } = upstream;
   if (seller?.billing === 'time') return 'certain';
   const isUnknown = service.protocol === openai && !service.isSigned && !origin.endsWith('api.openai.com');
-  return isUnknown && !wasRejected && !TAKES_COMPLETION_TOKENS.test(model) ? 'trial' : 'none';
+  return isUnknown && !wasRejected && !ACCEPTS_COMPLETION_TOKENS.test(model) ? 'trial' : 'none';
 }
 
 /** Maximum number of models tracked per upstream. It is bounded because callers choose the names. */

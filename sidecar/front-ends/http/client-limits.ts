@@ -3,7 +3,7 @@
 // sends for subscriptions.
 
 import { isAdded } from '../../../core/adaptive/added-rules.ts';
-import type { Standing } from '../../../core/view/standing.ts';
+import type { LimitStatus } from '../../../core/view/standing.ts';
 
 /** The usage percentages at which the client shows a notice. The highest one reached applies. */
 const THRESHOLDS = [75, 95] as const;
@@ -24,8 +24,12 @@ export function restoreKey(headers: string[], place: string): void {
  * Reports the usage of the tightest limit. Removes the headers about the provider account's limits, which are not the
  * user's.
  */
-export function showLimits(headers: string[], standings: readonly Standing[], wallClockMs: number): void {
-  const enforced = standings.filter(({ rule }) => !rule.shadow && !isAdded(rule.limit));
+export function showLimits(
+  headers: string[],
+  limitStatuses: readonly LimitStatus[],
+  wallClockMs: number,
+): void {
+  const enforced = limitStatuses.filter(({ rule }) => !rule.shadow && !isAdded(rule.limit));
   const [first, ...others] = enforced;
   if (first === undefined) return;
   for (let at = headers.length - 2; at >= 0; at -= 2)

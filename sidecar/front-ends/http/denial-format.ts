@@ -42,6 +42,6 @@ export function toRelayDenial(
   denial: Denial,
 ): HttpResponse {
   const render = denialFormatOf(upstreams, method, url);
-  const answer = render(denial, { decisionId: 'none', wallClockMs: Date.now(), attempt: 1 });
-  return { ...answer, headers: answer.headers.filter(([name]) => name !== 'flyball-decision') };
+  const response = render(denial, { decisionId: 'none', wallClockMs: Date.now(), attempt: 1 });
+  return { ...response, headers: response.headers.filter(([name]) => name !== 'flyball-decision') };
 }

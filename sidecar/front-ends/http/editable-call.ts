@@ -90,8 +90,8 @@ export class EditableCall implements EditableModelCall {
   withModel(from: string, model: string, maxOutputTokens: number | undefined): ModelVariant | undefined {
     const proxied = this.#request;
     if (this.#parsed.facts.isTiedToModel || !this.#mayCopy(this.#parsed.body.length)) return undefined;
-    const asked = { ...this.#parsed, model: from, target: this.#target };
-    const changed = forOtherModel(asked, proxied.upstream, model, maxOutputTokens);
+    const original = { ...this.#parsed, model: from, target: this.#target };
+    const changed = forOtherModel(original, proxied.upstream, model, maxOutputTokens);
     if (changed === undefined) return undefined;
     const { target, endpoint, facts, call } = changed;
     const metered = proxied.meter(call, { facts, endpoint });
@@ -99,7 +99,7 @@ export class EditableCall implements EditableModelCall {
       request: { ...metered.request, call: { ...metered.request.call, path: target.path } },
       leastOutputTokens: facts.output?.least ?? 1,
       tier: withTier(proxied, call).tier,
-      use: () => {
+      select: () => {
         this.changed = { read: { facts, endpoint }, calls: [metered] };
         proxied.changeModel(model, target);
       },

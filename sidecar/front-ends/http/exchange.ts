@@ -70,7 +70,7 @@ export class Exchange implements OpenCall {
     this.#body = BodyClaim.of(context, messages, {
       identify: () => this.#admission.calls[0]?.request.call ?? this.sent[0] ?? this.#request.identify(),
       maxWaitMs: () =>
-        this.#admission.deadline.leftForRule(holdOf(upstream.service, this.#request.headers.single)),
+        this.#admission.deadline.remainingForRule(holdOf(upstream.service, this.#request.headers.single)),
       waited: (ms) => this.#admission.deadline.add('rule', ms),
       deny: (denial) => (this.#admission.isHeld ? this.#admission.deny(() => denial) : this.#deny(denial)),
     });
@@ -152,29 +152,34 @@ export class Exchange implements OpenCall {
   #readToolCall(pathNames: readonly string[], isUnreadable: boolean, earlier?: ToolBody): void {
     const { governor, toolServers } = this.#context;
     const { upstream } = this.#request;
-    if (isUnreadable && governor.active.readsToolCallsInAnswers) toolServers.warnOfUnreadModel(upstream);
+    if (isUnreadable && governor.active.readsToolCallsInResponses) toolServers.warnOfUnreadModel(upstream);
     const early: Cancellation[] = [];
     this.#earlyCancellations = early;
-    this.#request.readTool(pathNames, earlier, this.#body, ({ calls, message, denial, answer }, body) => {
-      this.#earlyCancellations = undefined;
-      if (!this.#isOpen) return;
-      if (early.some((cancellation) => this.#isNamedBy(cancellation))) {
-        sendResponse(this.#request.messages.response, NO_EVENTS);
-        return;
-      }
-      const names = message?.cancels;
-      if (names?.length) toolServers.cancel({ agent: this.agent, upstream, names });
-      if (denial !== undefined) this.#deny(denial);
-      else if (answer !== undefined) sendResponse(this.#request.messages.response, answer);
-      else
-        this.#decide(
-          { facts: { ...NOT_READ, calls, body: body?.sent }, isUnreadable },
-          {
-            copiedBytes: body?.sent && body.seen?.length,
-            readAgain: () => this.#readToolCall(pathNames, isUnreadable, body),
-          },
-        );
-    });
+    this.#request.readTool(
+      pathNames,
+      earlier,
+      this.#body,
+      ({ calls, message, denial, ownResponse }, body) => {
+        this.#earlyCancellations = undefined;
+        if (!this.#isOpen) return;
+        if (early.some((cancellation) => this.#isNamedBy(cancellation))) {
+          sendResponse(this.#request.messages.response, NO_EVENTS);
+          return;
+        }
+        const names = message?.cancels;
+        if (names?.length) toolServers.cancel({ agent: this.agent, upstream, names });
+        if (denial !== undefined) this.#deny(denial);
+        else if (ownResponse !== undefined) sendResponse(this.#request.messages.response, ownResponse);
+        else
+          this.#decide(
+            { facts: { ...NOT_READ, calls, body: body?.sent }, isUnreadable },
+            {
+              copiedBytes: body?.sent && body.seen?.length,
+              readAgain: () => this.#readToolCall(pathNames, isUnreadable, body),
+            },
+          );
+      },
+    );
   }
 
   #decideUnread(isPaid: boolean): void {
@@ -204,9 +209,9 @@ export class Exchange implements OpenCall {
       room: this.#body,
       mayCopy: (bytes) => this.#isOpen && this.#body.mayCopy(bytes),
       fail: (denial) => {
-        const answer = this.#forwarding?.reject(denial, this.#response.hasBegun);
-        if (answer === undefined || this.#response.hasBegun) this.#response.destroy();
-        else sendResponse(this.#response, answer);
+        const ownResponse = this.#forwarding?.reject(denial, this.#response.hasBegun);
+        if (ownResponse === undefined || this.#response.hasBegun) this.#response.destroy();
+        else sendResponse(this.#response, ownResponse);
       },
     });
     return this.#model;
@@ -245,21 +250,21 @@ export class Exchange implements OpenCall {
   /** Sends an allowed request to its upstream. */
   #forward({ read, calls }: MeteredCalls, result: AllowedRequest['result'], asking?: RequestFacts): void {
     const request = this.#request;
-    const asksForUsage = asking !== undefined && needsUsage(this.#context, request.upstream, result.allowed);
-    if (asksForUsage) request.headers = forOtherBody(request.headers);
+    const requestsUsage = asking !== undefined && needsUsage(this.#context, request.upstream, result.allowed);
+    if (requestsUsage) request.headers = forOtherBody(request.headers);
     this.#body.setHeld(false);
-    this.#model?.guardAnswer();
+    this.#model?.guardResponse();
     this.#forwarding = createForwarding(this.#context, request, {
-      read: asksForUsage ? { ...read, facts: asking } : read,
+      read: requestsUsage ? { ...read, facts: asking } : read,
       calls,
       result,
       begin: (status, fields, reason) => {
-        this.#model?.guardAnswer();
+        this.#model?.guardResponse();
         const mayReuse = this.#model !== undefined && this.#forwarding?.isFlushed === true;
         // Do not release the body of a tool protocol request, because the protocol keeps the parsed data until the
         // response ends.
-        if (request.toolMessage === undefined) this.#body.answered(this.#model?.dropBody, { mayReuse });
-        request.messages.response.begin(status, this.#admission.answered(status, fields), reason);
+        if (request.toolMessage === undefined) this.#body.onResponse(this.#model?.dropBody, { mayReuse });
+        request.messages.response.begin(status, this.#admission.onResponse(status, fields), reason);
         return request.messages.response;
       },
       toDenialResponse: (recorded) => this.#toDenialResponse(recorded),
@@ -298,7 +303,7 @@ export class Exchange implements OpenCall {
     this.#model?.close();
     const done = (): void => {
       if (isDraining) this.#body.release();
-      this.#body.endAnswer();
+      this.#body.endResponse();
       onEnd();
     };
     if (this.#forwarding === undefined) done();
@@ -335,8 +340,8 @@ export class Exchange implements OpenCall {
     if (forwarding === undefined || !this.#response.isOpen || isStdio || declared !== undefined) return;
     const denial = this.sent.map(denialOf).find(Boolean);
     if (denial === undefined || forwarding.abortDrain()) return;
-    const answer = forwarding.reject(denial, this.#response.hasBegun);
-    this.#response.interrupt({ answer, event: this.#request.toErrorEvent(answer) }, () =>
+    const ownResponse = forwarding.reject(denial, this.#response.hasBegun);
+    this.#response.interrupt({ response: ownResponse, event: this.#request.toErrorEvent(ownResponse) }, () =>
       this.#end('shutdown'),
     );
   }

@@ -99,7 +99,7 @@ export class ForwardedCall {
     const { ranMs } = this.allowed;
     if (status > 0 && status < 400) (tool ?? timed)?.ran(ranMs);
     const wasSent = end.wasSent && isRefunded?.() !== true;
-    const use = chargeOf({
+    const charge = chargeOf({
       ...end,
       wasSent,
       metered,
@@ -108,19 +108,20 @@ export class ForwardedCall {
       mostOutput: this.#mostOutput,
       cutOff: this.#cutOffOf(end),
     });
-    if (use.ending === undefined) this.#catchUp(end);
+    if (charge.ending === undefined) this.#catchUp(end);
     this.allowed.settle({
-      actual: timed === undefined ? use.ending && actualOf(use.ending) : timedActualOf(use.ending, ranMs),
+      actual:
+        timed === undefined ? charge.ending && actualOf(charge.ending) : timedActualOf(charge.ending, ranMs),
       outcome,
       status: failure?.status ?? status,
       failure: failure?.reason,
-      usage: use.metered?.usage,
-      spendMicros: use.metered?.spendMicros,
-      isPriceGuessed: use.metered?.isPriceGuessed,
-      byModel: use.estimated ? undefined : use.metered?.byModel,
-      estimated: use.estimated,
-      estimateError: use.error,
-      isCut: use.isCut,
+      usage: charge.metered?.usage,
+      spendMicros: charge.metered?.spendMicros,
+      isPriceGuessed: charge.metered?.isPriceGuessed,
+      byModel: charge.estimated ? undefined : charge.metered?.byModel,
+      estimated: charge.estimated,
+      estimateError: charge.error,
+      isCut: charge.isCut,
       ...(wasSent ? this.#meters.reported?.(ranMs) : undefined),
     });
   }

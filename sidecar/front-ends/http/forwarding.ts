@@ -4,12 +4,12 @@
 import type { Denial } from '../../../core/denial/denial.ts';
 import type { AfterDisconnect } from '../../../core/providers/disconnects.ts';
 import type { CallOutcome } from '../../call/call-observer.ts';
-import type { AnswerHead, HttpResponse, UsageReader } from '../../protocol/protocol.ts';
+import type { HttpResponse, ResponseHeadInfo, UsageReader } from '../../protocol/protocol.ts';
 import { sendResponse } from '../../protocol/response/send-response.ts';
 import { readServedHeaders, type ServedByHeaders } from '../../protocol/served-usage.ts';
 import { isStreamType } from '../../protocol/stream-type.ts';
 import { whenRead } from '../../protocol/when-read.ts';
-import { WatchedAnswer } from '../../steps/adaptive/watched-answer.ts';
+import { WatchedResponse } from '../../steps/adaptive/watched-answer.ts';
 import type { OutgoingRequest, ResponseHandler, Transfer } from '../../transport/http1/dispatcher.ts';
 import type { Fields } from '../../transport/http1/fields.ts';
 import type { ResponseHead } from '../../transport/http1/head.ts';
@@ -22,7 +22,7 @@ import { upstreamFailed } from '../../upstream/upstream-error.ts';
 import { isRedirect, type UpstreamFailure } from './call-charge.ts';
 import { showLimits } from './client-limits.ts';
 import type { CallRelay, ForwardedCall } from './forwarded-call.ts';
-import { readAnswerHeaders } from './header-pass.ts';
+import { readResponseHeaders } from './header-pass.ts';
 import { appendLimitHeaders } from './limit-headers.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import type { AllowedRequest, BatchHooks } from './read-request.ts';
@@ -36,13 +36,13 @@ const MAX_INFORMATIONAL = 16;
 
 /** A speculative body edit. If the upstream rejects it, the request is resent without it. */
 type TrialEdit = {
-  toRequest(plain: OutgoingRequest, asksForUsage: boolean): OutgoingRequest;
+  toRequest(plain: OutgoingRequest, requestsUsage: boolean): OutgoingRequest;
   /** Called if the upstream accepts the request only without the edit. */
   onRejected(): void;
 };
 
 /** State that is needed only until the response starts. No other forwarding state references the body. */
-export type Sending = {
+export type SendState = {
   readonly request: OutgoingRequest;
   /** Creates a copy of the request that asks for usage in its stream; undefined if not needed. */
   readonly toAskingRequest: (() => OutgoingRequest) | undefined;
@@ -69,7 +69,7 @@ export type ForwardedRequest = Pick<AllowedRequest, 'begin' | 'toDenialResponse'
   readonly showsLimits: boolean;
   readonly keepBatch: BatchHooks['keep'];
   /** `usageSpliced` is true if the reader must remove the usage event from the response. */
-  createReader(head: AnswerHead, usageSpliced: boolean): UsageReader | undefined;
+  createReader(head: ResponseHeadInfo, usageSpliced: boolean): UsageReader | undefined;
 };
 
 const isMetered = (call: ForwardedCall): boolean => call.isMetered;
@@ -78,7 +78,7 @@ export class Forwarding implements ResponseHandler {
   readonly #context: ProxyContext;
   readonly #forwarded: ForwardedRequest;
   /** Cleared when the response starts. */
-  #sending: Sending | undefined;
+  #sending: SendState | undefined;
   /**
    * The body part lists passed to dispatchers. A dispatcher retains its request until the response ends, so the lists
    * are emptied to free the body.
@@ -103,20 +103,20 @@ export class Forwarding implements ResponseHandler {
    * Whether the sidecar added the usage option to the request. If so, it removes the usage event from the response,
    * which invalidates the upstream's content-length.
    */
-  #asksForUsage: boolean;
-  readonly #watched: WatchedAnswer | undefined;
+  #requestsUsage: boolean;
+  readonly #watched: WatchedResponse | undefined;
   readonly #isStreamed: boolean;
   /** Set once the client has disconnected and the rest of the response is read only for its usage. */
   #drain: { readonly release: () => void; isComplete: boolean } | undefined;
 
-  constructor(context: ProxyContext, forwarded: ForwardedRequest, sending: Sending) {
+  constructor(context: ProxyContext, forwarded: ForwardedRequest, sending: SendState) {
     this.#context = context;
     this.#forwarded = forwarded;
     this.#sending = sending;
     this.#response = forwarded.messages.response;
-    this.#asksForUsage = sending.toAskingRequest !== undefined;
+    this.#requestsUsage = sending.toAskingRequest !== undefined;
     this.#isStreamed = sending.modelCall?.read.facts.stream === true;
-    this.#watched = WatchedAnswer.of(forwarded.calls, context.clock, this.#isStreamed);
+    this.#watched = WatchedResponse.of(forwarded.calls, context.clock, this.#isStreamed);
   }
 
   /** True if no response has started, or if the response is an event stream that may end after any event. */
@@ -145,19 +145,24 @@ export class Forwarding implements ResponseHandler {
     const { dispatcher } = this.#forwarded.upstream;
     const trial = this.#sending?.trial;
     this.#attempts += 1;
-    if (trial === undefined) return dispatcher.dispatch(this.#lend(request), this);
+    if (trial === undefined) return dispatcher.dispatch(this.#withReleasableBody(request), this);
     const { onRejected } = trial;
-    return dispatchWithFallback(dispatcher, this.#lend(trial.toRequest(request, this.#asksForUsage)), this, {
-      statuses: UNKNOWN_FIELD,
-      request: this.#lend(request),
-      onAccepted: (form) => {
-        if (form === 'second') onRejected();
+    return dispatchWithFallback(
+      dispatcher,
+      this.#withReleasableBody(trial.toRequest(request, this.#requestsUsage)),
+      this,
+      {
+        statuses: UNKNOWN_FIELD,
+        request: this.#withReleasableBody(request),
+        onAccepted: (form) => {
+          if (form === 'second') onRejected();
+        },
       },
-    });
+    );
   }
 
   /** Returns the request with a body whose buffers can be released early. A small body is left as is. */
-  #lend(request: OutgoingRequest): OutgoingRequest {
+  #withReleasableBody(request: OutgoingRequest): OutgoingRequest {
     const { body } = request;
     const isLarge =
       Buffer.isBuffer(body) && body.length > READ_AHEAD_BYTES && !this.#forwarded.upstream.isStdio;
@@ -170,8 +175,8 @@ export class Forwarding implements ResponseHandler {
   /**
    * Sends the request again unchanged. The upstream rejected it, perhaps because the sidecar added the usage option.
    */
-  #resendUnchanged({ request }: Sending): void {
-    this.#asksForUsage = false;
+  #resendUnchanged({ request }: SendState): void {
+    this.#requestsUsage = false;
     this.#transfer?.abort();
     this.#transfer = this.#send(request);
   }
@@ -248,9 +253,9 @@ export class Forwarding implements ResponseHandler {
    */
   reject(denial: Denial, hasBegun: boolean): HttpResponse {
     const { decisionId, toDenialResponse } = this.#forwarded;
-    const answer = toDenialResponse({ denial, decisionId });
-    this.#rejection = { reason: denial.reason, status: hasBegun ? this.#status : answer.status };
-    return answer;
+    const denialResponse = toDenialResponse({ denial, decisionId });
+    this.#rejection = { reason: denial.reason, status: hasBegun ? this.#status : denialResponse.status };
+    return denialResponse;
   }
 
   onSent(): void {
@@ -260,26 +265,26 @@ export class Forwarding implements ResponseHandler {
   onHead(head: ResponseHead): void {
     const sending = this.#sending;
     if (head.status < 200 || sending === undefined) this.#inform(head);
-    else if (this.#asksForUsage && UNKNOWN_FIELD.has(head.status) && this.#drain === undefined)
+    else if (this.#requestsUsage && UNKNOWN_FIELD.has(head.status) && this.#drain === undefined)
       this.#resendUnchanged(sending);
     else this.#begin(head, sending);
   }
 
-  #begin({ status, reason, fields }: ResponseHead, { request, toAskingRequest, modelCall }: Sending): void {
-    const { forwarded: out, contentType, contentEncoding, contentLength } = readAnswerHeaders(fields);
+  #begin({ status, reason, fields }: ResponseHead, { request, toAskingRequest, modelCall }: SendState): void {
+    const { forwarded: out, contentType, contentEncoding, contentLength } = readResponseHeaders(fields);
     const { messages, upstream, createReader } = this.#forwarded;
     this.#sending = undefined;
     for (const parts of this.#sentParts) parts.length = 0;
     this.#state = 'answering';
     this.#status = status;
     this.#watched?.head(request, status, fields);
-    if (toAskingRequest !== undefined && !this.#asksForUsage && status < 400)
+    if (toAskingRequest !== undefined && !this.#requestsUsage && status < 400)
       this.#context.rejectedEdits.usageOption.add(upstream.paths);
-    this.#reader = createReader({ status, contentType, contentEncoding, fields }, this.#asksForUsage);
+    this.#reader = createReader({ status, contentType, contentEncoding, fields }, this.#requestsUsage);
     this.#served = this.#reader && readServedHeaders(fields);
     if (this.#drain !== undefined) return;
     if (isRedirect(status)) this.#rewriteLocation(out, modelCall);
-    if (contentLength !== undefined && !this.#asksForUsage) out.push('content-length', contentLength);
+    if (contentLength !== undefined && !this.#requestsUsage) out.push('content-length', contentLength);
     this.#appendOwn(out, status);
     // The upstream responded before the request ended, so the rest of the request cannot be delivered.
     if (!messages.body.isComplete) this.#response.keepsAlive = false;
@@ -301,12 +306,12 @@ export class Forwarding implements ResponseHandler {
     const change = first?.allowed.decided.modelChange;
     if (change?.isShadow === false) headers.push('flyball-model', change.to);
     // Fast path for a single call, the common case, because `flatMap` would dominate the cost of this function.
-    const standings =
+    const limitStatuses =
       first !== undefined && calls.length === 1
-        ? governor.views.standings(first.allowed.chain)
-        : calls.flatMap(({ allowed }) => governor.views.standings(allowed.chain));
-    appendLimitHeaders(headers, standings);
-    if (showsLimits) showLimits(headers, standings, clock.wallMs());
+        ? governor.views.limitStatuses(first.allowed.chain)
+        : calls.flatMap(({ allowed }) => governor.views.limitStatuses(allowed.chain));
+    appendLimitHeaders(headers, limitStatuses);
+    if (showsLimits) showLimits(headers, limitStatuses, clock.wallMs());
   }
 
   #rewriteLocation(headers: string[], modelCall: SentModelCall | undefined): void {
@@ -318,7 +323,7 @@ export class Forwarding implements ResponseHandler {
   /** Forwards an informational (1xx) response, except 100, 101 and any beyond `MAX_INFORMATIONAL`. */
   #inform({ status, fields }: ResponseHead): void {
     if (status > 101 && this.#drain === undefined && ++this.#informational <= MAX_INFORMATIONAL)
-      this.#response.inform(status, readAnswerHeaders(fields).forwarded);
+      this.#response.inform(status, readResponseHeaders(fields).forwarded);
   }
 
   onData(data: Buffer): void {
@@ -339,8 +344,8 @@ export class Forwarding implements ResponseHandler {
 
   #write(data: Buffer): void {
     // If the reader does not change the bytes, write them first, so that the client does not wait for it.
-    this.#response.write((this.#asksForUsage ? this.#reader?.push(data) : undefined) ?? data);
-    if (!this.#asksForUsage) this.#reader?.push(data);
+    this.#response.write((this.#requestsUsage ? this.#reader?.push(data) : undefined) ?? data);
+    if (!this.#requestsUsage) this.#reader?.push(data);
   }
 
   get #isClientBehind(): boolean {
@@ -359,10 +364,10 @@ export class Forwarding implements ResponseHandler {
       this.#settle('client-abort');
       return;
     }
-    const forwarded = trailers.length === 0 ? trailers : readAnswerHeaders(trailers).forwarded;
-    this.#response.end(this.#asksForUsage ? this.#readLast(data) : data, forwarded);
+    const forwarded = trailers.length === 0 ? trailers : readResponseHeaders(trailers).forwarded;
+    this.#response.end(this.#requestsUsage ? this.#readLast(data) : data, forwarded);
     // The response has already ended, so the remaining work adds no latency.
-    if (!this.#asksForUsage) this.#readLast(data);
+    if (!this.#requestsUsage) this.#readLast(data);
     this.#forwarded.onData?.(data);
     this.#settle('complete');
   }
@@ -371,8 +376,8 @@ export class Forwarding implements ResponseHandler {
   #readLast(data: Buffer): Buffer {
     const reader = this.#reader;
     const out = reader === undefined || data.length === 0 ? data : reader.push(data);
-    const held = reader?.end();
-    return held === undefined || held.length === 0 ? out : Buffer.concat([out, held]);
+    const buffered = reader?.end();
+    return buffered === undefined || buffered.length === 0 ? out : Buffer.concat([out, buffered]);
   }
 
   onError(error: unknown): void {
@@ -391,9 +396,9 @@ export class Forwarding implements ResponseHandler {
   #fail(error: unknown): void {
     const { decisionId, toDenialResponse } = this.#forwarded;
     const denial: Denial = this.#forwarded.relay?.denial ?? upstreamFailed(error, this.#wasSent);
-    const answer = toDenialResponse({ denial, decisionId });
-    this.#settle('upstream-failed', { reason: denial.reason, status: answer.status });
-    sendResponse(this.#response, answer);
+    const denialResponse = toDenialResponse({ denial, decisionId });
+    this.#settle('upstream-failed', { reason: denial.reason, status: denialResponse.status });
+    sendResponse(this.#response, denialResponse);
   }
 
   /** Settles the calls as soon as all received bytes are read. */

@@ -34,7 +34,7 @@ export function readRequestHeaders(
   tokenHeader: string,
 ): RequestHeaders {
   const pass = new RequestPass(namedByConnection(raw), roles, tokenHeader);
-  for (let i = 0; i + 1 < raw.length; i += 2) pass.take(raw[i] as string, raw[i + 1] as string);
+  for (let i = 0; i + 1 < raw.length; i += 2) pass.add(raw[i] as string, raw[i + 1] as string);
   return pass;
 }
 
@@ -67,7 +67,7 @@ class RequestPass implements RequestHeaders {
     this.#tokenHeader = tokenHeader;
   }
 
-  take(name: string, value: string): void {
+  add(name: string, value: string): void {
     const lower = name.toLowerCase();
     const isToken = lower === this.#tokenHeader;
     const role = isToken ? 'identity' : this.#roleOf(lower);
@@ -111,7 +111,7 @@ function isNotForwarded(
 }
 
 /** The result of reading a response's headers. */
-export type AnswerHeaders = {
+export type ResponseHeaders = {
   /** Alternating names and values for the caller, without content-length. */
   readonly forwarded: string[];
   readonly contentType: string;
@@ -124,7 +124,7 @@ export type AnswerHeaders = {
  * Reads the headers or trailers of a response. Names are forwarded in lower case. `flyball-` headers are dropped, so
  * that an upstream cannot pose as Flyball.
  */
-export function readAnswerHeaders(fields: Fields): AnswerHeaders {
+export function readResponseHeaders(fields: Fields): ResponseHeaders {
   const forwarded: string[] = [];
   const named = namedByConnection(fields);
   let contentType: string | undefined;

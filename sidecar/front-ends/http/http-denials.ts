@@ -52,7 +52,7 @@ export function bodyTooLarge(maxBytes: number, sentBytes = maxBytes): Denial {
  * Denies a request whose body does not fit in the memory budget. The retry delay has jitter that depends on the
  * connection.
  */
-export function tooMuchHeld(connectionId: number): Denial {
+export function tooMuchBuffered(connectionId: number): Denial {
   const detail = 'Send fewer large requests at once and without pauses, or give the sidecar more memory.';
   return unavailable('TOO_MUCH_HELD', hashString(String(connectionId)), detail);
 }

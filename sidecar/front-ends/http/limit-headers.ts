@@ -9,7 +9,7 @@ import {
 } from '../../../core/denial/rate-limit-fields.ts';
 import { limitName } from '../../../core/denial/violation.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
-import type { Standing } from '../../../core/view/standing.ts';
+import type { LimitStatus } from '../../../core/view/standing.ts';
 
 /** Maximum number of limits listed in one response, tightest first. */
 const MAX_LIMITS = 4;
@@ -17,8 +17,8 @@ const MAX_LIMITS = 4;
 const texts = new WeakMap<LimitRule, LimitText>();
 
 /** Appends the headers for these limits. Limits of Shadow policies are omitted. */
-export function appendLimitHeaders(headers: string[], standings: readonly Standing[]): void {
-  const enforced = standings.filter(({ rule }) => !rule.shadow);
+export function appendLimitHeaders(headers: string[], limitStatuses: readonly LimitStatus[]): void {
+  const enforced = limitStatuses.filter(({ rule }) => !rule.shadow);
   if (enforced.length === 0) return;
   const fields = toRateLimitFields(tightest(enforced).map(toState));
   headers.push('ratelimit-policy', fields.policy, 'ratelimit', fields.rateLimit);
@@ -26,32 +26,32 @@ export function appendLimitHeaders(headers: string[], standings: readonly Standi
 }
 
 /** Picks the tightest window of each limit, and sorts the tightest limits first. */
-function tightest(standings: readonly Standing[]): readonly Standing[] {
-  if (standings.length === 1) return standings;
-  const picked: Standing[] = [];
-  for (const standing of standings) insert(picked, standing);
+function tightest(limitStatuses: readonly LimitStatus[]): readonly LimitStatus[] {
+  if (limitStatuses.length === 1) return limitStatuses;
+  const picked: LimitStatus[] = [];
+  for (const limitStatus of limitStatuses) insert(picked, limitStatus);
   return picked;
 }
 
 /** An insertion sort that keeps only the first MAX_LIMITS, so the work for each limit is constant. */
-function insert(picked: Standing[], standing: Standing): void {
-  if (picked.length === MAX_LIMITS && (picked.at(-1)?.usedPercent ?? 0) >= standing.usedPercent) return;
-  const same = indexOfLimit(picked, standing.rule);
+function insert(picked: LimitStatus[], limitStatus: LimitStatus): void {
+  if (picked.length === MAX_LIMITS && (picked.at(-1)?.usedPercent ?? 0) >= limitStatus.usedPercent) return;
+  const same = indexOfLimit(picked, limitStatus.rule);
   if (same >= 0) {
-    if ((picked[same]?.usedPercent ?? 0) >= standing.usedPercent) return;
+    if ((picked[same]?.usedPercent ?? 0) >= limitStatus.usedPercent) return;
     picked.splice(same, 1);
   }
-  let at = picked.push(standing) - 1;
+  let at = picked.push(limitStatus) - 1;
   for (; at > 0; at--) {
     const before = picked[at - 1];
-    if (before === undefined || before.usedPercent >= standing.usedPercent) break;
+    if (before === undefined || before.usedPercent >= limitStatus.usedPercent) break;
     picked[at] = before;
   }
-  picked[at] = standing;
+  picked[at] = limitStatus;
   if (picked.length > MAX_LIMITS) picked.pop();
 }
 
-function indexOfLimit(picked: readonly Standing[], rule: LimitRule): number {
+function indexOfLimit(picked: readonly LimitStatus[], rule: LimitRule): number {
   const { name } = textOf(rule);
   for (let at = 0; at < picked.length; at++) {
     const other = picked[at]?.rule;
@@ -60,7 +60,7 @@ function indexOfLimit(picked: readonly Standing[], rule: LimitRule): number {
   return -1;
 }
 
-function toState({ rule, remaining, usedPercent, resetMs }: Standing): RateLimitState {
+function toState({ rule, remaining, usedPercent, resetMs }: LimitStatus): RateLimitState {
   return {
     text: textOf(rule),
     remaining,

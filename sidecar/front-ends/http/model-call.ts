@@ -13,7 +13,7 @@ import type { BodyCopies } from './body-claim.ts';
 import { NO_FACTS } from './caller.ts';
 import { EditableCall } from './editable-call.ts';
 import { forOtherBody } from './header-pass.ts';
-import { bodyTooLarge, tooMuchHeld } from './http-denials.ts';
+import { bodyTooLarge, tooMuchBuffered } from './http-denials.ts';
 import { type ParsedBody, parseChanged, readParsedBody } from './parsed-body.ts';
 import type { ProxiedRequest } from './proxied-request.ts';
 import type { ProxyContext } from './proxy-context.ts';
@@ -109,7 +109,7 @@ export class ModelCall {
    * Filters the response through a `ModelTurn` if the active rules require it. Call it when the request is sent, and
    * again when the response starts.
    */
-  guardAnswer(): void {
+  guardResponse(): void {
     const turn = this.#turn ?? this.#prepared ?? this.#toTurn();
     this.#prepared = undefined;
     if (turn === undefined || (turn !== this.#turn && !turn.isGuarded)) return;
@@ -132,7 +132,7 @@ export class ModelCall {
     const { facts, decoded, asking, turn } = parsed;
     const { mayCopy } = this.#host;
     if (!mayCopy(decoded.length)) {
-      this.#host.deny(tooMuchHeld(this.#request.messages.connection.id));
+      this.#host.deny(tooMuchBuffered(this.#request.messages.connection.id));
       return;
     }
     this.#request.restore();
@@ -161,7 +161,7 @@ export class ModelCall {
   }
 
   /** Decides the follow-up request that the sidecar sends when all tool calls in a response were withheld. */
-  #askAgain(toBody: () => Buffer | Denial): void {
+  #decideFollowUp(toBody: () => Buffer | Denial): void {
     this.#request.restore();
     this.#parseRewritten(toBody(), (facts, body) => {
       const read = { facts, endpoint: this.#endpoint };
@@ -171,7 +171,11 @@ export class ModelCall {
         { ...read, body, turn: undefined, notes: NO_NOTES },
         this.#host.mayCopy,
       );
-      this.#host.decide(read, { model, copiedBytes: body.length, readAgain: () => this.#askAgain(toBody) });
+      this.#host.decide(read, {
+        model,
+        copiedBytes: body.length,
+        readAgain: () => this.#decideFollowUp(toBody),
+      });
     });
   }
 
@@ -218,14 +222,14 @@ export class ModelCall {
   #toTurn(): ModelTurn | undefined {
     const { governor, withheld } = this.#context;
     const { tools } = this.#endpoint;
-    if (tools === undefined || (!governor.active.readsToolCallsInAnswers && withheld.isEmpty))
+    if (tools === undefined || (!governor.active.readsToolCallsInResponses && withheld.isEmpty))
       return undefined;
     return new ModelTurn(this.#context, tools, {
       agent: this.#request.caller.agent,
       response: this.#request.messages.response,
       isFetched: this.#isFetched,
       toCaller: () => this.#request.toModelCaller(this.#facts),
-      ask: (toBody) => this.#askAgain(toBody),
+      sendFollowUp: (toBody) => this.#decideFollowUp(toBody),
       room: this.#host.room,
       mayCopy: this.#host.mayCopy,
       fail: this.#host.fail,

@@ -14,7 +14,7 @@ export type SidecarAdminRoutes = PrivateRoutes & { readonly confirmation: Confir
  * Responds to an admin route, or returns false if the path is not one. Sends 401 if the confirmation code is wrong or
  * missing, and 403 if the process has not displayed a code.
  */
-export function servePersonRoute(
+export function serveAdminRoute(
   { confirmation, views = {}, actions = {} }: SidecarAdminRoutes,
   { request, response }: Messages,
 ): boolean {

@@ -15,7 +15,7 @@ import { ownServerFlag } from '../../protocol/own-server.ts';
 import type { CallFacts, HttpResponse, Protocol } from '../../protocol/protocol.ts';
 import { OTHER_SERVICE } from '../../protocol/providers.ts';
 import { modelsBeside } from '../../protocol/read-request/other-models.ts';
-import type { AnswerRoom } from '../../protocol/response/answer-room.ts';
+import type { ResponseMemory } from '../../protocol/response/answer-room.ts';
 import { EditedResponse } from '../../protocol/response/edited-response.ts';
 import { toTier } from '../../protocol/tier.ts';
 import { unmeteredRouteAt } from '../../protocol/unmetered-routes.ts';
@@ -32,7 +32,7 @@ import type { MeteredRequest, ReadRequest } from './read-request.ts';
 import type { ToolBody, ToolMessage } from './tool-protocol.ts';
 import { toolCostOf } from './tool-report.ts';
 import type { ToolRead } from './tool-servers.ts';
-import { askUncompressed, toExactTarget } from './upstream-request.ts';
+import { requestUncompressed, toExactTarget } from './upstream-request.ts';
 
 const REQUEST_COST = createRequestCost();
 const REPORT_COST = createReportCost();
@@ -74,13 +74,13 @@ export class ProxiedRequest {
     this.caller = new RequestCaller(context, messages.request, target);
     this.headers = this.caller.headers;
     context.callers.clientSeen?.(this.headers.single.get(CLIENT_HEADER));
-    this.caller.trace = context.tracing?.ofRequest(messages.request.fields, upstream);
+    this.caller.trace = context.tracing?.traceRequest(messages.request.fields, upstream);
   }
 
   /** Sends the response through this writer, and asks the upstream not to compress it. */
   editResponse(response: ResponseWriter): void {
     this.messages = { ...this.messages, response };
-    askUncompressed(this.headers);
+    requestUncompressed(this.headers);
   }
 
   /** Switches the request to another model, at this target. */
@@ -101,7 +101,7 @@ export class ProxiedRequest {
   readTool(
     pathNames: readonly string[],
     earlier: ToolBody | undefined,
-    room: AnswerRoom,
+    room: ResponseMemory,
     done: ToolRead,
   ): void {
     const { toolServers, tracing, maxBodyBytes: maxBytes } = this.#context;
@@ -112,9 +112,9 @@ export class ProxiedRequest {
       const { message, edit } = read;
       this.toolMessage = message;
       if (message !== undefined) this.target = toExactTarget(messages, upstream, target);
-      if (message?.toRelay !== undefined) askUncompressed(this.headers);
+      if (message?.toRelay !== undefined) requestUncompressed(this.headers);
       if (tracing !== undefined && message?.traced !== undefined)
-        this.caller.trace = tracing.ofRequest(messages.request.fields, upstream, message.traced);
+        this.caller.trace = tracing.traceRequest(messages.request.fields, upstream, message.traced);
       if (edit !== undefined)
         this.editResponse(new EditedResponse(messages.response, { edit, maxBytes, room }));
       done(read, body);
@@ -166,7 +166,7 @@ export class ProxiedRequest {
         output: metered?.output,
         isUnbounded: metered?.isUnbounded,
         target: isWholeWithoutPath(facts) ? undefined : this.target.pathAndQuery,
-        whyAlsoPlain: facts.whyAlsoPlain,
+        httpFallbackReason: facts.httpFallbackReason,
         toRepeatable: () => toRepeatable(this, call, request.body),
       },
       meters: {
@@ -231,7 +231,7 @@ export class ProxiedRequest {
     const why = this.whyUnmetered ?? this.upstream.whyUnmetered;
     if (why !== undefined) return { why };
     if (isUnreadable) return unmeteredRouteAt(this.target.path) ?? {};
-    return facts.hasUnreadTools && this.#context.governor.active.readsToolCallsInAnswers
+    return facts.hasUnreadTools && this.#context.governor.active.readsToolCallsInResponses
       ? UNREAD_TOOLS
       : undefined;
   }

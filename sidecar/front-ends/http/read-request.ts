@@ -5,10 +5,10 @@ import type { CallRequest } from '../../call/call-request.ts';
 import type { RecordedDenial } from '../../call/deny.ts';
 import type { MeteredModelCall } from '../../protocol/meter/meter.ts';
 import type {
-  AnswerHead,
   Endpoint,
   HttpResponse,
   RequestFacts,
+  ResponseHeadInfo,
   UsageReader,
 } from '../../protocol/protocol.ts';
 import type { Fields } from '../../transport/http1/fields.ts';
@@ -50,7 +50,7 @@ export type ReadRequest = {
 export type BatchHooks = {
   /** The meter of each model, if the request starts a batch. */
   readonly meters?: ReadonlyMap<string, MeteredModelCall>;
-  createReader(head: AnswerHead): UsageReader | undefined;
+  createReader(head: ResponseHeadInfo): UsageReader | undefined;
   /**
    * Called when the response has ended. Returns true if the hook has taken over the calls, which are then settled
    * later.

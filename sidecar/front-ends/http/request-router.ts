@@ -22,11 +22,11 @@ import { fieldValue } from '../../transport/http1/fields.ts';
 import type { RequestHead } from '../../transport/http1/head.ts';
 import {
   FAULTS,
+  type HandedOverConnection,
   type Handover,
   type Messages,
   type RequestFault,
   type RequestHandler,
-  type TakenConnection,
   type WholeResponse,
 } from '../../transport/http1/request-handler.ts';
 import type { SigningSettings } from '../../upstream/aws/aws-signer.ts';
@@ -41,7 +41,7 @@ import { Exchange } from './exchange.ts';
 import type { ForwardFrontEnd, ForwardPort, TrackedRequest } from './forward-front-end.ts';
 import { SOCKETS_NOT_LOADED, unknownRoute, upgradeNotForwarded } from './http-denials.ts';
 import { serveOwnRoute } from './own-routes.ts';
-import { type SidecarAdminRoutes, servePersonRoute } from './person-routes.ts';
+import { type SidecarAdminRoutes, serveAdminRoute } from './person-routes.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import { RESERVATIONS_PATH, ReservationRoutes } from './reservation-routes.ts';
 import { isSigned, SignedRequests } from './signed-requests.ts';
@@ -118,7 +118,7 @@ export class RequestRouter implements RequestHandler {
     return toWholeResponse(this.#toDenialResponse(malformed(FAULTS[fault]), request));
   }
 
-  async onHttp2(socket: Socket, handover: Handover): Promise<TakenConnection> {
+  async onHttp2(socket: Socket, handover: Handover): Promise<HandedOverConnection> {
     return new (await import('../../transport/http2/http2-connection.ts')).Http2Connection(socket, handover);
   }
 
@@ -169,7 +169,7 @@ export class RequestRouter implements RequestHandler {
       this.#deny(messages, unknownRoute(describeMissing(target.address)), agent);
       return;
     }
-    if (agent !== undefined) this.#options.roster.take(agent);
+    if (agent !== undefined) this.#options.roster.register(agent);
     this.#serveUpstream(messages, target, upstream);
   }
 
@@ -235,13 +235,13 @@ export class RequestRouter implements RequestHandler {
 
   #serveOwn(messages: Messages, target: OwnTarget): void {
     const { person } = this.#options;
-    if (person !== undefined && servePersonRoute(person, messages)) return;
+    if (person !== undefined && serveAdminRoute(person, messages)) return;
     const deny = (reason: Denial): void => this.#deny(messages, reason, target.agent);
     const start = (to: UpstreamTarget, upstream: Upstream): void => {
-      if (to.agent !== undefined) this.#options.roster.take(to.agent);
+      if (to.agent !== undefined) this.#options.roster.register(to.agent);
       this.#start(messages, to, upstream);
     };
-    if (target.path.startsWith(TASKS_PATH)) this.#taskRouter.answer(messages, target);
+    if (target.path.startsWith(TASKS_PATH)) this.#taskRouter.handle(messages, target);
     else if (target.path.startsWith(RESERVATIONS_PATH))
       this.#reservations.serve(messages, target, { start, deny });
     else serveOwnRoute(this.#options, messages, target, deny);

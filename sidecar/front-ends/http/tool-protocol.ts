@@ -68,7 +68,7 @@ export type ToolRequest = {
   readonly message?: ToolMessage;
   /** If `denial` or `answer` is set, the sidecar responds itself and the governor is not called. */
   readonly denial?: Denial;
-  readonly answer?: HttpResponse;
+  readonly ownResponse?: HttpResponse;
   /** Edits the messages of the response; undefined if the response is passed through unparsed. */
   readonly edit?: MessageEdit | undefined;
 };

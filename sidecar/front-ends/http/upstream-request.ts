@@ -55,7 +55,7 @@ export function toExactTarget(
 }
 
 /** Sets accept-encoding to `identity`, so that the response can be edited. */
-export function askUncompressed(headers: Pick<RequestHeaders, 'forwarded' | 'acceptEncodingAt'>): void {
+export function requestUncompressed(headers: Pick<RequestHeaders, 'forwarded' | 'acceptEncodingAt'>): void {
   if (headers.acceptEncodingAt < 0) headers.acceptEncodingAt = headers.forwarded.push('accept-encoding');
   headers.forwarded[headers.acceptEncodingAt] = 'identity';
 }
@@ -64,10 +64,14 @@ export function askUncompressed(headers: Pick<RequestHeaders, 'forwarded' | 'acc
  * Returns the request with the option to report usage in its stream. The response must be uncompressed, so that the
  * extra event can be removed.
  */
-export function askingForUsage(request: OutgoingRequest, sent: SentRequest, splice: Splice): OutgoingRequest {
+export function withUsageOption(
+  request: OutgoingRequest,
+  sent: SentRequest,
+  splice: Splice,
+): OutgoingRequest {
   const { forwarded, acceptEncodingAt } = sent.headers;
   const headers = [...forwarded];
-  askUncompressed({ forwarded: headers, acceptEncodingAt });
+  requestUncompressed({ forwarded: headers, acceptEncodingAt });
   return withSplices({ ...request, fields: headers }, sent, [splice]);
 }
 

@@ -12,7 +12,7 @@ import { createUserTokens, type UserTokens } from '../../identity/user-tokens.ts
 import type { SidecarSettings } from '../../settings/settings.ts';
 import { TOKEN_HEADER } from './hop.ts';
 import type { ServerSettings } from './settings.ts';
-import { type Watching, watchFiles } from './watched-files.ts';
+import { type WatchOptions, watchFiles } from './watched-files.ts';
 
 /** `id` is the token's `jti`, or the certificate's serial number. A certificate has no claims. */
 export type Member = {
@@ -38,7 +38,7 @@ const NO_TOKENS = 'This team server does not accept tokens: use --cert and --key
  */
 export async function openMemberAccess(
   settings: SidecarSettings & ServerSettings,
-  watching: Watching,
+  watching: WatchOptions,
   sidecarTokens: { readonly current: UserTokens | undefined },
 ): Promise<MemberAccess> {
   const clock = createClock();
@@ -63,8 +63,8 @@ export async function openMemberAccess(
       const token = headers[TOKEN_HEADER];
       const member =
         typeof token === 'string'
-          ? await ofToken(token, tokens.current)
-          : ofCertificate(socket as TLSSocket, clock.wallMs()); // The gate accepts only TLS connections.
+          ? await memberFromToken(token, tokens.current)
+          : memberFromCertificate(socket as TLSSocket, clock.wallMs()); // The gate accepts only TLS connections.
       return typeof member !== 'string' && isRevoked(member)
         ? "Your access has been revoked: contact the team server's administrator."
         : member;
@@ -72,14 +72,14 @@ export async function openMemberAccess(
   };
 }
 
-async function ofToken(token: string, tokens: UserTokens | undefined): Promise<Member | string> {
+async function memberFromToken(token: string, tokens: UserTokens | undefined): Promise<Member | string> {
   const check = await tokens?.check(token);
   if (check?.kind !== 'verified') return check?.detail ?? NO_TOKENS;
   const { jti } = mapOf(parseJsonText(Buffer.from(token.split('.')[1] ?? '', 'base64url').toString()));
   return { user: check.user, id: typeof jti === 'string' ? jti : undefined, claims: check.claims };
 }
 
-function ofCertificate(socket: TLSSocket, nowMs: number): Member | string {
+function memberFromCertificate(socket: TLSSocket, nowMs: number): Member | string {
   // The certificate is null once the socket has closed, and empty if the client sent none.
   const certificate = socket.getPeerCertificate();
   if (certificate?.raw === undefined) return NO_CREDENTIAL;

@@ -9,13 +9,13 @@ import { Problem } from '../../../lib/runtime/problem.ts';
 /** The options of a TLS context. */
 export type Pems = { readonly cert?: string; readonly key?: string; readonly ca?: string };
 
-type Three = readonly (string | undefined)[];
+type PemTexts = readonly (string | undefined)[];
 
 /**
  * Validates PEM files and returns them as TLS options. Both tuples are ordered as certificate, key and CAs.
  * @throws Problem (INVALID) if a file cannot be used. The message names the file.
  */
-export function toPems([certFile, keyFile, caFile]: Three, [cert, key, ca]: Three): Pems {
+export function toPems([certFile, keyFile, caFile]: PemTexts, [cert, key, ca]: PemTexts): Pems {
   if (ca !== undefined) toCertificate(ca, caFile);
   const trust = ca === undefined ? {} : { ca };
   if (cert === undefined || key === undefined) return trust;

@@ -15,7 +15,7 @@ import {
   hasBody,
   NO_BODY_HEADER,
   nextFields,
-  passAnswer,
+  passResponse,
   passSocket,
   RESEND_HEADER,
   SERVER_OPTIONS,
@@ -45,7 +45,7 @@ export type TeamRelay = { readonly url: URL; close(): void };
 
 type RelayContext = {
   readonly link: ServerLink;
-  readonly room: Room;
+  readonly room: BufferBudget;
   readonly maxWaitMs: number;
   /** Reports why a request is waiting, or undefined once the server has responded. */
   waiting(cause: string | undefined): void;
@@ -118,7 +118,7 @@ function attempt(hop: Hop, body: BufferedBody, { link, waiting }: RelayContext):
   bindToHop(hop, sent);
   let state: 'offered' | 'taken' | 'answered' = 'offered';
   return new Promise<string | undefined>((resolve) => {
-    const answered = (): void => {
+    const onResponse = (): void => {
       waiting(undefined);
       resolve(undefined);
     };
@@ -127,15 +127,15 @@ function attempt(hop: Hop, body: BufferedBody, { link, waiting }: RelayContext):
       clearTimeout(timer);
       body.sendTo(sent);
     });
-    sent.once('upgrade', (answer, socket, early) => {
-      passSocket(hop, answer, socket, early);
-      answered();
+    sent.once('upgrade', (upstreamResponse, socket, early) => {
+      passSocket(hop, upstreamResponse, socket, early);
+      onResponse();
     });
-    sent.once('response', (answer) => {
+    sent.once('response', (upstreamResponse) => {
       state = 'answered';
-      if (answer.headers[RESEND_HEADER] === undefined || !body.isKept) {
-        passAnswer(hop, answer);
-        return answered();
+      if (upstreamResponse.headers[RESEND_HEADER] === undefined || !body.isKept) {
+        passResponse(hop, upstreamResponse);
+        return onResponse();
       }
       request.unpipe(sent);
       sent.destroy();
@@ -161,16 +161,16 @@ function toServerFields(hop: Hop): string[] {
 }
 
 /** The remaining memory budget for one relay's buffered bodies. */
-type Room = { freeBytes: number };
+type BufferBudget = { freeBytes: number };
 
 /** The body of a relayed request. It is streamed, and a copy is kept until the response starts, for retries. */
 class BufferedBody {
   readonly #source: Readable;
-  readonly #room: Room;
+  readonly #room: BufferBudget;
   #pieces: Buffer[] | undefined = [];
   #isRead = false;
 
-  constructor(source: Readable, room: Room) {
+  constructor(source: Readable, room: BufferBudget) {
     this.#source = source;
     this.#room = room;
   }
@@ -184,7 +184,7 @@ class BufferedBody {
   sendTo(sink: Writable): void {
     for (const piece of this.#pieces ?? []) sink.write(piece);
     this.#source.pipe(sink);
-    if (!this.#isRead) this.#source.on('data', (piece: Buffer) => this.#keep(piece));
+    if (!this.#isRead) this.#source.on('data', (piece: Buffer) => this.#bufferPiece(piece));
     this.#isRead = true;
   }
 
@@ -193,7 +193,7 @@ class BufferedBody {
     this.#pieces = undefined;
   }
 
-  #keep(piece: Buffer): void {
+  #bufferPiece(piece: Buffer): void {
     if (costOf(piece) > this.#room.freeBytes) this.drop();
     if (this.#pieces === undefined) return;
     this.#pieces.push(piece);

@@ -12,7 +12,7 @@ import type { Fields } from '../../transport/http1/fields.ts';
 import { TOKEN_HEADER } from './hop.ts';
 import { toPems } from './pem-files.ts';
 import type { MemberSettings } from './settings.ts';
-import { type Watching, watchFiles } from './watched-files.ts';
+import { type WatchOptions, watchFiles } from './watched-files.ts';
 
 const JWT = /^[\w-]+\.[\w-]+\.[\w-]+$/;
 const PROBE_MS = 10_000;
@@ -32,7 +32,7 @@ export type ServerLink = {
 export async function openServerLink(
   url: URL,
   settings: Partial<MemberSettings>,
-  watching: Watching,
+  watching: WatchOptions,
 ): Promise<ServerLink> {
   const token = await watchFiles([settings.token], ([text]) => toTokenField(text, settings.token), watching);
   const files = [settings.cert, settings.key, settings.ca];
@@ -89,16 +89,16 @@ async function probe(link: ServerLink): Promise<string | undefined> {
   const sent = link.send('GET', '/v1/about', ['host', '127.0.0.1']);
   const timer = setTimeout(() => sent.destroy(new Error()), PROBE_MS);
   try {
-    const answer = await new Promise<IncomingMessage>((resolve, reject) => {
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
       sent.on('error', reject).once('response', resolve).end();
     });
     let text = '';
-    for await (const piece of answer) text = (text + piece).slice(0, 16 * 1_024);
-    if (answer.statusCode === 200) return undefined;
+    for await (const piece of response) text = (text + piece).slice(0, 16 * 1_024);
+    if (response.statusCode === 200) return undefined;
     const { detail } = mapOf(parseJsonText(text));
-    return answer.headers['flyball-origin'] !== undefined && typeof detail === 'string'
+    return response.headers['flyball-origin'] !== undefined && typeof detail === 'string'
       ? `rejected this run: ${toPrintable(detail, MAX_DETAIL)}`
-      : `returned status ${answer.statusCode} and is not a Flyball server: check the address`;
+      : `returned status ${response.statusCode} and is not a Flyball server: check the address`;
   } finally {
     clearTimeout(timer);
   }

@@ -68,14 +68,14 @@ export type ServerSettings = SettingsOf<typeof SERVER_SETTINGS>;
 export type MemberSettings = SettingsOf<typeof MEMBER_SETTINGS>;
 
 /** The flag or environment variable through which the user specified each setting. */
-type Given = ReadonlyMap<string, string>;
+type SettingSources = ReadonlyMap<string, string>;
 
 /**
  * Returns an error message if these settings would serve other machines without TLS or without authentication, would
  * give them AWS credentials, or have no effect.
  */
 export function serverProblem(
-  given: Given,
+  given: SettingSources,
   { awsSigning }: Pick<SidecarSettings, 'awsSigning'>,
 ): string | undefined {
   if (!given.has('listen')) return withoutEffect(given, SERVER_SETTINGS, '--listen HOST:PORT');
@@ -89,7 +89,7 @@ export function serverProblem(
 }
 
 /** Returns an error message if a team server would be joined without a credential, or a flag has no effect. */
-export function memberProblem(given: Given, isTeam: boolean): string | undefined {
+export function memberProblem(given: SettingSources, isTeam: boolean): string | undefined {
   // Ignore environment variables, which may be set for other runs that do join a team.
   const flags = new Map([...given].filter(([, origin]) => origin.startsWith('--')));
   if (!isTeam) return withoutEffect(flags, MEMBER_SETTINGS, '--join https://HOST');
@@ -99,7 +99,7 @@ export function memberProblem(given: Given, isTeam: boolean): string | undefined
     : '--join requires credentials for the team server: set --token FILE, or --cert FILE and --key FILE';
 }
 
-function withoutEffect(given: Given, table: SettingsTable, needed: string): string | undefined {
+function withoutEffect(given: SettingSources, table: SettingsTable, needed: string): string | undefined {
   const origins = Object.keys(table).flatMap((name) => given.get(name) ?? []);
   return origins.length === 0 ? undefined : `${origins.join(', ')} cannot be used without ${needed}`;
 }

@@ -20,7 +20,7 @@ import {
   type Hop,
   NO_BODY_HEADER,
   nextFields,
-  passAnswer,
+  passResponse,
   passSocket,
   RESEND_HEADER,
   respond,
@@ -138,7 +138,7 @@ export class TeamGate {
     if (request.socket.destroyed) return;
     if (this.#isStopping || this.#caOf.get(request.socket) !== this.#ca) {
       response.shouldKeepAlive = false;
-      return this.#askToResend(hop);
+      return this.#requestResend(hop);
     }
     if (typeof member === 'string') {
       response.shouldKeepAlive = false;
@@ -151,14 +151,14 @@ export class TeamGate {
 
   async #admit(hop: Hop, member: Member, agent: string | undefined): Promise<void> {
     const { request, response } = hop;
-    const nameProblem = agent && this.#parts.roster.takeFor(member.user, agent);
+    const nameProblem = agent && this.#parts.roster.registerFor(member.user, agent);
     if (nameProblem) return denyHop(hop, identityInvalid(nameProblem));
     this.#track(hop, { member, agent, socket: request.socket });
     if (request.headers.expect !== undefined && !hop.isSocket) {
       response.writeContinue();
       await once(request, 'readable');
     }
-    if (this.#isStopping) this.#askToResend(hop);
+    if (this.#isStopping) this.#requestResend(hop);
     else if (!request.socket.destroyed) this.#pass(hop, member);
   }
 
@@ -201,24 +201,26 @@ export class TeamGate {
       headers,
     });
     bindToHop(hop, sent);
-    sent.once('upgrade', (answer, socket, early) => passSocket(hop, answer, socket, early));
-    sent.once('response', (answer) => {
+    sent.once('upgrade', (upstreamResponse, socket, early) =>
+      passSocket(hop, upstreamResponse, socket, early),
+    );
+    sent.once('response', (upstreamResponse) => {
       // Trust this header only during a shutdown. An upstream cannot send it, but at other times it may come from a
       // task's stored result.
-      const isUnsent = this.#isStopping && answer.headers['flyball-reason'] === 'SHUTTING_DOWN';
-      passAnswer(hop, answer, isUnsent ? RESEND : []);
+      const isUnsent = this.#isStopping && upstreamResponse.headers['flyball-reason'] === 'SHUTTING_DOWN';
+      passResponse(hop, upstreamResponse, isUnsent ? RESEND : []);
     });
     sent.on('error', () => {
       if (response.headersSent) return;
       if (pass.wasRead()) response.destroy();
-      else this.#askToResend(hop);
+      else this.#requestResend(hop);
     });
     // A body without framing would reach the sidecar as a separate request, so none is sent.
     if (hop.isSocket || request.headers[NO_BODY_HEADER] !== undefined) sent.end();
     else request.pipe(sent);
   }
 
-  #askToResend(hop: Hop): void {
+  #requestResend(hop: Hop): void {
     denyHop(hop, stopping(hop.request.socket.remotePort ?? 0), RESEND);
   }
 }

@@ -8,7 +8,7 @@ const POLL_MS = 500;
 export type Watched<Value> = { readonly current: Value };
 
 /** The change listener, and the signal that stops watching. */
-export type Watching = {
+export type WatchOptions = {
   readonly signal: AbortSignal;
   /** Receives a human-readable line for each change. */
   say(sentence: string): void;
@@ -22,7 +22,7 @@ export type Watching = {
 export async function watchFiles<Value>(
   files: readonly (string | undefined)[],
   make: (texts: readonly (string | undefined)[]) => Value,
-  { signal, say }: Watching,
+  { signal, say }: WatchOptions,
 ): Promise<Watched<Value>> {
   const readAll = () => Promise.all(files.map((file) => (file === undefined ? undefined : read(file))));
   let texts = await readAll();

@@ -133,12 +133,12 @@ export class SocketCall implements Dispatcher, Transfer {
   pause(): void {
     if (this.#handler === undefined) return;
     this.#isPaused = true;
-    this.#socket.upstream.hold(this);
+    this.#socket.upstream.pauseDelivery(this);
   }
 
   resume(): void {
     this.#isPaused = false;
-    this.#socket.upstream.release(this);
+    this.#socket.upstream.resumeDelivery(this);
   }
 
   /** Aborts by closing the socket, the only method that every upstream supports. */

@@ -36,22 +36,22 @@ interface PeerListener {
 }
 
 /** The internal ws API for adopting a connection. The public API performs the handshake through node:http. */
-type Adopting = WebSocket & {
+type AdoptingWebSocket = WebSocket & {
   _isServer: boolean;
   setSocket(stream: Duplex, head: Buffer, options: object): void;
 };
-const Unconnected = WebSocket as unknown as new (
+const UnconnectedWebSocket = WebSocket as unknown as new (
   url: null,
   protocols: undefined,
   options: object,
-) => Adopting;
+) => AdoptingWebSocket;
 
 export class SocketPeer {
   readonly #role: Role;
   readonly #stream: Duplex;
   readonly #socket: WebSocket;
   readonly #listener: PeerListener;
-  readonly #holders = new Set<unknown>();
+  readonly #pausedBy = new Set<unknown>();
   #waiting: Message[] = [];
   #waitingBytes = 0;
   /** Pending short messages for the agent. Messages from one read are batched into one write. */
@@ -72,7 +72,7 @@ export class SocketPeer {
       maxFragments: 16 * 1_024,
       maxBufferedChunks: 256 * 1_024,
     };
-    const socket = new Unconnected(null, undefined, options);
+    const socket = new UnconnectedWebSocket(null, undefined, options);
     socket._isServer = role === 'agent';
     socket.setSocket(stream, NO_BYTES, options);
     socket.on('message', (data: Buffer, isBinary) => this.#receive({ data, isBinary }));
@@ -121,14 +121,14 @@ export class SocketPeer {
     } else if (this.isOpen) this.#socket.send(message.data, { binary: message.isBinary });
   }
 
-  /** Pauses message delivery until every holder has called `release`. */
-  hold(holder: unknown): void {
-    this.#holders.add(holder);
+  /** Pauses message delivery until every holder has called `resumeDelivery`. */
+  pauseDelivery(holder: unknown): void {
+    this.#pausedBy.add(holder);
   }
 
-  release(holder: unknown): void {
+  resumeDelivery(holder: unknown): void {
     // Deferred, because the holder may be in the middle of a call.
-    if (this.#holders.delete(holder)) queueMicrotask(() => this.#deliver());
+    if (this.#pausedBy.delete(holder)) queueMicrotask(() => this.#deliver());
   }
 
   /** Closes with a code that was chosen here or received from the other peer. Waiting messages are dropped. */
@@ -150,7 +150,7 @@ export class SocketPeer {
   }
 
   #receive(message: Message): void {
-    if (this.#holders.size === 0 && this.#waiting.length === 0) {
+    if (this.#pausedBy.size === 0 && this.#waiting.length === 0) {
       this.#listener.onMessage(message);
       return;
     }
@@ -160,7 +160,7 @@ export class SocketPeer {
   }
 
   #deliver(): void {
-    while (this.#holders.size === 0) {
+    while (this.#pausedBy.size === 0) {
       const message = this.#waiting.shift();
       if (message === undefined) break;
       this.#waitingBytes -= message.data.length + MESSAGE_OVERHEAD_BYTES;

@@ -16,7 +16,7 @@ import type { ResponseHead } from '../../transport/http1/head.ts';
 import { TransferError } from '../../transport/http1/transfer-error.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
 import { upstreamFailed } from '../../upstream/upstream-error.ts';
-import { readAnswerHeaders } from '../http/header-pass.ts';
+import { readResponseHeaders } from '../http/header-pass.ts';
 import { ProxiedRequest } from '../http/proxied-request.ts';
 import type { ProxyContext } from '../http/proxy-context.ts';
 import type { SocketFrontEnd, SocketRequest, StartExchange } from '../http/socket-front-end.ts';
@@ -66,7 +66,7 @@ export class Sockets implements SocketFrontEnd {
       const handshake = { context, start: this.#start, request, caller: proxied };
       const reason = denial ?? this.#denialOf(handshake);
       if (reason === undefined) this.#connect(handshake);
-      else refuse(handshake, reason);
+      else denyHandshake(handshake, reason);
     });
   }
 
@@ -93,9 +93,11 @@ export class Sockets implements SocketFrontEnd {
     this.#sockets.set(handshake, undefined);
     const opening = new UpstreamHandshake(handshake, timeoutMs, (result) => {
       if (result.kind === 'switched') this.#open(handshake, result.switched);
-      else if (kind === 'responses') refuse(handshake, this.#decline(handshake.request.upstream, result));
-      else if (result.kind === 'failed') refuse(handshake, upstreamFailed(result.error, result.wasSent));
-      else passRefusal(handshake, result);
+      else if (kind === 'responses')
+        denyHandshake(handshake, this.#decline(handshake.request.upstream, result));
+      else if (result.kind === 'failed')
+        denyHandshake(handshake, upstreamFailed(result.error, result.wasSent));
+      else passErrorResponse(handshake, result);
     });
     messages.response.on('close', () => {
       opening.abort();
@@ -109,7 +111,7 @@ export class Sockets implements SocketFrontEnd {
       'Upgrade',
       'upgrade',
       'websocket',
-      ...readAnswerHeaders(switched.fields).forwarded,
+      ...readResponseHeaders(switched.fields).forwarded,
     ];
     const agent = handshake.request.messages.switchProtocols?.(fields);
     if (agent === undefined) throw new Error('cannot serve a WebSocket for a request that is not an upgrade');
@@ -144,7 +146,7 @@ function useHttp(cause: string): Denial {
   return denial('INVALID', 'UPGRADE_NOT_FORWARDED', `${cause} Send each call over HTTP instead.`);
 }
 
-function refuse({ context, request, caller }: Handshake, reason: Denial): void {
+function denyHandshake({ context, request, caller }: Handshake, reason: Denial): void {
   const { response } = request.messages;
   const identified = caller.identify();
   // A fallback to HTTP does not count as a denied call to the upstream.
@@ -153,19 +155,19 @@ function refuse({ context, request, caller }: Handshake, reason: Denial): void {
   sendResponse(response, caller.toDenialResponse(deny(context, { call, denial: reason })));
 }
 
-function passRefusal(
+function passErrorResponse(
   { request }: Handshake,
   { head, body }: Extract<HandshakeResult, { kind: 'refused' }>,
 ): void {
   const { response } = request.messages;
-  const { forwarded } = readAnswerHeaders(head.fields);
+  const { forwarded } = readResponseHeaders(head.fields);
   response.keepsAlive = false;
   response.begin(head.status, [...forwarded, 'content-length', String(body.length)], head.reason);
   response.end(body);
 }
 
 /** Maximum size of a forwarded error response. */
-const MAX_REFUSAL_BYTES = 64 * 1_024;
+const MAX_ERROR_RESPONSE_BYTES = 64 * 1_024;
 
 type HandshakeResult =
   | { readonly kind: 'switched'; readonly switched: Switched }
@@ -213,7 +215,7 @@ class UpstreamHandshake implements ResponseHandler {
 
   onData(data: Buffer): void {
     this.#body = Buffer.concat([this.#body, data]);
-    if (this.#body.length <= MAX_REFUSAL_BYTES) return;
+    if (this.#body.length <= MAX_ERROR_RESPONSE_BYTES) return;
     this.abort();
     this.#body = NO_BYTES;
     this.onEnd(NO_BYTES);

@@ -10,7 +10,7 @@ import { type JsonObject, parseJson } from '../../protocol/json/json.ts';
 import { JsonScan } from '../../protocol/json/json-scan.ts';
 import { saysUnrun } from '../../protocol/response/unrun-requests.ts';
 import { isFree, readMcp } from '../message.ts';
-import { DENIED, MCP_UNRUN_CODES, takesToolResult, toErrorResult } from '../own-responses.ts';
+import { acceptsToolResult, DENIED, MCP_UNRUN_CODES, toErrorResult } from '../own-responses.ts';
 import { readLines, withoutInnerReturns } from './lines.ts';
 import type { MessageDecision, SidecarClient } from './sidecar-client.ts';
 
@@ -26,7 +26,7 @@ const MAX_OPEN = 512;
 const IN_ORDER_MS = 250;
 
 /** Maximum number of pending request ids to track. A cancelled request may never get a response. */
-const MAX_UNANSWERED = 10_000;
+const MAX_PENDING_IDS = 10_000;
 
 /** The streams to and from the MCP client or the MCP server. */
 export type Peer = { readonly from: Readable; readonly to: Writable };
@@ -54,7 +54,7 @@ type OpenRequest = { readonly open: OpenLine; readonly id: RpcId };
 /** A request or a response. */
 type IdentifiedMessage = JsonObject & { readonly id: RpcId };
 
-type AskedLine = { readonly requests: readonly IdentifiedMessage[]; readonly isBatch: boolean };
+type RequestLine = { readonly requests: readonly IdentifiedMessage[]; readonly isBatch: boolean };
 
 export class Relay {
   readonly #parts: RelayParts;
@@ -64,7 +64,7 @@ export class Relay {
    * Requests awaiting a server response, keyed by `roundedKeyOf`. Set to undefined once two requests may have shared an
    * id, because an error then no longer identifies which request did not run.
    */
-  #unanswered: Set<string> | undefined = new Set();
+  #pendingIds: Set<string> | undefined = new Set();
 
   constructor(parts: RelayParts) {
     this.#parts = parts;
@@ -104,35 +104,38 @@ export class Relay {
     const isCounted =
       read.kind === 'unreadable' ? /\S/.test(line.toString('latin1')) : !messages.every(isFree);
     const value = json?.value ?? parseJson(line);
-    const asked = { requests: messagesIn(line, value).filter(isRequest), isBatch: Array.isArray(value) };
-    if (!isCounted) return this.#toServer(line, asked);
+    const requestLine = {
+      requests: messagesIn(line, value).filter(isRequest),
+      isBatch: Array.isArray(value),
+    };
+    if (!isCounted) return this.#toServer(line, requestLine);
     if (this.#open.size >= MAX_OPEN)
       return this.#fail(
-        asked,
+        requestLine,
         `${MAX_OPEN} calls are open. The call was not executed. Repeat it when some have ended.`,
       );
-    const deciding = this.#decide(line, asked).finally(() => this.#deciding.delete(deciding));
+    const deciding = this.#decide(line, requestLine).finally(() => this.#deciding.delete(deciding));
     this.#deciding.add(deciding);
     await Promise.race([deciding, pause(IN_ORDER_MS / this.#deciding.size, undefined, { ref: false })]);
   }
 
-  async #decide(line: Buffer, asked: AskedLine): Promise<void> {
-    const ids = asked.requests.map(({ id }) => id);
+  async #decide(line: Buffer, requestLine: RequestLine): Promise<void> {
+    const ids = requestLine.requests.map(({ id }) => id);
     const open: OpenLine = { ids, unrun: [], allowed: [], ending: new AbortController() };
     this.#open.add(open);
-    const denial = await this.#askAll(line, open);
+    const denial = await this.#decideAtSidecars(line, open);
     if (open.ending.signal.aborted) return;
-    if (denial === undefined) await this.#toServer(line, asked);
+    if (denial === undefined) await this.#toServer(line, requestLine);
     else open.unrun.push(...ids);
     if (denial !== undefined || ids.length === 0) await this.#close(open);
     if (denial?.kind === 'answered') await send(this.#parts.client, `${denial.response}\n`);
-    if (denial?.kind === 'failed') await this.#fail(asked, denial.problem);
+    if (denial?.kind === 'failed') await this.#fail(requestLine, denial.problem);
   }
 
   /**
    * Asks each sidecar in turn. Returns the first decision that does not allow the line, or undefined if all allow it.
    */
-  async #askAll(
+  async #decideAtSidecars(
     line: Buffer,
     open: OpenLine,
   ): Promise<Exclude<MessageDecision, { kind: 'allowed' }> | undefined> {
@@ -144,19 +147,19 @@ export class Relay {
     return undefined;
   }
 
-  #toServer(line: Buffer, { requests }: AskedLine): Promise<void> {
+  #toServer(line: Buffer, { requests }: RequestLine): Promise<void> {
     for (const key of requests.map(({ id }) => roundedKeyOf(id))) {
-      if (this.#unanswered?.has(key) || this.#unanswered?.size === MAX_UNANSWERED)
-        this.#unanswered = undefined;
-      this.#unanswered?.add(key);
+      if (this.#pendingIds?.has(key) || this.#pendingIds?.size === MAX_PENDING_IDS)
+        this.#pendingIds = undefined;
+      this.#pendingIds?.add(key);
     }
     return send(this.#parts.server, line);
   }
 
-  async #fail({ requests, isBatch }: AskedLine, problem: string): Promise<void> {
+  async #fail({ requests, isBatch }: RequestLine, problem: string): Promise<void> {
     this.#parts.warn(problem);
     const responses = requests.map(({ id, method, params }) =>
-      method === 'tools/call' && takesToolResult(params)
+      method === 'tools/call' && acceptsToolResult(params)
         ? { jsonrpc: '2.0', id, result: toErrorResult(problem) }
         : { jsonrpc: '2.0', id, error: { code: DENIED, message: problem } },
     );
@@ -178,7 +181,7 @@ export class Relay {
     const responses = messagesIn(line, parseJson(line)).filter((message) => !isRequest(message));
     for (const response of responses) {
       const { id } = response;
-      const isCertain = this.#unanswered?.delete(roundedKeyOf(id)) === true;
+      const isCertain = this.#pendingIds?.delete(roundedKeyOf(id)) === true;
       const request = this.#find(id, exactKeyOf) ?? this.#find(id, roundedKeyOf);
       await this.#end(request, isCertain && saysUnrun(response, MCP_UNRUN_CODES));
     }

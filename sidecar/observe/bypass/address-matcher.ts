@@ -4,7 +4,7 @@ import { lookup, lookupService } from 'node:dns/promises';
 import { BlockList, isIP } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Clock } from '../../../lib/runtime/clock.ts';
-import type { Sighting } from '../../../lib/wire/pod-traffic.ts';
+import type { BypassConnection } from '../../../lib/wire/pod-traffic.ts';
 import type { Destination } from './destinations.ts';
 import { formatEndpoint, type TcpEndpoint, toPlainAddress } from './endpoint.ts';
 
@@ -23,7 +23,7 @@ export const SYSTEM_NAMES: DnsResolver = {
  * A connection matched to an upstream. `sure` means that only the upstream uses that address; `hint` means that other
  * sites may share it.
  */
-export type JudgedSighting = Sighting & {
+export type JudgedSighting = BypassConnection & {
   readonly certainty: 'sure' | 'hint';
   /** Whether the address is in the provider's own network, which also hosts services other than models. */
   readonly isAtProvider: boolean;
@@ -36,7 +36,7 @@ type Entry = {
   readonly addresses: Map<string, number>;
   /** The addresses from the last DNS lookup that only this destination uses. */
   alone: readonly string[];
-  askedMs: number;
+  queriedMs: number;
 };
 
 /** How long a DNS result is cached. */
@@ -46,7 +46,7 @@ const FRESH_MS = 30_000;
 const REMEMBERED_MS = 600_000;
 
 /** How long to wait for DNS. A result that arrives later is used by the next scan. */
-const PATIENCE_MS = 2_000;
+const DNS_TIMEOUT_MS = 2_000;
 
 /** Matches addresses to upstreams. A host name is resolved only while there is a connection to its port. */
 export class AddressMatcher {
@@ -62,7 +62,7 @@ export class AddressMatcher {
       networks: toBlockList(destination.networks),
       addresses: new Map(),
       alone: [],
-      askedMs: Number.NEGATIVE_INFINITY,
+      queriedMs: Number.NEGATIVE_INFINITY,
     }));
     this.#names = names;
     this.#clock = clock;
@@ -75,7 +75,7 @@ export class AddressMatcher {
     this.#resolving ??= this.#resolve(entries).finally(() => {
       this.#resolving = undefined;
     });
-    await Promise.race([this.#resolving, pause(PATIENCE_MS, undefined, { ref: false })]);
+    await Promise.race([this.#resolving, pause(DNS_TIMEOUT_MS, undefined, { ref: false })]);
     return remotes.flatMap((remote) => {
       const there = entries.filter(({ destination }) => destination.port === remote.port);
       const provider = there.find(({ networks }) => networks.check(remote.address, familyOf(remote.address)));
@@ -88,21 +88,21 @@ export class AddressMatcher {
     });
   }
 
-  #isAlone({ alone, askedMs }: Entry, address: string): boolean {
-    return alone.includes(address) && this.#clock.nowMs() - askedMs <= 2 * FRESH_MS;
+  #isAlone({ alone, queriedMs }: Entry, address: string): boolean {
+    return alone.includes(address) && this.#clock.nowMs() - queriedMs <= 2 * FRESH_MS;
   }
 
   /** Resolves one name at a time, because DNS lookups share a small thread pool with those of proxied calls. */
   async #resolve(entries: readonly Entry[]): Promise<void> {
     for (const entry of entries) {
-      if (this.#clock.nowMs() - entry.askedMs < FRESH_MS) continue;
+      if (this.#clock.nowMs() - entry.queriedMs < FRESH_MS) continue;
       const { destination, addresses } = entry;
-      const answer = (await this.#names.addressesOf(destination.host).catch(() => [])).map(toPlainAddress);
-      entry.alone = await this.#findAlone(destination, answer);
-      entry.askedMs = this.#clock.nowMs();
-      for (const address of answer) addresses.set(address, entry.askedMs);
+      const resolved = (await this.#names.addressesOf(destination.host).catch(() => [])).map(toPlainAddress);
+      entry.alone = await this.#findAlone(destination, resolved);
+      entry.queriedMs = this.#clock.nowMs();
+      for (const address of resolved) addresses.set(address, entry.queriedMs);
       for (const [address, atMs] of addresses)
-        if (entry.askedMs - atMs > REMEMBERED_MS) addresses.delete(address);
+        if (entry.queriedMs - atMs > REMEMBERED_MS) addresses.delete(address);
     }
   }
 
@@ -110,11 +110,11 @@ export class AddressMatcher {
    * Returns the addresses that only this destination uses. A reverse lookup distinguishes a Service from an alias,
    * which may point to an ingress or a CDN.
    */
-  async #findAlone({ host, isAlone }: Destination, answer: readonly string[]): Promise<readonly string[]> {
-    const [address] = answer;
-    if (isAlone !== 'if-service' || address === undefined) return isAlone ? answer : [];
+  async #findAlone({ host, isAlone }: Destination, resolved: readonly string[]): Promise<readonly string[]> {
+    const [address] = resolved;
+    if (isAlone !== 'if-service' || address === undefined) return isAlone ? resolved : [];
     const name = `.${await this.#names.nameOf(address).catch(() => '')}.`;
-    return name.includes('.svc.') && name.includes(`.${host.replace(/\.$/, '')}.`) ? answer : [];
+    return name.includes('.svc.') && name.includes(`.${host.replace(/\.$/, '')}.`) ? resolved : [];
   }
 }
 

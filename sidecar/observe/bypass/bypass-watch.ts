@@ -71,7 +71,7 @@ export class BypassWatch {
     const { record, callers, report } = this.#options;
     const seen = await this.#matcher.judge(await this.#findForeign());
     if (this.#isClosed) return;
-    record.take(seen, callers());
+    record.add(seen, callers());
     report(record.traffic);
   }
 
@@ -80,7 +80,7 @@ export class BypassWatch {
     const { record, callers } = this.#options;
     this.#isClosed = true;
     clearTimeout(this.#timer);
-    record.take([], callers());
+    record.add([], callers());
     return record.close();
   }
 
@@ -172,7 +172,7 @@ export class ForeignConnections {
     const { own, proxyPorts } = this.#options;
     const open = sockets.filter(({ state }) => state === 'open');
     const leaving = open.filter(
-      (each) => each.uid === ownUid && own.isOpenFrom(each.local.port) && leaves(each),
+      (each) => each.uid === ownUid && own.isOpenFrom(each.local.port) && isOutbound(each),
     );
     const ownEnds = new Set(leaving.map(({ local }) => formatEndpoint(local)));
     for (const { remote, uid } of open) if (ownEnds.has(formatEndpoint(remote))) this.#proxies.add(uid);
@@ -182,6 +182,6 @@ export class ForeignConnections {
   }
 }
 
-function leaves({ local, remote }: TcpSocket): boolean {
+function isOutbound({ local, remote }: TcpSocket): boolean {
   return !isLoopback(remote.address) && remote.address !== local.address;
 }

@@ -15,33 +15,33 @@ const LINGER_MS = 180_000;
 /** Tracks keys that are in use or were recently released. */
 class Claims<Key> {
   readonly #clock: Clock;
-  readonly #held = new Map<Key, number>();
+  readonly #refCounts = new Map<Key, number>();
   readonly #untilMs = new Map<Key, number>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  hold(key: Key): void {
-    this.#held.set(key, (this.#held.get(key) ?? 0) + 1);
+  acquire(key: Key): void {
+    this.#refCounts.set(key, (this.#refCounts.get(key) ?? 0) + 1);
   }
 
   release(key: Key): void {
-    const count = (this.#held.get(key) ?? 0) - 1;
-    if (count > 0) this.#held.set(key, count);
-    else this.#held.delete(key);
+    const count = (this.#refCounts.get(key) ?? 0) - 1;
+    if (count > 0) this.#refCounts.set(key, count);
+    else this.#refCounts.delete(key);
   }
 
   linger(key: Key): void {
     this.#untilMs.set(key, this.#clock.nowMs() + LINGER_MS);
   }
 
-  isHeld(key: Key): boolean {
-    return this.#held.has(key);
+  isAcquired(key: Key): boolean {
+    return this.#refCounts.has(key);
   }
 
   has(key: Key): boolean {
-    return this.#held.has(key) || this.#untilMs.has(key);
+    return this.#refCounts.has(key) || this.#untilMs.has(key);
   }
 
   sweep(): void {
@@ -67,7 +67,7 @@ export class OwnConnections {
 
   /** Whether this process now has a connection from that port. */
   isOpenFrom(port: number): boolean {
-    return this.#ports.isHeld(port);
+    return this.#ports.isAcquired(port);
   }
 
   /** Whether this socket could belong to this process. */
@@ -105,13 +105,13 @@ export class OwnConnections {
     socket.on('connectionAttempt', (address, remotePort) => {
       const remote = formatEndpoint({ address: toPlainAddress(address), port: remotePort });
       attempts.push(remote);
-      this.#attempts.hold(remote);
+      this.#attempts.acquire(remote);
     });
     // Prepend the listener, because another listener may destroy the socket, after which its port is unavailable.
     socket.prependOnceListener('connect', () => {
       port = socket.localPort;
       if (port === undefined) return;
-      this.#ports.hold(port);
+      this.#ports.acquire(port);
       // Addresses are tried one after the other, so the last attempt is the one that connected.
       this.#attempts.release(attempts.pop() ?? '');
       giveUpAttempts();

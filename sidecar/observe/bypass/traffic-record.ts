@@ -6,7 +6,7 @@ import * as z from 'zod/mini';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import { SavedFile } from '../../../lib/state-file/saved-file.ts';
-import { PAST_MEMORY_MS, type PodTraffic, type Sighting } from '../../../lib/wire/pod-traffic.ts';
+import { BYPASS_MEMORY_MS, type BypassConnection, type PodTraffic } from '../../../lib/wire/pod-traffic.ts';
 import type { JudgedSighting } from './address-matcher.ts';
 
 const FILE = 'pod-traffic.json';
@@ -90,21 +90,21 @@ export class TrafficRecord {
     return toTraffic(this.#saved);
   }
 
-  /** Adds the current sightings, and forgets those last seen PAST_MEMORY_MS ago. */
-  take(seen: readonly JudgedSighting[], callers: Callers): void {
+  /** Adds the current sightings, and forgets those last seen BYPASS_MEMORY_MS ago. */
+  add(seen: readonly JudgedSighting[], callers: Callers): void {
     const before = this.#saved;
     const wallMs = this.#clock.wallMs();
     const excused = [...new Set([...before.excused, ...callers.excused])];
     // Dismiss earlier sightings too, because a client may connect to the provider before its first call identifies it.
-    const sightings = new Map(excuse(before.sightings, excused).map((each) => [keyOf(each), each]));
-    for (const each of excuse(seen, excused)) {
+    const sightings = new Map(downgradeExcused(before.sightings, excused).map((each) => [keyOf(each), each]));
+    for (const each of downgradeExcused(seen, excused)) {
       const known = sightings.get(keyOf(each));
       if (known === undefined) this.#log.warn(WARNINGS[each.certainty], toSighting(each));
       // The first address is kept, because each change causes a write to etcd and to the status of policies.
       sightings.set(keyOf(each), { ...(known ?? each), seenAtMs: wallMs });
     }
     for (const [key, each] of sightings) {
-      if (Math.abs(wallMs - each.seenAtMs) < PAST_MEMORY_MS) continue;
+      if (Math.abs(wallMs - each.seenAtMs) < BYPASS_MEMORY_MS) continue;
       sightings.delete(key);
       this.#log.info('no further connections have bypassed the sidecar', toSighting(each));
     }
@@ -122,7 +122,7 @@ export class TrafficRecord {
   }
 }
 
-function excuse<Seen extends JudgedSighting>(
+function downgradeExcused<Seen extends JudgedSighting>(
   seen: readonly Seen[],
   providers: readonly string[],
 ): readonly Seen[] {
@@ -143,7 +143,7 @@ function toTraffic({ startedAtMs, changedAtMs, hasCalled, sightings }: SavedTraf
   };
 }
 
-function toSighting({ upstream, address }: Sighting): Sighting {
+function toSighting({ upstream, address }: BypassConnection): BypassConnection {
   return { upstream, address };
 }
 

@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import type { RunawayReport } from '../../../core/notices/runaway-notices.ts';
-import { observeBudgetUse } from '../../../lib/notices/notice-metrics.ts';
+import { observeBudgetUsage } from '../../../lib/notices/notice-metrics.ts';
 import { hasReceivers } from '../../../lib/notices/notice-settings.ts';
 import { SentInMemory } from '../../../lib/notices/sent-notices.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
@@ -35,7 +35,7 @@ export async function openNotices(
   { budgets, recordFolder, workload, log }: HostProgram & { readonly budgets?: BudgetFolder | undefined },
   { egress, clock, lifecycle, metrics, governor, stops, control }: Context,
 ): Promise<((report: RunawayReport) => void) | undefined> {
-  observeBudgetUse(metrics, governor.views, ({ shared }) => control === undefined || !shared);
+  observeBudgetUsage(metrics, governor.views, ({ shared }) => control === undefined || !shared);
   if (control !== undefined) return (report) => control.reportRunaway(report);
   if (!hasReceivers(settings)) return undefined;
   // Loaded lazily to save memory, because most sidecars send no notices.

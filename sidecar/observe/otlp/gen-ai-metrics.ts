@@ -1,14 +1,14 @@
 // The client metrics of the semantic conventions for generative AI. They cover every allowed model call, sampled or
 // not.
 
-import { wholeInputTokens } from '../../../core/call/counted-tokens.ts';
+import { totalInputTokens } from '../../../core/call/counted-tokens.ts';
 import { createInstruments, type Instruments, type MetricsTable } from '../../../lib/runtime/instruments.ts';
 import type { Telemetry } from '../../../lib/runtime/telemetry.ts';
 import type { CallObserver, SettledCall } from '../../call/call-observer.ts';
 import type { Provider } from '../../protocol/providers.ts';
 import { errorOf, known, OPERATIONS, operationOf, providerOf } from './gen-ai-names.ts';
 
-const OF_THE_CALL = {
+const CALL_LABELS = {
   'gen_ai.operation.name': OPERATIONS,
   'gen_ai.provider.name': 'open',
   'gen_ai.request.model': 'open',
@@ -21,7 +21,7 @@ const METRICS = {
     name: 'gen_ai.client.token.usage',
     type: 'histogram',
     unit: '{token}',
-    labels: { ...OF_THE_CALL, 'gen_ai.token.type': ['input', 'output'] },
+    labels: { ...CALL_LABELS, 'gen_ai.token.type': ['input', 'output'] },
     buckets: Array.from({ length: 14 }, (_, at) => 4 ** at),
     doc: 'Number of input and output tokens used',
   },
@@ -29,7 +29,7 @@ const METRICS = {
     name: 'gen_ai.client.operation.duration',
     type: 'histogram',
     unit: 'seconds',
-    labels: { ...OF_THE_CALL, 'error.type': 'open' },
+    labels: { ...CALL_LABELS, 'error.type': 'open' },
     buckets: Array.from({ length: 14 }, (_, at) => 0.01 * 2 ** at),
     doc: 'GenAI operation duration',
   },
@@ -64,7 +64,7 @@ export class GenAiMetrics implements CallObserver {
     };
     duration.at(labels).record(settled.durationMs / 1_000);
     if (usage === undefined || settled.estimated) return;
-    tokens.at(labels).record(wholeInputTokens(usage));
+    tokens.at(labels).record(totalInputTokens(usage));
     if (operation === 'embeddings') return;
     labels['gen_ai.token.type'] = 'output';
     tokens.at(labels).record(usage.outputTokens);

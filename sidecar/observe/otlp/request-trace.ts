@@ -119,7 +119,7 @@ export function createTracing(isSampled: Sampler, clock: Clock): CallTracing {
     return new RequestTrace(traceId, { ...caller, keepsState }, transport, clock.wallMs());
   };
   return {
-    ofRequest: (fields, { origin, isStdio }, message) => {
+    traceRequest: (fields, { origin, isStdio }, message) => {
       const upstream = { origin, isStdio };
       const header = readCaller((name) => {
         const value = fieldValue(fields, name);
@@ -131,7 +131,7 @@ export function createTracing(isSampled: Sampler, clock: Clock): CallTracing {
       const mcpMethod = message.protocol === 'mcp' ? method : undefined;
       return begin(header, { upstream, mcpMethod }, readMeta(message));
     },
-    ofReserve: (metadata) => begin(readCaller(metadata), { upstream: undefined, mcpMethod: undefined }),
+    traceReserve: (metadata) => begin(readCaller(metadata), { upstream: undefined, mcpMethod: undefined }),
   };
 }
 

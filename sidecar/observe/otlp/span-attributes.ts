@@ -3,7 +3,7 @@
 
 import type { Attributes } from '@opentelemetry/api';
 import type { Call } from '../../../core/call/call.ts';
-import { wholeInputTokens } from '../../../core/call/counted-tokens.ts';
+import { totalInputTokens } from '../../../core/call/counted-tokens.ts';
 import { MICROS_PER_USD } from '../../../core/call/unit.ts';
 import { policyLabel, type Violation } from '../../../core/denial/denial.ts';
 import { announcedWait } from '../../../core/denial/retry-after.ts';
@@ -62,7 +62,7 @@ export function addDecision(
     violation.limit === binding?.limit &&
     policyLabel(violation.policy) === attributes['flyball.policy']
   )
-    addStanding(attributes, violation);
+    addLimitStatus(attributes, violation);
   set(attributes, 'flyball.reason', denial?.reason);
   set(attributes, 'flyball.retry_after_ms', decided.denial && announcedWait(decided.denial)?.ms);
   set(attributes, 'error.type', decided.denial?.reason);
@@ -87,7 +87,7 @@ export function addSettlement(attributes: Attributes, settled: SettledCall): voi
   if (guessedMicrosOf(settled) > 0) attributes['flyball.price_guessed'] = true;
   if (usage === undefined || call.kind !== 'LLM') return;
   // The conventions count cached tokens as input.
-  attributes['gen_ai.usage.input_tokens'] = wholeInputTokens(usage);
+  attributes['gen_ai.usage.input_tokens'] = totalInputTokens(usage);
   attributes['gen_ai.usage.output_tokens'] = usage.outputTokens;
   set(attributes, 'gen_ai.usage.cache_read.input_tokens', usage.cacheReadTokens || undefined);
   set(attributes, 'gen_ai.usage.cache_creation.input_tokens', usage.cacheWriteTokens || undefined);
@@ -95,7 +95,7 @@ export function addSettlement(attributes: Attributes, settled: SettledCall): voi
   set(attributes, 'flyball.usage_estimated', settled.estimated || undefined);
 }
 
-function addStanding(attributes: Attributes, { unit, quota, remaining }: Violation): void {
+function addLimitStatus(attributes: Attributes, { unit, quota, remaining }: Violation): void {
   attributes['flyball.limit.unit'] = unit;
   attributes['flyball.limit.quota'] = Number(toAmountOf(unit, quota));
   attributes['flyball.limit.remaining'] = Number(toAmountOf(unit, remaining));

@@ -1,7 +1,7 @@
 // Collects data for the usage history and the web UI: hourly sums of calls, and each agent's latest denials and holds.
 
 import type { Call, CallKeys } from '../../../core/call/call.ts';
-import { wholeInputTokens } from '../../../core/call/counted-tokens.ts';
+import { totalInputTokens } from '../../../core/call/counted-tokens.ts';
 import { toRecordedValues } from '../../../core/call/custom-parts.ts';
 import { rememberLast } from '../../../core/common/remember-last.ts';
 import { policyLabel } from '../../../core/denial/denial.ts';
@@ -13,7 +13,7 @@ import type { AgentActivity, LimitedDecision } from '../../../core/page/agent-ac
 import { type DecidedCall, guessedMicrosOf, type SettledCall } from '../../call/call-observer.ts';
 import type { Binding } from '../../call/host-program.ts';
 import type { OpenCount } from '../../call/open-calls.ts';
-import { LastMinute, type MinuteUse } from './last-minute.ts';
+import { LastMinute, type MinuteUsage } from './last-minute.ts';
 
 type Agent = { lastAllowedMs: number; readonly decisions: LimitedDecision[]; readonly minute: LastMinute };
 
@@ -59,7 +59,7 @@ export class CallHistory {
     amounts.spendMicros += spendMicros;
     amounts.guessedMicros += guessedMicrosOf(settled);
     if (usage === undefined) return;
-    const inputTokens = wholeInputTokens(usage);
+    const inputTokens = totalInputTokens(usage);
     amounts.inputTokens += inputTokens;
     amounts.outputTokens += usage.outputTokens;
     const cache = toCacheAmounts(usage, settled.estimated);
@@ -73,7 +73,7 @@ export class CallHistory {
   }
 
   /** An agent's usage in the last minute; undefined if it has made no calls. */
-  lastMinute(agent: string, wallMs: number): MinuteUse | undefined {
+  lastMinute(agent: string, wallMs: number): MinuteUsage | undefined {
     return this.#agents.get(agent)?.minute.at(wallMs);
   }
 

@@ -12,7 +12,7 @@ import { modelName } from '../../../core/estimate/model-family.ts';
 import { keyValueOf } from '../../../core/key/member-rules.ts';
 import { policyOf } from '../../../core/policy/plan.ts';
 import type { Priorities } from '../../../core/policy/priority.ts';
-import type { Standing, Warning } from '../../../core/view/standing.ts';
+import type { LimitStatus, Warning } from '../../../core/view/standing.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import { OTHER } from '../../../lib/runtime/metric-definition.ts';
 import type { CounterSeries } from '../../../lib/runtime/telemetry.ts';
@@ -55,7 +55,7 @@ export type RecorderContext = {
   /** The priorities of this process's agents. */
   priorities(): Priorities;
   /** The limit of the chain with the least remaining capacity. */
-  tightest(chain: Chain): { readonly at: number; readonly standing: Standing } | undefined;
+  tightest(chain: Chain): { readonly at: number; readonly status: LimitStatus } | undefined;
 };
 
 const NO_USAGE = { inputTokens: 0, cacheReadTokens: 0, cacheWriteTokens: 0, outputTokens: 0 };
@@ -257,7 +257,7 @@ function countModelChange(metrics: Metrics, { policy, limit, from, to, isShadow 
 }
 
 function recordWarning(records: RecorderContext, warning: Warning, call: Call): void {
-  const { rule } = warning.standing;
+  const { rule } = warning.status;
   const policy = policyLabel(policyOf(rule));
   records.metrics.warnings.at({ policy, limit: rule.limit, band: String(warning.band) }).add(1);
   records.warned(warning, call);
@@ -277,8 +277,12 @@ export function toTightest(
 ): Violation | undefined {
   const tightest = records.tightest(charged.chain);
   if (tightest === undefined) return undefined;
-  const { at, standing } = tightest;
-  return toViolation(standing.rule, standing.remaining, charged.cost[charged.chain.chargeAt[at] ?? 0] ?? 0);
+  const { at, status: limitStatus } = tightest;
+  return toViolation(
+    limitStatus.rule,
+    limitStatus.remaining,
+    charged.cost[charged.chain.chargeAt[at] ?? 0] ?? 0,
+  );
 }
 
 function recordSettlement(

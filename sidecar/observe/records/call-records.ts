@@ -18,7 +18,7 @@ import type { OpenCount } from '../../call/open-calls.ts';
 import { CallHistory } from './call-history.ts';
 import { CallRecorder, type RecorderContext } from './call-recorder.ts';
 import { createDecisionLogger, type DecisionLogger, type LogEntry } from './decision-log.ts';
-import type { MinuteUse } from './last-minute.ts';
+import type { MinuteUsage } from './last-minute.ts';
 import { type UsageRow, UsageTotals } from './usage-totals.ts';
 
 const REMEMBERED_DECISIONS = 10_000;
@@ -30,7 +30,7 @@ export type CallRecords = {
   usage(): readonly UsageRow[];
   /** Attributes `micros` of the spend of a call's agent and model to prompt cache misses. */
   lostToCache(call: Call, micros: number): void;
-  lastMinute(agent: string): MinuteUse | undefined;
+  lastMinute(agent: string): MinuteUsage | undefined;
   decision(id: string): LogEntry | undefined;
   /** Reopens the decision log after a rotation. See `Sidecar.reopenLog`. */
   reopenLog(): void;
@@ -192,7 +192,7 @@ function startHistorySaver(
   let isFailing = false;
   const add = async (): Promise<void> => {
     record();
-    const taken = sums.take();
+    const taken = sums.drain();
     try {
       await history.add(taken);
       isFailing = false;

@@ -157,28 +157,28 @@ export class LineRing {
    * first. The line is dropped if its row has a newer one, or if it may not fit in the block.
    */
   put(line: string, sequence: number, index: LineIndex): void {
-    const slot = sequence % index.sequences.length;
+    const row = sequence % index.sequences.length;
     const size = this.#block.length;
     const roomBytes = line.length * MAX_UNIT_BYTES;
-    if ((index.sequences[slot] ?? 0) > sequence || roomBytes > size) return;
+    if ((index.sequences[row] ?? 0) > sequence || roomBytes > size) return;
     const offset = this.#head % size;
     // A line never wraps around, so the rest of the block is skipped.
     if (offset + roomBytes > size) this.#head += size - offset;
     const start = this.#head;
     const length = this.#block.write(line, start % size);
     this.#head += length;
-    index.sequences[slot] = sequence;
-    index.starts[slot] = start;
-    index.lengths[slot] = length;
+    index.sequences[row] = sequence;
+    index.starts[row] = start;
+    index.lengths[row] = length;
   }
 
   /** The line of that sequence; '' if it was never stored or has been evicted. */
   get(sequence: number, index: LineIndex): string {
-    const slot = sequence % index.sequences.length;
-    const start = index.starts[slot] ?? 0;
-    if (index.sequences[slot] !== sequence || this.#head - start > this.#block.length) return '';
+    const row = sequence % index.sequences.length;
+    const start = index.starts[row] ?? 0;
+    if (index.sequences[row] !== sequence || this.#head - start > this.#block.length) return '';
     const offset = start % this.#block.length;
-    return this.#block.toString('utf8', offset, offset + (index.lengths[slot] ?? 0));
+    return this.#block.toString('utf8', offset, offset + (index.lengths[row] ?? 0));
   }
 }
 

@@ -3,7 +3,7 @@
 const SECONDS = 60;
 
 /** An agent's activity in the last minute. Denied calls count; tokens count when their call ends. */
-export type MinuteUse = { readonly callsLastMinute: number; readonly tokensLastMinute: number };
+export type MinuteUsage = { readonly callsLastMinute: number; readonly tokensLastMinute: number };
 
 type Second = { readonly second: number; calls: number; tokens: number };
 
@@ -21,7 +21,7 @@ export class LastMinute {
   }
 
   /** The sums of the current second and the 59 before it. */
-  at(wallMs: number): MinuteUse {
+  at(wallMs: number): MinuteUsage {
     const now = Math.floor(wallMs / 1_000);
     const recent = this.#seconds.filter(({ second }) => second > now - SECONDS && second <= now);
     return {

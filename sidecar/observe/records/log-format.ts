@@ -104,7 +104,7 @@ export class LogFormat {
       priorities(decision) +
       (decision.modelChange === undefined ? '' : `,"modelChange":${JSON.stringify(decision.modelChange)}`) +
       (decision.budgetNote === undefined ? '' : `,"budgetNote":${JSON.stringify(decision.budgetNote)}`) +
-      restraints(decision) +
+      waitAndCapFields(decision) +
       `,"limits":[${this.#limits(denial?.violations, decision.tightest)}` +
       (call.isPriceGuessed ? '],"priceGuessed":true}\n' : ']}\n')
     );
@@ -125,7 +125,7 @@ export class LogFormat {
     if (violations === undefined) return tightest === undefined ? '' : this.#limitLine(tightest);
     let limits = '';
     for (const violation of violations.slice(0, MAX_LIMITS)) {
-      limits += (limits === '' ? '' : ',') + this.#limitLine(violation, causes(violation));
+      limits += (limits === '' ? '' : ',') + this.#limitLine(violation, denialFields(violation));
     }
     return limits;
   }
@@ -173,13 +173,13 @@ function priorities({ priorities: given }: DecisionRecord): string {
 }
 
 /** Formats the optional fields that appear only on the limits of a denial. */
-function causes(violation: Violation): string {
+function denialFields(violation: Violation): string {
   const fields = JSON.stringify({ burst: burstOf(violation), ...waitCausesOf(violation) }).slice(1, -1);
   return fields === '' ? '' : `,${fields}`;
 }
 
 /** Formats the wait times and the output cap. It has a fast path, because for most calls all of these fields are 0. */
-function restraints({ denial, waited: { heldMs, askedMs }, outputCap = 0 }: DecisionRecord): string {
+function waitAndCapFields({ denial, waited: { heldMs, askedMs }, outputCap = 0 }: DecisionRecord): string {
   const waitMs = denial?.waitMs ?? 0;
   if (waitMs === 0 && heldMs === 0 && askedMs === 0 && outputCap === 0)
     return ',"waitMs":0,"heldMs":0,"askedMs":0,"outputCap":0';

@@ -1,7 +1,7 @@
 // Usage totals by agent, upstream and model, for the table at the end of `flyball run`.
 
 import type { Call } from '../../../core/call/call.ts';
-import { wholeInputTokens } from '../../../core/call/counted-tokens.ts';
+import { totalInputTokens } from '../../../core/call/counted-tokens.ts';
 import type { Usage } from '../../../core/call/usage.ts';
 import { rememberLast } from '../../../core/common/remember-last.ts';
 import type { DenyClass, Reason } from '../../../core/denial/denial.ts';
@@ -143,7 +143,7 @@ export class UsageTotals {
   settled(call: Call, usage: Usage | undefined, spendMicros: number | undefined, isEstimated = false): void {
     const row = this.#rowOf(call);
     if (usage !== undefined) {
-      row.inputTokens += wholeInputTokens(usage);
+      row.inputTokens += totalInputTokens(usage);
       row.outputTokens += usage.outputTokens;
       addCacheAmounts(row, toCacheAmounts(usage, isEstimated));
     }

@@ -10,7 +10,7 @@ import { ruleFor } from '../../../core/key/overrides.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { matchesAgent } from '../../../core/policy/value/glob.ts';
 import { type LimitsSource, type LimitView, toView } from '../../../core/view/limit-view.ts';
-import type { KeyStanding, Standing } from '../../../core/view/standing.ts';
+import type { KeyStatus, LimitStatus } from '../../../core/view/standing.ts';
 import { agentOf, cleanId, userOf, type Workload } from '../../identity/identity.ts';
 
 export type LimitsView = {
@@ -23,7 +23,7 @@ export type LimitsView = {
 };
 
 /** The status of a limit for one key. */
-export type OwnStanding = { readonly key: readonly string[]; readonly standing: Standing };
+export type OwnLimitStatus = { readonly key: readonly string[]; readonly status: LimitStatus };
 
 /** The requesting agent and the keys to show. */
 export type ViewQuery = {
@@ -67,25 +67,25 @@ export function toLimitsView(
     namespace: call.tenant,
     userVerified: call.userVerified,
     revision: source.revision,
-    limits: ownStandings(source, workload, query, names).map(({ key, standing }) =>
-      toView(standing.rule, key, standing),
+    limits: ownLimitStatuses(source, workload, query, names).map(({ key, status: limitStatus }) =>
+      toView(limitStatus.rule, key, limitStatus),
     ),
   };
 }
 
 /** The same limits as `toLimitsView`, as raw statuses. */
-export function ownStandings(
+export function ownLimitStatuses(
   source: LimitsSource,
   workload: Workload,
   query: ViewQuery,
   names: ReadonlySet<string>,
-): OwnStanding[] {
+): OwnLimitStatus[] {
   const requester = { call: toRequesterCall(workload, query), names };
   return source.rules
     .filter(({ match }) => matchesAgent(match.agents, requester.call) && matchesKeys(match, requester.call))
     .flatMap((rule) => memberRulesOf(rule, requester.call))
     .filter(({ keyProblem }) => keyProblem === undefined)
-    .flatMap((rule) => standingsOfRule(source, rule, requester));
+    .flatMap((rule) => limitStatusesOfRule(source, rule, requester));
 }
 
 /** A placeholder call that carries only the requester's identity. */
@@ -114,15 +114,19 @@ function toRequesterCall(workload: Workload, query: ViewQuery): Call {
  * The requester's statuses under one rule. A key without its own bucket spends from the overflow bucket, if there is
  * one. If the key later gets its own bucket, it starts at no more than the overflow bucket's level.
  */
-function standingsOfRule(source: LimitsSource, rule: LimitRule, { call, names }: Requester): OwnStanding[] {
-  const own: OwnStanding[] = [];
-  let overflow: Standing | undefined;
+function limitStatusesOfRule(
+  source: LimitsSource,
+  rule: LimitRule,
+  { call, names }: Requester,
+): OwnLimitStatus[] {
+  const own: OwnLimitStatus[] = [];
+  let overflow: LimitStatus | undefined;
   // The key that a call with a client-supplied tool and model would have.
   const requester = { call, names, key: keyOf(rule, { ...call, tool: OVERFLOW, model: OVERFLOW }) };
   const isNarrower = rule.per.some((part) => !isIdentity(part));
   // If every key part identifies the requester, it has only one key. Looking that up avoids scanning up to 100,000
   // others.
-  const entries = source.standingsByKey(rule, isNarrower ? undefined : call);
+  const entries = source.statusesByKey(rule, isNarrower ? undefined : call);
   for (const entry of entries) {
     if (entry.isOverflow) overflow = lowest(overflow, entry, isSharedBy(requester.key, rule, entry));
     else if (own.length < MAX_KEYS && isOwn(rule, entry, requester)) own.push(entry);
@@ -132,13 +136,13 @@ function standingsOfRule(source: LimitsSource, rule: LimitRule, { call, names }:
 }
 
 /** The status of a key that has no bucket of its own yet. */
-function toUnused(rule: LimitRule, call: Call, overflow: Standing | undefined): OwnStanding {
+function toUnused(rule: LimitRule, call: Call, overflow: LimitStatus | undefined): OwnLimitStatus {
   const key = rule.per.map((part) =>
     overflow !== undefined && !isIdentity(part) ? OVERFLOW : keyValueOf(rule, call, part),
   );
   const own = ruleFor(rule, key);
   const full = { rule: own, remaining: own.shape.capacity, usedPercent: 0, resetMs: 0 };
-  return { key, standing: overflow ?? full };
+  return { key, status: overflow ?? full };
 }
 
 /**
@@ -146,7 +150,7 @@ function toUnused(rule: LimitRule, call: Call, overflow: Standing | undefined): 
  */
 function isOwn(
   rule: LimitRule,
-  entry: KeyStanding,
+  entry: KeyStatus,
   { call, names, key }: Requester & { readonly key: Key },
 ): boolean {
   if (entry.verifiedUser !== key.verifiedUser) return false;
@@ -158,7 +162,7 @@ function isOwn(
 }
 
 /** Whether this overflow bucket is shared by keys like the given one. */
-function isSharedBy({ trust, sharer }: Key, rule: LimitRule, entry: KeyStanding): boolean {
+function isSharedBy({ trust, sharer }: Key, rule: LimitRule, entry: KeyStatus): boolean {
   const agent = entry.key[rule.per.indexOf('agent')];
   return (
     entry.trust === trust &&
@@ -167,6 +171,10 @@ function isSharedBy({ trust, sharer }: Key, rule: LimitRule, entry: KeyStanding)
   );
 }
 
-function lowest(a: Standing | undefined, { standing }: KeyStanding, isShared: boolean): Standing | undefined {
-  return !isShared || (a !== undefined && a.remaining < standing.remaining) ? a : standing;
+function lowest(
+  a: LimitStatus | undefined,
+  { status: limitStatus }: KeyStatus,
+  isShared: boolean,
+): LimitStatus | undefined {
+  return !isShared || (a !== undefined && a.remaining < limitStatus.remaining) ? a : limitStatus;
 }

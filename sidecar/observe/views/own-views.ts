@@ -11,12 +11,12 @@ import { OTHER_SERVICE } from '../../protocol/providers.ts';
 import type { CatalogUpstreams } from '../../upstream/catalog-upstreams.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
 import type { LogEntry } from '../records/decision-log.ts';
-import type { MinuteUse } from '../records/last-minute.ts';
+import type { MinuteUsage } from '../records/last-minute.ts';
 import type { UsageRow } from '../records/usage-totals.ts';
 import {
   type LimitsView,
-  type OwnStanding,
-  ownStandings,
+  type OwnLimitStatus,
+  ownLimitStatuses,
   toLimitsView,
   type ViewQuery,
 } from './limits-view.ts';
@@ -63,7 +63,7 @@ export type ViewSources = {
   readonly isForwardProxy: boolean;
   readonly namesAgent?: ((agent: string) => boolean) | undefined;
   usage(): readonly UsageRow[];
-  lastMinute(agent: string): MinuteUse | undefined;
+  lastMinute(agent: string): MinuteUsage | undefined;
   decision(id: string): LogEntry | undefined;
   openByAgent(): ReadonlyMap<string, OpenCount>;
 };
@@ -72,7 +72,7 @@ export type ViewSources = {
 export type OwnViews = OwnRoutes & {
   limits(query: ViewQuery, sources?: KeySources): LimitsView;
   /** The same limits as `limits`, as raw statuses. */
-  standings(query: ViewQuery): OwnStanding[];
+  limitStatuses(query: ViewQuery): OwnLimitStatus[];
 };
 
 /** How long the top view is cached. Building it reads every bucket. */
@@ -122,7 +122,8 @@ export function createOwnViews(sources: ViewSources): OwnViews {
     }),
     limits: (query, given) =>
       toLimitsView(governor.views, workload, withKeys(query, given), namesOf(query.agent)),
-    standings: (query) => ownStandings(governor.views, workload, withKeys(query), namesOf(query.agent)),
+    limitStatuses: (query) =>
+      ownLimitStatuses(governor.views, workload, withKeys(query), namesOf(query.agent)),
     usage: (agent = workload.agent): UsageView => ({
       agent,
       pod: workload.pod,

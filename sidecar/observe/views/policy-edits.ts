@@ -18,7 +18,7 @@ export class PolicyEdits {
   }
 
   /** Records the differences from the previous load. The first load is not a change. */
-  take({ policies, documents }: PolicyLoad & { kind: 'loaded' }, revision: number): void {
+  record({ policies, documents }: PolicyLoad & { kind: 'loaded' }, revision: number): void {
     const atMs = this.#clock.wallMs();
     const now = new Map(policies.map((policy, at) => [policyLabel(policy), documents[at]]));
     const before = this.#documents ?? now;

@@ -3,12 +3,12 @@
 
 import type { MostUsed } from '../../../core/view/limit-view.ts';
 import type { OpenCount } from '../../call/open-calls.ts';
-import type { MinuteUse } from '../records/last-minute.ts';
+import type { MinuteUsage } from '../records/last-minute.ts';
 import { sumUsage, type UsageRow, type UsageSum } from '../records/usage-totals.ts';
 
 /** One agent's totals since the sidecar started, and its current activity. Older builds omit the last-minute fields. */
 export type AgentView = UsageSum &
-  Partial<MinuteUse> & {
+  Partial<MinuteUsage> & {
     readonly agent: string;
     /** Calls in progress: being read, held, or waiting for the end of their response. */
     readonly openCalls: number;

@@ -1,23 +1,23 @@
 // The `BatchApi` of Anthropic's Message Batches. The request that starts a batch contains its input. Only requests that
 // succeed are billed, and only their results report usage.
 
-import { isWhole } from '../../../core/common/plain-value.ts';
+import { isNonNegativeInteger } from '../../../core/common/plain-value.ts';
 import type { Steps } from '../../../lib/runtime/slices.ts';
 import type { BatchApi } from '../batch/batch-api.ts';
 import { type InputEstimator, type InputSummary, InputTally, invalidRequest } from '../batch/batch-input.ts';
 import { mapOf, textOf } from '../json/json.ts';
-import { readFields, readFieldsInSteps, takeValue } from '../json/json-fields.ts';
+import { consumeValue, readFields, readFieldsInSteps } from '../json/json-fields.ts';
 import { JsonKeyTable } from '../json/json-keys.ts';
 import { JsonScan } from '../json/json-scan.ts';
-import { AnswerReader } from '../read-answer/answer-reader.ts';
+import { JsonResponseReader } from '../read-answer/answer-reader.ts';
 import { shapeOf } from '../read-answer/answer-shape.ts';
-import { MESSAGE_ANSWER, messages } from './messages/endpoint.ts';
+import { MESSAGE_RESPONSE, messages } from './messages/endpoint.ts';
 import { MessageUsage } from './messages/message-usage.ts';
 
 const REQUESTS = new JsonKeyTable(['requests']);
 const PARAMS = new JsonKeyTable(['params']);
 
-const RESULT = shapeOf({ result: shapeOf({ type: 'type', message: MESSAGE_ANSWER }) });
+const RESULT = shapeOf({ result: shapeOf({ type: 'type', message: MESSAGE_RESPONSE }) });
 const UNBILLED: ReadonlySet<string | undefined> = new Set(['errored', 'canceled', 'expired']);
 
 const RESULTS_URL = /("results_url"\s*:\s*")https?:\/\/[^"\\]*(\/messages\/batches\/[\w-]+\/results)"/g;
@@ -28,10 +28,10 @@ export const anthropicBatches: BatchApi = {
     const { succeeded } = mapOf(counts);
     return {
       id: textOf(id),
-      billedRequests: status === 'ended' && isWhole(succeeded) ? succeeded : undefined,
+      billedRequests: status === 'ended' && isNonNegativeInteger(succeeded) ? succeeded : undefined,
     };
   },
-  createLineReader: () => new AnswerReader(RESULT, new MessageUsage()),
+  createLineReader: () => new JsonResponseReader(RESULT, new MessageUsage()),
   isUnbilled: ({ words }) => UNBILLED.has(words.type),
   rewriteUrls: (response, toUrl) =>
     Buffer.from(
@@ -62,7 +62,7 @@ function* readRequests(scan: JsonScan, tally: InputTally): Steps<InputSummary> {
     // The limit on JSON values applies per request.
     scan.values = 0;
     readFields(scan, PARAMS, () => {
-      params = takeValue(scan);
+      params = consumeValue(scan);
     });
     const problem = scan.problem ?? (params && (yield* tally.add(messages, params)));
     if (params !== undefined && problem === undefined) continue;

@@ -3,7 +3,7 @@
 import type { Usage } from '../../../core/call/usage.ts';
 import type { Steps } from '../../../lib/runtime/slices.ts';
 import type { JsonObject } from '../json/json.ts';
-import type { AnswerReader } from '../read-answer/answer-reader.ts';
+import type { JsonResponseReader } from '../read-answer/answer-reader.ts';
 import type { InputEstimator, InputSummary } from './batch-input.ts';
 
 /** A batch as the provider reports it. */
@@ -30,9 +30,9 @@ export interface BatchApi {
   readUpload?(body: Buffer, contentType: string, estimate: InputEstimator): Steps<InputSummary | undefined>;
   toStatus(batch: JsonObject): BatchStatus;
   /** Creates the reader for one line of the results of a batch on this endpoint. */
-  createLineReader(endpoint: string): AnswerReader;
+  createLineReader(endpoint: string): JsonResponseReader;
   /** Whether a line without usage reports a request that is not billed. */
-  isUnbilled(line: AnswerReader): boolean;
+  isUnbilled(line: JsonResponseReader): boolean;
   /**
    * Replaces the URLs from which clients fetch results. `toUrl` gets their path without the version. Absent if
    * batches have no such URLs.

@@ -1,7 +1,7 @@
 // Totals the cost per model of a finished batch, at the batch prices in effect when it started.
 
 import * as z from 'zod/mini';
-import { countedTokens, wholeInputTokens } from '../../../core/call/counted-tokens.ts';
+import { countedTokens, totalInputTokens } from '../../../core/call/counted-tokens.ts';
 import { isPlausible } from '../../../core/call/plausible-usage.ts';
 import type { Usage } from '../../../core/call/usage.ts';
 import { costMicros } from '../../../core/prices/bill.ts';
@@ -9,7 +9,7 @@ import { findRequested } from '../../../core/prices/model-names.ts';
 import { isGuess } from '../../../core/prices/price.ts';
 import { NO_TOKENS } from '../../../core/prices/quote.ts';
 import { CallPricing } from '../meter/call-pricing.ts';
-import type { MeteredUse } from '../meter/meter.ts';
+import type { MeteredUsage } from '../meter/meter.ts';
 import type { PriceSource } from '../meter/prices.ts';
 import { toModelCall } from '../model-call.ts';
 import type { TotalUsage } from './batch-api.ts';
@@ -51,7 +51,7 @@ export type StartedBatch = {
   readonly isRegional: boolean;
 };
 
-type Part = Pick<MeteredUse, 'usage' | 'spendMicros' | 'isPriceGuessed'>;
+type Part = Pick<MeteredUsage, 'usage' | 'spendMicros' | 'isPriceGuessed'>;
 
 export class BatchBill {
   readonly #batch: StartedBatch;
@@ -65,7 +65,7 @@ export class BatchBill {
   }
 
   /** The usage so far, in the order of the batch's models. */
-  get usage(): MeteredUse[] {
+  get usage(): MeteredUsage[] {
     return this.#batch.models.map((model) => {
       const sum = this.#sumOf(model);
       return { ...sum, tokens: countedTokens(sum.usage) };
@@ -76,7 +76,7 @@ export class BatchBill {
   addRequest(usage: Usage): void {
     const model = this.#requestedAs(usage.model);
     // OpenAI's batch results report the default tier, so override it.
-    const whole = this.#pricingOf(model).toUse({ ...usage, tier: BATCH_TIER });
+    const whole = this.#pricingOf(model).toMeteredUsage({ ...usage, tier: BATCH_TIER });
     if (whole.byModel === undefined) this.#add(model, whole);
     for (const part of whole.byModel ?? [])
       this.#add(this.#requestedAs(part.served), { ...part, isPriceGuessed: whole.isPriceGuessed === true });
@@ -92,7 +92,7 @@ export class BatchBill {
       this.#add(model, { usage, spendMicros: undefined });
       return true;
     }
-    const longest = Math.min(details.longestPrompt ?? Number.POSITIVE_INFINITY, wholeInputTokens(usage));
+    const longest = Math.min(details.longestPrompt ?? Number.POSITIVE_INFINITY, totalInputTokens(usage));
     const flat = toFlatPrice(price, 0);
     const { longContext } = price.tiers.get(BATCH_TIER) ?? price;
     const mayBeLong = longContext.some(({ aboveInputTokens }) => longest > aboveInputTokens);

@@ -53,7 +53,7 @@ export function meterBatch(input: ModelInput, prices: PriceSource, isRegional: b
   const spendMicros =
     price &&
     sum((size) => {
-      const estimate = exactly(toTokens(size.inputTokens, outputOf(size)));
+      const estimate = toExactEstimate(toTokens(size.inputTokens, outputOf(size)));
       // The cost of each request is rounded up to a micro-dollar.
       return spendOf(toFlatPrice(price, size.longestPrompt), estimate, service).strict + size.requests;
     });
@@ -61,7 +61,10 @@ export function meterBatch(input: ModelInput, prices: PriceSource, isRegional: b
   const most = { usage, tokens, spendMicros };
   const lacksCap = price?.maxOutputTokens === undefined && sum(({ uncapped }) => uncapped) > 0;
   return {
-    cost: createModelCost(exactly(tokens), spendMicros === undefined ? undefined : exactSpend(spendMicros)),
+    cost: createModelCost(
+      toExactEstimate(tokens),
+      spendMicros === undefined ? undefined : exactSpend(spendMicros),
+    ),
     metering: price === undefined ? 'without-price' : 'complete',
     isPriceGuessed: price && isGuess(price, BATCH_TIER),
     isUnbounded: input.isUnbounded || lacksCap,
@@ -80,7 +83,7 @@ function toTokens(input: number, output: number): CountedTokens {
 }
 
 /** Marks the tokens as exact, so that they are never clamped to a limit's remaining capacity. */
-function exactly(tokens: CountedTokens): TokenEstimate {
+function toExactEstimate(tokens: CountedTokens): TokenEstimate {
   return { learned: tokens, typical: tokens, strict: tokens, known: tokens, outputBounded: true };
 }
 

@@ -33,15 +33,15 @@ let loaded: typeof import('./endpoints.ts') | undefined;
 const NOT_BY_TOKENS = /(?:^|\.)(?:stability|luma|twelvelabs)\.|nova-(?:canvas|reel)|-image-|\.rerank/;
 
 /** The prefixes under which Bedrock serves the APIs of OpenAI and Anthropic. */
-const OF_OPENAI = /^(?:\/openai)?\/v1(?=\/)/;
-const OF_ANTHROPIC = /^\/anthropic\/v1(?=\/)/;
+const OPENAI_PREFIX = /^(?:\/openai)?\/v1(?=\/)/;
+const ANTHROPIC_PREFIX = /^\/anthropic\/v1(?=\/)/;
 
 export function route(method: string, path: string): Route | undefined {
-  if (OF_OPENAI.test(path)) return openaiRoute(method, path.replace(OF_OPENAI, ''));
-  if (OF_ANTHROPIC.test(path))
+  if (OPENAI_PREFIX.test(path)) return openaiRoute(method, path.replace(OPENAI_PREFIX, ''));
+  if (ANTHROPIC_PREFIX.test(path))
     return path === '/anthropic/v1/messages/count_tokens'
       ? FREE
-      : anthropicRoute(method, path.replace(OF_ANTHROPIC, ''));
+      : anthropicRoute(method, path.replace(ANTHROPIC_PREFIX, ''));
   const [, written, action = ''] = (method === 'POST' && MODEL_CALL.exec(path)) || [];
   return written === undefined ? undefined : modelRoute(modelOf(written), action);
 }
@@ -61,5 +61,5 @@ function modelRoute(model: string | undefined, action: string): Route | undefine
 
 /** Whether this path belongs to the OpenAI-compatible API. */
 export function isOfOpenai(path: string): boolean {
-  return OF_OPENAI.test(path);
+  return OPENAI_PREFIX.test(path);
 }

@@ -5,7 +5,7 @@
 import { MEDIA, type Usage } from '../../../core/call/usage.ts';
 
 /** The usage of provider tools in one call. */
-export type ToolUse = {
+export type ProviderToolUsage = {
   /** The input tokens that the tools added. */
   readonly input: Pick<Usage, 'inputTokens' | 'media'>;
   readonly webSearches: number;
@@ -15,9 +15,9 @@ export type ToolUse = {
 };
 
 /** Adds tool usage to a `Usage` that does not yet include the tools' input. */
-export function withToolUse(
+export function withToolUsage(
   own: Usage,
-  { input, webSearches, mapsSearches, hasBilledInput }: ToolUse,
+  { input, webSearches, mapsSearches, hasBilledInput }: ProviderToolUsage,
 ): Usage {
   const isGrounded = webSearches + mapsSearches > 0;
   if (!isGrounded && input.inputTokens === 0) return own;

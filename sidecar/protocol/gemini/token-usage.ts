@@ -10,7 +10,7 @@ import { MAX_USAGE_BYTES, MAX_WORD_BYTES } from '../read-answer/answer-shape.ts'
 import { toTier } from '../tier.ts';
 import { readTokens } from '../token-count.ts';
 import { laterUsage, type UsageCollector } from '../usage-collector.ts';
-import { type ToolUse, withToolUse } from './grounding.ts';
+import { type ProviderToolUsage, withToolUsage } from './grounding.ts';
 import { type ModalityCounts, readModalities, withModalities } from './media-tokens.ts';
 
 const OPEN_ARRAY = 0x5b;
@@ -54,7 +54,7 @@ type Counts = { [Name in (typeof COUNTS)[number]]?: number | undefined };
  */
 export class TokenUsage implements UsageCollector {
   private tokens: Usage | undefined = undefined;
-  private toolInput: ToolUse['input'] = NO_TOKENS;
+  private toolInput: ProviderToolUsage['input'] = NO_TOKENS;
   /** The response's details, by key. Queries are stored as a set of hashes, because duplicates are billed once. */
   private details: Map<string, Set<number>> | undefined = undefined;
   private readonly mostSearches: number;
@@ -65,7 +65,7 @@ export class TokenUsage implements UsageCollector {
   }
 
   get usage(): Usage | undefined {
-    return this.tokens && withToolUse(this.tokens, this.toolUse());
+    return this.tokens && withToolUsage(this.tokens, this.toolUsage());
   }
 
   read(scan: JsonScan): (() => void) | undefined {
@@ -111,7 +111,7 @@ export class TokenUsage implements UsageCollector {
    * Maps queries are either mixed into `webSearchQueries` or omitted. Only the returned sources distinguish them from
    * searches.
    */
-  private toolUse(): ToolUse {
+  private toolUsage(): ProviderToolUsage {
     const has = (key: string): boolean => this.details?.has(key) === true;
     const count = (key: string): number => this.details?.get(key)?.size ?? 0;
     const toMaps = has('maps') && !has('web') ? count('webSearchQueries') : 0;

@@ -1,10 +1,10 @@
 // Parses the JSON body of a tool call, and detects duplicate keys, which its server might read differently.
 
 import { isUtf8 } from 'node:buffer';
-import { atOnce, type Steps } from '../../../lib/runtime/slices.ts';
+import { runToCompletion, type Steps } from '../../../lib/runtime/slices.ts';
 import { JsonScan, type JsonVisitor } from '../json/json-scan.ts';
 import { decodeString } from '../json/json-tokens.ts';
-import { takeValue } from '../json/json-value.ts';
+import { parseValue } from '../json/json-value.ts';
 
 export type JsonBody = {
   readonly value: unknown;
@@ -25,7 +25,7 @@ export const MAX_KEYS = 50_000;
  * `JsonScan`. Never throws.
  */
 export function readJson(bytes: Buffer): JsonBody | undefined {
-  return atOnce(readJsonInSteps(new JsonScan(bytes)));
+  return runToCompletion(readJsonInSteps(new JsonScan(bytes)));
 }
 
 /** Like `readJson`, but in steps. `scan` must not have been read yet. */
@@ -36,7 +36,7 @@ export function* readJsonInSteps(scan: JsonScan): Steps<JsonBody | undefined> {
   yield* scan.walkInSteps(keys);
   if (!scan.atEnd() || keys.count > MAX_KEYS) return undefined;
   try {
-    return { value: yield* takeValue(scan.again()), repeatDepth: keys.depth, scan };
+    return { value: yield* parseValue(scan.again()), repeatDepth: keys.depth, scan };
   } catch {
     return undefined;
   }

@@ -68,6 +68,6 @@ export function roundedKeyOf(id: RpcId): string {
 }
 
 /** Whether a message has this id, allowing for a server's rounding or string conversion. */
-export function answersTo(id: RpcId, message: unknown): boolean {
+export function matchesId(id: RpcId, message: unknown): boolean {
   return idAt(message, ['id'])?.toString() === roundedKeyOf(id);
 }

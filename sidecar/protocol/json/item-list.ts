@@ -64,13 +64,13 @@ export class ItemList {
   /**
    * Caches runs for the new items, and merges known runs. Only content seen twice unchanged is merged into a long run.
    */
-  *keep(): Steps {
+  *cacheRuns(): Steps {
     for (const [at, { runs, isKnown, startsList }] of this.#rows.entries()) {
       const isWholeList = startsList && this.#rows[at + 1]?.startsList !== false;
       const groups = isKnown ? toJoin(runs, isWholeList) : toSplit(runs, this.#finder.minBytes, startsList);
       for (const group of groups) {
         const items = group.flatMap(({ run }) => run.items);
-        if (group[0]) this.#finder.keep(group[0], { bytes: spanOf(group[0], group.at(-1)), items });
+        if (group[0]) this.#finder.store(group[0], { bytes: spanOf(group[0], group.at(-1)), items });
         yield;
       }
     }

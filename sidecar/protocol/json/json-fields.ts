@@ -87,7 +87,7 @@ export function* readObjectInSteps<Name extends string>(
 }
 
 /** Consumes any value, and returns its bytes without copying them. */
-export function takeValue(scan: JsonScan): Buffer {
+export function consumeValue(scan: JsonScan): Buffer {
   scan.peek();
   const start = scan.pos;
   scan.skip();
@@ -95,7 +95,7 @@ export function takeValue(scan: JsonScan): Buffer {
 }
 
 /** Consumes any value. Returns its `type` if it is an object with one, or '' if that is not a short string. */
-export function* takeType(scan: JsonScan): Steps<string | undefined> {
+export function* consumeType(scan: JsonScan): Steps<string | undefined> {
   const item = scan.peekItem();
   const known = item && TYPES.get(item);
   if (item && known && scan.pass(item, known.values)) return known.type;

@@ -108,38 +108,38 @@ class Outliner {
 
   *read(): Steps<JsonOutline> {
     while (this.#expected !== 'nothing') {
-      if (this.#takeShortTokens()) {
+      if (this.#consumeShortTokens()) {
         const start = this.#pos;
         const end = yield* this.#longTokenEnd(start);
         const isPart = end === MALFORMED ? (this.#bytes[start] ?? 0) > SPACE : end - start > 1;
         if (isPart) this.#addPart(start, end, 1);
-        this.#take(end);
+        this.#consume(end);
       }
       yield;
     }
     const list = this.#list;
-    if (list !== undefined) yield* list.keep();
+    if (list !== undefined) yield* list.cacheRuns();
     return { stepBytes: this.#stepBytes, parts: this.#parts, items: list?.items, runs: list?.runs ?? [] };
   }
 
   /** Runs one step. Returns true if it stopped at a token that may be long. */
-  #takeShortTokens(): boolean {
+  #consumeShortTokens(): boolean {
     // A native search runs to the end of its buffer, so limit it to one step's bytes.
     const window = this.#bytes.subarray(0, this.#pos + this.#stepBytes);
     const first = this.#pos;
     while (this.#expected !== 'nothing') {
-      if (this.#item === undefined && this.#takeKnownRun()) return false;
+      if (this.#item === undefined && this.#consumeKnownRun()) return false;
       const end = tokenEnd(window, this.#pos);
       if (end >= window.length) return this.#pos === first;
       if (end - this.#pos >= MIN_LISTED_BYTES && window[this.#pos] === QUOTE)
         this.#parts.set(this.#pos, { end, values: 1, isTooDeep: false });
-      this.#take(end);
+      this.#consume(end);
     }
     return false;
   }
 
   /** At the start of an item, consumes a known run and returns true, or else opens a new item. */
-  #takeKnownRun(): boolean {
+  #consumeKnownRun(): boolean {
     const list = this.#list;
     if (list === undefined || list.isFull || !this.#isAtItem()) return false;
     const place = { bytes: this.#bytes, start: this.#pos, depth: this.#open.length };
@@ -224,9 +224,9 @@ class Outliner {
   }
 
   /** Consumes the next token, which ends at `end`. */
-  #take(end: number): void {
+  #consume(end: number): void {
     const byte = this.#bytes[this.#pos] ?? 0;
-    const next = end >= MALFORMED ? undefined : this.#behind(byte, end);
+    const next = end >= MALFORMED ? undefined : this.#expectedAfter(byte, end);
     if (next === undefined) this.#fail(false);
     else this.#expected = next;
     if (next === 'comma') this.#closeItem(end);
@@ -234,7 +234,7 @@ class Outliner {
   }
 
   /** Returns the token kind expected after this token; undefined if the token is not valid here. */
-  #behind(byte: number, end: number): Expected | undefined {
+  #expectedAfter(byte: number, end: number): Expected | undefined {
     const expected = this.#expected;
     if (byte <= SPACE) return expected;
     switch (expected) {

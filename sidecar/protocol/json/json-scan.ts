@@ -183,7 +183,7 @@ export class JsonScan {
    * Consumes a key and its colon, so that the value is next. After the last member, consumes the `}` and returns false.
    */
   nextKey(): boolean {
-    return this.nextElement(CLOSE_OBJECT) && this.takeKey();
+    return this.nextElement(CLOSE_OBJECT) && this.consumeKey();
   }
 
   /** Advances to the next item. After the last one, consumes the `]` and returns false. */
@@ -423,7 +423,7 @@ export class JsonScan {
     return MALFORMED;
   }
 
-  private take(byte: number): boolean {
+  private consume(byte: number): boolean {
     const isNext = this.pos < this.end && this.bytes[this.pos] === byte;
     if (!isNext && this.peek() !== byte) return this.fail(NOT_JSON);
     this.pos += 1;
@@ -432,7 +432,7 @@ export class JsonScan {
 
   private enter(bracket: number): boolean {
     this.fresh = true;
-    if (!this.take(bracket)) return false;
+    if (!this.consume(bracket)) return false;
     if (this.depth === MAX_DEPTH) return this.fail(TOO_DEEP);
     this.depth += 1;
     return true;
@@ -452,13 +452,13 @@ export class JsonScan {
     return byte === COMMA || this.fail(NOT_JSON);
   }
 
-  private takeKey(): boolean {
-    if (!this.take(QUOTE)) return false;
+  private consumeKey(): boolean {
+    if (!this.consume(QUOTE)) return false;
     this.keyFrom = this.pos;
     const part = this.partAt(this.pos - 1);
     this.keyTo = part === undefined ? stringEnd(this.bytes, this.pos, this.end) : part.end - 1;
     this.pos = this.keyTo + 1;
-    return this.take(COLON);
+    return this.consume(COLON);
   }
 }
 

@@ -14,15 +14,15 @@ interface Container {
   /** Adds elements from their JSON text, separated by commas. */
   addShort(json: string): void;
   /** Consumes and adds the next value. */
-  takeLong(): Steps;
+  parseLong(): Steps;
 }
 
 /**
  * Consumes one value of a well-formed document, with the same result as `JSON.parse`.
  * @throws Error if a string is invalid.
  */
-export function* takeValue(scan: JsonScan): Steps<unknown> {
-  if (scan.isLongContainer()) return yield* scan.peek() === OPEN_ARRAY ? takeList(scan) : takeMap(scan);
+export function* parseValue(scan: JsonScan): Steps<unknown> {
+  if (scan.isLongContainer()) return yield* scan.peek() === OPEN_ARRAY ? parseList(scan) : parseMap(scan);
   const { bytes, pos: start, outline } = scan;
   scan.skip();
   if (bytes[start] !== QUOTE || !outline?.parts.has(start))
@@ -37,42 +37,42 @@ export function* takeValue(scan: JsonScan): Steps<unknown> {
   return text;
 }
 
-function* takeList(scan: JsonScan): Steps<unknown[]> {
+function* parseList(scan: JsonScan): Steps<unknown[]> {
   const list: unknown[] = [];
   scan.enterArray();
-  yield* takeElements(scan, {
+  yield* parseElements(scan, {
     next: () => scan.nextItem(),
     addShort: (json) => list.push(...JSON.parse(`[${json}]`)),
-    *takeLong() {
-      list.push(yield* takeValue(scan));
+    *parseLong() {
+      list.push(yield* parseValue(scan));
     },
   });
   return list;
 }
 
-function* takeMap(scan: JsonScan): Steps<object> {
+function* parseMap(scan: JsonScan): Steps<object> {
   const map = {};
   // An assignment to `__proto__` would not create a field.
   const add = (key: string, value: unknown): void => {
     Object.defineProperty(map, key, { value, writable: true, enumerable: true, configurable: true });
   };
   scan.enterObject();
-  yield* takeElements(scan, {
+  yield* parseElements(scan, {
     next: () => scan.nextKey(),
     addShort: (json) => {
       for (const [key, value] of Object.entries(JSON.parse(`{${json}}`))) add(key, value);
     },
-    *takeLong() {
+    *parseLong() {
       const key = scan.keyText();
       if (key === undefined) throw new SyntaxError('an object key is not a valid string');
-      add(key, yield* takeValue(scan));
+      add(key, yield* parseValue(scan));
     },
   });
   return map;
 }
 
 /** Parses short elements in batches of one step each, because parsing them one by one is several times slower. */
-function* takeElements(scan: JsonScan, container: Container): Steps {
+function* parseElements(scan: JsonScan, container: Container): Steps {
   let from = scan.pos;
   let to = from;
   const addRun = (): void => {
@@ -87,7 +87,7 @@ function* takeElements(scan: JsonScan, container: Container): Steps {
       if (!scan.isDue()) continue;
     }
     addRun();
-    if (isLong) yield* container.takeLong();
+    if (isLong) yield* container.parseLong();
     // The next batch starts after the comma.
     scan.peek();
     from = scan.pos + 1;

@@ -11,7 +11,7 @@ export type Run = { readonly bytes: number; readonly items: readonly Item[] };
 /** The position of a run. `depth` is the number of containers around it. */
 export type RunStart = { readonly bytes: Buffer; readonly start: number; readonly depth: number };
 
-type Kept = {
+type CachedRun = {
   readonly run: Run;
   readonly scope: string;
   readonly depth: number;
@@ -42,11 +42,11 @@ const MAX_MISTAKES = 16;
  */
 export class KnownRuns {
   readonly minBytes: number;
-  readonly #kept: BoundedMap<Kept, number>;
+  readonly #cache: BoundedMap<CachedRun, number>;
 
   constructor(minBytes = MIN_RUN_BYTES, maxWeight = MAX_WEIGHT) {
     this.minBytes = minBytes;
-    this.#kept = new BoundedMap(maxWeight, ({ weight }) => weight);
+    this.#cache = new BoundedMap(maxWeight, ({ weight }) => weight);
   }
 
   /** Returns the finder for one document. Its lookups neither match nor remove runs cached under another scope. */
@@ -59,22 +59,22 @@ export class KnownRuns {
       find: (place) => {
         for (const key of this.#keysAt(place, seed, place.bytes.length - place.start).reverse()) {
           if (mistakes === MAX_MISTAKES) break;
-          const kept = this.#kept.get(key);
+          const kept = this.#cache.get(key);
           if (kept?.scope !== scope) continue;
           if (kept.depth === place.depth && kept.digest.matches(bytesOf(place, kept.run))) {
-            this.#kept.setNewest(key, kept);
+            this.#cache.setNewest(key, kept);
             return kept.run;
           }
-          this.#kept.delete(key);
+          this.#cache.delete(key);
           mistakes += 1;
         }
         return undefined;
       },
-      keep: (place, run) => {
+      store: (place, run) => {
         const key = this.#keysAt(place, seed, run.bytes).at(-1);
         if (key === undefined || run.bytes > MAX_RUN_BYTES) return;
         const weight = run.items.reduce((sum, { parts }) => sum + 1 + parts.length, runWeight);
-        this.#kept.setNewest(key, {
+        this.#cache.setNewest(key, {
           run,
           scope,
           depth: place.depth,
@@ -115,5 +115,5 @@ export interface RunFinder {
   /** The longest known run that starts here. */
   find(place: RunStart): Run | undefined;
   /** Caches a run, unless it is too short or too long. */
-  keep(place: RunStart, run: Run): void;
+  store(place: RunStart, run: Run): void;
 }

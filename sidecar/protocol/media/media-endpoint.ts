@@ -3,7 +3,7 @@
 import { UNREADABLE_MODEL } from '../../../core/call/call.ts';
 import type { Quote } from '../../../core/prices/quote.ts';
 import { toPrintable } from '../../../lib/runtime/printable.ts';
-import { atOnce, type Steps } from '../../../lib/runtime/slices.ts';
+import { runToCompletion, type Steps } from '../../../lib/runtime/slices.ts';
 import { toModelCall } from '../model-call.ts';
 import type { CallFacts, Endpoint, ParsedRequest, UsageReader } from '../protocol.ts';
 import { toId } from '../read-request/request-fields.ts';
@@ -58,7 +58,7 @@ export function mediaEndpoint<Name extends string>(api: MediaApi<Name>): Endpoin
   }
   return {
     parseContent,
-    parseRequest: (body) => atOnce(parseContent(body, '')),
+    parseRequest: (body) => runToCompletion(parseContent(body, '')),
     createUsageReader: api.createUsageReader,
   };
 }

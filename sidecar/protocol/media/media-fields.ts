@@ -5,7 +5,7 @@ import { readFieldsInSteps, readObjectInSteps } from '../json/json-fields.ts';
 import { JsonKeyTable } from '../json/json-keys.ts';
 import { scanOf } from '../json/json-outline.ts';
 import type { JsonScan } from '../json/json-scan.ts';
-import { takeNull } from '../read-request/request-fields.ts';
+import { consumeNull } from '../read-request/request-fields.ts';
 
 const QUOTE = 0x22;
 const OPEN_ARRAY = 0x5b;
@@ -95,7 +95,7 @@ function* readFormFields<Name extends string>(
 }
 
 function* readJsonField<Name>(scan: JsonScan, fields: Map<Name, MediaField>, name: Name): Steps {
-  if (takeNull(scan)) return;
+  if (consumeNull(scan)) return;
   if (fields.has(name)) scan.fail('a field is specified more than once');
   const first = scan.peek();
   const start = scan.pos;

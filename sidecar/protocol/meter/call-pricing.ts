@@ -8,7 +8,7 @@ import { findRequested } from '../../../core/prices/model-names.ts';
 import { isGuess, type Price } from '../../../core/prices/price.ts';
 import type { CallFacts, Seller } from '../protocol.ts';
 import { modelsBeside, TOOL_IMAGE_MODEL } from '../read-request/other-models.ts';
-import type { MeteredUse, MeterRequestFacts } from './meter.ts';
+import type { MeteredUsage, MeterRequestFacts } from './meter.ts';
 import type { PriceSource } from './prices.ts';
 
 /**
@@ -52,7 +52,7 @@ export class CallPricing {
       : findRequested(served, this.#models);
   }
 
-  toUse(usage: Usage): MeteredUse {
+  toMeteredUsage(usage: Usage): MeteredUsage {
     const whole = this.#priced(usage);
     return this.#models === undefined ? whole : { ...whole, byModel: this.#byModel(whole) };
   }
@@ -60,7 +60,7 @@ export class CallPricing {
   /**
    * Splits usage by model. Anything unattributed, such as search fees, goes to the model that generated the response.
    */
-  #byModel({ usage, spendMicros }: MeteredUse): ModelUsage[] {
+  #byModel({ usage, spendMicros }: MeteredUsage): ModelUsage[] {
     const { model: served, parts = [], imageTool, tier, isRegional } = usage;
     const beside = parts
       .filter(({ model = served }) => model !== served)
@@ -96,7 +96,7 @@ export class CallPricing {
   }
 
   /** A cost reported in the response is used only if the provider bills by it. */
-  #priced(usage: Usage): MeteredUse {
+  #priced(usage: Usage): MeteredUsage {
     let isPriceGuessed = false;
     const noted = (price: Price | undefined, tier?: string): Price | undefined => {
       isPriceGuessed ||= price !== undefined && isGuess(price, tier);

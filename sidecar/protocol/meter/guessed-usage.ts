@@ -1,11 +1,11 @@
 // Estimates the usage of a model call that ended without a complete report. `MeteredModelCall.guessed` has the rules.
 
-import { wholeInputTokens } from '../../../core/call/counted-tokens.ts';
+import { totalInputTokens } from '../../../core/call/counted-tokens.ts';
 import type { TokenEstimate } from '../../../core/call/token-estimate.ts';
 import type { Usage } from '../../../core/call/usage.ts';
 import type { EstimateInput, Estimator } from '../../../core/estimate/estimator.ts';
 import { seenOutputTokens } from '../../../core/estimate/seen-output.ts';
-import { inDearestMedia } from '../../../core/prices/media-bill.ts';
+import { inCostliestMedia } from '../../../core/prices/media-bill.ts';
 import type { Price } from '../../../core/prices/price.ts';
 import { type ServiceClass, strictUsageOf } from '../../../core/prices/spend.ts';
 import type { CutOff } from './meter.ts';
@@ -53,7 +53,7 @@ export function guessUsage(call: GuessedCall, { outputBytes, cut, mostOutput, cu
   };
   if (cutOff?.isStrict && !hasInput(cut))
     return { ...usage, ...strictUsageOf(price, estimate.strict.input, usage.outputTokens, service) };
-  return price ? inDearestMedia(price, usage, false) : usage;
+  return price ? inCostliestMedia(price, usage, false) : usage;
 }
 
 /** The output of a call that was cut off after `seen` tokens, including what the provider did not send. */
@@ -69,7 +69,7 @@ function guessBilledOutput(
     return mayContinue ? cap : Math.min(cap, seen + Math.ceil(ranMs * MAX_TOKENS_PER_MS * choices));
   const thinking = silentMs < MIN_THINKING_MS ? 0 : estimator.unseenOutput(input, silentMs);
   const written = Math.max(seen, Math.min(cap, seen + thinking));
-  return mayContinue ? estimator.heldOutput(input, written) : written;
+  return mayContinue ? estimator.outputToReserve(input, written) : written;
 }
 
 /** The assumed maximum size of a token: four times that of a typical prose token. */
@@ -106,5 +106,5 @@ function guessInput(
 
 /** Whether a partial report has an input count. Gateways report an input of 0 until the response ends. */
 function hasInput(cut: Usage | undefined): cut is Usage {
-  return cut !== undefined && wholeInputTokens(cut) > 0;
+  return cut !== undefined && totalInputTokens(cut) > 0;
 }

@@ -7,7 +7,7 @@ import type { Usage } from '../../../core/call/usage.ts';
 import type { CallFacts, RequestFacts, Seller } from '../protocol.ts';
 
 /** The final usage of a model call. */
-export type MeteredUse = {
+export type MeteredUsage = {
   readonly usage: Usage;
   /** Tokens as limits count them. */
   readonly tokens: CountedTokens;
@@ -23,8 +23,8 @@ export type MeteredUse = {
  * The progress of a running model call. `used` is its confirmed usage; `held` is its reservation under learned limits.
  */
 export type MeteredProgress = {
-  readonly used: Pick<MeteredUse, 'tokens' | 'spendMicros'>;
-  readonly held: Pick<MeteredUse, 'tokens' | 'spendMicros'>;
+  readonly used: Pick<MeteredUsage, 'tokens' | 'spendMicros'>;
+  readonly held: Pick<MeteredUsage, 'tokens' | 'spendMicros'>;
 };
 
 /** The relative errors of a call's estimates, each computed as |estimated - reported| / reported. */
@@ -67,7 +67,7 @@ export interface MeteredModelCall {
   reported(
     usage: Usage,
     isCut?: boolean,
-  ): { readonly use: MeteredUse; readonly error: EstimateError | undefined };
+  ): { readonly use: MeteredUsage; readonly error: EstimateError | undefined };
   /** The progress `ranMs` after the call was allowed, with `outputBytes` of output seen. See also `guessed`. */
   progress(outputBytes: number, ranMs: number, mostOutput?: number): MeteredProgress;
   /**
@@ -86,7 +86,7 @@ export interface MeteredModelCall {
    *
    * Under strict limits, unreported input counts as it was reserved.
    */
-  guessed(outputBytes: number, cut?: Usage, mostOutput?: number, cutOff?: CutOff): MeteredUse;
+  guessed(outputBytes: number, cut?: Usage, mostOutput?: number, cutOff?: CutOff): MeteredUsage;
 }
 
 /** The facts of a request that determine how much output its response shows, and what it costs. */

@@ -6,13 +6,13 @@ import {
   type OutputCap,
   type OutputPrice,
 } from '../../../core/call/cost.ts';
-import { countedTokens, wholeInputTokens } from '../../../core/call/counted-tokens.ts';
+import { countedTokens, totalInputTokens } from '../../../core/call/counted-tokens.ts';
 import type { TokenEstimate } from '../../../core/call/token-estimate.ts';
 import type { Usage } from '../../../core/call/usage.ts';
 import type { EstimateInput, Estimator } from '../../../core/estimate/estimator.ts';
 import type { InputFeatures } from '../../../core/estimate/features.ts';
 import { seenOutputTokens } from '../../../core/estimate/seen-output.ts';
-import { inDearestMedia } from '../../../core/prices/media-bill.ts';
+import { inCostliestMedia } from '../../../core/prices/media-bill.ts';
 import { isGuess, type Price } from '../../../core/prices/price.ts';
 import { NO_TOKENS, type Purchase, purchaseOf, type Quote } from '../../../core/prices/quote.ts';
 import { type ServiceClass, spendOf, strictPriceOf } from '../../../core/prices/spend.ts';
@@ -20,10 +20,10 @@ import type { StrictCaps } from '../../../lib/agent-env/call-settings.ts';
 import type { OutputField } from '../protocol.ts';
 import { CallPricing } from './call-pricing.ts';
 import { guessUsage, obeyedCap } from './guessed-usage.ts';
-import type { EstimateError, Meter, MeteredModelCall, MeteredUse } from './meter.ts';
+import type { EstimateError, Meter, MeteredModelCall, MeteredUsage } from './meter.ts';
 import type { PriceSource } from './prices.ts';
 
-const NO_USE: MeteredUse = { usage: NO_TOKENS, tokens: countedTokens(NO_TOKENS), spendMicros: 0 };
+const NO_USAGE: MeteredUsage = { usage: NO_TOKENS, tokens: countedTokens(NO_TOKENS), spendMicros: 0 };
 
 type Terms = Omit<MeteredModelCall, 'reported' | 'progress' | 'guessed'>;
 
@@ -89,10 +89,10 @@ function openCall(
   { showsOutput, choices, output, isUnbounded, why }: CallShape,
 ): MeteredModelCall {
   const estimate = estimator.estimate(input);
-  const toLearnedUse = (outputTokens: number): MeteredUse => {
+  const toLearnedUse = (outputTokens: number): MeteredUsage => {
     const { input: inputTokens, cacheReads: cacheReadTokens } = estimate.typical;
     const usage = { inputTokens, cacheReadTokens, cacheWriteTokens: 0, outputTokens };
-    return pricing.toUse(price ? inDearestMedia(price, usage, false) : usage);
+    return pricing.toMeteredUsage(price ? inCostliestMedia(price, usage, false) : usage);
   };
   let silentMs = 0;
   let ranForMs = 0;
@@ -108,7 +108,7 @@ function openCall(
       const ratio = usage.summedChoices ? undefined : estimator.learn(input, usage, isCut);
       if (ratio !== undefined) estimator.learnSpeed(input, usage.outputTokens, ranForMs);
       return {
-        use: pricing.toUse(usage),
+        use: pricing.toMeteredUsage(usage),
         error: ratio === undefined ? undefined : toError(input.features, ratio, estimate, usage),
       };
     },
@@ -121,12 +121,12 @@ function openCall(
       ranForMs = ranMs;
       return {
         used: toLearnedUse(seen),
-        held: toLearnedUse(Math.min(estimator.heldOutput(input, hiddenTokens + seen), most)),
+        held: toLearnedUse(Math.min(estimator.outputToReserve(input, hiddenTokens + seen), most)),
       };
     },
     guessed: (outputBytes, cut, mostOutput, cutOff) => {
       const call = { estimator, input, estimate, price, service, showsOutput, choices, silentMs };
-      return pricing.toUse(guessUsage(call, { outputBytes, cut, mostOutput, cutOff }));
+      return pricing.toMeteredUsage(guessUsage(call, { outputBytes, cut, mostOutput, cutOff }));
     },
   };
 }
@@ -185,13 +185,18 @@ function toError(
   { outputTokens }: Usage,
 ): EstimateError {
   return {
-    text: features === undefined ? 'unseen' : mostOf(features),
+    text: features === undefined ? 'unseen' : dominantTextKind(features),
     input: Math.abs(inputRatio - 1),
     output: outputTokens === 0 ? undefined : Math.abs(typical.output - outputTokens) / outputTokens,
   };
 }
 
-function mostOf({ proseBytes, codeBytes, nonAsciiBytes, references }: InputFeatures): EstimateError['text'] {
+function dominantTextKind({
+  proseBytes,
+  codeBytes,
+  nonAsciiBytes,
+  references,
+}: InputFeatures): EstimateError['text'] {
   if (references !== undefined) return 'unseen';
   if (nonAsciiBytes > proseBytes && nonAsciiBytes > codeBytes) return 'non_ascii';
   return codeBytes > proseBytes ? 'code' : 'prose';
@@ -204,26 +209,31 @@ function mostOf({ proseBytes, codeBytes, nonAsciiBytes, references }: InputFeatu
  */
 function openQuotedCall(quote: Quote, price: Price | undefined, pricing: CallPricing): MeteredModelCall {
   const purchase = purchaseOf(quote, price);
-  const most = purchase === undefined ? { ...NO_USE, spendMicros: undefined } : pricing.toUse(purchase.most);
-  const toReported = (usage: Usage): MeteredUse => {
+  const most =
+    purchase === undefined ? { ...NO_USAGE, spendMicros: undefined } : pricing.toMeteredUsage(purchase.most);
+  const toReported = (usage: Usage): MeteredUsage => {
     const sold = purchase?.most.sold && (usage.sold ?? purchase.most.sold);
     // A report in units other than the model's billing unit does not determine the cost.
-    const isInOtherUnits = sold === undefined && usage.sold !== undefined && wholeInputTokens(usage) === 0;
-    return isInOtherUnits ? most : pricing.toUse({ ...usage, sold });
+    const isInOtherUnits = sold === undefined && usage.sold !== undefined && totalInputTokens(usage) === 0;
+    return isInOtherUnits ? most : pricing.toMeteredUsage({ ...usage, sold });
   };
   return {
     ...(purchase === undefined
       ? { cost: createRequestCost(), metering: 'unreadable', why: quote.why }
-      : toTerms(purchase, pricing.toUse(purchase.expected), most)),
+      : toTerms(purchase, pricing.toMeteredUsage(purchase.expected), most)),
     reported: (usage) => ({ use: toReported(usage), error: undefined }),
-    progress: () => ({ used: NO_USE, held: most }),
+    progress: () => ({ used: NO_USAGE, held: most }),
     guessed: (_outputBytes, cut) => (cut === undefined || quote.hasSeveralReports ? most : toReported(cut)),
   };
 }
 
-function toTerms({ whyUnbounded, isWithoutTokens }: Purchase, expected: MeteredUse, most: MeteredUse): Terms {
+function toTerms(
+  { whyUnbounded, isWithoutTokens }: Purchase,
+  expected: MeteredUsage,
+  most: MeteredUsage,
+): Terms {
   const isExact = isWithoutTokens && whyUnbounded === undefined;
-  const known = isExact ? most : NO_USE;
+  const known = isExact ? most : NO_USAGE;
   const spend =
     most.spendMicros === undefined
       ? undefined

@@ -41,7 +41,7 @@ type OpenPrices = {
    * Merges prices from the control plane with earlier ones. The local price table overrides the received table, and a
    * received price list overrides the local list.
    */
-  takeSent(sent: ClusterPrices): void;
+  mergeClusterPrices(sent: ClusterPrices): void;
 };
 
 /**
@@ -76,7 +76,7 @@ export async function openPrices(
     if (update?.changedMs !== used?.changedMs)
       log.info('list prices changed', { value: update?.date ?? 'built in' });
     used = update;
-    prices.use(toRules());
+    prices.setRules(toRules());
   };
   lifecycle.onStop(
     'saved prices',
@@ -90,7 +90,7 @@ export async function openPrices(
   }
   return {
     prices,
-    takeSent: (more) => {
+    mergeClusterPrices: (more) => {
       sent = { ...sent, ...more };
       apply();
     },

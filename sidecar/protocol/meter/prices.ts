@@ -81,7 +81,7 @@ export class Prices {
   }
 
   /** Replaces the prices, including for open calls. */
-  use(rules: PriceRules): void {
+  setRules(rules: PriceRules): void {
     this.#rules = rules;
     this.#entries.clear();
   }
@@ -99,11 +99,13 @@ export class Prices {
   of(model: string, call: PricedCall = {}): Price | undefined {
     const { seller, tier, wallMs = this.wallMs() } = call;
     const served = this.#servedModel(model, call);
-    const asked = this.#entryOf(model, seller);
-    const answered = served === model ? asked : this.#entryOf(served, seller);
+    const requestedEntry = this.#entryOf(model, seller);
+    const servedEntry = served === model ? requestedEntry : this.#entryOf(served, seller);
     // Bedrock responses may use the vendor's own model name.
     const [first, second] =
-      asked.isOnBedrock && !answered.isOnBedrock ? [asked, answered] : [answered, asked];
+      requestedEntry.isOnBedrock && !servedEntry.isOnBedrock
+        ? [requestedEntry, servedEntry]
+        : [servedEntry, requestedEntry];
     const isFree = seller?.billing === 'time' && seller.paidModels?.test(model) !== true;
     const price =
       (first.own ?? second.own)?.at(wallMs) ??
@@ -149,7 +151,7 @@ export class Prices {
     if (entry.guess === undefined)
       entry.guess =
         (isUnread
-          ? book.dearest(wallMs)
+          ? book.mostExpensive(wallMs)
           : book.guess(model, seller?.name, wallMs, versionsFor(this.#rules.unpriced))) ?? null;
     const price = entry.guess?.at(wallMs);
     if (price?.guessedFrom !== undefined && !isUnread)

@@ -1,8 +1,8 @@
 // The `BatchApi` of OpenAI. The input of a batch is a file that was uploaded before, with one request on each line.
 // A finished batch reports the sum of its usage, and names the file with the results of the requests that are billed.
 
-import { wholeInputTokens } from '../../../core/call/counted-tokens.ts';
-import { isWhole } from '../../../core/common/plain-value.ts';
+import { totalInputTokens } from '../../../core/call/counted-tokens.ts';
+import { isNonNegativeInteger } from '../../../core/common/plain-value.ts';
 import type { Steps } from '../../../lib/runtime/slices.ts';
 import type { BatchApi, BatchStatus, TotalUsage } from '../batch/batch-api.ts';
 import {
@@ -13,18 +13,18 @@ import {
   unreadable,
 } from '../batch/batch-input.ts';
 import { type JsonObject, mapOf, textOf } from '../json/json.ts';
-import { readFields, takeValue } from '../json/json-fields.ts';
+import { consumeValue, readFields } from '../json/json-fields.ts';
 import { JsonKeyTable } from '../json/json-keys.ts';
 import { scanOf } from '../json/json-outline.ts';
 import { END, JsonScan } from '../json/json-scan.ts';
 import { readForm } from '../media/media-fields.ts';
 import type { Endpoint } from '../protocol.ts';
-import { AnswerReader } from '../read-answer/answer-reader.ts';
-import { type AnswerShape, shapeOf } from '../read-answer/answer-shape.ts';
+import { JsonResponseReader } from '../read-answer/answer-reader.ts';
+import { type ResponseShape, shapeOf } from '../read-answer/answer-shape.ts';
 import { readText } from '../read-request/request-fields.ts';
-import { CHAT_ANSWER, chat } from './chat/endpoint.ts';
+import { CHAT_RESPONSE, chat } from './chat/endpoint.ts';
 import { embeddings } from './embeddings/endpoint.ts';
-import { RESPONSE_ANSWER, ResponseUsage, responses } from './responses/endpoint.ts';
+import { RESPONSE_BODY, ResponseUsage, responses } from './responses/endpoint.ts';
 import { LastUsage, readTokenUsage } from './token-usage.ts';
 
 const NEWLINE = 0x0a;
@@ -47,10 +47,11 @@ const LINE = new JsonKeyTable(['url', 'body']);
 
 const ENDED: ReadonlySet<unknown> = new Set(['completed', 'failed', 'expired', 'cancelled']);
 
-const toResult = (body: AnswerShape): AnswerShape => shapeOf({ error: 'error', response: shapeOf({ body }) });
-const RESPONSE_RESULT = toResult(RESPONSE_ANSWER);
+const toResult = (body: ResponseShape): ResponseShape =>
+  shapeOf({ error: 'error', response: shapeOf({ body }) });
+const RESPONSE_RESULT = toResult(RESPONSE_BODY);
 /** Completions and embeddings have their model and usage in the same fields. */
-const CHAT_RESULT = toResult(CHAT_ANSWER);
+const CHAT_RESULT = toResult(CHAT_RESPONSE);
 
 export const openaiBatches: BatchApi = {
   readCreation,
@@ -58,8 +59,8 @@ export const openaiBatches: BatchApi = {
   toStatus,
   createLineReader: (endpoint) =>
     endpoint === RESPONSES
-      ? new AnswerReader(RESPONSE_RESULT, new ResponseUsage())
-      : new AnswerReader(CHAT_RESULT, new LastUsage(readTokenUsage)),
+      ? new JsonResponseReader(RESPONSE_RESULT, new ResponseUsage())
+      : new JsonResponseReader(CHAT_RESULT, new LastUsage(readTokenUsage)),
   isUnbilled: ({ hasError }) => hasError,
 };
 
@@ -139,7 +140,7 @@ function readLine(scan: JsonScan): { readonly url: string; readonly body: Buffer
   let body: Buffer | undefined;
   readFields(scan, LINE, (name) => {
     if (name === 'url') url = readText(scan) ?? '';
-    else body = takeValue(scan);
+    else body = consumeValue(scan);
   });
   return { url, body };
 }
@@ -148,7 +149,7 @@ function toStatus(batch: JsonObject): BatchStatus {
   const id = textOf(batch.id);
   // A batch that fails validation may have no counts.
   const { completed = batch.status === 'failed' ? 0 : undefined } = mapOf(batch.request_counts);
-  if (!ENDED.has(batch.status) || !isWhole(completed)) return { id, billedRequests: undefined };
+  if (!ENDED.has(batch.status) || !isNonNegativeInteger(completed)) return { id, billedRequests: undefined };
   const total = toTotal(batch);
   const resultFile = textOf(batch.output_file_id) || undefined;
   // Counts that contradict the rest of the status are not final.
@@ -162,9 +163,9 @@ function toStatus(batch: JsonObject): BatchStatus {
  */
 function toTotal({ usage: reported, model }: JsonObject): TotalUsage | undefined {
   const usage = readTokenUsage(new JsonScan(Buffer.from(JSON.stringify(reported ?? null))));
-  if (usage === undefined || wholeInputTokens(usage) === 0) return undefined;
+  if (usage === undefined || totalInputTokens(usage) === 0) return undefined;
   return {
     usage: { ...usage, model: textOf(model) || undefined },
-    showsCacheWrites: isWhole(mapOf(mapOf(reported).input_tokens_details).cache_write_tokens),
+    showsCacheWrites: isNonNegativeInteger(mapOf(mapOf(reported).input_tokens_details).cache_write_tokens),
   };
 }

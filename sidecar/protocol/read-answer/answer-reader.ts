@@ -4,11 +4,10 @@ import type { Usage } from '../../../core/call/usage.ts';
 import { NO_KEY } from '../json/json-keys.ts';
 import { JsonScan } from '../json/json-scan.ts';
 import { decodeString, isEscaped, MALFORMED, stringEnd } from '../json/json-tokens.ts';
-import type { AnswerEnd, JobState, UsageReader } from '../protocol.ts';
+import type { JobState, ResponseEnding, UsageReader } from '../protocol.ts';
 import { servedUsage } from '../served-usage.ts';
 import type { UsageCollector } from '../usage-collector.ts';
 import {
-  type AnswerShape,
   createWords,
   hasFailed,
   isReport,
@@ -16,7 +15,8 @@ import {
   MAX_USAGE_BYTES,
   maxBytesOf,
   type Part,
-  readAnswer,
+  type ResponseShape,
+  readResponseFields,
   type SearchCount,
   type Word,
 } from './answer-shape.ts';
@@ -44,21 +44,21 @@ export function toJobState(id: string | undefined, status: string | undefined): 
 }
 
 /** An open container whose members are read, or a list of such containers. */
-type Level = { readonly shape: AnswerShape; readonly isObject: boolean };
+type Level = { readonly shape: ResponseShape; readonly isObject: boolean };
 
 /**
  * Tracks the brackets and strings of one JSON object or list of objects, however it is split into chunks. It buffers at
  * most one key, one usage object and a few words. `outputBytes` counts all string values inside text parts, including
  * the names of types and roles. The document is not validated: a malformed one reports whatever was seen.
  */
-export class AnswerReader implements UsageReader {
+export class JsonResponseReader implements UsageReader {
   outputBytes = 0;
   words = createWords();
   hasError = false;
   webSearches = 0;
   fileSearches = 0;
   private hasResult = false;
-  private readonly shape: AnswerShape;
+  private readonly shape: ResponseShape;
   private readonly report: UsageCollector;
   private hasBegun = false;
   private isList = false;
@@ -81,7 +81,7 @@ export class AnswerReader implements UsageReader {
   private readonly span = new ChunkSpan(MAX_USAGE_BYTES);
   private isKeeping = false;
 
-  constructor(shape: AnswerShape, report: UsageCollector) {
+  constructor(shape: ResponseShape, report: UsageCollector) {
     this.shape = shape;
     this.report = report;
   }
@@ -105,7 +105,7 @@ export class AnswerReader implements UsageReader {
     return !this.isOver && this.depth === 0;
   }
 
-  get ending(): AnswerEnd {
+  get ending(): ResponseEnding {
     // A JSON list is a stream, so the items before an error were generated.
     if (this.isList && this.hasError) return 'failed';
     if (!this.isOver) return 'open';
@@ -138,10 +138,10 @@ export class AnswerReader implements UsageReader {
   private readWhole(chunk: Buffer): boolean {
     const { shape, report } = this;
     const { usual = shape } = shape;
-    let found = readAnswer(new JsonScan(chunk), usual, report);
+    let found = readResponseFields(new JsonScan(chunk), usual, report);
     if (found === undefined) return false;
     if (usual !== shape && report.usage === undefined)
-      found = readAnswer(new JsonScan(chunk), shape, report) ?? found;
+      found = readResponseFields(new JsonScan(chunk), shape, report) ?? found;
     this.words = found.words;
     this.hasError = found.hasError;
     this.hasResult = found.hasResult;

@@ -44,7 +44,7 @@ export type Part =
   | 'echo'
   | Word
   | SearchCount
-  | AnswerShape;
+  | ResponseShape;
 /** The searches that a document reports. */
 export type Searches = { webSearches: number; fileSearches: number };
 /** Receives a string that may indicate a search, and updates the document's counts. */
@@ -56,14 +56,14 @@ export type SearchCount = (word: string | undefined, searches: Searches) => void
 export type Word = 'id' | 'status' | 'type' | 'model' | 'tier' | 'finish';
 
 /** The members of an object that are read. All others are skipped. */
-export type AnswerShape = {
+export type ResponseShape = {
   readonly keys: JsonKeyTable;
   /** The role of each key, in the same order. */
   readonly parts: readonly Part[];
   /** Whether unlisted members count as generated text. */
   readonly isText: boolean;
   /** A simpler shape that finds the usage in nearly all responses. It is tried first, because it is cheaper. */
-  readonly usual?: AnswerShape;
+  readonly usual?: ResponseShape;
   /** Whether the response may be a JSON list of such objects, which is a stream without server-sent events. */
   readonly mayBeList?: boolean;
 };
@@ -72,7 +72,7 @@ export type AnswerShape = {
 export function shapeOf(
   members: Readonly<Record<string, Part>>,
   others: 'others' | 'text' = 'others',
-): AnswerShape {
+): ResponseShape {
   return {
     keys: new JsonKeyTable(Object.keys(members)),
     parts: Object.values(members),
@@ -96,7 +96,7 @@ export function createWords(): { -readonly [Each in Word]: Words[Each] } {
 }
 
 /** The fields found in a complete document. */
-export type AnswerFields = Readonly<Searches> & {
+export type ResponseFields = Readonly<Searches> & {
   readonly words: Words;
   readonly hasError: boolean;
   /** Whether the document has a text or result member, whatever its content. */
@@ -106,17 +106,17 @@ export type AnswerFields = Readonly<Searches> & {
 };
 
 /** Reads a whole document. If it is not a complete JSON object, reports nothing and returns undefined. */
-export function readAnswer(
+export function readResponseFields(
   scan: JsonScan,
-  shape: AnswerShape,
+  shape: ResponseShape,
   report: UsageCollector,
   echoes?: Echoes,
-): AnswerFields | undefined {
+): ResponseFields | undefined {
   const reading = new Reading(scan, report, echoes);
   return reading.readWhole(shape) ? reading : undefined;
 }
 
-class Reading implements AnswerFields, JsonVisitor {
+class Reading implements ResponseFields, JsonVisitor {
   readonly words = createWords();
   hasError = false;
   hasResult = false;
@@ -137,7 +137,7 @@ class Reading implements AnswerFields, JsonVisitor {
     this.echoes = echoes;
   }
 
-  readWhole(shape: AnswerShape): boolean {
+  readWhole(shape: ResponseShape): boolean {
     this.readObject(shape);
     if (!this.scan.atEnd()) return false;
     this.accepts.usage?.();
@@ -155,7 +155,7 @@ class Reading implements AnswerFields, JsonVisitor {
   open(): void {}
   close(): void {}
 
-  private readObject({ keys, parts, isText }: AnswerShape): void {
+  private readObject({ keys, parts, isText }: ResponseShape): void {
     const { scan } = this;
     scan.enterObject();
     while (scan.nextKey()) {
@@ -170,7 +170,7 @@ class Reading implements AnswerFields, JsonVisitor {
 
   private skipEcho(): void {
     const { scan } = this;
-    if (this.echoes !== undefined && isSomething(scan.peek())) this.echoes.skip(scan);
+    if (this.echoes !== undefined && isContainerOrString(scan.peek())) this.echoes.skip(scan);
     else scan.skip();
   }
 
@@ -180,14 +180,14 @@ class Reading implements AnswerFields, JsonVisitor {
       this.readReport(part);
       return;
     }
-    this.hasResult ||= isResult(part) && isSomething(scan.peek());
+    this.hasResult ||= isResult(part) && isContainerOrString(scan.peek());
     if (part === 'text') scan.walk(this);
     else if (typeof part === 'object') this.readShape(part);
     else if (typeof part === 'function') part(scan.readString(MAX_WORD_BYTES), this);
     else if (part === 'result') scan.skip();
     else if (part === 'echo') this.skipEcho();
     else if (part === 'error') {
-      this.hasError ||= isSomething(scan.peek());
+      this.hasError ||= isContainerOrString(scan.peek());
       scan.skip();
     } else this.words[part] = scan.readString(maxBytesOf(part));
   }
@@ -201,7 +201,7 @@ class Reading implements AnswerFields, JsonVisitor {
 
   private readDetail(key: string): void {
     const { scan, report } = this;
-    if (report.readDetail === undefined || !isSomething(scan.peek())) {
+    if (report.readDetail === undefined || !isContainerOrString(scan.peek())) {
       scan.skip();
       return;
     }
@@ -213,7 +213,7 @@ class Reading implements AnswerFields, JsonVisitor {
     this.details.push(accept);
   }
 
-  private readShape(shape: AnswerShape): void {
+  private readShape(shape: ResponseShape): void {
     const { scan } = this;
     if (scan.peek() !== OPEN_ARRAY) {
       this.readItem(shape);
@@ -223,14 +223,14 @@ class Reading implements AnswerFields, JsonVisitor {
     while (scan.nextItem()) this.readItem(shape);
   }
 
-  private readItem(shape: AnswerShape): void {
+  private readItem(shape: ResponseShape): void {
     if (this.scan.peek() === OPEN_OBJECT) this.readObject(shape);
     else this.scan.walk(shape.isText ? this : undefined);
   }
 }
 
 /** Whether a response or event reports that the call failed. */
-export function hasFailed({ words, hasError }: Pick<AnswerFields, 'words' | 'hasError'>): boolean {
+export function hasFailed({ words, hasError }: Pick<ResponseFields, 'words' | 'hasError'>): boolean {
   return hasError || words.status === 'failed' || words.type === 'error';
 }
 
@@ -245,6 +245,6 @@ export function isResult(part: Part | undefined): boolean {
 }
 
 /** Whether a value with this first byte is an object, a list or a string. */
-export function isSomething(first: number): boolean {
+export function isContainerOrString(first: number): boolean {
   return first === OPEN_OBJECT || first === OPEN_ARRAY || first === QUOTE;
 }

@@ -24,7 +24,7 @@ export class ChunkSpan {
   }
 
   /** The span's bytes from earlier chunks; undefined if it is already too long. */
-  get kept(): Buffer | undefined {
+  get buffered(): Buffer | undefined {
     return this.carried <= this.maxBytes ? this.store.subarray(0, this.carried) : undefined;
   }
 

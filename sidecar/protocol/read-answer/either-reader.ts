@@ -2,7 +2,13 @@
 // it and expect what they requested.
 
 import type { Usage } from '../../../core/call/usage.ts';
-import type { AnswerEnd, AnswerHead, Asked, JobState, UsageReader } from '../protocol.ts';
+import type {
+  JobState,
+  ResponseEnding,
+  ResponseHeadInfo,
+  ResponseOptions,
+  UsageReader,
+} from '../protocol.ts';
 import { readerFor } from './encoded-reader.ts';
 
 /** White space, and the bytes of a byte order mark. */
@@ -18,7 +24,11 @@ type CreateReader = (isStream: boolean) => UsageReader;
  * Creates a reader for one response. If the request and the content type disagree about streaming, the first byte
  * decides.
  */
-export function createEitherReader({ stream }: Asked, head: AnswerHead, create: CreateReader): UsageReader {
+export function createEitherReader(
+  { stream }: ResponseOptions,
+  head: ResponseHeadInfo,
+  create: CreateReader,
+): UsageReader {
   const type = head.contentType.toLowerCase();
   const isLabelledStream = type.startsWith('text/event-stream');
   if (stream === isLabelledStream) return readerFor(head, create(stream));
@@ -40,7 +50,7 @@ class EitherReader implements UsageReader {
     return this.inner.outputBytes;
   }
 
-  get ending(): AnswerEnd {
+  get ending(): ResponseEnding {
     return this.inner.ending ?? 'open';
   }
 

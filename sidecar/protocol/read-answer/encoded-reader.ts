@@ -4,12 +4,12 @@ import { finished, type Transform } from 'node:stream';
 import type { Usage } from '../../../core/call/usage.ts';
 import {
   type Coding,
-  createAnswerDecoder,
-  decodeAnswer,
-  maxAnswerBytes,
+  createResponseDecoder,
+  decodeResponse,
+  maxResponseBytes,
   toCoding,
 } from '../content-encoding.ts';
-import type { AnswerEnd, AnswerHead, JobState, UsageReader } from '../protocol.ts';
+import type { JobState, ResponseEnding, ResponseHeadInfo, UsageReader } from '../protocol.ts';
 import { ChunkSpan } from './chunk-span.ts';
 
 /**
@@ -37,7 +37,7 @@ export class EncodedReader implements UsageReader {
   private encodedBytes = 0;
   private isDecoded = false;
   /** Used only for a large response. */
-  private decoder: AnswerDecoder | undefined = undefined;
+  private decoder: ResponseDecoder | undefined = undefined;
 
   /** If `hasText` is false, the response has no output, whatever its size. */
   constructor(coding: Coding, inner: UsageReader, hasText: boolean) {
@@ -56,7 +56,7 @@ export class EncodedReader implements UsageReader {
     return this.inner.usage();
   }
 
-  get ending(): AnswerEnd {
+  get ending(): ResponseEnding {
     return this.inner.ending ?? 'open';
   }
 
@@ -81,9 +81,9 @@ export class EncodedReader implements UsageReader {
   }
 
   end(): Buffer {
-    const { kept } = this.copy;
+    const { buffered: kept } = this.copy;
     if (this.decoder === undefined && kept !== undefined) {
-      const decoded = decodeAnswer(this.coding, kept, MAX_DECODED_BYTES);
+      const decoded = decodeResponse(this.coding, kept, MAX_DECODED_BYTES);
       if (decoded === undefined) this.startDecoder(kept);
       else this.read(decoded);
     }
@@ -99,10 +99,10 @@ export class EncodedReader implements UsageReader {
 
   /** Starts decoding with the buffered bytes. If there are none, `next` is used to detect the format. */
   private startDecoder(next: Buffer): void {
-    const kept = this.copy.kept ?? EMPTY;
-    const stream = createAnswerDecoder(this.coding, kept.length > 0 ? kept : next);
+    const kept = this.copy.buffered ?? EMPTY;
+    const stream = createResponseDecoder(this.coding, kept.length > 0 ? kept : next);
     if (stream === undefined) return;
-    this.decoder = new AnswerDecoder(stream, (decoded) => this.read(decoded));
+    this.decoder = new ResponseDecoder(stream, (decoded) => this.read(decoded));
     this.decoder.write(kept);
   }
 
@@ -116,7 +116,7 @@ export class EncodedReader implements UsageReader {
  * Wraps a reader so that it also reads compressed responses. `hasText` is false for responses that never have output.
  */
 export function readerFor(
-  { contentEncoding }: AnswerHead,
+  { contentEncoding }: ResponseHeadInfo,
   decoded: UsageReader,
   hasText = true,
 ): UsageReader {
@@ -127,8 +127,8 @@ export function readerFor(
 /** With more encoded bytes queued than this, the decoder applies backpressure. */
 const MAX_WAITING_BYTES = 1_048_576;
 
-/** Decodes one response. Invalid data, or growth beyond `maxAnswerBytes`, ends decoding early. */
-class AnswerDecoder {
+/** Decodes one response. Invalid data, or growth beyond `maxResponseBytes`, ends decoding early. */
+class ResponseDecoder {
   /** Whether decoding ended early. */
   isBroken = false;
   private readonly stream: Transform;
@@ -144,7 +144,7 @@ class AnswerDecoder {
     this.stream = stream;
     stream.on('data', (decoded: Buffer) => {
       this.decodedBytes += decoded.length;
-      if (this.decodedBytes > maxAnswerBytes(this.encodedBytes)) stream.destroy();
+      if (this.decodedBytes > maxResponseBytes(this.encodedBytes)) stream.destroy();
       else read(decoded);
     });
     finished(stream, (error) => {

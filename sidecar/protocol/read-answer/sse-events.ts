@@ -104,7 +104,7 @@ export class SseEvents {
       return true;
     }
     const end = this.lineEnd();
-    if (end > this.pos) this.takePart(end);
+    if (end > this.pos) this.consumePart(end);
     const isReturn = chunk[end] === CARRIAGE_RETURN;
     this.endsInReturn = isReturn && end === chunk.length - 1;
     const isInChunk = end < chunk.length && !this.endsInReturn;
@@ -123,7 +123,7 @@ export class SseEvents {
   }
 
   /** Consumes the line up to `end`, which is after the current position. */
-  private takePart(end: number): void {
+  private consumePart(end: number): void {
     const { chunk } = this;
     if (this.line === 'new') this.beginLine();
     while (this.line === 'field' && this.pos < end) {
@@ -134,7 +134,7 @@ export class SseEvents {
         if (this.matched === DATA.length) this.beginData();
       }
     }
-    if (this.line === 'data') this.takeData(chunk, this.pos, end);
+    if (this.line === 'data') this.consumeData(chunk, this.pos, end);
   }
 
   private beginLine(): void {
@@ -150,20 +150,20 @@ export class SseEvents {
 
   private beginData(): void {
     this.line = 'data';
-    if (this.hasData) this.takeData(LINE_END, 0, 1);
+    if (this.hasData) this.consumeData(LINE_END, 0, 1);
     this.hasData = true;
   }
 
-  private takeData(from: Buffer, start: number, end: number): void {
+  private consumeData(from: Buffer, start: number, end: number): void {
     const keptBytes = this.end - this.start;
     if (!this.isLong && keptBytes + end - start <= MAX_EVENT_BYTES) {
       if (keptBytes > 0) this.append(from, start, end);
-      else this.stand(from, start, end);
+      else this.setCurrentData(from, start, end);
       return;
     }
     if (!this.isLong && keptBytes > 0) this.passLong(this.bytes.subarray(this.start, this.end));
     this.isLong = true;
-    this.stand(EMPTY, 0, 0);
+    this.setCurrentData(EMPTY, 0, 0);
     this.passLong(from.subarray(start, end));
   }
 
@@ -185,10 +185,10 @@ export class SseEvents {
     this.isLong = false;
     this.hasData = false;
     this.from = -1;
-    this.stand(EMPTY, 0, 0);
+    this.setCurrentData(EMPTY, 0, 0);
   }
 
-  private stand(bytes: Buffer, start: number, end: number): void {
+  private setCurrentData(bytes: Buffer, start: number, end: number): void {
     this.bytes = bytes;
     this.start = start;
     this.end = end;
@@ -199,7 +199,7 @@ export class SseEvents {
     const length = this.end - this.start + end - start;
     if (this.bytes === this.chunk || length > this.bytes.length) {
       const grown = Buffer.allocUnsafe(Math.min(2 * length, MAX_EVENT_BYTES));
-      this.stand(grown, 0, this.bytes.copy(grown, 0, this.start, this.end));
+      this.setCurrentData(grown, 0, this.bytes.copy(grown, 0, this.start, this.end));
     }
     this.end += from.copy(this.bytes, this.end, start, end);
   }

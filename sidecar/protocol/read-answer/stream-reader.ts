@@ -5,11 +5,17 @@ import { latin1Of } from '../../transport/http1/latin1.ts';
 import { JsonScan } from '../json/json-scan.ts';
 import { spaceEnd, startsWith } from '../json/json-tokens.ts';
 import type { KeySearch } from '../json/key-search.ts';
-import type { AnswerEnd, JobState, UsageReader } from '../protocol.ts';
+import type { JobState, ResponseEnding, UsageReader } from '../protocol.ts';
 import { type Served, servedUsage } from '../served-usage.ts';
 import type { UsageCollector } from '../usage-collector.ts';
-import { AnswerReader, toJobState } from './answer-reader.ts';
-import { type AnswerFields, type AnswerShape, hasFailed, readAnswer, type Searches } from './answer-shape.ts';
+import { JsonResponseReader, toJobState } from './answer-reader.ts';
+import {
+  hasFailed,
+  type ResponseFields,
+  type ResponseShape,
+  readResponseFields,
+  type Searches,
+} from './answer-shape.ts';
 import { Echoes } from './echoes.ts';
 import { OutputMeter } from './output-meter.ts';
 import { MAX_EVENT_BYTES, SseEvents } from './sse-events.ts';
@@ -22,9 +28,9 @@ const EMPTY = Buffer.alloc(0);
 
 /** The format of an API's streams. An event has its text in a `delta`, or where its shape says. */
 export type StreamShape = {
-  readonly event: AnswerShape;
+  readonly event: ResponseShape;
   /** Like `event`, but including the delta's text. It is used for an event that is too long to buffer and search. */
-  readonly longEvent: AnswerShape;
+  readonly longEvent: ResponseShape;
   /** The key of an object that is in every event with a usage report. */
   readonly report: KeySearch;
   /** Whether events with a usage report repeat earlier text. */
@@ -39,9 +45,9 @@ export type StreamShape = {
 /** Removes events from a stream. */
 export interface EventFilter {
   /** Called when `events` is at a complete event, unless that is one of the shape's `texts`. */
-  see(events: SseEvents, hasReport: boolean): void;
+  onEvent(events: SseEvents, hasReport: boolean): void;
   /** Called after all events of the chunk. Returns the bytes for the client. */
-  take(events: SseEvents, chunk: Buffer): Buffer;
+  filterChunk(events: SseEvents, chunk: Buffer): Buffer;
   /** Called at the end of the stream. Returns the bytes that are still buffered. */
   end(events: SseEvents): Buffer;
 }
@@ -70,7 +76,7 @@ const DONE_TYPE = 'response.done';
  * because some servers name the model only in events with text.
  */
 export class StreamReader implements UsageReader {
-  ending: AnswerEnd = 'open';
+  ending: ResponseEnding = 'open';
   job: JobState | undefined = undefined;
   private readonly shape: StreamShape;
   private readonly report: UsageCollector;
@@ -83,7 +89,7 @@ export class StreamReader implements UsageReader {
   private textBytes = 0;
   private served: Served = {};
   /** The reader of the current event, if that is too long to buffer. */
-  private long: AnswerReader | undefined = undefined;
+  private long: JsonResponseReader | undefined = undefined;
   private hasEvents = false;
   private hadText = false;
   /** Whether the last report was only the initial usage. */
@@ -114,7 +120,7 @@ export class StreamReader implements UsageReader {
     // Check the length here, because the pattern does not limit event size.
     const piece = this.shape.texts && chunk.length <= MAX_EVENT_BYTES ? latin1Of(chunk) : '';
     for (this.countTexts(piece); events.next(); this.countTexts(piece)) this.readEvent();
-    return filter === undefined ? chunk : filter.take(events, chunk);
+    return filter === undefined ? chunk : filter.filterChunk(events, chunk);
   }
 
   end(): Buffer {
@@ -134,7 +140,7 @@ export class StreamReader implements UsageReader {
   }
 
   private readPiece(piece: Buffer): void {
-    this.long ??= new AnswerReader(this.shape.longEvent, this.report);
+    this.long ??= new JsonResponseReader(this.shape.longEvent, this.report);
     this.long.push(piece);
   }
 
@@ -144,10 +150,10 @@ export class StreamReader implements UsageReader {
     if (long !== undefined) {
       this.long = undefined;
       this.textBytes += long.outputBytes;
-      this.take(long);
+      this.filterChunk(long);
     }
     const hasReport = long === undefined && this.readData(events.bytes, events.start, events.end);
-    filter?.see(events, hasReport);
+    filter?.onEvent(events, hasReport);
   }
 
   /** Returns true if the event may have a usage report. */
@@ -167,16 +173,16 @@ export class StreamReader implements UsageReader {
     const hasText = !(hasReport && repeatsText) && this.output.addEvent(bytes, start, end);
     if (hasText && !hasReport && this.hadText) return false;
     this.hadText ||= hasText;
-    const found = readAnswer(new JsonScan(bytes, start, end), event, this.report, this.echoes);
+    const found = readResponseFields(new JsonScan(bytes, start, end), event, this.report, this.echoes);
     if (found !== undefined) {
       this.textBytes += found.textBytes;
-      this.take(found);
+      this.filterChunk(found);
     }
     if (hasReport) this.hasBegun = found?.words.type === FIRST_TYPE;
     return hasReport;
   }
 
-  private take(found: Pick<AnswerFields, 'words' | 'hasError' | keyof Searches>): void {
+  private filterChunk(found: Pick<ResponseFields, 'words' | 'hasError' | keyof Searches>): void {
     const {
       id,
       type,
@@ -200,7 +206,7 @@ export class StreamReader implements UsageReader {
   }
 
   /** Sets the ending. Nothing after an error changes it. */
-  private close(ending: AnswerEnd): void {
+  private close(ending: ResponseEnding): void {
     if (this.ending !== 'failed') this.ending = ending;
   }
 }

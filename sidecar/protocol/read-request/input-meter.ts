@@ -2,7 +2,7 @@
 
 import type { InputFeatures } from '../../../core/estimate/features.ts';
 import type { Steps } from '../../../lib/runtime/slices.ts';
-import { takeType } from '../json/json-fields.ts';
+import { consumeType } from '../json/json-fields.ts';
 import { type JsonKeyTable, NO_KEY } from '../json/json-keys.ts';
 import type { JsonScan } from '../json/json-scan.ts';
 import { ContentVisitor } from './content-visitor.ts';
@@ -133,7 +133,7 @@ export class InputMeter {
    * for which `isRunByCaller` is false.
    */
   readTools(isRunByCaller?: RunnerTest): Steps<number> {
-    return this.readToolList(() => this.takeTool(isRunByCaller));
+    return this.readToolList(() => this.consumeTool(isRunByCaller));
   }
 
   /**
@@ -142,7 +142,7 @@ export class InputMeter {
    * provider tools.
    */
   readToolSets(functions: JsonKeyTable, modelPath: ModelPath): Steps<number> {
-    return this.readToolList(() => this.takeToolSet(functions, modelPath));
+    return this.readToolList(() => this.consumeToolSet(functions, modelPath));
   }
 
   features(): InputFeatures {
@@ -191,7 +191,7 @@ export class InputMeter {
     return runByProvider;
   }
 
-  private *takeToolSet(functions: JsonKeyTable, modelPath: ModelPath): Steps<number> {
+  private *consumeToolSet(functions: JsonKeyTable, modelPath: ModelPath): Steps<number> {
     const { scan } = this;
     if (scan.peek() !== OPEN_OBJECT) {
       scan.skip();
@@ -203,14 +203,14 @@ export class InputMeter {
       if (scan.keyIn(functions) === NO_KEY) {
         runByProvider += 1;
         yield* this.otherModels.readPath(scan, modelPath, 'unreported-helper');
-      } else if (scan.peek() === OPEN_ARRAY) yield* this.takeFunctions();
+      } else if (scan.peek() === OPEN_ARRAY) yield* this.consumeFunctions();
       else scan.skip();
       if (scan.isDue()) yield;
     }
     return runByProvider;
   }
 
-  private *takeFunctions(): Steps {
+  private *consumeFunctions(): Steps {
     const { scan } = this;
     scan.enterArray();
     while (scan.nextItem() && scan.skip()) {
@@ -220,11 +220,11 @@ export class InputMeter {
   }
 
   /** Consumes one tool. Returns 1 if the provider runs it. */
-  private *takeTool(isRunByCaller: RunnerTest | undefined): Steps<number> {
+  private *consumeTool(isRunByCaller: RunnerTest | undefined): Steps<number> {
     this.tools += 1;
     const { scan } = this;
     const start = scan.pos;
-    const type = yield* takeType(scan);
+    const type = yield* consumeType(scan);
     if (type === undefined) return 0;
     if (runsModel(type)) yield* this.otherModels.readTool(scan, start, type);
     return isRunByCaller === undefined || isRunByCaller(type, start) ? 0 : 1;

@@ -7,11 +7,11 @@ import { UNREADABLE_MODEL } from '../../../core/call/call.ts';
 import type { ModelRole, OtherModel } from '../../../core/call/other-models.ts';
 import { toPrintable } from '../../../lib/runtime/printable.ts';
 import type { Steps } from '../../../lib/runtime/slices.ts';
-import { readFieldsInSteps, readObjectInSteps, takeType } from '../json/json-fields.ts';
+import { consumeType, readFieldsInSteps, readObjectInSteps } from '../json/json-fields.ts';
 import { JsonKeyTable } from '../json/json-keys.ts';
 import type { JsonScan } from '../json/json-scan.ts';
 import type { CallFacts } from '../protocol.ts';
-import { MAX_NAME_LENGTH, readIsGiven, readText, takeNull } from './request-fields.ts';
+import { consumeNull, MAX_NAME_LENGTH, readIsGiven, readText } from './request-fields.ts';
 
 const QUOTE = 0x22;
 const OPEN_ARRAY = 0x5b;
@@ -153,7 +153,7 @@ export class OtherModelReader {
     if (scan.peek() === OPEN_ARRAY) return yield* readItems(scan, () => this.#findTools(scan, depth));
     const isObject = scan.peek() === OPEN_OBJECT;
     const start = scan.pos;
-    const type = (yield* takeType(scan)) ?? '';
+    const type = (yield* consumeType(scan)) ?? '';
     if (!isObject || scan.problem !== undefined) return;
     if (runsModel(type)) return yield* this.readTool(scan, start, type);
     const inner = scan.again(start, scan.pos);
@@ -165,7 +165,7 @@ export class OtherModelReader {
 /** Consumes a value, and calls `found` for each name at `path` in it. */
 function* readNames(scan: JsonScan, path: ModelPath, found: (name: string) => void): Steps {
   const [keys, ...rest] = path;
-  if (takeNull(scan)) return;
+  if (consumeNull(scan)) return;
   if (scan.peek() === OPEN_ARRAY) yield* readItems(scan, () => readNames(scan, path, found));
   else if (keys === undefined) found(readText(scan) ?? UNREADABLE_MODEL);
   else yield* readObjectInSteps(scan, keys, () => readNames(scan, rest, found));

@@ -17,7 +17,7 @@ const LOWER_T = 0x74;
 
 /** Consumes a model name; '' for null. It selects limits and prices, so it must be exact and printable. */
 export function readModel(scan: JsonScan): string {
-  if (takeNull(scan)) return '';
+  if (consumeNull(scan)) return '';
   const model = scan.readString(MAX_FIELD_BYTES);
   if (model !== undefined && toPrintable(model, MAX_NAME_LENGTH) === model) return model;
   scan.fail(`model must be a string of at most ${MAX_NAME_LENGTH} printable characters`);
@@ -66,12 +66,12 @@ export function readFlag(scan: JsonScan): boolean {
 
 /** Consumes any value. Returns false for null and for an empty list. */
 export function readIsGiven(scan: JsonScan): boolean {
-  if (takeNull(scan)) return false;
+  if (consumeNull(scan)) return false;
   const isEmpty = scan.peek() === OPEN_ARRAY && scan.isEmpty();
   return scan.skip() && !isEmpty;
 }
 
 /** Consumes a null, if one is next. */
-export function takeNull(scan: JsonScan): boolean {
+export function consumeNull(scan: JsonScan): boolean {
   return scan.peek() === LOWER_N && scan.skip();
 }

@@ -1,6 +1,6 @@
 // Parses a request body as one JSON object, in one pass and without copying.
 
-import { atOnce, type Steps } from '../../../lib/runtime/slices.ts';
+import { runToCompletion, type Steps } from '../../../lib/runtime/slices.ts';
 import { readFieldsInSteps } from '../json/json-fields.ts';
 import type { JsonKeyTable } from '../json/json-keys.ts';
 import { JsonScan } from '../json/json-scan.ts';
@@ -33,5 +33,5 @@ export function* parseBody<Field extends string>(
 export function jsonParsers(
   parseInSteps: (scan: JsonScan) => Steps<ParsedRequest>,
 ): Pick<Endpoint, 'parseRequest' | 'parseInSteps'> {
-  return { parseRequest: (body) => atOnce(parseInSteps(new JsonScan(body))), parseInSteps };
+  return { parseRequest: (body) => runToCompletion(parseInSteps(new JsonScan(body))), parseInSteps };
 }

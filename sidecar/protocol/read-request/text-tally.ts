@@ -71,7 +71,7 @@ export class TextTally {
   add(bytes: Buffer, start: number, end: number, isCode: boolean): void {
     const length = end - start;
     if (length <= 0) return;
-    const scale = length / this.look(bytes, start, end);
+    const scale = length / this.sample(bytes, start, end);
     const nonAscii = Math.round(this.seenNonAscii * scale);
     const escaped = Math.round(this.seenEscapes * ESCAPE_BYTES * scale);
     const ascii = Math.max(0, length - nonAscii - escaped);
@@ -84,7 +84,7 @@ export class TextTally {
   }
 
   /** Samples the entire string, or windows spread evenly over it. Returns the number of bytes sampled. */
-  private look(bytes: Buffer, start: number, end: number): number {
+  private sample(bytes: Buffer, start: number, end: number): number {
     this.seenAscii = 0;
     this.seenDigits = 0;
     this.seenCode = 0;
@@ -93,7 +93,7 @@ export class TextTally {
     const length = end - start;
     if (length <= WHOLE_BYTES) {
       let pos = start;
-      while (pos < end) pos = this.lookAt(bytes, pos, Math.min(pos + WINDOW_BYTES, end));
+      while (pos < end) pos = this.sampleWindow(bytes, pos, Math.min(pos + WINDOW_BYTES, end));
       return pos - start;
     }
     const windows = Math.min(MAX_WINDOWS, BASE_WINDOWS + Math.ceil(length / BYTES_PER_WINDOW));
@@ -101,13 +101,13 @@ export class TextTally {
     let looked = 0;
     for (let window = 0; window < windows; window += 1) {
       const from = start + Math.floor(window * step);
-      looked += this.lookAt(bytes, from, from + WINDOW_BYTES) - from;
+      looked += this.sampleWindow(bytes, from, from + WINDOW_BYTES) - from;
     }
     return looked;
   }
 
   /** Counts one window. Returns its end, which is after `end` if an escape crosses it. */
-  private lookAt(bytes: Buffer, start: number, end: number): number {
+  private sampleWindow(bytes: Buffer, start: number, end: number): number {
     let counts = plainCounts(bytes, start, end);
     if (counts < ONE_ESCAPE) {
       this.note(counts, end - start);

@@ -6,12 +6,12 @@
  */
 export const COPIES = 4;
 
-export interface AnswerRoom {
+export interface ResponseMemory {
   /**
    * Reports the response's current memory usage. Its peak size stays counted until the response shrinks again or is
    * fully delivered.
    */
-  keepAnswer(bytes: number): void;
+  setResponseBytes(bytes: number): void;
   /** Whether more of the response may be read. If not, `resume` is called when it is time to check again. */
   mayGrow(resume: () => void): boolean;
 }

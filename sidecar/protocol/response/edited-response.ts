@@ -5,14 +5,14 @@ import type { ResponseHead } from '../../transport/http1/head.ts';
 import type { ResponseWriter } from '../../transport/http1/request-handler.ts';
 import { toCoding } from '../content-encoding.ts';
 import { BETWEEN_EVENTS, eventEnds, tailAfter } from '../event-ends.ts';
-import { type AnswerRoom, COPIES } from './answer-room.ts';
+import { COPIES, type ResponseMemory } from './answer-room.ts';
 
 type Editing = {
   readonly edit: MessageEdit;
   readonly maxBytes: number;
   /** An error status whose response is also edited. If the edit changes its JSON body, the status becomes 200. */
   readonly mends?: number | undefined;
-  readonly room?: AnswerRoom;
+  readonly room?: ResponseMemory;
 };
 
 /**
@@ -87,7 +87,7 @@ export class EditedResponse implements ResponseWriter {
   }
 
   #count(unsentBytes: number): void {
-    this.#editing.room?.keepAnswer(COPIES * (this.#stream?.heldBytes ?? 0) + unsentBytes);
+    this.#editing.room?.setResponseBytes(COPIES * (this.#stream?.bufferedBytes ?? 0) + unsentBytes);
   }
 
   end(data: Buffer, trailers?: Fields): void {
@@ -145,7 +145,7 @@ export class MessageStream {
   readonly #isEvents: boolean;
   readonly #edit: MessageEdit;
   readonly #maxBytes: number;
-  #held: Buffer[] = [];
+  #buffered: Buffer[] = [];
   /** The size of the current message so far, buffered or not. */
   #bytes = 0;
   #tail = BETWEEN_EVENTS;
@@ -156,7 +156,7 @@ export class MessageStream {
     this.#maxBytes = maxBytes;
   }
 
-  get heldBytes(): number {
+  get bufferedBytes(): number {
     return this.#bytes > this.#maxBytes ? 0 : this.#bytes;
   }
 
@@ -166,27 +166,27 @@ export class MessageStream {
     let from = 0;
     for (const end of this.#isEvents ? eventEnds(chunk.toString('latin1'), this.#tail) : []) {
       if (end === 0) continue;
-      this.#hold(chunk.subarray(from, end));
+      this.#bufferPiece(chunk.subarray(from, end));
       out.push(this.flush());
       from = end;
     }
     this.#tail = tailAfter(this.#tail, chunk);
-    this.#hold(chunk.subarray(from));
-    return Buffer.concat(this.#bytes > this.#maxBytes ? [...out, ...this.#held.splice(0)] : out);
+    this.#bufferPiece(chunk.subarray(from));
+    return Buffer.concat(this.#bytes > this.#maxBytes ? [...out, ...this.#buffered.splice(0)] : out);
   }
 
   /** Returns the buffered bytes as a complete message. Call this at the end of the body. */
   flush(): Buffer {
-    const whole = Buffer.concat(this.#held);
+    const whole = Buffer.concat(this.#buffered);
     const isUnread = this.#bytes > this.#maxBytes;
-    this.#held = [];
+    this.#buffered = [];
     this.#bytes = 0;
     if (isUnread) return whole;
     return this.#isEvents ? editEvent(whole, this.#edit) : this.#edit(whole);
   }
 
-  #hold(piece: Buffer): void {
-    if (piece.length > 0) this.#held.push(piece);
+  #bufferPiece(piece: Buffer): void {
+    if (piece.length > 0) this.#buffered.push(piece);
     this.#bytes += piece.length;
   }
 }

@@ -18,7 +18,7 @@ const JSON_LINES = /^application\/x-ndjson/i;
 const REST_OF_EVENT_MS = 250;
 
 /** What the client receives: `answer` if no response has started, or `event` as the last server-sent event. */
-export type Interruption = { readonly answer: HttpResponse; readonly event: string };
+export type Interruption = { readonly response: HttpResponse; readonly event: string };
 
 type Closing = { readonly event: Buffer; readonly timer: NodeJS.Timeout; ended(): void };
 
@@ -64,16 +64,16 @@ export class InterruptibleResponse implements ResponseWriter {
    * current event. Otherwise, or if the current event does not end in time, destroys the response. Calls `ended` once,
    * never from within a write.
    */
-  interrupt({ answer, event }: Interruption, ended: () => void): void {
+  interrupt({ response, event }: Interruption, ended: () => void): void {
     if (this.#fields !== undefined && isEventStream(this.#fields)) {
       const timer = setTimeout(() => this.destroy(), REST_OF_EVENT_MS);
-      const last = this.#frames === undefined ? Buffer.from(event) : toExceptionFrame(answer.body);
+      const last = this.#frames === undefined ? Buffer.from(event) : toExceptionFrame(response.body);
       this.#closing = { event: last, timer, ended };
-      this.#closeBehind(Buffer.alloc(0));
+      this.#closeAfterEvent(Buffer.alloc(0));
       return;
     }
     this.#isOver = true;
-    if (this.#fields === undefined) sendResponse(this.#out, answer);
+    if (this.#fields === undefined) sendResponse(this.#out, response);
     else this.#out.destroy();
     ended();
   }
@@ -88,7 +88,7 @@ export class InterruptibleResponse implements ResponseWriter {
   write(data: Buffer): void {
     if (this.#isOver) return;
     if (this.#closing !== undefined) {
-      this.#closeBehind(data);
+      this.#closeAfterEvent(data);
       return;
     }
     if (this.#frames === undefined) this.#tail = tailAfter(this.#tail, data);
@@ -124,7 +124,7 @@ export class InterruptibleResponse implements ResponseWriter {
   }
 
   /** Writes the bytes that belong to the current event. When that event is complete, ends with the error event. */
-  #closeBehind(data: Buffer): void {
+  #closeAfterEvent(data: Buffer): void {
     const end = this.#endOfEvent(data);
     const rest = end < 0 ? data : data.subarray(0, end);
     if (rest.length > 0) this.#out.write(rest);

@@ -4,8 +4,8 @@ import type { ResponseWriter, WholeResponse } from '../../transport/http1/reques
 import type { HttpResponse } from '../protocol.ts';
 
 /** Sends a complete response. */
-export function sendResponse(response: ResponseWriter, answer: HttpResponse): void {
-  const { status, fields, body } = toWholeResponse(answer);
+export function sendResponse(response: ResponseWriter, httpResponse: HttpResponse): void {
+  const { status, fields, body } = toWholeResponse(httpResponse);
   response.begin(status, fields);
   response.end(body);
 }

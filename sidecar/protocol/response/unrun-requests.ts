@@ -3,7 +3,7 @@
 
 import { NO_BYTES } from '../../transport/http1/body-piece.ts';
 import { mayBeJson } from '../http/json-body.ts';
-import { answersTo, type RpcId, roundedKeyOf } from '../http/json-rpc.ts';
+import { matchesId, type RpcId, roundedKeyOf } from '../http/json-rpc.ts';
 import { isMap, type JsonObject, mapsOf, parseJson } from '../json/json.ts';
 import { MessageStream } from './edited-response.ts';
 
@@ -50,7 +50,7 @@ export class UnrunRequests {
     const key = roundedKeyOf(id);
     if (this.#ids.filter((each) => each !== undefined && roundedKeyOf(each) === key).length > 1) return false;
     this.#messages ??= readMessages(this.#start);
-    const response = this.#messages.find((message) => !('method' in message) && answersTo(id, message));
+    const response = this.#messages.find((message) => !('method' in message) && matchesId(id, message));
     return saysUnrun(response, this.#codes);
   }
 }

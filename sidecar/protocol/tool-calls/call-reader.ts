@@ -4,7 +4,12 @@
 import { namesOfTool } from '../../../core/call/tool-name.ts';
 import { type JsonObject, numberOf, textOf, toArguments } from '../json/json.ts';
 import type { ProviderCalls } from './provider-calls.ts';
-import { type ModelAnswer, type ToolCall, type ToolCallReader, UnreadableAnswer } from './tool-dialect.ts';
+import {
+  type ModelResponse,
+  type ToolCall,
+  type ToolCallReader,
+  UnreadableResponse,
+} from './tool-dialect.ts';
 
 export type UnfinishedCall = {
   /** The index from the call's first event, unvalidated. */
@@ -37,7 +42,7 @@ export abstract class CallReader implements ToolCallReader {
     return this.#unfinished.size > 0;
   }
 
-  get answer(): ModelAnswer {
+  get response(): ModelResponse {
     return { id: this.id, parts: this.parts, canContinue: this.canContinue };
   }
 
@@ -60,7 +65,7 @@ export abstract class CallReader implements ToolCallReader {
   protected open(index: unknown, part: JsonObject, pieces: JsonObject[] = [], key?: unknown): UnfinishedCall {
     const call = { index, key, part, pieces, input: '', isAmbiguous: false };
     if (this.#unfinished.add(call).size > this.maxUnfinished)
-      throw new UnreadableAnswer(`it has more than ${this.maxUnfinished} unfinished tool calls`);
+      throw new UnreadableResponse(`it has more than ${this.maxUnfinished} unfinished tool calls`);
     return call;
   }
 

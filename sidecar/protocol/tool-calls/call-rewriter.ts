@@ -1,7 +1,7 @@
 // The base classes for response rewriters. They buffer the closing events and renumber the parts.
 
 import type { JsonObject } from '../json/json.ts';
-import type { AnswerRewriter, Notices, ToolCall } from './tool-dialect.ts';
+import type { ModelResponseRewriter, Notices, ToolCall } from './tool-dialect.ts';
 
 /**
  * The replacement text for each fragment of the withheld calls: the notice for a call's first fragment, and otherwise
@@ -9,7 +9,7 @@ import type { AnswerRewriter, Notices, ToolCall } from './tool-dialect.ts';
  */
 export type Texts = ReadonlyMap<JsonObject, string>;
 
-export abstract class CallRewriter implements AnswerRewriter {
+export abstract class CallRewriter implements ModelResponseRewriter {
   /** The response id that the agent has seen. */
   protected readonly id: string;
   protected readonly numbers = new PartNumbers();
@@ -74,7 +74,7 @@ class PartNumbers {
    * Returns the index for the notice of a withheld part. Returns none if it has no notice, in which case later parts
    * are renumbered to close the gap.
    */
-  ofNotice(index: number, hasNotice: boolean): number[] {
+  forNotice(index: number, hasNotice: boolean): number[] {
     if (hasNotice) return [this.of(index)];
     this.#next = Math.max(this.#next, this.#toNumber(index));
     this.#leftOut.push(index);

@@ -40,7 +40,7 @@ export function narrowGroup(group: JsonObject, field: string, narrow: Narrow): J
 }
 
 /** The fields on the path from a message or a tool to a reference. None of them holds the arguments of a call. */
-const HOLDERS = [
+const CONTAINER_FIELDS = [
   'content',
   'tool_references',
   'tool_changes',
@@ -69,7 +69,7 @@ export function removeReferences(
     const isEmpty = field === 'content' && isSame(kept, []);
     return { ...holder, [field]: isEmpty ? [{ ...standIn, cache_control }] : kept };
   };
-  const mend = (holder: JsonObject): JsonObject => HOLDERS.reduce(mendField, holder);
+  const mend = (holder: JsonObject): JsonObject => CONTAINER_FIELDS.reduce(mendField, holder);
   const items = listOf(request.get(name)).map((item) => (isMap(item) ? mend(item) : item));
   if (items.length > 0) request.set(name, items);
 }

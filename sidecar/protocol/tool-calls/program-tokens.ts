@@ -48,12 +48,12 @@ class Tokenizer {
 
   read(): readonly Token[] {
     while (this.#at < this.#source.length) {
-      if (this.#take(BLANK) === '') this.#tokens.push(this.#readToken());
+      if (this.#consume(BLANK) === '') this.#tokens.push(this.#readToken());
     }
     return this.#tokens;
   }
 
-  #take(pattern: RegExp): string {
+  #consume(pattern: RegExp): string {
     pattern.lastIndex = this.#at;
     const text = pattern.exec(this.#source)?.[0] ?? '';
     this.#at += text.length;
@@ -61,11 +61,11 @@ class Tokenizer {
   }
 
   #readToken(): Token {
-    const word = this.#take(WORD);
+    const word = this.#consume(WORD);
     if (word !== '') return { kind: 'word', text: word };
-    const number = this.#take(NUMBER);
+    const number = this.#consume(NUMBER);
     if (number !== '') return { kind: 'number', text: number.replaceAll('_', '') };
-    const text = this.#take(PUNCTUATION);
+    const text = this.#consume(PUNCTUATION);
     if (text === '"' || text === "'") return toStringToken(this.#readThrough([text, '\n']).raw);
     if (text === '`') return this.#readTemplate(true);
     if (text === '}' && this.#openBraces.pop() === '${') return this.#readTemplate(false);
@@ -86,7 +86,7 @@ class Tokenizer {
     const before = this.#tokens.at(-1);
     if (before?.kind === 'string' || !BEFORE_PATTERN.test(before?.text ?? ';')) return;
     while (this.#readThrough(['/', '[', '\n']).end === '[') this.#readThrough([']', '\n']);
-    this.#take(FLAGS);
+    this.#consume(FLAGS);
   }
 
   /** Reads up to and including the first unescaped one of `ends`. */

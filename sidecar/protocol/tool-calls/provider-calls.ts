@@ -42,17 +42,17 @@ export class ProviderCalls {
   readonly #reported = new Map<string, number>();
 
   /** Records a call that appears as a part of the response. */
-  see(names: readonly string[]): void {
+  record(names: readonly string[]): void {
     if (this.#seen.length < MAX_CALLS) this.#seen.push(names);
   }
 
-  /** Undoes the last `see`, for a call that turns out to be incomplete. */
+  /** Undoes the last `record`, for a call that turns out to be incomplete. */
   forgetLast(): void {
     this.#seen.pop();
   }
 
   /** Records a type for `unknownTypes`. */
-  seeUnknown(type: string): void {
+  recordUnknown(type: string): void {
     if (this.unknownTypes.size < MAX_UNKNOWN_TYPES) this.unknownTypes.add(type);
   }
 

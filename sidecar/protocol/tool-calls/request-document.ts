@@ -3,7 +3,7 @@
 
 import { Digest, MAX_DIGESTED_BYTES } from '../json/digest.ts';
 import { isMap, listOf, parseExactly } from '../json/json.ts';
-import { takeValue } from '../json/json-fields.ts';
+import { consumeValue } from '../json/json-fields.ts';
 import { scanAgain } from '../json/json-outline.ts';
 import { JsonScan } from '../json/json-scan.ts';
 import { hasText } from '../json/text-search.ts';
@@ -167,13 +167,13 @@ function* fieldsOf(scan: JsonScan): Generator<[string, Buffer]> {
   for (let start = scan.pos; scan.nextKey(); start = scan.pos)
     yield [
       String(parseExactly(bytes.toString('utf8', bytes.indexOf('"', start), scan.pos - 1))),
-      takeValue(scan),
+      consumeValue(scan),
     ];
 }
 
 function itemsOf(scan: JsonScan): Buffer[] {
   const items: Buffer[] = [];
-  for (scan.enterArray(); scan.nextItem(); ) items.push(takeValue(scan));
+  for (scan.enterArray(); scan.nextItem(); ) items.push(consumeValue(scan));
   return items;
 }
 

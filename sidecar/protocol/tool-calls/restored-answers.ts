@@ -11,39 +11,39 @@ export type PartForms = {
 };
 
 /** One restored response. `owed` lists its calls for which the agent has no result. */
-export type RestoredAnswer = { readonly parts: JsonObject[]; readonly owed: WithheldCall[] };
+export type RestoredResponse = { readonly parts: JsonObject[]; readonly owed: WithheldCall[] };
 
 export type Piece = { readonly part: JsonObject; readonly call?: WithheldCall };
 
 /** Restores the responses in a message. Returns undefined if the parts refer to no known withheld call. */
-export function restoreAnswers(
+export function restoreResponses(
   parts: readonly JsonObject[],
   withheld: WithheldCalls,
   forms: PartForms,
-): RestoredAnswer[] | undefined {
+): RestoredResponse[] | undefined {
   const pieces = parts.flatMap((part) => toPieces(part, withheld, forms));
   if (pieces.every(({ call }) => call === undefined)) return undefined;
-  return toAnswers(pieces, forms);
+  return toResponses(pieces, forms);
 }
 
 /** Groups the model's output between two agent messages into responses. */
-export function toAnswers(pieces: readonly Piece[], forms: PartForms): RestoredAnswer[] {
-  const answers: RestoredAnswer[] = [];
+export function toResponses(pieces: readonly Piece[], forms: PartForms): RestoredResponse[] {
+  const responses: RestoredResponse[] = [];
   let partsLeft = 0;
   for (const { part, call } of pieces) {
     // Bedrock's cache marker is a separate part, which belongs with the preceding content.
-    if (part.cachePoint && answers.at(-1)?.parts.push(part)) continue;
+    if (part.cachePoint && responses.at(-1)?.parts.push(part)) continue;
     // If the model was asked again, the earlier response had no call for the agent. A call therefore starts the next
     // response, even if the client dropped parts.
     if (partsLeft === 0 || (Number.isFinite(partsLeft) && forms.isCall(part))) {
-      answers.push({ parts: [], owed: [] });
+      responses.push({ parts: [], owed: [] });
       partsLeft = Number.POSITIVE_INFINITY;
     }
-    answers.at(-1)?.parts.push(part);
-    if (call !== undefined) answers.at(-1)?.owed.push(call);
+    responses.at(-1)?.parts.push(part);
+    if (call !== undefined) responses.at(-1)?.owed.push(call);
     partsLeft = call?.partsAfter ?? partsLeft - 1;
   }
-  return answers.map((answer) => withCallsInOrder(answer, forms));
+  return responses.map((response) => withCallsInOrder(response, forms));
 }
 
 /**
@@ -51,9 +51,12 @@ export function toAnswers(pieces: readonly Piece[], forms: PartForms): RestoredA
  * fields.
  */
 function toPieces(part: JsonObject, withheld: WithheldCalls, { signatureOf }: PartForms): Piece[] {
-  const pieces = splitAtNotices(textOf(part.text), (id) => withheld.ofNotice(id));
+  const pieces = splitAtNotices(textOf(part.text), (id) => withheld.findByNotice(id));
   if (pieces === undefined)
-    return [{ part }, ...withheld.behind(signatureOf(part)).map((call) => ({ part: call.part, call }))];
+    return [
+      { part },
+      ...withheld.findAfterThinking(signatureOf(part)).map((call) => ({ part: call.part, call })),
+    ];
   const { cache_control, ...fields } = part;
   const lastText = pieces.findLastIndex((piece) => typeof piece === 'string');
   return pieces.map((piece, at) => {
@@ -66,7 +69,7 @@ function toPieces(part: JsonObject, withheld: WithheldCalls, { signatureOf }: Pa
 }
 
 /** Restores the order of the calls. Some clients move all text, including notices, before the calls. */
-function withCallsInOrder({ parts, owed }: RestoredAnswer, { isCall }: PartForms): RestoredAnswer {
+function withCallsInOrder({ parts, owed }: RestoredResponse, { isCall }: PartForms): RestoredResponse {
   const restored = new Set(owed.map(({ part }) => part));
   const calls = parts.filter((part) => isCall(part) && !restored.has(part));
   for (const { part, callsBefore } of owed) calls.splice(callsBefore, 0, part);

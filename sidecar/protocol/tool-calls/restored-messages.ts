@@ -3,7 +3,7 @@
 import { isMap, type JsonObject, listOf, mapsOf, textOf } from '../json/json.ts';
 import { hasNotice } from './notice.ts';
 import type { RequestDocument } from './request-document.ts';
-import { type PartForms, restoreAnswers, withResults } from './restored-answers.ts';
+import { type PartForms, restoreResponses, withResults } from './restored-answers.ts';
 import type { WithheldCall, WithheldCalls } from './tool-dialect.ts';
 
 /** Consecutive messages of one role, and those of their calls for which the agent has no result. */
@@ -58,9 +58,9 @@ export function restoreMessages(
   const { field, resultRole } = forms.layout ?? USUAL_LAYOUT;
   const restore = (message: JsonObject): RestoredTurn[] => {
     if (message.role !== 'assistant') return [{ messages: [message] }];
-    const answers = restoreAnswers(blocksOf(message), withheld, forms);
-    if (answers === undefined) return [{ messages: [withOneThinking(message, forms)] }];
-    return answers.map(({ parts, owed }) => ({
+    const responses = restoreResponses(blocksOf(message), withheld, forms);
+    if (responses === undefined) return [{ messages: [withOneThinking(message, forms)] }];
+    return responses.map(({ parts, owed }) => ({
       messages: [{ ...message, content: parts.map(forms.toBlock) }],
       owed,
     }));

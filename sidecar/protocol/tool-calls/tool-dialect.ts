@@ -18,7 +18,7 @@ import type { RequestDocument } from './request-document.ts';
 export const MAX_CALLS = 1_024;
 
 /** Thrown when a response cannot be parsed, so tool calls could pass unchecked. The message is shown to the client. */
-export class UnreadableAnswer extends Error {}
+export class UnreadableResponse extends Error {}
 
 /**
  * Matches these words, and also any escaped letter. An escape would hide a word from the sidecar, but not from the
@@ -60,7 +60,7 @@ export function toStray(piece: JsonObject, index: number): ToolCall {
 export type Notices = ReadonlyMap<ToolCall, ToolNotice | undefined>;
 
 /** One fully assembled provider response. */
-export type ModelAnswer = {
+export type ModelResponse = {
   readonly id: string;
   readonly parts: readonly JsonObject[];
   /** The container in which the model's code waits for the results. */
@@ -78,18 +78,18 @@ export interface ToolCallReader {
   /**
    * Returns the calls that this event completes.
    *
-   * @throws {UnreadableAnswer} If the response exceeds a parsing limit, such as the number of unfinished calls.
+   * @throws {UnreadableResponse} If the response exceeds a parsing limit, such as the number of unfinished calls.
    */
   read(event: JsonObject): ToolCall[];
   /** The calls that the response has left unfinished. */
   end(): ToolCall[];
   readonly isInCall: boolean;
   /** The assembled response. It is complete only if the reader has read every event. */
-  readonly answer: ModelAnswer;
+  readonly response: ModelResponse;
 }
 
 /** Rewrites a response from its first withheld call on. An unchanged event is returned as the same object. */
-export interface AnswerRewriter {
+export interface ModelResponseRewriter {
   /** `calls` are all calls in these events. Events that end the response are buffered until `end`. */
   rewrite(events: readonly JsonObject[], calls: readonly ToolCall[], notices: Notices): JsonObject[];
   /** Starts the provider's next response, which the agent sees as a continuation of the same response. */
@@ -107,7 +107,7 @@ export type WithheldCall = {
   readonly callsBefore: number;
   /** The number of parts after it in its response. Set only if the model was asked again after this call. */
   readonly partsAfter?: number | undefined;
-  /** The length of each thinking field in the call's response. See `ModelAnswer.thinkingLengths`. */
+  /** The length of each thinking field in the call's response. See `ModelResponse.thinkingLengths`. */
   readonly thinkingLengths?: Readonly<Record<string, number>> | undefined;
 };
 
@@ -121,9 +121,9 @@ export type Continuation = {
 
 /** Looks up withheld calls for one request. Each call is returned only once. */
 export interface WithheldCalls {
-  ofNotice(id: string): WithheldCall | undefined;
+  findByNotice(id: string): WithheldCall | undefined;
   /** The calls that were removed without a notice, after the thinking with this signature. */
-  behind(signature: string): WithheldCall[];
+  findAfterThinking(signature: string): WithheldCall[];
   /** Whether any call of this agent was removed without a notice. */
   readonly hasUnmarked: boolean;
 }
@@ -151,7 +151,7 @@ export type OfferFilter = (offer: Offer, isForced: boolean) => boolean;
 export interface ToolHistory {
   toResult(call: JsonObject, error: string): JsonObject;
   /** The call as it may be stored: without arguments, unless a signature in its response may cover them. */
-  toStored(call: JsonObject, answer: ModelAnswer): JsonObject;
+  toStored(call: JsonObject, response: ModelResponse): JsonObject;
   /** The signature of a thinking part; '' for any other part. */
   signatureOf(part: JsonObject): string;
   /**
@@ -164,7 +164,7 @@ export interface ToolHistory {
   /** Whether the request resumes a response that was cut off. The model is then not asked again. */
   isResumption?(request: RequestDocument): boolean;
   /** Turns the request into the follow-up to this response and these results. */
-  askAgain(request: RequestDocument, answer: ModelAnswer, results: readonly JsonObject[]): void;
+  toFollowUp(request: RequestDocument, response: ModelResponse, results: readonly JsonObject[]): void;
 }
 
 export interface ToolDialect extends ToolHistory {
@@ -183,10 +183,10 @@ export interface ToolDialect extends ToolHistory {
   createReader(providerCalls?: ProviderCalls): ToolCallReader;
   /** `answerId` is the id that the agent knows. `callsBefore` is the number of calls that it has already received. */
   createRewriter(
-    answerId: string,
+    responseId: string,
     callsBefore: number,
-    thinkingLengths?: ModelAnswer['thinkingLengths'],
-  ): AnswerRewriter;
+    thinkingLengths?: ModelResponse['thinkingLengths'],
+  ): ModelResponseRewriter;
   /** Whether the request asks for JSON output, which a notice would break. */
   wantsJson(request: RequestDocument): boolean;
   /**

@@ -77,7 +77,7 @@ const MISS = /not[ _-]?found|no such|n[o']t exist|\b404\b|no match|already|dupli
 /** A natural-language search query. */
 const SEARCH = /(?:search|query|question|"q")[^{]{0,40}"[\p{L}\d'-]+(?: [\p{L}\d'?-]+){1,30}"/u;
 /** Matches words for an agent's dependencies, as opposed to items that it looks up. */
-const MEANS =
+const DEPENDENCY_WORDS =
   /command|module|\bfile|director|string|replace|\btable|column|relation\b|repository|element|\btool\b/i;
 /** Failures that trying a different item would not avoid, unless the message names the item. */
 const BARRIER =
@@ -93,8 +93,8 @@ const SHORT = 200;
 const MAX_QUOTES = 32;
 
 /** Runs in time proportional to both lengths, so the caller must shorten long inputs. */
-export function fingerprintOf({ call: asked, text, isFailure }: CallResult): NewItem {
-  const call = asked.replace(WAITS, '');
+export function fingerprintOf({ call: rawCall, text, isFailure }: CallResult): NewItem {
+  const call = rawCall.replace(WAITS, '');
   const [head, , tail] = partsOf(text);
   const ends = `${head}\n${tail}`.trimEnd();
   const item = {
@@ -103,8 +103,9 @@ export function fingerprintOf({ call: asked, text, isFailure }: CallResult): New
     wording: 0,
     lines: 0,
   };
-  if (!isFailure && !readsAsFailure(text, ends)) return { ...item, ...ofSuccess(call, text, ends) };
-  if (!MISS.test(ends) || MEANS.test(ends)) return { ...item, ...ofFailure(call, text, BARRIER.test(ends)) };
+  if (!isFailure && !readsAsFailure(text, ends)) return { ...item, ...fingerprintSuccess(call, text, ends) };
+  if (!MISS.test(ends) || DEPENDENCY_WORDS.test(ends))
+    return { ...item, ...fingerprintFailure(call, text, BARRIER.test(ends)) };
   // A lookup result is a single line or JSON. Longer output may come from a program that fails regardless of its input.
   const plain = without(text, ...NOISE);
   const same = crc32(plain, crc32(call));
@@ -120,7 +121,7 @@ function readsAsFailure(text: string, ends: string): boolean {
  * Fingerprints a successful result. Results count as similar if they come from searches, or from the same long call,
  * and differ only in numbers. The same long result from different calls also counts as similar.
  */
-function ofSuccess(call: string, result: string, ends: string): Pick<NewItem, 'same' | 'alike'> {
+function fingerprintSuccess(call: string, result: string, ends: string): Pick<NewItem, 'same' | 'alike'> {
   const text = withoutAtEnds(result, CLOCKS);
   const isLong = call.length > SHORT;
   // If the result only echoes an edit, a larger line count is not new information.
@@ -134,7 +135,7 @@ function ofSuccess(call: string, result: string, ends: string): Pick<NewItem, 's
   return { same, alike: crc32(rest, rest.length > SHORT && !isLong ? 0 : crc32(call)) };
 }
 
-function ofFailure(call: string, text: string, isBarrier: boolean): Omit<NewItem, 'call'> {
+function fingerprintFailure(call: string, text: string, isBarrier: boolean): Omit<NewItem, 'call'> {
   const phrases = phrasesOf(call);
   const cause = without(text, ...phrases, ...NOISE, IDS, /[\s!-/:-@[-`{-~]+/g);
   const isNamed = (id: string): boolean => id.length > 3 && text.includes(id);

@@ -4,7 +4,7 @@ import type { Steps } from '../../../lib/runtime/slices.ts';
 import { type JsonObject, mapOf } from '../json/json.ts';
 import { STEP_BYTES } from '../json/json-outline.ts';
 import type { Item, JsonScan } from '../json/json-scan.ts';
-import { takeValue } from '../json/json-value.ts';
+import { parseValue } from '../json/json-value.ts';
 import type { ConversationPiece, TurnDialect } from './turn-dialect.ts';
 
 /**
@@ -49,7 +49,7 @@ export class History {
     const item = this.itemAt(at);
     const known = skipsInput && item !== undefined && inputs.has(item) ? [] : this.#firstPieces[at];
     if (known !== undefined) return known;
-    const pieces = this.#dialect.piecesOf(yield* takeItem(this.#scan, this.#startAt(at), this.#endAt(at)));
+    const pieces = this.#dialect.piecesOf(yield* parseItem(this.#scan, this.#startAt(at), this.#endAt(at)));
     if (item !== undefined && !isOfModel(pieces)) inputs.add(item);
     if (at < MAX_FIRST_ITEMS) this.#firstPieces[at] = pieces;
     if (this.needsPauses) yield;
@@ -71,11 +71,13 @@ export function isOfModel(pieces: readonly ConversationPiece[]): boolean {
 }
 
 /** Returns an empty item if it contains an invalid string. */
-function* takeItem(scan: JsonScan, start: number, end: number): Steps<JsonObject> {
+function* parseItem(scan: JsonScan, start: number, end: number): Steps<JsonObject> {
   try {
     const isLong = scan.outline?.parts.has(start);
     return toHistoryItem(
-      isLong ? yield* takeValue(scan.again(start, end)) : JSON.parse(scan.bytes.toString('utf8', start, end)),
+      isLong
+        ? yield* parseValue(scan.again(start, end))
+        : JSON.parse(scan.bytes.toString('utf8', start, end)),
     );
   } catch {
     return {};

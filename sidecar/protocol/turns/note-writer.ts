@@ -38,7 +38,7 @@ export class NoteWriter {
   inspect(at: number): { readonly isAccepted: boolean; readonly isSigned: boolean } {
     const request = mapOf(parseJson(this.#body));
     return {
-      isAccepted: this.#toSplice(at, '') !== undefined && this.#dialect.barsNote?.(request) !== true,
+      isAccepted: this.#toSplice(at, '') !== undefined && this.#dialect.rejectsNote?.(request) !== true,
       isSigned: this.#dialect.signsHistory?.(request) === true,
     };
   }

@@ -24,7 +24,7 @@ export interface TurnDialect {
         toItem(text: string, last: JsonObject, isKept: boolean): JsonObject | undefined;
       };
   /** Whether the provider would reject this request with a note. */
-  barsNote?(request: JsonObject): boolean;
+  rejectsNote?(request: JsonObject): boolean;
   /** Whether the signature of reasoning may cover the earlier messages, so that later requests must repeat a note. */
   signsHistory?(request: JsonObject): boolean;
 }

@@ -53,13 +53,13 @@ export function* readTurnInSteps(
   const { length } = history;
   if (length === 0) return undefined;
   const turn = yield* lastTurn(history);
-  const { answer = [], added = [] } = turn ?? {};
+  const { responsePieces = [], added = [] } = turn ?? {};
   const opening = yield* openingOf(history);
-  const calls = answer.filter((piece) => piece.kind === 'call');
+  const calls = responsePieces.filter((piece) => piece.kind === 'call');
   const first = calls[0];
   return {
     length,
-    news: answer.length === 0 ? [] : yield* toNews(added, answer, history),
+    news: responsePieces.length === 0 ? [] : yield* toNewItems(added, responsePieces, history),
     opening,
     link: turn && (yield* linkOf(history, turn, opening)),
     tool: calls.every(({ tool }) => tool === first?.tool) ? first?.tool : undefined,
@@ -71,7 +71,7 @@ export function* readTurnInSteps(
 type ResponseItem = { readonly at: number; readonly pieces: readonly ConversationPiece[] };
 
 type LastTurn = {
-  readonly answer: readonly ConversationPiece[];
+  readonly responsePieces: readonly ConversationPiece[];
   readonly added: readonly ConversationPiece[];
   /** The last item of `answer`; undefined in a first call. */
   readonly response: ResponseItem | undefined;
@@ -82,18 +82,19 @@ type LastTurn = {
 /** The model's last response, and everything after it. Undefined if they are too long. */
 function* lastTurn(history: History): Steps<LastTurn | undefined> {
   const { length } = history;
-  const answer: ConversationPiece[] = [];
+  const responsePieces: ConversationPiece[] = [];
   const added: ConversationPiece[] = [];
   let response: ResponseItem | undefined;
   for (let at = length - 1; at >= 0; at -= 1) {
-    const pieces = yield* history.piecesAt(at, { skipsInput: answer.length > 0 });
-    const isAnswer = isOfModel(pieces);
-    if (!isAnswer && answer.length > 0) return { answer, added, response, unread: at };
-    if (Math.max(length - at, answer.length + added.length + pieces.length) > MAX_PIECES) return undefined;
-    if (isAnswer) response ??= { at, pieces };
-    (isAnswer ? answer : added).unshift(...pieces);
+    const pieces = yield* history.piecesAt(at, { skipsInput: responsePieces.length > 0 });
+    const isResponse = isOfModel(pieces);
+    if (!isResponse && responsePieces.length > 0) return { responsePieces, added, response, unread: at };
+    if (Math.max(length - at, responsePieces.length + added.length + pieces.length) > MAX_PIECES)
+      return undefined;
+    if (isResponse) response ??= { at, pieces };
+    (isResponse ? responsePieces : added).unshift(...pieces);
   }
-  return { answer, added, response, unread: 0 };
+  return { responsePieces, added, response, unread: 0 };
 }
 
 /**
@@ -136,12 +137,12 @@ function* hashOfResponse(pieces: readonly ConversationPiece[]): Steps<number> {
   return hashString(yield* shortened(texts, 'call'));
 }
 
-function* toNews(
+function* toNewItems(
   added: readonly ConversationPiece[],
-  answer: readonly ConversationPiece[],
+  responsePieces: readonly ConversationPiece[],
   { needsPauses }: History,
 ): Steps<NewItem[]> {
-  const calls = answer.filter((piece) => piece.kind === 'call');
+  const calls = responsePieces.filter((piece) => piece.kind === 'call');
   const texts: string[] = [];
   for (const { tool, args } of calls) {
     const parts = [args].flat().map((part) => (typeof part === 'string' ? part : JSON.stringify(part ?? '')));
@@ -155,17 +156,18 @@ function* toNews(
     return (id === '' ? next : byId.get(id)) ?? id.slice(0, SEARCHED_LENGTH.call);
   };
   // Treat a message as a reply to the model's text, unless it only accompanies tool results.
-  const said = calls.length === 0 ? yield* saidIn(answer) : undefined;
+  const said = calls.length === 0 ? yield* modelTextOf(responsePieces) : undefined;
   const news: NewItem[] = [];
   for (const piece of added) {
-    if (piece.kind === 'message') news.push(ofMessage(said, yield* shortened(textsOf(piece.content))));
-    if (piece.kind === 'result') news.push(...(yield* ofResult(callOf(piece.id), piece)));
+    if (piece.kind === 'message')
+      news.push(fingerprintMessage(said, yield* shortened(textsOf(piece.content))));
+    if (piece.kind === 'result') news.push(...(yield* fingerprintResult(callOf(piece.id), piece)));
     if (needsPauses) yield;
   }
   return news;
 }
 
-function* ofResult(call: string, { content, isFailure = false }: ToolResult): Steps<NewItem[]> {
+function* fingerprintResult(call: string, { content, isFailure = false }: ToolResult): Steps<NewItem[]> {
   const text = yield* shortened(textsOf(content));
   return isApprovalWait(text) ? [] : [fingerprintOf({ call, text, isFailure })];
 }
@@ -174,7 +176,7 @@ function* ofResult(call: string, { content, isFailure = false }: ToolResult): St
  * Fingerprints a message. Numbers are ignored in the tagged reminders that clients add alongside tool results, because
  * their token or turn counts change.
  */
-function ofMessage(said: string | undefined, text: string): NewItem {
+function fingerprintMessage(said: string | undefined, text: string): NewItem {
   const isReminder = said === undefined && text.startsWith('<');
   const counted = isReminder ? text.replace(/\d+/g, '') : text;
   return fingerprintOf({ call: said ?? '', text: counted, isFailure: false });
@@ -184,8 +186,10 @@ function ofMessage(said: string | undefined, text: string): NewItem {
  * Returns the model's text, or only its action if it has one. An agent without tool calls writes its thoughts first,
  * and then its action.
  */
-function* saidIn(answer: readonly ConversationPiece[]): Steps<string> {
-  const text = answer.flatMap((piece) => (piece.kind === 'answer' ? textsOf(piece.content) : [])).join('\n');
+function* modelTextOf(responsePieces: readonly ConversationPiece[]): Steps<string> {
+  const text = responsePieces
+    .flatMap((piece) => (piece.kind === 'answer' ? textsOf(piece.content) : []))
+    .join('\n');
   const action = text.slice(Math.max(0, text.search(/^(?:```|Action:)/m)));
   return yield* shortened([withoutNoticeIds(action)], 'call');
 }

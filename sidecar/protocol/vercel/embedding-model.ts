@@ -5,7 +5,7 @@ import { JsonKeyTable } from '../json/json-keys.ts';
 import type { JsonScan } from '../json/json-scan.ts';
 import { toModelCall } from '../model-call.ts';
 import type { Endpoint, ParsedRequest, RouteHeaders } from '../protocol.ts';
-import { AnswerReader } from '../read-answer/answer-reader.ts';
+import { JsonResponseReader } from '../read-answer/answer-reader.ts';
 import { shapeOf } from '../read-answer/answer-shape.ts';
 import { readerFor } from '../read-answer/encoded-reader.ts';
 import { InputMeter } from '../read-request/input-meter.ts';
@@ -27,7 +27,7 @@ export function embeddingModel(headers: RouteHeaders): Endpoint {
   return {
     ...parsersForModel(headers, MODEL_HEADER, parse),
     createUsageReader: (_asked, head) =>
-      readerFor(head, new AnswerReader(RESPONSE, new GatewayUsage()), false),
+      readerFor(head, new JsonResponseReader(RESPONSE, new GatewayUsage()), false),
   };
 }
 

@@ -1,7 +1,7 @@
 // Parses an upstream's response head for adaptive limits: the wait that it requests and its remaining quota.
 
 import type { ProviderLimit } from '../../../core/adaptive/provider-headroom.ts';
-import type { TargetAnswer } from '../../../core/adaptive/watched-call.ts';
+import type { TargetResponse } from '../../../core/adaptive/watched-call.ts';
 import { parseRetryAfterMs } from '../../../lib/runtime/retry-after.ts';
 import { type Fields, fieldValue } from '../../transport/http1/fields.ts';
 
@@ -22,7 +22,7 @@ const LIMITS = [
 const NUMBER = /^\d{1,15}(\.\d+)?$/;
 
 /** Parses the status and rate limit headers of an upstream's response. Invalid headers are treated as absent. */
-export function toTargetAnswer(status: number, fields: Fields, wallMs: number): TargetAnswer {
+export function toTargetResponse(status: number, fields: Fields, wallMs: number): TargetResponse {
   const limits = LIMITS.flatMap(({ name, limit, remaining: left }): ProviderLimit[] => {
     const perMinute = numberOf(fields, limit);
     if (perMinute === undefined || perMinute === 0) return [];

@@ -7,14 +7,14 @@ import type { AllowedCall } from '../../call/allowed-call.ts';
 import type { UsageReader } from '../../protocol/protocol.ts';
 import type { OutgoingRequest } from '../../transport/http1/dispatcher.ts';
 import { type Fields, fieldValue } from '../../transport/http1/fields.ts';
-import { toTargetAnswer } from './target-answer.ts';
+import { toTargetResponse } from './target-answer.ts';
 
 /** The headers in which providers and most tools expect an API key. */
 const KEY_HEADERS = ['authorization', 'x-api-key', 'api-key', 'x-goog-api-key'];
 
 type MaybeWatched = { readonly allowed: Pick<AllowedCall, 'watched'> };
 
-export class WatchedAnswer {
+export class WatchedResponse {
   readonly #calls: readonly WatchedCall[];
   readonly #clock: Clock;
   readonly #isModelStream: boolean;
@@ -23,10 +23,14 @@ export class WatchedAnswer {
    * Starts observing a request's response; call it when the request is sent. Returns undefined if no adaptive limit
    * observes any of its calls.
    */
-  static of(calls: readonly MaybeWatched[], clock: Clock, isModelStream: boolean): WatchedAnswer | undefined {
+  static of(
+    calls: readonly MaybeWatched[],
+    clock: Clock,
+    isModelStream: boolean,
+  ): WatchedResponse | undefined {
     if (!calls.some(isWatched)) return undefined;
     const watched = calls.flatMap(({ allowed }) => allowed.watched ?? []);
-    return new WatchedAnswer(watched, clock, isModelStream);
+    return new WatchedResponse(watched, clock, isModelStream);
   }
 
   private constructor(calls: readonly WatchedCall[], clock: Clock, isModelStream: boolean) {
@@ -37,9 +41,9 @@ export class WatchedAnswer {
   }
 
   head(request: Pick<OutgoingRequest, 'method' | 'fields'>, status: number, fields: Fields): void {
-    const answer = toTargetAnswer(status, fields, this.#clock.wallMs());
+    const response = toTargetResponse(status, fields, this.#clock.wallMs());
     const key = hashString(KEY_HEADERS.map((name) => fieldValue(request.fields, name)).join('\n'));
-    for (const call of this.#calls) call.answered(answer, key, this.#clock.nowMs());
+    for (const call of this.#calls) call.recordResponse(response, key, this.#clock.nowMs());
     // A client that only listens, as MCP clients do, may get no event for hours.
     if (request.method === 'GET' && fieldValue(fields, 'content-type')?.startsWith('text/event-stream'))
       for (const call of this.#calls) call.served(this.#clock.nowMs());

@@ -46,11 +46,11 @@ type ApprovalParts = {
   readonly clock: Clock;
   readonly parked: ParkedCalls;
   /** Tool calls that a person approved in a model's response, and that the agent may still make. */
-  readonly approvedInAnswers: CountedCalls;
+  readonly approvedInResponses: CountedCalls;
 };
 
 /** The approval request that an admission is waiting for. */
-type Asked = {
+type PendingApproval = {
   readonly call: PendingCall;
   readonly subject: string;
   /**
@@ -62,12 +62,12 @@ type Asked = {
 };
 
 export function approvals(governor: Governor, clock: Clock, parked: ParkedCalls): AdmissionStep {
-  const parts = { governor, clock, parked, approvedInAnswers: new CountedCalls(clock) };
+  const parts = { governor, clock, parked, approvedInResponses: new CountedCalls(clock) };
   return {
     begin: (admission) => {
       const { policies } = governor.active;
-      return policies.approvals.length > 0 || policies.asksForBudgets
-        ? new Asking(parts, admission)
+      return policies.approvals.length > 0 || policies.hasBudgetApprovals
+        ? new ApprovalRun(parts, admission)
         : undefined;
     },
     preview: (request, later) => {
@@ -82,17 +82,17 @@ export function approvals(governor: Governor, clock: Clock, parked: ParkedCalls)
 }
 
 function ruleOf({ active }: Governor, call: Call): ApprovalRule | undefined {
-  return active.policies.approvals.find((rule) => rule.holdsFor(call));
+  return active.policies.approvals.find((rule) => rule.appliesTo(call));
 }
 
-class Asking implements StepRun {
+class ApprovalRun implements StepRun {
   readonly #parts: ApprovalParts;
   readonly #admission: OpenAdmission;
   /** The approved calls. A call that currently owns its approval maps to a function that releases it. */
   readonly #approved = new Map<PendingCall, (() => void) | undefined>();
   /** The approval subjects of the calls that were approved here. */
   readonly #subjects = new WeakMap<PendingCall, string>();
-  #asked: Asked | undefined;
+  #pendingApproval: PendingApproval | undefined;
 
   constructor(parts: ApprovalParts, admission: OpenAdmission) {
     this.#parts = parts;
@@ -100,11 +100,13 @@ class Asking implements StepRun {
   }
 
   judge(): Objection | undefined {
-    return this.#askAbout(this.#admission.calls.filter((call) => !this.#approved.has(call)));
+    return this.#requestApproval(this.#admission.calls.filter((call) => !this.#approved.has(call)));
   }
 
   confirm(): Objection | undefined {
-    return this.#askAbout(this.#admission.calls.filter((call) => this.#approved.get(call) === undefined));
+    return this.#requestApproval(
+      this.#admission.calls.filter((call) => this.#approved.get(call) === undefined),
+    );
   }
 
   review({ call, denial, deniedAs = call.request.call }: DenyObjection): Objection | undefined {
@@ -117,13 +119,13 @@ class Asking implements StepRun {
   }
 
   cancel(): void {
-    const asked = this.#asked;
-    asked?.leave?.();
-    if (asked !== undefined) asked.leave = undefined;
+    const pendingApproval = this.#pendingApproval;
+    pendingApproval?.leave?.();
+    if (pendingApproval !== undefined) pendingApproval.leave = undefined;
   }
 
   release(): void {
-    const awaited = this.#asked?.leave && this.#asked.subject;
+    const awaited = this.#pendingApproval?.leave && this.#pendingApproval.subject;
     for (const [call, giveBack] of this.#approved) {
       if (awaited !== undefined && this.#subjects.get(call) === awaited) continue;
       this.#approved.set(call, undefined);
@@ -133,21 +135,21 @@ class Asking implements StepRun {
 
   decided(denial: Denial | undefined): void {
     this.cancel();
-    this.#asked = undefined;
-    if (denial === undefined) for (const call of this.#admission.calls) this.#use(call);
+    this.#pendingApproval = undefined;
+    if (denial === undefined) for (const call of this.#admission.calls) this.#rememberApproval(call);
     else this.release();
     this.#approved.clear();
   }
 
   /** Remembers the approval of a model's tool call, so that the agent's call needs no second one. */
-  #use(pending: PendingCall): void {
+  #rememberApproval(pending: PendingCall): void {
     const { call } = pending.request;
     const rule = ruleOf(this.#parts.governor, call);
     if (rule?.isShadow) pending.shadow ??= limitShadowOf(pending) ?? denyUnasked(rule.policy);
     const giveBack = this.#approved.get(pending);
     if (giveBack === undefined) return;
     const id = pending.waited.heldFor?.detail ?? '';
-    const forget = this.#parts.approvedInAnswers.remember(call, [{ id, per: ['user'] }]);
+    const forget = this.#parts.approvedInResponses.remember(call, [{ id, per: ['user'] }]);
     onCallEnd(pending, (end) => {
       if (end !== 'abandoned') return;
       forget?.();
@@ -156,12 +158,12 @@ class Asking implements StepRun {
   }
 
   /** Requests approval for the first of these calls that needs it, unless it would be denied even with it. */
-  #askAbout(calls: readonly PendingCall[]): Objection | undefined {
+  #requestApproval(calls: readonly PendingCall[]): Objection | undefined {
     const { governor } = this.#parts;
     for (const call of calls) {
       const { request } = call;
       const rule = ruleOf(governor, request.call);
-      if (rule === undefined || rule.isShadow || this.#takeFromAnswer(call, rule)) continue;
+      if (rule === undefined || rule.isShadow || this.#consumeResponseApproval(call, rule)) continue;
       const preview = governor.check(request);
       if (preview.kind === 'deny' && ['FORBIDDEN', 'TOO_LARGE'].includes(preview.denial.class))
         return { kind: 'deny', call, denial: preview.denial };
@@ -177,10 +179,10 @@ class Asking implements StepRun {
    * Consumes an approval given for a model's tool call. It covers only those exact arguments, so it does not apply to a
    * call that has a query or no arguments.
    */
-  #takeFromAnswer(pending: PendingCall, { policy }: ApprovalRule): boolean {
+  #consumeResponseApproval(pending: PendingCall, { policy }: ApprovalRule): boolean {
     const { call, target } = pending.request;
     if (call.args === undefined || target?.includes('?')) return false;
-    const match = this.#parts.approvedInAnswers.take(call);
+    const match = this.#parts.approvedInResponses.consume(call);
     const [detail] = match?.rules ?? [];
     if (detail === undefined) match?.undo();
     else {
@@ -200,7 +202,7 @@ class Asking implements StepRun {
     const { reply } = this.#park(call, question, requirement.policy);
     if (reply === undefined) return { kind: 'wait', call, waitsFor: 'lookup' };
     const { verdict } = reply;
-    const leftMs = this.#admission.deadline.leftForPerson(call.request.hold);
+    const leftMs = this.#admission.deadline.remainingForApproval(call.request.hold);
     if (verdict?.kind === 'no')
       return { kind: 'deny', call, denial: denyRejected(requirement.policy, verdict.id, ofBudget) };
     if (verdict?.kind === 'full' || leftMs === 0)
@@ -208,31 +210,35 @@ class Asking implements StepRun {
     return { kind: 'wait', call, waitsFor: 'person', forMs: ofBudget ? Math.min(leftMs, RETRY_MS) : leftMs };
   }
 
-  #park(call: PendingCall, question: Question, policy: PolicyName): Asked {
+  #park(call: PendingCall, question: Question, policy: PolicyName): PendingApproval {
     const subject = subjectOf(question);
-    const same = this.#asked?.call === call && this.#asked.subject === subject ? this.#asked : undefined;
+    const same =
+      this.#pendingApproval?.call === call && this.#pendingApproval.subject === subject
+        ? this.#pendingApproval
+        : undefined;
     // A budget's approval request changes with the budget period.
     if (same === undefined || question.budget !== undefined) this.cancel();
-    const asked: Asked = same ?? { call, subject, reply: undefined, leave: undefined };
-    this.#asked = asked;
-    asked.leave ??= this.#parts.parked.park(question, (verdict, giveBack) => {
+    const pendingApproval: PendingApproval = same ?? { call, subject, reply: undefined, leave: undefined };
+    this.#pendingApproval = pendingApproval;
+    pendingApproval.leave ??= this.#parts.parked.park(question, (verdict, giveBack) => {
       // A verdict on a budget does not affect the tool's approval.
       if (question.budget === undefined && verdict?.kind !== 'yes') this.#approved.delete(call);
-      if (this.#receive(asked, policy, verdict, giveBack)) this.#admission.wake();
+      if (this.#receive(pendingApproval, policy, verdict, giveBack)) this.#admission.wake();
     });
-    if (asked.leave === undefined) asked.reply = { verdict: { kind: 'full', id: '', by: '' } };
-    return asked;
+    if (pendingApproval.leave === undefined)
+      pendingApproval.reply = { verdict: { kind: 'full', id: '', by: '' } };
+    return pendingApproval;
   }
 
   /** Records a verdict. Returns true if it is new. */
   #receive(
-    asked: Asked,
+    pendingApproval: PendingApproval,
     policy: PolicyName,
     verdict: ApprovalVerdict | undefined,
     giveBack?: () => void,
   ): boolean {
-    const { call, reply } = asked;
-    asked.reply = { verdict: verdict ?? reply?.verdict };
+    const { call, reply } = pendingApproval;
+    pendingApproval.reply = { verdict: verdict ?? reply?.verdict };
     if (verdict?.kind !== 'yes')
       return reply === undefined || (verdict !== undefined && verdict.kind !== 'open');
     const detail = `allowed by ${verdict.by} in the approval request ${verdict.id}`;
@@ -240,8 +246,8 @@ class Asking implements StepRun {
     this.cancel();
     if (giveBack !== undefined) {
       this.#approved.set(call, giveBack);
-      this.#subjects.set(call, asked.subject);
-      this.#asked = undefined;
+      this.#subjects.set(call, pendingApproval.subject);
+      this.#pendingApproval = undefined;
     }
     return true;
   }

@@ -16,7 +16,7 @@ const RECORD = 'approvals.jsonl';
  * Returns every verdict that this user's processes recorded in the state folder, oldest first. These records are only a
  * history, and grant no approval. Never rejects.
  */
-export async function readAnswers(folder: string | undefined): Promise<Approval[]> {
+export async function readVerdicts(folder: string | undefined): Promise<Approval[]> {
   const text = folder === undefined ? '' : await readFile(join(folder, RECORD), 'utf8').catch(() => '');
   return parseApprovals(parseJsonLines(text));
 }
@@ -49,7 +49,7 @@ export class LocalApprovalStore implements ApprovalStore {
   }
 
   history(): Promise<readonly Approval[]> {
-    return readAnswers(this.#folder);
+    return readVerdicts(this.#folder);
   }
 
   async #record(file: string, answered: Approval): Promise<void> {

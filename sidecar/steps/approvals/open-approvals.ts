@@ -30,14 +30,14 @@ export function openApprovals(
     clock,
     store: new LocalApprovalStore(parts.recordFolder, parts.log),
     budgets,
-    answered: (approval) => parts.onEvent({ kind: 'approval-answered', approval }),
+    onVerdict: (approval) => parts.onEvent({ kind: 'approval-answered', approval }),
   });
   const store = control ?? own;
   const toAsked = (question: Question): Question =>
     parts.team ? { ...question, isOfMember: true } : question;
   const service: ApprovalService = {
     consult: (question, claim) => store.consult(toAsked(question), claim),
-    giveBack: (namespace, claim) => store.giveBack(namespace, claim),
+    release: (namespace, claim) => store.release(namespace, claim),
   };
   const parked = new ParkedCalls(service, clock, (question, id) => {
     metrics.approvalRequests.at({ policy: question.policy }).add(1);

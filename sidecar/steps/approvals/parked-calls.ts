@@ -114,7 +114,7 @@ export class ParkedCalls {
     group.claim = randomUUID();
     // If releasing the approval fails, approval is requested again.
     const giveBack = (): void => {
-      const given = this.#service.giveBack(question.namespace, claim).catch(() => undefined);
+      const given = this.#service.release(question.namespace, claim).catch(() => undefined);
       this.#givingBack = this.#givingBack.then(() => given);
     };
     const [first] = calls;

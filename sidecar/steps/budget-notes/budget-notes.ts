@@ -28,7 +28,7 @@ export function budgetNotes(governor: Governor, { store, log }: NoteParts): Admi
   };
   active.hasKeptNotes = () => !store.isEmpty;
   active.onChange(() => {
-    if (active.policies.tellsModels) loading ??= load();
+    if (active.policies.hasBudgetNotes) loading ??= load();
   });
   return {
     begin: (admission) => {
@@ -45,7 +45,7 @@ export function budgetNotes(governor: Governor, { store, log }: NoteParts): Admi
         },
         confirm: () => run?.confirm(),
         decided: (denial) => run?.decided(denial),
-        answered: (status, fields) => run?.answered(status, fields) ?? fields,
+        onResponse: (status, fields) => run?.onResponse(status, fields) ?? fields,
       };
     },
   };

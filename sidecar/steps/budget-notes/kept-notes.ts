@@ -1,16 +1,16 @@
 // The budget notes that models have received, so that later requests of their conversations can repeat them. A record
 // has digests and the sidecar's own text, but no prompt content.
 
-import type { ToldBudget } from '../../../core/budget-notes/budget-note.ts';
+import type { AnnouncedBudget } from '../../../core/budget-notes/budget-note.ts';
 import { isMap, listOf } from '../../protocol/json/json.ts';
 import { endsTurn, type NotePlace, placesAt } from '../../protocol/turns/note-places.ts';
 import type { NoteWriter } from '../../protocol/turns/note-writer.ts';
 import type { RecordStore } from '../model-tools/record-store.ts';
 
-export type KeptNote = NotePlace & {
+export type SavedNote = NotePlace & {
   readonly text: string;
   /** The budget status that the note reports. Omitted if the note withdraws an earlier one. */
-  readonly told?: ToldBudget;
+  readonly told?: AnnouncedBudget;
   /**
    * If true, the note applies only to histories whose turn ends at its position, because another branch continued past
    * that position without it.
@@ -28,7 +28,7 @@ export type KeptNote = NotePlace & {
 const MAX_NOTES = 256;
 
 /** The notes under this key that belong to the history, in history order. `user` is the digest of the caller's user. */
-export function findNotes(store: RecordStore, key: string, history: NoteWriter, user: string): KeptNote[] {
+export function findNotes(store: RecordStore, key: string, history: NoteWriter, user: string): SavedNote[] {
   const all = readNotes(store, key).filter((note) => (note.user ?? user) === user);
   const places = placesAt(
     history,
@@ -43,21 +43,21 @@ export function findNotes(store: RecordStore, key: string, history: NoteWriter, 
 }
 
 /** The notes of all conversations with this key, oldest first. */
-function readNotes(store: RecordStore, key: string): KeptNote[] {
+function readNotes(store: RecordStore, key: string): SavedNote[] {
   // Another process may have added a note under the same key.
   store.reload(key);
-  return listOf(store.get(key)).filter(isKeptNote);
+  return listOf(store.get(key)).filter(isSavedNote);
 }
 
 /** Removes `old` and adds `note`. Either may be undefined. */
-export function replaceNote(store: RecordStore, key: string, old?: KeptNote, note?: KeptNote): void {
+export function replaceNote(store: RecordStore, key: string, old?: SavedNote, note?: SavedNote): void {
   const others = readNotes(store, key).filter(
     ({ digest, user }) => ![old, note].some((gone) => gone?.digest === digest && gone.user === user),
   );
   store.set(key, others.concat(note ?? []).slice(-MAX_NOTES));
 }
 
-function isKeptNote(value: unknown): value is KeptNote {
+function isSavedNote(value: unknown): value is SavedNote {
   if (!isMap(value)) return false;
   const { at, digest, text, told } = value;
   const hasTold = told === undefined || (isMap(told) && typeof told.left === 'number');

@@ -30,7 +30,7 @@ import type { Governor } from '../../call/governor.ts';
 import { findPlaces, type NotePlace, type TurnPlaces } from '../../protocol/turns/note-places.ts';
 import type { Fields } from '../../transport/http1/fields.ts';
 import type { RecordStore } from '../model-tools/record-store.ts';
-import { findNotes, type KeptNote, replaceNote } from './kept-notes.ts';
+import { findNotes, replaceNote, type SavedNote } from './kept-notes.ts';
 import { type SentPlace, SentPlaces } from './sent-places.ts';
 
 /**
@@ -48,12 +48,12 @@ type Conversation = {
   readonly user: string;
   readonly places: TurnPlaces | undefined;
   /** Earlier notes, in order. They must be kept, because the model may have responded to them. */
-  readonly earlier: readonly KeptNote[];
+  readonly earlier: readonly SavedNote[];
   /** A note in the last turn, from an earlier attempt of this request, that may still be removed. */
-  readonly attempted: KeptNote | undefined;
+  readonly attempted: SavedNote | undefined;
 };
 
-type FoundPlace = Omit<KeptNote, 'text'>;
+type FoundPlace = Omit<SavedNote, 'text'>;
 
 /** Returns the function that starts the step for a request. */
 export function notedCalls(governor: Governor, store: RecordStore): (admission: OpenAdmission) => NotedCall {
@@ -69,7 +69,7 @@ export class NotedCall implements StepRun {
   #conversation: Conversation | undefined;
   #budgets: readonly WatchedBudget[] = [];
   /** The note that this request adds to its last turn. */
-  #added: KeptNote | undefined;
+  #added: SavedNote | undefined;
   #report: BudgetNote | undefined;
   /** A fingerprint of the notes currently in the request. */
   #written = '';
@@ -113,13 +113,13 @@ export class NotedCall implements StepRun {
   decided(denial: Denial | undefined): void {
     const [call] = this.#admission.calls;
     if (this.#isDecided || call === undefined) return;
-    if (denial === undefined) this.#keep();
+    if (denial === undefined) this.#save();
     call.budgetNote = denial === undefined ? this.#report : this.#reportDenied(denial);
     this.#isDecided = true;
     this.#budgets = [];
   }
 
-  answered(status: number, fields: Fields): Fields {
+  onResponse(status: number, fields: Fields): Fields {
     if (status >= 400) for (const place of this.#sentAt) this.#memory.sent.add(place, -1);
     this.#sentAt = [];
     return fields;
@@ -176,11 +176,11 @@ export class NotedCall implements StepRun {
   }
 
   /** The note for the request's last turn, if it needs one. */
-  #choose(call: CappedCall, conversation: Conversation): KeptNote | undefined {
+  #choose(call: CappedCall, conversation: Conversation): SavedNote | undefined {
     const { earlier, attempted, user } = conversation;
     const last = earlier.at(-1);
     const enforced = this.#budgets.filter(({ rule }) => !rule.shadow);
-    const isTrue = ({ told }: Partial<KeptNote> = {}): boolean =>
+    const isTrue = ({ told }: Partial<SavedNote> = {}): boolean =>
       told !== undefined && enforced.some((budget) => isStillTrue(told, budget, call));
     const planned = [attempted, this.#added].find(isTrue);
     if (planned !== undefined && planned.at > (last?.at ?? -1)) return planned;
@@ -217,7 +217,7 @@ export class NotedCall implements StepRun {
     const { turn } = this.#admission.content.model ?? {};
     const lastAt = earlier.at(-1)?.at ?? -1;
     const isSent = (place: SentPlace): boolean => (this.#memory.sent.countAt(place) ?? 0) > 0;
-    this.#report = rule && toReport(places === undefined ? whyNoPlaces(turn) : 'not-accepted', rule);
+    this.#report = rule && toReport(places === undefined ? noPlacesOutcome(turn) : 'not-accepted', rule);
     if (places === undefined) return undefined;
     const place = isSent(places.reply) || places.reply.at <= lastAt ? toTurnEnd(places) : places.reply;
     const { isAccepted, isSigned = false } = turn?.notes?.inspect(place.at) ?? {};
@@ -229,7 +229,7 @@ export class NotedCall implements StepRun {
   }
 
   /** Saves the note before the request is sent. */
-  #keep(): void {
+  #save(): void {
     if (this.#conversation?.places === undefined) return;
     const { key, places, earlier, attempted } = this.#conversation;
     const { store, sent } = this.#memory;
@@ -265,11 +265,11 @@ function audienceOf(
   return per.includes('user') && !(isSigned && isUnique) ? user : undefined;
 }
 
-function whyNoPlaces(turn: EditableModelCall['turn']): NoteOutcome {
+function noPlacesOutcome(turn: EditableModelCall['turn']): NoteOutcome {
   return turn !== undefined && turn.link === undefined ? 'too-long' : 'no-history';
 }
 
-function isInLastTurn({ at }: KeptNote, places: TurnPlaces | undefined): boolean {
+function isInLastTurn({ at }: SavedNote, places: TurnPlaces | undefined): boolean {
   return places !== undefined && at >= places.reply.at;
 }
 

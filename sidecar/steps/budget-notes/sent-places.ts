@@ -2,9 +2,9 @@
 // those requests had at that position, so a fork or retry must not change it.
 
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
-import type { KeptNote } from './kept-notes.ts';
+import type { SavedNote } from './kept-notes.ts';
 
-export type SentPlace = Pick<KeptNote, 'digest' | 'needsTurnEnd'>;
+export type SentPlace = Pick<SavedNote, 'digest' | 'needsTurnEnd'>;
 
 /**
  * Maximum number of positions tracked. Only recent requests matter, because a fork follows its parent's request

@@ -7,13 +7,13 @@ import { type EventFraming, parseEvent } from '../../protocol/tool-calls/framing
 import type { ToolNotice } from '../../protocol/tool-calls/notice.ts';
 import type { ProviderCalls } from '../../protocol/tool-calls/provider-calls.ts';
 import type {
-  AnswerRewriter,
-  ModelAnswer,
+  ModelResponse,
+  ModelResponseRewriter,
   Notices,
   ToolCall,
   ToolDialect,
 } from '../../protocol/tool-calls/tool-dialect.ts';
-import { IncomingAnswer, type Passage, parseMarked } from './incoming-answer.ts';
+import { type FrameBatch, IncomingResponse, parseMarked } from './incoming-answer.ts';
 
 /** The result for a withheld call. `notice` is undefined if no text may replace the call. */
 export type Withholding = { readonly notice: ToolNotice | undefined };
@@ -32,14 +32,14 @@ export interface ToolJudge {
  * Removes withheld tool calls from a response. It operates on latin1 strings. Until a call is withheld, the output
  * equals the input.
  */
-export class AnswerFilter {
+export class ResponseFilter {
   readonly #dialect: ToolDialect;
   readonly #judge: ToolJudge;
   readonly #maxBytes: number;
   readonly #onDecided: () => void;
-  readonly #passages: Passage[] = [];
-  #incoming: IncomingAnswer;
-  #rewritten: RewrittenAnswer | undefined;
+  readonly #passages: FrameBatch[] = [];
+  #incoming: IncomingResponse;
+  #rewritten: RewrittenResponse | undefined;
   /** The decisions for the calls in the first passage. */
   #verdicts: (Withholding | undefined)[] = [];
   #isHeld = false;
@@ -47,13 +47,13 @@ export class AnswerFilter {
   #hasOutput = false;
   #allowedCalls = 0;
 
-  /** `onDecided` is called when a held call is decided, so that `take` has more output. */
+  /** `onDecided` is called when a held call is decided, so that `takeOutput` has more output. */
   constructor(dialect: ToolDialect, judge: ToolJudge, maxBytes: number, onDecided: () => void) {
     this.#dialect = dialect;
     this.#judge = judge;
     this.#maxBytes = maxBytes;
     this.#onDecided = onDecided;
-    this.#incoming = new IncomingAnswer(dialect, maxBytes);
+    this.#incoming = new IncomingResponse(dialect, maxBytes);
   }
 
   /** Whether a call is waiting for its decision. */
@@ -67,8 +67,8 @@ export class AnswerFilter {
   }
 
   /** The memory used by the response, including the copies needed to forward it. */
-  get keptBytes(): number {
-    return Math.max(COPIES * (this.#waitingBytes + this.#incoming.openBytes), this.#incoming.keptBytes);
+  get bufferedBytes(): number {
+    return Math.max(COPIES * (this.#waitingBytes + this.#incoming.openBytes), this.#incoming.bufferedBytes);
   }
 
   get hasWithheld(): boolean {
@@ -91,13 +91,13 @@ export class AnswerFilter {
   }
 
   /** Assembles the part of the latest response received so far. */
-  assemble(): ModelAnswer {
+  assemble(): ModelResponse {
     return this.#incoming.assemble();
   }
 
   /**
    * Adds a chunk of the response.
-   * @throws UnreadableAnswer if the response cannot be parsed.
+   * @throws UnreadableResponse if the response cannot be parsed.
    */
   push(piece: string, isLast: boolean): void {
     const passages = this.#incoming.push(piece);
@@ -109,9 +109,9 @@ export class AnswerFilter {
 
   /**
    * Removes and returns all output that can be sent to the agent now.
-   * @throws UnreadableAnswer if the response cannot be parsed.
+   * @throws UnreadableResponse if the response cannot be parsed.
    */
-  take(): string {
+  takeOutput(): string {
     let output = '';
     for (let next = this.#passages[0]; next !== undefined && this.#decide(next); next = this.#passages[0]) {
       this.#passages.shift();
@@ -124,7 +124,7 @@ export class AnswerFilter {
 
   /** Starts the next response, after the calls of the previous one were withheld. */
   next(): void {
-    this.#incoming = new IncomingAnswer(this.#dialect, this.#maxBytes);
+    this.#incoming = new IncomingResponse(this.#dialect, this.#maxBytes);
     this.#rewritten?.next();
   }
 
@@ -139,7 +139,7 @@ export class AnswerFilter {
   }
 
   /** Submits the calls of a passage for a decision. Returns true once they are all decided. */
-  #decide({ calls }: Passage): boolean {
+  #decide({ calls }: FrameBatch): boolean {
     if (this.#isHeld || this.#verdicts.length === calls.length) return !this.#isHeld;
     let isLater = false;
     this.#isHeld = true;
@@ -156,7 +156,7 @@ export class AnswerFilter {
     return !this.#isHeld;
   }
 
-  #toOutput(passage: Passage): string {
+  #toOutput(passage: FrameBatch): string {
     const notices = new Map<ToolCall, ToolNotice | undefined>();
     for (const [at, call] of passage.calls.entries()) {
       const withholding = this.#verdicts[at];
@@ -167,7 +167,7 @@ export class AnswerFilter {
     if (notices.size > 0 && this.#rewritten === undefined && framing !== undefined) {
       const { id, thinkingLengths } = this.assemble();
       const rewriter = this.#dialect.createRewriter(id, this.#allowedCalls, thinkingLengths);
-      this.#rewritten = new RewrittenAnswer(rewriter, framing, this.#dialect.marker, !this.#hasOutput);
+      this.#rewritten = new RewrittenResponse(rewriter, framing, this.#dialect.marker, !this.#hasOutput);
     }
     this.#allowedCalls += passage.calls.length - notices.size;
     return this.#rewritten?.rewrite(passage, notices) ?? passage.text;
@@ -175,25 +175,25 @@ export class AnswerFilter {
 }
 
 /** Rewrites a response. Operates on latin1 strings, and preserves the bytes of unchanged events. */
-class RewrittenAnswer {
-  readonly #rewriter: AnswerRewriter;
+class RewrittenResponse {
+  readonly #rewriter: ModelResponseRewriter;
   readonly #framing: EventFraming;
   readonly #marker: RegExp;
   readonly #frames = new WeakMap<JsonObject, string>();
   #isFirst: boolean;
   #lastFrame = '';
   /** True if another response has started but has no content yet. */
-  #awaitsAnswer = false;
+  #awaitsResponse = false;
 
   /** `isFirst` is true if no event has been sent yet. */
-  constructor(rewriter: AnswerRewriter, framing: EventFraming, marker: RegExp, isFirst: boolean) {
+  constructor(rewriter: ModelResponseRewriter, framing: EventFraming, marker: RegExp, isFirst: boolean) {
     this.#rewriter = rewriter;
     this.#framing = framing;
     this.#marker = marker;
     this.#isFirst = isFirst;
   }
 
-  rewrite({ text, calls, events: parsed }: Passage, notices: Notices): string {
+  rewrite({ text, calls, events: parsed }: FrameBatch, notices: Notices): string {
     const framing = this.#framing;
     let read = 0;
     const events: JsonObject[] = [];
@@ -207,9 +207,9 @@ class RewrittenAnswer {
       } else if (framing.isLast(frame)) lastFrame = frame;
       else others += frame;
     }
-    if (this.#awaitsAnswer) {
+    if (this.#awaitsResponse) {
       if (events.every((event) => Object.keys(event).length === 0)) return '';
-      this.#awaitsAnswer = false;
+      this.#awaitsResponse = false;
       this.#lastFrame = '';
       this.#rewriter.next();
     }
@@ -218,14 +218,14 @@ class RewrittenAnswer {
   }
 
   /**
-   * Starts the next response (see `AnswerRewriter.next`). If that response has no event, the previous one ends the
+   * Starts the next response (see `ModelResponseRewriter.next`). If that response has no event, the previous one ends the
    * body.
    */
   next(): void {
-    this.#awaitsAnswer = true;
+    this.#awaitsResponse = true;
   }
 
-  /** Returns the text that ends the response. See `AnswerRewriter.end`. */
+  /** Returns the text that ends the response. See `ModelResponseRewriter.end`. */
   end(hasCalls: boolean): string {
     return this.#write(this.#rewriter.end(hasCalls)) + this.#lastFrame;
   }

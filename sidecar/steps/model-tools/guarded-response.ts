@@ -1,15 +1,15 @@
 // The response to a model call whose tool calls are decided while it streams. It merges consecutive responses of the
 // provider into one. A response that cannot be parsed is blocked, unless no tool rule is enforced.
 
-import { type Coding, decodeAnswer, toCoding } from '../../protocol/content-encoding.ts';
-import { type AnswerRoom, COPIES } from '../../protocol/response/answer-room.ts';
-import { type ToolDialect, UnreadableAnswer } from '../../protocol/tool-calls/tool-dialect.ts';
+import { type Coding, decodeResponse, toCoding } from '../../protocol/content-encoding.ts';
+import { COPIES, type ResponseMemory } from '../../protocol/response/answer-room.ts';
+import { type ToolDialect, UnreadableResponse } from '../../protocol/tool-calls/tool-dialect.ts';
 import { NO_BYTES } from '../../transport/http1/body-piece.ts';
 import { type Fields, fieldValue, NO_FIELDS, withoutFields } from '../../transport/http1/fields.ts';
 import { READ_AHEAD_BYTES } from '../../transport/http1/incoming-body.ts';
 import { latin1Of } from '../../transport/http1/latin1.ts';
 import type { ResponseWriter } from '../../transport/http1/request-handler.ts';
-import { AnswerFilter, type ToolJudge } from './answer-filter.ts';
+import { ResponseFilter, type ToolJudge } from './answer-filter.ts';
 
 /** While output is buffered, the client gets a keep-alive after this many seconds without data. */
 const KEEP_ALIVE_SECONDS = 5;
@@ -27,7 +27,7 @@ export interface ResponseGuard extends ToolJudge {
    * Called when a response has ended, before the agent can act on it. Returns true if another response is requested,
    * which requires `isWhole`.
    */
-  answered(answer: Pick<AnswerFilter, 'assemble' | 'providerCalls'>, isWhole: boolean): boolean;
+  onResponseEnd(latest: Pick<ResponseFilter, 'assemble' | 'providerCalls'>, isWhole: boolean): boolean;
   /** Ends the client's response with an error. */
   fail(cause: string): void;
 }
@@ -47,8 +47,8 @@ type State = 'waiting' | 'passing' | 'reading' | 'read' | 'asking' | 'done';
 export class GuardedResponse implements ResponseWriter {
   readonly #out: ResponseWriter;
   readonly #guard: ResponseGuard;
-  readonly #room: AnswerRoom;
-  readonly #filter: AnswerFilter;
+  readonly #room: ResponseMemory;
+  readonly #filter: ResponseFilter;
   #state: State = 'waiting';
   /** The response head, buffered until it is sent. */
   #head: Head | undefined;
@@ -61,12 +61,12 @@ export class GuardedResponse implements ResponseWriter {
   #quietSeconds = 0;
   #onDrain: (() => void) | undefined;
 
-  constructor(out: ResponseWriter, guard: ResponseGuard, room: AnswerRoom) {
+  constructor(out: ResponseWriter, guard: ResponseGuard, room: ResponseMemory) {
     this.#room = room;
     this.#out = out;
     this.#guard = guard;
     // Deferred, because the governor is in the middle of waking other calls.
-    this.#filter = new AnswerFilter(guard.dialect, guard, guard.maxBytes, () =>
+    this.#filter = new ResponseFilter(guard.dialect, guard, guard.maxBytes, () =>
       queueMicrotask(() => this.#next()),
     );
   }
@@ -97,17 +97,17 @@ export class GuardedResponse implements ResponseWriter {
   }
 
   begin(status: number, fields: Fields, reason?: string): void {
-    const isAnswer = status < 300;
-    if (this.#state === 'waiting' && !isAnswer) {
+    const isSuccess = status < 300;
+    if (this.#state === 'waiting' && !isSuccess) {
       this.#state = 'passing';
       this.#out.begin(status, [...fields, ...this.#guard.fields], reason);
     } else if (this.#state === 'waiting') {
       this.#head = { status, fields, reason };
       this.#unsent = this.#guard.isWatching ? '' : undefined;
-      this.#beginAnswer(fields);
-    } else if (this.#state === 'asking' && isAnswer) {
+      this.#beginResponse(fields);
+    } else if (this.#state === 'asking' && isSuccess) {
       this.#filter.next();
-      this.#beginAnswer(fields);
+      this.#beginResponse(fields);
     } else if (this.#state === 'asking') this.#finish(toBytes(this.#filter.end()));
   }
 
@@ -118,7 +118,7 @@ export class GuardedResponse implements ResponseWriter {
 
   write(data: Buffer): void {
     if (this.#state === 'passing') this.#out.write(data);
-    else if (this.#state === 'reading') this.#take(data);
+    else if (this.#state === 'reading') this.#consume(data);
   }
 
   end(data: Buffer, trailers = NO_FIELDS): void {
@@ -126,7 +126,7 @@ export class GuardedResponse implements ResponseWriter {
     if (this.#state !== 'reading') return;
     this.#state = 'read';
     this.#trailers = trailers;
-    this.#take(data);
+    this.#consume(data);
   }
 
   destroy(): void {
@@ -136,9 +136,9 @@ export class GuardedResponse implements ResponseWriter {
 
   /** Stops writing. */
   close(): void {
-    const isInAnswer = this.#state === 'reading' || this.#state === 'read';
+    const isInResponse = this.#state === 'reading' || this.#state === 'read';
     this.#state = 'done';
-    if (isInAnswer) this.#guard.answered(this.#filter, false);
+    if (isInResponse) this.#guard.onResponseEnd(this.#filter, false);
     this.#filter.close();
   }
 
@@ -148,7 +148,7 @@ export class GuardedResponse implements ResponseWriter {
     if (isKeeping && ++this.#quietSeconds >= KEEP_ALIVE_SECONDS) this.#send(toBytes(this.#keepAlive));
   }
 
-  #beginAnswer(fields: Fields): void {
+  #beginResponse(fields: Fields): void {
     const coding = toCoding(fieldValue(fields, 'content-encoding') ?? '');
     this.#packed = coding === 'identity' ? undefined : { coding, text: '' };
     this.#state = 'reading';
@@ -160,21 +160,21 @@ export class GuardedResponse implements ResponseWriter {
 
   #next(): void {
     if (this.#state !== 'reading' && this.#state !== 'read') return;
-    this.#take(NO_BYTES);
+    this.#consume(NO_BYTES);
     this.#onDrain?.();
   }
 
-  #take(given: Buffer): void {
+  #consume(given: Buffer): void {
     try {
       const data = this.#unpack(given);
       if (data === undefined) return;
-      this.#room.keepAnswer(this.#filter.keptBytes + COPIES * data.length);
+      this.#room.setResponseBytes(this.#filter.bufferedBytes + COPIES * data.length);
       const output = this.#toOutput(data);
-      if (this.#state === 'read' && !this.#filter.isHeld) this.#endAnswer(output);
+      if (this.#state === 'read' && !this.#filter.isHeld) this.#endResponse(output);
       else this.#send(output);
     } catch (error) {
       // Other errors come, for example, from JSON that nests too deeply to be serialized.
-      this.#giveUp(error instanceof UnreadableAnswer ? error.message : 'it has an unexpected format');
+      this.#giveUp(error instanceof UnreadableResponse ? error.message : 'it has an unexpected format');
     }
   }
 
@@ -186,7 +186,7 @@ export class GuardedResponse implements ResponseWriter {
     const wasTransparent = filter.isTransparent;
     filter.push(piece, this.#state === 'read');
     this.#keepAlive = filter.keepAlive ?? this.#keepAlive;
-    const text = filter.take();
+    const text = filter.takeOutput();
     if (text === '') return NO_BYTES;
     this.#unsent = this.#unsent?.slice(text.length);
     if (!wasTransparent || filter.hasWithheld) return toBytes(text);
@@ -215,28 +215,28 @@ export class GuardedResponse implements ResponseWriter {
     const { maxBytes } = this.#guard;
     if (packed === undefined) return data;
     packed.text += data.toString('latin1');
-    this.#room.keepAnswer(COPIES * (packed.text.length + READ_AHEAD_BYTES));
+    this.#room.setResponseBytes(COPIES * (packed.text.length + READ_AHEAD_BYTES));
     if (this.#state === 'reading' ? packed.text.length <= maxBytes : !this.#mayGrow()) return undefined;
-    if (this.#state === 'reading') throw new UnreadableAnswer(UNDECODABLE);
+    if (this.#state === 'reading') throw new UnreadableResponse(UNDECODABLE);
     const bytes = toBytes(packed.text);
-    let body = decodeAnswer(packed.coding, bytes, Math.min(maxBytes, SMALL_DECODED_BYTES));
+    let body = decodeResponse(packed.coding, bytes, Math.min(maxBytes, SMALL_DECODED_BYTES));
     if (body === undefined) {
       // The decompressed size is unknown, so reserve memory for the maximum before allocating.
-      this.#room.keepAnswer(COPIES * maxBytes);
+      this.#room.setResponseBytes(COPIES * maxBytes);
       if (!this.#mayGrow()) return undefined;
-      body = decodeAnswer(packed.coding, bytes, maxBytes, { isLarge: true });
+      body = decodeResponse(packed.coding, bytes, maxBytes, { isLarge: true });
       // Release the reservation. Otherwise the maximum size would stay counted, and pause other responses, for as long
       // as a tool call is held.
-      this.#room.keepAnswer(0);
+      this.#room.setResponseBytes(0);
     }
-    if (body === undefined) throw new UnreadableAnswer(UNDECODABLE);
+    if (body === undefined) throw new UnreadableResponse(UNDECODABLE);
     this.#packed = undefined;
     return body;
   }
 
-  #endAnswer(output: Buffer): void {
+  #endResponse(output: Buffer): void {
     this.#state = 'asking';
-    if (this.#guard.answered(this.#filter, true)) this.#send(output);
+    if (this.#guard.onResponseEnd(this.#filter, true)) this.#send(output);
     else if (this.#filter.isTransparent) this.#finish(output);
     else this.#finish(Buffer.concat([output, toBytes(this.#filter.end())]));
   }

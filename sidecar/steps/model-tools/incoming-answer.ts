@@ -6,11 +6,11 @@ import { type EventFraming, framingOf, parseEvent, toData } from '../../protocol
 import { ProviderCalls } from '../../protocol/tool-calls/provider-calls.ts';
 import {
   MAX_CALLS,
-  type ModelAnswer,
+  type ModelResponse,
   type ToolCall,
   type ToolCallReader,
   type ToolDialect,
-  UnreadableAnswer,
+  UnreadableResponse,
 } from '../../protocol/tool-calls/tool-dialect.ts';
 import { TextSpool } from './text-spool.ts';
 
@@ -21,7 +21,7 @@ import { TextSpool } from './text-spool.ts';
 const MAX_UNREAD_BYTES = 256 * 1_024;
 
 /** Consecutive frames, and the complete calls in them. */
-export type Passage = {
+export type FrameBatch = {
   text: string;
   readonly calls: ToolCall[];
   /** The events that the reader has seen, in order, with their frames. */
@@ -30,9 +30,9 @@ export type Passage = {
 
 /**
  * Parses a response incrementally, from latin1 strings.
- * @throws UnreadableAnswer from `push` and `end` if the response cannot be parsed.
+ * @throws UnreadableResponse from `push` and `end` if the response cannot be parsed.
  */
-export class IncomingAnswer {
+export class IncomingResponse {
   readonly providerCalls = new ProviderCalls();
   readonly #dialect: ToolDialect;
   readonly #maxBytes: number;
@@ -44,7 +44,7 @@ export class IncomingAnswer {
   /** The start of an incomplete frame. */
   #tail = '';
   /** The passage of calls that are not yet complete. */
-  #open: Passage | undefined;
+  #open: FrameBatch | undefined;
   /** The text that the assembler has not read. */
   readonly #unread = new TextSpool();
   #assembledBytes = 0;
@@ -76,25 +76,25 @@ export class IncomingAnswer {
   }
 
   /** The size of what is kept for `assemble`, and of the finished calls. */
-  get keptBytes(): number {
+  get bufferedBytes(): number {
     return this.#unread.length + this.#assembledBytes + this.#finishedBytes;
   }
 
   /** Returns the passages that this chunk completes. Concatenating all passages gives the body. */
-  push(piece: string): Passage[] {
+  push(piece: string): FrameBatch[] {
     this.#framing ??= framingOf(piece, this.#dialect);
     const end = this.#framing?.cut(piece) ?? 0;
     const whole = end === 0 ? '' : this.#tail + piece.slice(0, end);
     this.#tail = end === 0 ? this.#tail + piece : piece.slice(end);
-    const passages = this.#take(whole);
+    const passages = this.#consume(whole);
     if (this.openBytes > this.#maxBytes)
-      throw new UnreadableAnswer(`it is larger than --max-body (${this.#maxBytes} bytes)`);
+      throw new UnreadableResponse(`it is larger than --max-body (${this.#maxBytes} bytes)`);
     return passages;
   }
 
   /** Returns the remaining passages. */
-  end(): Passage[] {
-    const passages = this.#take(this.#tail);
+  end(): FrameBatch[] {
+    const passages = this.#consume(this.#tail);
     this.#open?.calls.push(...this.#count(this.#finder?.end() ?? []));
     if (this.#open !== undefined) passages.push(this.#open);
     this.#tail = '';
@@ -103,14 +103,14 @@ export class IncomingAnswer {
   }
 
   /** Assembles everything that has arrived. */
-  assemble(): ModelAnswer {
+  assemble(): ModelResponse {
     this.#assembler ??= this.#dialect.createReader();
     const framing = this.#framing;
     const unread = this.#unread.drain();
     for (const frame of framing?.split(unread) ?? [])
       this.#assembler.read(parseEvent(framing?.dataOf(frame) ?? '') ?? {});
-    const { answer } = this.#assembler;
-    return this.#bytes > this.#maxBytes ? { ...answer, canContinue: false } : answer;
+    const { response } = this.#assembler;
+    return this.#bytes > this.#maxBytes ? { ...response, canContinue: false } : response;
   }
 
   /** Frees what is kept for `assemble`. */
@@ -126,24 +126,24 @@ export class IncomingAnswer {
     if (this.#bytes <= this.#maxBytes) this.#unread.append(text);
   }
 
-  #take(text: string): Passage[] {
+  #consume(text: string): FrameBatch[] {
     if (text === '') return [];
     this.#keepUnread(text);
     const framing = this.#framing;
-    if (framing === undefined || !this.#mayHaveCall(text)) return [toPassage(text)];
-    const passages: Passage[] = [];
+    if (framing === undefined || !this.#mayHaveCall(text)) return [toFrameBatch(text)];
+    const passages: FrameBatch[] = [];
     for (const frame of framing.split(text)) {
       const last = passages.at(-1);
       if (this.#mayHaveNewCall(frame)) this.#read(frame, framing, passages);
       else if (last?.calls.length === 0) last.text += frame;
-      else passages.push(toPassage(frame));
+      else passages.push(toFrameBatch(frame));
     }
     return passages;
   }
 
   #count(calls: ToolCall[]): ToolCall[] {
     this.#calls += calls.length;
-    if (this.#calls > MAX_CALLS) throw new UnreadableAnswer(`it has more than ${MAX_CALLS} tool calls`);
+    if (this.#calls > MAX_CALLS) throw new UnreadableResponse(`it has more than ${MAX_CALLS} tool calls`);
     return calls;
   }
 
@@ -175,8 +175,8 @@ export class IncomingAnswer {
     this.#finishedBytes += json.length;
   }
 
-  #read(frame: string, framing: EventFraming, passages: Passage[]): void {
-    const passage = this.#open ?? toPassage('');
+  #read(frame: string, framing: EventFraming, passages: FrameBatch[]): void {
+    const passage = this.#open ?? toFrameBatch('');
     const event = parseMarked(framing.dataOf(frame));
     this.#finder ??= this.#dialect.createReader(this.providerCalls);
     const calls = this.#count(this.#finder.read(event ?? {}));
@@ -191,15 +191,15 @@ export class IncomingAnswer {
 
 /**
  * Parses an event that has a marker.
- * @throws UnreadableAnswer if parsing fails but a more lenient client might find a call in the event.
+ * @throws UnreadableResponse if parsing fails but a more lenient client might find a call in the event.
  */
 export function parseMarked(data: string): JsonObject | undefined {
   const event = parseEvent(data);
   if (event === undefined && data.trimStart().startsWith('{'))
-    throw new UnreadableAnswer('it is not valid JSON');
+    throw new UnreadableResponse('it is not valid JSON');
   return event;
 }
 
-function toPassage(text: string): Passage {
+function toFrameBatch(text: string): FrameBatch {
   return { text, calls: [], events: [] };
 }

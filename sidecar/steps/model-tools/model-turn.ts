@@ -7,10 +7,10 @@ import { denial, malformed } from '../../call/denials.ts';
 import type { RecordedDenial } from '../../call/deny.ts';
 import { hasText } from '../../protocol/json/text-search.ts';
 import type { CallFacts } from '../../protocol/protocol.ts';
-import type { AnswerRoom } from '../../protocol/response/answer-room.ts';
+import type { ResponseMemory } from '../../protocol/response/answer-room.ts';
 import { createNotice, NOTICE_MARKER, toErrorText, toPlainName } from '../../protocol/tool-calls/notice.ts';
 import { RequestDocument } from '../../protocol/tool-calls/request-document.ts';
-import type { ModelAnswer, Offer, ToolCall, ToolDialect } from '../../protocol/tool-calls/tool-dialect.ts';
+import type { ModelResponse, Offer, ToolCall, ToolDialect } from '../../protocol/tool-calls/tool-dialect.ts';
 import { NO_BYTES } from '../../transport/http1/body-piece.ts';
 import { type Fields, NO_FIELDS } from '../../transport/http1/fields.ts';
 import type { ResponseWriter } from '../../transport/http1/request-handler.ts';
@@ -24,7 +24,7 @@ import { NO_TOOLS, readToolSet } from './tool-set.ts';
 import { type DeniedToolCall, WithheldMemory } from './withheld-memory.ts';
 
 /** Maximum follow-up requests per agent request. This limits the cost of a model that keeps making denied calls. */
-export const MAX_ASKED_AGAIN = 3;
+export const MAX_FOLLOW_UPS = 3;
 
 /** Maximum number of tools that the `flyball-tools-removed` header lists. */
 const MAX_NAMED = 32;
@@ -40,12 +40,12 @@ export type TurnContext = AdmissionContext & {
 export type TurnHost = {
   readonly agent: string;
   readonly response: ResponseWriter;
-  readonly room: AnswerRoom;
+  readonly room: ResponseMemory;
   /** Whether the request fetches a response that the provider has stored, possibly several times. */
   readonly isFetched: boolean;
   toCaller(): ModelCaller;
   /** Decides and sends a follow-up model call. Its response is written to the turn's response. */
-  ask(toBody: () => Buffer | Denial): void;
+  sendFollowUp(toBody: () => Buffer | Denial): void;
   /** Reserves the memory to edit a body of this size. Returns false if not enough is available. */
   mayCopy(bodyBytes: number): boolean;
   /** Responds with the denial, or destroys the response if it has started. */
@@ -73,7 +73,7 @@ export class ModelTurn implements ResponseGuard {
   /** Whether the request carries tool results that the provider's stored conversation was waiting for. */
   #settlesConversation = false;
   #firstId: string | undefined;
-  #asksLeft = 0;
+  #followUpsLeft = 0;
   /** Whether the request asked for JSON output. Saved when the body is dropped. */
   #wantsJson: boolean | undefined;
   /** Whether the response may be fetched again. */
@@ -108,7 +108,7 @@ export class ModelTurn implements ResponseGuard {
 
   /** Whether the provider's response must be written through `response`. */
   get isGuarded(): boolean {
-    return this.#context.governor.active.readsToolCallsInAnswers || this.#settlesConversation;
+    return this.#context.governor.active.readsToolCallsInResponses || this.#settlesConversation;
   }
 
   /**
@@ -118,7 +118,7 @@ export class ModelTurn implements ResponseGuard {
   prepare(body: Buffer, facts: CallFacts, isBackground: boolean): Buffer | Denial {
     this.#body = body;
     this.#facts = facts;
-    this.#asksLeft = isBackground ? 0 : MAX_ASKED_AGAIN;
+    this.#followUpsLeft = isBackground ? 0 : MAX_FOLLOW_UPS;
     this.#isPolled = isBackground;
     const prepared = this.#toBody(body, () =>
       this.#restore(body, facts.previousAnswer ?? facts.conversation),
@@ -131,7 +131,7 @@ export class ModelTurn implements ResponseGuard {
   /** Frees the request. Tool calls are still withheld, but the model is not asked again. */
   dropBody(): void {
     this.#wantsJson ??= this.dialect.wantsJson(this.#request);
-    this.#asksLeft = 0;
+    this.#followUpsLeft = 0;
     this.#body = undefined;
     this.#document = undefined;
   }
@@ -154,7 +154,7 @@ export class ModelTurn implements ResponseGuard {
     this.#decider.decide(due, (denials) => {
       const denialOf = new Map(due.map((call, at) => [call, denials[at]]));
       for (const [{ part }, recorded] of denialOf)
-        if (this.#isPolled && recorded === undefined) this.#memory.keepAllowed(part);
+        if (this.#isPolled && recorded === undefined) this.#memory.storeAllowed(part);
       decided(
         calls.map((call, at) => {
           const recorded = denialOf.get(call);
@@ -164,29 +164,29 @@ export class ModelTurn implements ResponseGuard {
     });
   }
 
-  answered(...[latest, isWhole]: Parameters<ResponseGuard['answered']>): boolean {
+  onResponseEnd(...[latest, isWhole]: Parameters<ResponseGuard['onResponseEnd']>): boolean {
     const ran = this.#host.isFetched ? [] : [...latest.providerCalls.list(), ...this.#alwaysRun];
     if (ran.length > 0) this.#decider.charge(ran);
     for (const type of latest.providerCalls.unknownTypes) this.#reportUnknown(type);
-    this.#decisions?.endAnswer();
+    this.#decisions?.endResponse();
     const denied = this.#denied.splice(0);
     const isNoneLeft = denied.length > 0 && denied.length === this.#calls;
     this.#calls = 0;
     if (denied.length === 0 && this.#firstId === undefined && !this.#settlesConversation) return false;
     try {
-      const answer = latest.assemble();
-      const asksAgain =
+      const modelResponse = latest.assemble();
+      const sendsFollowUp =
         isWhole &&
         isNoneLeft &&
-        answer.canContinue &&
-        this.#asksLeft > 0 &&
+        modelResponse.canContinue &&
+        this.#followUpsLeft > 0 &&
         !denied.some(({ lacksErrorResult }) => lacksErrorResult) &&
         !this.dialect.isResumption?.(this.#request) &&
         !this.#context.admissions.isDraining &&
         this.#host.mayCopy(this.#body?.length ?? 0);
-      this.#remember(answer, denied, asksAgain);
-      if (asksAgain) this.#askAgain(answer, denied);
-      return asksAgain;
+      this.#remember(modelResponse, denied, sendsFollowUp);
+      if (sendsFollowUp) this.#followUp(modelResponse, denied);
+      return sendsFollowUp;
     } catch (error) {
       // The JSON nests too deeply to be serialized. The agent gets the notices instead.
       if (error instanceof RangeError) return false;
@@ -236,7 +236,7 @@ export class ModelTurn implements ResponseGuard {
 
   #filterOffers(): Denial | undefined {
     const { governor, offerCache } = this.#context;
-    if (!governor.active.readsToolCallsInAnswers) return undefined;
+    if (!governor.active.readsToolCallsInResponses) return undefined;
     const { restrictsActions } = governor.active.policies.toolPolicies;
     const caller = this.#host.toCaller();
     // Not stored in `#decisions`, because the model that makes the calls is chosen later.
@@ -319,27 +319,27 @@ export class ModelTurn implements ResponseGuard {
     return { notice };
   }
 
-  #remember(answer: ModelAnswer, denied: readonly DeniedToolCall[], asksAgain: boolean): void {
+  #remember(modelResponse: ModelResponse, denied: readonly DeniedToolCall[], sendsFollowUp: boolean): void {
     // After an empty response, the provider still waits for the tool results of the previous one.
-    if (this.#firstId !== undefined && answer.id === '' && denied.length === 0) return;
-    this.#firstId ??= answer.id;
-    this.#memory.keep(denied, answer, asksAgain);
+    if (this.#firstId !== undefined && modelResponse.id === '' && denied.length === 0) return;
+    this.#firstId ??= modelResponse.id;
+    this.#memory.storeWithheld(denied, modelResponse, sendsFollowUp);
     if (this.dialect.resume === undefined) return;
     // The agent has already received the responses that followed the one that it now fetches.
-    const kept = this.#host.isFetched ? this.#memory.continuationOf(answer.id) : undefined;
-    if (kept !== undefined && kept.answerId !== answer.id) return;
-    const continuation = { answerId: answer.id, results: denied.map(({ result }) => result) };
-    this.#memory.keepContinuation(this.#facts?.conversation ?? this.#firstId, continuation);
+    const kept = this.#host.isFetched ? this.#memory.continuationOf(modelResponse.id) : undefined;
+    if (kept !== undefined && kept.answerId !== modelResponse.id) return;
+    const continuation = { answerId: modelResponse.id, results: denied.map(({ result }) => result) };
+    this.#memory.storeContinuation(this.#facts?.conversation ?? this.#firstId, continuation);
   }
 
-  #askAgain(answer: ModelAnswer, denied: readonly DeniedToolCall[]): void {
-    this.#asksLeft -= 1;
-    this.dialect.askAgain(
+  #followUp(modelResponse: ModelResponse, denied: readonly DeniedToolCall[]): void {
+    this.#followUpsLeft -= 1;
+    this.dialect.toFollowUp(
       this.#request,
-      answer,
+      modelResponse,
       denied.map(({ result }) => result),
     );
     // Let the finished call settle first, because it may hold the only slot.
-    queueMicrotask(() => this.#host.ask(() => this.#toBody(this.#body ?? NO_BYTES)));
+    queueMicrotask(() => this.#host.sendFollowUp(() => this.#toBody(this.#body ?? NO_BYTES)));
   }
 }

@@ -30,7 +30,7 @@ const MAX_UNUSED_MS = 30 * 24 * 3_600_000;
 /** How often a file is marked as used. */
 const TOUCH_MS = 60_000;
 /** How often an empty store looks for the records of other processes. */
-const LOOK_MS = 1_000;
+const SCAN_INTERVAL_MS = 1_000;
 
 type Entry = { readonly text: string; touchedWallMs: number; isSaved: boolean };
 
@@ -42,7 +42,7 @@ export class RecordStore {
   readonly #entries = new BoundedMap<Entry>(MAX_BYTES, ({ text }) => sizeOf(text));
   #diskBytes = 0;
   #hasWarned = false;
-  #lookedWallMs = 0;
+  #scannedWallMs = 0;
 
   /** The folder is created when the first record is written. `content` names the records in a warning. */
   constructor(
@@ -55,7 +55,7 @@ export class RecordStore {
     this.#folder = folder;
     this.#clock = clock;
     this.#log = log;
-    this.#look();
+    this.#scan();
   }
 
   /** True if there is no record. The first one that another process saves may go unnoticed for a second. */
@@ -63,9 +63,9 @@ export class RecordStore {
     if (this.#entries.weight > 0 || this.#diskBytes > 0) return false;
     if (this.#folder === undefined) return true;
     const wallMs = this.#clock.wallMs();
-    if (Math.abs(wallMs - this.#lookedWallMs) < LOOK_MS) return true;
-    this.#lookedWallMs = wallMs;
-    this.#look();
+    if (Math.abs(wallMs - this.#scannedWallMs) < SCAN_INTERVAL_MS) return true;
+    this.#scannedWallMs = wallMs;
+    this.#scan();
     return this.#diskBytes === 0;
   }
 
@@ -103,14 +103,14 @@ export class RecordStore {
     if (folder === undefined) return;
     this.#try(() => {
       makeFolderSync(folder);
-      writeWhole(fileOf(folder, key), text);
+      writeAtomically(fileOf(folder, key), text);
       entry.isSaved = true;
       this.#diskBytes += sizeOf(text);
       if (this.#diskBytes > MAX_BYTES) this.#prune(folder);
     });
   }
 
-  #look(): void {
+  #scan(): void {
     const folder = this.#folder;
     if (folder !== undefined && existsSync(folder)) this.#try(() => this.#prune(folder));
   }
@@ -163,7 +163,7 @@ export class RecordStore {
 }
 
 /** Writes the file atomically. Otherwise each attempt on a full disk would leave an empty file. */
-function writeWhole(file: string, text: string): void {
+function writeAtomically(file: string, text: string): void {
   const draft = `${file}.${process.pid}`;
   try {
     writeFileSync(draft, text, { mode: 0o600 });

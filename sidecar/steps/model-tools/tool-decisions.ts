@@ -54,7 +54,7 @@ export type ModelCaller = {
 };
 
 /** One tool call in a response. A wrapper represents both itself and the calls inside it. */
-type AnsweredCall = {
+type ResponseToolCall = {
   readonly toolCall: ToolCall;
   denied?: RecordedDenial | undefined;
   /** Set once the tool call is allowed: the calls that it makes, each with the limits that counted it. */
@@ -90,8 +90,8 @@ export class ToolDecisions {
    * the calls before it too.
    */
   decide(toolCalls: readonly ToolCall[], decided: (denials: (RecordedDenial | undefined)[]) => void): void {
-    const calls: AnsweredCall[] = toolCalls.map((toolCall) => ({ toolCall }));
-    const decideAll = (due: AnsweredCall[], hasWaited: boolean): void => {
+    const calls: ResponseToolCall[] = toolCalls.map((toolCall) => ({ toolCall }));
+    const decideAll = (due: ResponseToolCall[], hasWaited: boolean): void => {
       for (let call = due.shift(); call !== undefined; call = due.shift())
         if (!this.#decideOne(call, () => decideAll(due, true))) return;
       const outdated = hasWaited ? calls.filter((call) => this.#isOutdated(call)) : [];
@@ -102,33 +102,33 @@ export class ToolDecisions {
   }
 
   /** Decides one call. Returns false if it must wait, and then calls `next` once it is decided. */
-  #decideOne(answered: AnsweredCall, next: () => void): boolean {
-    const { toolCall } = answered;
+  #decideOne(responseCall: ResponseToolCall, next: () => void): boolean {
+    const { toolCall } = responseCall;
     const earlier = this.#endedSequences.get(toolCall.sequence);
     if (earlier !== undefined) {
-      answered.denied = { ...earlier, denial: { ...earlier.denial, detail: SKIPPED } };
+      responseCall.denied = { ...earlier, denial: { ...earlier.denial, detail: SKIPPED } };
       return true;
     }
     const { outer, inner } = unwrap(toolCall, this.#caller.openClaw);
     if (inner === undefined && this.#context.governor.active.hasEnforcedToolRules) {
       const call = this.#toCall({ names: toolCall.names, args: undefined });
-      answered.denied = deny(this.#context, { call, denial: UNREADABLE });
+      responseCall.denied = deny(this.#context, { call, denial: UNREADABLE });
       return true;
     }
     const requests =
-      answered.counted ?? [...outer, ...(inner ?? [])].map((call) => this.#toHeldRequest(call));
+      responseCall.counted ?? [...outer, ...(inner ?? [])].map((call) => this.#toHeldRequest(call));
     let isLater = false;
     this.#admission.submit({
       requests,
       decided: (result) => {
-        if (result.kind === 'allowed') this.#handOver(answered, requests, result.allowed);
+        if (result.kind === 'allowed') this.#handOver(responseCall, requests, result.allowed);
         else
-          answered.denied = {
+          responseCall.denied = {
             ...result.recorded,
             denial: this.#withHint(result.recorded.denial, inner ?? []),
           };
-        if (answered.denied !== undefined && toolCall.sequence !== undefined)
-          this.#endedSequences.set(toolCall.sequence, answered.denied);
+        if (responseCall.denied !== undefined && toolCall.sequence !== undefined)
+          this.#endedSequences.set(toolCall.sequence, responseCall.denied);
         if (isLater) next();
       },
     });
@@ -136,22 +136,26 @@ export class ToolDecisions {
     return !isLater;
   }
 
-  #handOver(answered: AnsweredCall, requests: readonly CallRequest[], allowed: readonly AllowedCall[]): void {
+  #handOver(
+    responseCall: ResponseToolCall,
+    requests: readonly CallRequest[],
+    allowed: readonly AllowedCall[],
+  ): void {
     const { admissions } = this.#context;
-    answered.counted = requests.map((request, at) => ({
+    responseCall.counted = requests.map((request, at) => ({
       ...request,
       countedBy: [...(request.countedBy ?? []), ...(allowed[at]?.chain.rules ?? []).map(({ id }) => id)],
     }));
     // Keep only the calls that a rule would still hold. If the approval was only for a budget, no rule holds the call
     // once it is counted.
-    answered.approved = answered.counted.filter(
+    responseCall.approved = responseCall.counted.filter(
       (request, at) => allowed[at]?.decided.waited.heldFor && admissions.preview(request).kind === 'hold',
     );
     for (const call of allowed) call.settle(HANDED_OVER);
   }
 
   /** Whether an allowed call would no longer be allowed immediately under the rules that are active now. */
-  #isOutdated({ denied, counted = [], approved = [] }: AnsweredCall): boolean {
+  #isOutdated({ denied, counted = [], approved = [] }: ResponseToolCall): boolean {
     const objects = (request: CallRequest): boolean => {
       const { kind } = this.#context.admissions.preview(request);
       return kind === 'deny' || (kind === 'hold' && !approved.includes(request));
@@ -188,7 +192,7 @@ export class ToolDecisions {
   }
 
   /** Call when a response has ended. The calls of the next one start new sequences. */
-  endAnswer(): void {
+  endResponse(): void {
     this.#endedSequences.clear();
   }
 

@@ -6,7 +6,7 @@ import { isMap, type JsonObject, listOf, mapsOf, textOf } from '../../protocol/j
 import type { ToolNotice } from '../../protocol/tool-calls/notice.ts';
 import type {
   Continuation,
-  ModelAnswer,
+  ModelResponse,
   ToolDialect,
   WithheldCall,
   WithheldCalls,
@@ -50,11 +50,11 @@ export class WithheldMemory implements WithheldCalls {
     return this.#hasUnmarked;
   }
 
-  ofNotice(id: string): WithheldCall | undefined {
+  findByNotice(id: string): WithheldCall | undefined {
     return this.#takeCalls(this.#keyOf('notice', id))[0];
   }
 
-  behind(signature: string): WithheldCall[] {
+  findAfterThinking(signature: string): WithheldCall[] {
     return signature !== '' && this.hasUnmarked ? this.#takeCalls(this.#keyOf('behind', signature)) : [];
   }
 
@@ -67,7 +67,7 @@ export class WithheldMemory implements WithheldCalls {
     return isMap(record) ? { answerId: textOf(record.answerId), results: mapsOf(record.results) } : undefined;
   }
 
-  keepContinuation(id: string, continuation: Continuation): void {
+  storeContinuation(id: string, continuation: Continuation): void {
     this.#store.set(this.#keyOf('after', id), continuation);
   }
 
@@ -78,26 +78,26 @@ export class WithheldMemory implements WithheldCalls {
     return this.#store.get(this.#keyOf('allowed', JSON.stringify(call))) === true;
   }
 
-  keepAllowed(call: JsonObject): void {
+  storeAllowed(call: JsonObject): void {
     this.#store.set(this.#keyOf('allowed', JSON.stringify(call)), true);
   }
 
   /** Stores the withheld calls of one response. */
-  keep(denied: readonly DeniedToolCall[], answer: ModelAnswer, isAskedAgain: boolean): void {
-    const { parts, thinkingLengths } = answer;
+  storeWithheld(denied: readonly DeniedToolCall[], response: ModelResponse, hasFollowUp: boolean): void {
+    const { parts, thinkingLengths } = response;
     const ids = new Set(denied.map(({ part }) => part.id));
     const records = new Map<string, WithheldCall[]>();
     for (const [at, { notice, lacksErrorResult, ...call }] of denied.entries()) {
       const position = positionOf(call.part, parts);
       const before = parts.slice(0, position).findLast(({ id }) => id === undefined || !ids.has(id));
-      const key = notice === undefined ? this.#keyBehind(before) : this.#keyOf('notice', notice.id);
-      const partsAfter = isAskedAgain && at === denied.length - 1 ? parts.length - 1 - position : undefined;
+      const key = notice === undefined ? this.#keyAfterThinking(before) : this.#keyOf('notice', notice.id);
+      const partsAfter = hasFollowUp && at === denied.length - 1 ? parts.length - 1 - position : undefined;
       if (key !== undefined && !lacksErrorResult)
         records.set(key, [...(records.get(key) ?? []), { ...call, thinkingLengths, partsAfter }]);
     }
     const toStored = (call: WithheldCall): WithheldCall => ({
       ...call,
-      part: this.#dialect.toStored(call.part, answer),
+      part: this.#dialect.toStored(call.part, response),
     });
     for (const [key, calls] of records) this.#store.set(key, calls, calls.map(toStored));
     if (denied.some(({ notice }) => notice === undefined))
@@ -107,7 +107,7 @@ export class WithheldMemory implements WithheldCalls {
   /**
    * The key of a call that follows this thinking part. Undefined without a signature: such a call need not be restored.
    */
-  #keyBehind(part: JsonObject = {}): string | undefined {
+  #keyAfterThinking(part: JsonObject = {}): string | undefined {
     const signature = this.#dialect.signatureOf(part);
     return signature === '' ? undefined : this.#keyOf('behind', signature);
   }

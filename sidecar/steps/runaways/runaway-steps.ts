@@ -120,8 +120,8 @@ class JudgedConversation implements StepRun {
     if (call !== undefined) onCallEnd(call, toSpendCounter(this.#watch, this.#seen));
   }
 
-  answered(status: number, fields: Fields): Fields {
-    this.#watch.answered(this.#seen, status, fields);
+  onResponse(status: number, fields: Fields): Fields {
+    this.#watch.recordResponse(this.#seen, status, fields);
     return this.#headerText === undefined ? fields : [...fields, 'flyball-runaway', this.#headerText];
   }
 
@@ -136,7 +136,11 @@ class JudgedConversation implements StepRun {
     if (treatment.kind === 'note') return undefined;
     this.#headerText ??= treatment.cause.detail;
     // Subtract earlier holds. Otherwise a client that times out and retries would never get through.
-    this.#hold.start(call, deadline.leftForRule(call.request.hold) - treatment.waitedMs, treatment.cause);
+    this.#hold.start(
+      call,
+      deadline.remainingForRule(call.request.hold) - treatment.waitedMs,
+      treatment.cause,
+    );
     return undefined;
   }
 }
@@ -171,7 +175,7 @@ class JudgedRetry implements StepRun {
     const [call] = this.#admission.calls;
     if (call === undefined || this.#state === 'passed') return undefined;
     if (this.#state === 'new') {
-      const longestMs = this.#admission.deadline.leftForRule(call.request.hold);
+      const longestMs = this.#admission.deadline.remainingForRule(call.request.hold);
       const treatment = this.#watch.judgeRepeat(call.request.call, () => this.#hashOf(call), longestMs);
       this.#state = treatment === undefined ? 'passed' : 'held';
       if (treatment === undefined) return undefined;

@@ -42,7 +42,7 @@ export type WatchParts = {
  * What to do with a call that matched a rule. `note` is for the model. `waitedMs` is the part of a hold that has
  * already elapsed.
  */
-export type Treatment =
+export type RuleAction =
   | { readonly kind: 'note'; readonly note: string }
   | {
       readonly kind: 'hold';
@@ -85,7 +85,7 @@ export class RunawayWatch {
   }
 
   /** Counts a call and returns its treatment; undefined if it proceeds unchanged. For `tool`, see `toNote`. */
-  judge(call: Call, seen: HashedCall, tool: string | undefined): Treatment | undefined {
+  judge(call: Call, seen: HashedCall, tool: string | undefined): RuleAction | undefined {
     const { plan } = this;
     const { clock, stops } = this.#parts;
     if (plan === undefined) return undefined;
@@ -160,10 +160,10 @@ export class RunawayWatch {
   }
 
   /** Records the provider's response head for a call. */
-  answered(seen: HashedCall, status: number, fields: Fields): void {
+  recordResponse(seen: HashedCall, status: number, fields: Fields): void {
     const { clock } = this.#parts;
     const waitMs = status < 400 ? 0 : retryAfterMs(fields, clock.wallMs());
-    this.#rules.answered(seen, status, waitMs > 0 ? waitMs : undefined, clock.nowMs());
+    this.#rules.recordResponse(seen, status, waitMs > 0 ? waitMs : undefined, clock.nowMs());
   }
 
   /** Records the spend of a finished call. See `RunawayRules.spent`. */

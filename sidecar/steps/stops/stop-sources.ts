@@ -96,7 +96,7 @@ export class StopSources {
   async watchMachine(lifecycle: Lifecycle): Promise<void> {
     const { stopFolder, log, confirmation } = this.#parts;
     if (stopFolder === undefined) return;
-    const end = await new StopFile(stopFolder).watch((actions) => this.#takeFile(actions), log);
+    const end = await new StopFile(stopFolder).watch((actions) => this.#applyFile(actions), log);
     if ((confirmation?.kind ?? 'none') !== 'none') this.#guarded = new GuardedStops(this.#inFile);
     lifecycle.onStop('stops', end, 0);
   }
@@ -112,7 +112,7 @@ export class StopSources {
   liftGuarded(action: StopAction): void {
     this.#applyUnsaved({ ...action, kind: 'resume' });
     this.#guarded?.lift(action.target);
-    this.#takeFile(this.#inFile);
+    this.#applyFile(this.#inFile);
   }
 
   /** Every action in the stop file as last read, oldest first. */
@@ -141,7 +141,7 @@ export class StopSources {
       await file.append(action);
     await this.#readFile();
     if (action.kind === 'resume') this.#guarded?.lift(action.target);
-    this.#takeFile(this.#inFile);
+    this.#applyFile(this.#inFile);
   }
 
   get #unsaved(): readonly StopAction[] {
@@ -158,10 +158,10 @@ export class StopSources {
   async #readFile(): Promise<void> {
     const { stopFolder } = this.#parts;
     if (stopFolder !== undefined)
-      this.#takeFile(await new StopFile(stopFolder).read().catch(() => this.#inFile));
+      this.#applyFile(await new StopFile(stopFolder).read().catch(() => this.#inFile));
   }
 
-  #takeFile(actions: readonly StopAction[]): void {
+  #applyFile(actions: readonly StopAction[]): void {
     this.#inFile = actions;
     this.#guarded?.follow(actions);
     this.setActions(

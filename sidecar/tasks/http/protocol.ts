@@ -15,11 +15,11 @@ import {
   type TaskProtocol,
   toCallHead,
   toIdempotency,
-  toNotTaken,
+  toNotAccepted,
 } from '../task-protocol.ts';
 import type { TaskOutcome, TaskRequest } from '../task-request.ts';
 import { parsePrefer } from './prefer.ts';
-import { toPollHeaders, toProblemAnswer, toView, type ViewContext } from './task-answers.ts';
+import { toPollHeaders, toProblemResponse, toView, type ViewContext } from './task-answers.ts';
 
 const TOO_LARGE = `the request body of a task must be at most ${MAX_REQUEST_BYTES} bytes; send a smaller body, or omit the Prefer header`;
 
@@ -50,7 +50,7 @@ export const httpTasks: TaskProtocol = ({ tasks, governor, messages: { request }
       toOutcome,
     };
   };
-  return (body) => ({ kind: 'submit', toRequest: () => toRequest(body), toProblemAnswer });
+  return (body) => ({ kind: 'submit', toRequest: () => toRequest(body), toProblemResponse });
 };
 
 /**
@@ -58,7 +58,7 @@ export const httpTasks: TaskProtocol = ({ tasks, governor, messages: { request }
  */
 function toOutcome(response: WholeResponse): TaskOutcome {
   const state = response.status < 400 ? 'succeeded' : 'tool_failed';
-  return toNotTaken(response, [401]) ?? { state, executed: true, response };
+  return toNotAccepted(response, [401]) ?? { state, executed: true, response };
 }
 
 function toAccepted(context: ViewContext, task: Task): HttpResponse {

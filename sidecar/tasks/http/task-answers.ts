@@ -50,7 +50,7 @@ export function toPollHeaders({ pollIntervalMs: intervalMs }: TaskView): HttpRes
   return intervalMs === undefined ? [] : [['retry-after', String(intervalMs / 1_000)]];
 }
 
-export function toProblemAnswer({ meaning, message: detail }: Problem): HttpResponse {
+export function toProblemResponse({ meaning, message: detail }: Problem): HttpResponse {
   const status = meaning.httpStatus;
   return {
     status,

@@ -30,7 +30,7 @@ const HEARTBEAT_MS = 15_000;
  * Handles a task request.
  * @throws Problem (as a rejection) whose message can be shown to the caller.
  */
-export async function answerTaskRoute(
+export async function handleTaskRoute(
   context: ViewContext,
   messages: Messages,
   path: string,

@@ -46,7 +46,7 @@ const REPLACE = `
   VALUES (?, ?, ?, coalesce(?, (SELECT body FROM task WHERE revision = ?))) RETURNING revision
 `;
 
-const OF_KEY = 'caller = ? AND id = ?';
+const KEY_CONDITION = 'caller = ? AND id = ?';
 
 export class SqliteTaskStore implements TaskStore {
   readonly #file: string | undefined;
@@ -62,11 +62,11 @@ export class SqliteTaskStore implements TaskStore {
   }
 
   async get({ caller, id }: TaskKey): Promise<StoredTask | undefined> {
-    return this.#select(OF_KEY, caller, id)[0];
+    return this.#select(KEY_CONDITION, caller, id)[0];
   }
 
   async body({ caller, id }: TaskKey): Promise<Uint8Array | undefined> {
-    const [row] = this.#run(`SELECT body FROM task WHERE ${OF_KEY}`, caller, id);
+    const [row] = this.#run(`SELECT body FROM task WHERE ${KEY_CONDITION}`, caller, id);
     return row?.body instanceof Uint8Array ? row.body : undefined;
   }
 
@@ -84,7 +84,7 @@ export class SqliteTaskStore implements TaskStore {
   async put(task: Task, revision: number, body?: Uint8Array): Promise<number | undefined> {
     this.#hasTasks = true;
     const { caller, id } = task;
-    const [stored] = this.#run(`SELECT revision FROM task WHERE ${OF_KEY}`, caller, id);
+    const [stored] = this.#run(`SELECT revision FROM task WHERE ${KEY_CONDITION}`, caller, id);
     if ((stored?.revision ?? 0) !== revision) return undefined;
     this.#checkRoom(task.member, { tasks: revision === 0 ? 1 : 0, bytes: body?.length ?? 0 });
     return Number(this.#run(REPLACE, caller, id, JSON.stringify(task), body ?? null, revision)[0]?.revision);
@@ -92,7 +92,7 @@ export class SqliteTaskStore implements TaskStore {
 
   async remove({ caller, id }: TaskKey, revision: number): Promise<boolean> {
     return (
-      this.#run(`DELETE FROM task WHERE ${OF_KEY} AND revision = ? RETURNING id`, caller, id, revision)
+      this.#run(`DELETE FROM task WHERE ${KEY_CONDITION} AND revision = ? RETURNING id`, caller, id, revision)
         .length > 0
     );
   }

@@ -116,7 +116,7 @@ export class TaskRecords {
       return written === undefined ? undefined : { task, revision: written };
     } catch (error) {
       if (body === undefined || toProblem(error).code !== 'EXHAUSTED') throw error;
-      this.#spool.keep(task.id, body, task.ttlMs);
+      this.#spool.storeBody(task.id, body, task.ttlMs);
       return this.#put({ task, revision });
     }
   }
@@ -139,29 +139,29 @@ const MAX_BYTES = 32 * 2 ** 20;
 /** Holds results that do not fit in the store. They stay in the worker's memory until they expire or are evicted. */
 export class Spool {
   /** By task id, the oldest first. */
-  readonly #kept = new Map<string, { readonly body: Buffer; readonly expiry: NodeJS.Timeout }>();
+  readonly #entries = new Map<string, { readonly body: Buffer; readonly expiry: NodeJS.Timeout }>();
   #bytes = 0;
 
   get(id: string): Buffer | undefined {
-    return this.#kept.get(id)?.body;
+    return this.#entries.get(id)?.body;
   }
 
-  keep(id: string, body: Buffer, ttlMs: number): void {
+  storeBody(id: string, body: Buffer, ttlMs: number): void {
     this.#drop(id);
     const expiry = setTimeout(() => this.#drop(id), ttlMs).unref();
     // Copy the body, because it may be a small slice of a large buffer.
-    this.#kept.set(id, { body: Buffer.from(body), expiry });
+    this.#entries.set(id, { body: Buffer.from(body), expiry });
     this.#bytes += body.length;
-    for (const oldest of this.#kept.keys()) {
+    for (const oldest of this.#entries.keys()) {
       if (this.#bytes <= MAX_BYTES) return;
       this.#drop(oldest);
     }
   }
 
   #drop(id: string): void {
-    const kept = this.#kept.get(id);
+    const kept = this.#entries.get(id);
     clearTimeout(kept?.expiry);
     this.#bytes -= kept?.body.length ?? 0;
-    this.#kept.delete(id);
+    this.#entries.delete(id);
   }
 }

@@ -8,7 +8,7 @@ import { type Fields, fieldValue } from './fields.ts';
 import { PooledConnection } from './pooled-connection.ts';
 import { type ConnectionSource, PooledTransfer } from './pooled-transfer.ts';
 import { TransferError } from './transfer-error.ts';
-import { breakOff } from './write-batch.ts';
+import { flushAndDestroy } from './write-batch.ts';
 
 /** The idle timeout if the server announces none. Many servers close after 5 s. */
 const IDLE_MS = 4_000;
@@ -95,11 +95,11 @@ export class ConnectionPool implements Dispatcher, ConnectionSource {
   }
 
   abort({ socket }: PooledConnection): void {
-    breakOff(socket);
+    flushAndDestroy(socket);
     this.#closingUntilMs.push(uptimeMs() + CLOSING_MS);
   }
 
-  keep(connection: PooledConnection, fields: Fields): void {
+  release(connection: PooledConnection, fields: Fields): void {
     const seconds = fieldValue(fields, 'keep-alive')?.match(/timeout=(\d+)/i)?.[1];
     const idleMs = seconds === undefined ? IDLE_MS : 1_000 * Number(seconds) - IDLE_MARGIN_MS;
     connection.deadlineMs = Math.min(uptimeMs() + idleMs, connection.openedMs + this.#options.maxAgeMs);

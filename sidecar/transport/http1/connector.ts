@@ -3,7 +3,7 @@
 import { connect, isIP, type LookupFunction, type OnReadOpts, type Socket } from 'node:net';
 import type { SecureContext } from 'node:tls';
 import { secureContextOf } from '../../../lib/runtime/outbound/egress.ts';
-import { readsFor } from './socket-reads.ts';
+import { createOnReadOptions } from './socket-reads.ts';
 
 /** The TCP keep-alive delay. A model may think for minutes, and gateways drop connections without traffic. */
 const PROBE_AFTER_MS = 60_000;
@@ -35,7 +35,7 @@ export class Connector {
    * Calls `ready` when the socket is connected and, with TLS, verified. A failure is an `error` event on the socket.
    */
   open(ready: () => void, onBytes: (bytes: Buffer) => void): Socket {
-    const onread = readsFor(onBytes);
+    const onread = createOnReadOptions(onBytes);
     const socket = this.#isTls ? this.#openTls(ready, onread) : connect({ ...this.#address, onread }, ready);
     return socket.setNoDelay(true).setKeepAlive(true, PROBE_AFTER_MS);
   }

@@ -37,7 +37,7 @@ export class HeadReader {
   read(bytes: Buffer): HeadResult {
     const from = this.hasBegun ? 0 : afterEmptyLines(bytes);
     const found = bytes.indexOf(END_BYTES, from);
-    if (found >= 0 && !this.hasBegun) return this.#whole(bytes, from, found + END.length);
+    if (found >= 0 && !this.hasBegun) return this.#readComplete(bytes, from, found + END.length);
     const piece = bytes.toString('latin1', from, found < 0 ? bytes.length : found + END.length);
     const recent = this.#tail + piece;
     const end = recent.indexOf(END);
@@ -51,7 +51,7 @@ export class HeadReader {
   }
 
   /** The fast path: nearly every head arrives in one piece. */
-  #whole(bytes: Buffer, from: number, to: number): HeadResult {
+  #readComplete(bytes: Buffer, from: number, to: number): HeadResult {
     if (to - from > this.#maxBytes) return { kind: 'too-large' };
     return { kind: 'complete', text: bytes.toString('latin1', from, to), rest: bytes.subarray(to) };
   }

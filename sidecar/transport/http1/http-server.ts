@@ -6,7 +6,7 @@ import { ConnectionSet } from './connection-set.ts';
 import type { RequestHandler, ServerBounds } from './request-handler.ts';
 import { ServerConnection } from './server-connection.ts';
 import { type OpenSocket, takeOver } from './socket-reads.ts';
-import { breakOff } from './write-batch.ts';
+import { flushAndDestroy } from './write-batch.ts';
 
 export class HttpServer {
   readonly #server: Server;
@@ -57,6 +57,6 @@ export class HttpServer {
 
   /** Destroys every connection. */
   destroyConnections(): void {
-    for (const { socket } of this.#connections.all()) breakOff(socket);
+    for (const { socket } of this.#connections.all()) flushAndDestroy(socket);
   }
 }

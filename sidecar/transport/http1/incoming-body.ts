@@ -1,6 +1,6 @@
 // Buffers a request body until it is consumed, and applies backpressure to the client when the buffer is full.
 
-import { atOnce, type Steps } from '../../../lib/runtime/slices.ts';
+import { runToCompletion, type Steps } from '../../../lib/runtime/slices.ts';
 import { countBuffer } from '../../../lib/runtime/spent-buffers.ts';
 import { NO_BYTES } from './body-piece.ts';
 import type { RequestHead } from './head.ts';
@@ -19,7 +19,7 @@ const MAX_JOINED_BYTES = 1_024 * 1_024;
 /** The connection that delivers a body. */
 export interface BodySource {
   /** Sends 100 Continue (RFC 9110, 10.1.1). */
-  askForBody(): void;
+  sendContinue(): void;
   /** Called when `isFull` may have changed. */
   adjustFlow(): void;
 }
@@ -36,7 +36,7 @@ export interface BodyGate {
   during<T>(work: Promise<T>): Promise<T>;
 }
 
-const IN_MEMORY: BodySource = { askForBody: () => undefined, adjustFlow: () => undefined };
+const IN_MEMORY: BodySource = { sendContinue: () => undefined, adjustFlow: () => undefined };
 
 export class IncomingBody {
   readonly framing: RequestHead['framing'];
@@ -53,7 +53,7 @@ export class IncomingBody {
   /**
    * A preallocated buffer for the entire body. If set, the body accumulates in it, and only the first piece is listed.
    */
-  #whole: Buffer | undefined;
+  #preallocated: Buffer | undefined;
   #hasTaken = false;
   #waitingBytes = 0;
   #roomBytes = READ_AHEAD_BYTES;
@@ -99,7 +99,7 @@ export class IncomingBody {
 
   /** The destination buffer for the next bytes, if known. Bytes that are read into it are not copied. */
   get room(): Buffer | undefined {
-    return this.#isComplete ? undefined : this.#whole?.subarray(this.#waitingBytes);
+    return this.#isComplete ? undefined : this.#preallocated?.subarray(this.#waitingBytes);
   }
 
   /**
@@ -107,7 +107,7 @@ export class IncomingBody {
    * arrives; it replaces any previous watcher. If the client disconnects, only the response is notified.
    */
   watch(watcher: () => void, roomBytes = READ_AHEAD_BYTES): void {
-    if (this.#isWithheld) this.#source.askForBody();
+    if (this.#isWithheld) this.#source.sendContinue();
     this.#isWithheld = false;
     this.#watcher = watcher;
     this.#roomBytes = roomBytes;
@@ -133,14 +133,14 @@ export class IncomingBody {
 
   /** Takes all buffered bytes as one piece, which may be empty. */
   take(): Buffer {
-    return atOnce(this.takeInSteps());
+    return runToCompletion(this.takeInSteps());
   }
 
   /** Like `take`. The first step takes the pieces, and the later steps join them. */
   *takeInSteps(): Steps<Buffer> {
     const length = this.#waitingBytes;
-    const pieces = this.#whole === undefined ? this.#pieces : [this.#whole.subarray(0, length)];
-    this.#whole = undefined;
+    const pieces = this.#preallocated === undefined ? this.#pieces : [this.#preallocated.subarray(0, length)];
+    this.#preallocated = undefined;
     this.#hasTaken = true;
     this.#pieces = [];
     this.#joined = 0;
@@ -158,7 +158,7 @@ export class IncomingBody {
 
   /** Called by the connection with the bytes that have arrived. */
   push(data: Buffer, isLast: boolean): void {
-    const whole = this.#whole;
+    const whole = this.#preallocated;
     if (whole === undefined || data.buffer !== whole.buffer) {
       countBuffer(data, this.#waitingBytes);
       if (whole !== undefined) data.copy(whole, this.#waitingBytes);
@@ -173,17 +173,18 @@ export class IncomingBody {
     const watcher = this.#watcher;
     if (watcher === undefined || this.#gateState === 'asked') return;
     if (this.#gateState === 'unasked' && (this.#isComplete || this.isFull)) {
-      this.#askGate(watcher);
+      this.#reserveAtGate(watcher);
       return;
     }
     watcher();
     // Reserve early, so that the rest is read in place. A client that declares a large body but sends little reserves
     // nothing.
     const isUnderWay = this.framing !== 'chunked' && this.#waitingBytes > READ_AHEAD_BYTES / 2;
-    if (isUnderWay && this.#gateState === 'unasked' && watcher === this.#watcher) this.#askGate(watcher);
+    if (isUnderWay && this.#gateState === 'unasked' && watcher === this.#watcher)
+      this.#reserveAtGate(watcher);
   }
 
-  #askGate(watcher: () => void): void {
+  #reserveAtGate(watcher: () => void): void {
     const mostBytes = Math.min(this.#roomBytes, this.framing === 'chunked' ? Infinity : this.framing);
     this.#gateState = 'asked';
     this.gate?.reserve(this.#isComplete ? this.#waitingBytes : mostBytes, () => {
@@ -193,7 +194,7 @@ export class IncomingBody {
 
   #pass(): void {
     this.#gateState = 'passed';
-    if (!this.#isComplete && !this.#hasTaken) this.#whole ??= this.#allocateWhole();
+    if (!this.#isComplete && !this.#hasTaken) this.#preallocated ??= this.#preallocate();
     this.#source.adjustFlow();
     this.#notify();
   }
@@ -202,7 +203,7 @@ export class IncomingBody {
    * Allocates a single buffer for a large body of known length that may be fully buffered. Its pages use memory only
    * once written.
    */
-  #allocateWhole(): Buffer | undefined {
+  #preallocate(): Buffer | undefined {
     const { framing } = this;
     if (framing === 'chunked' || framing <= READ_AHEAD_BYTES || framing > this.#roomBytes) return undefined;
     const whole = this.gate?.allocate(framing) ?? Buffer.allocUnsafeSlow(framing);

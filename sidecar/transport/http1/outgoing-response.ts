@@ -7,7 +7,7 @@ import { type Fields, fieldValue, NO_FIELDS, toFieldLines } from './fields.ts';
 import { hasResponseBody, type RequestHead } from './head.ts';
 import { type IncomingBody, READ_AHEAD_BYTES } from './incoming-body.ts';
 import { MessageWriter } from './message-writer.ts';
-import { breakOff, writeInBatch } from './write-batch.ts';
+import { flushAndDestroy, writeInBatch } from './write-batch.ts';
 
 /** The connection to which a response is written. */
 export interface ResponseSink {
@@ -117,7 +117,7 @@ export class OutgoingResponse {
 
   /** Destroys the response and its connection. */
   destroy(): void {
-    breakOff(this.#sink.socket);
+    flushAndDestroy(this.#sink.socket);
   }
 }
 

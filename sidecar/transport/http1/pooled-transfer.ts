@@ -29,7 +29,7 @@ export interface ConnectionSource {
    */
   open(): PooledConnection;
   /** Returns a connection to the pool after a response with these headers. */
-  keep(connection: PooledConnection, fields: Fields): void;
+  release(connection: PooledConnection, fields: Fields): void;
   /** Closes a connection whose request the upstream may still be processing. */
   abort(connection: PooledConnection): void;
 }
@@ -189,7 +189,7 @@ export class PooledTransfer implements Transfer, ConnectionUser {
     } catch (error) {
       this.#handler.onError(error);
     }
-    if (connection !== undefined && keptAfter !== undefined) this.#pool.keep(connection, keptAfter.fields);
+    if (connection !== undefined && keptAfter !== undefined) this.#pool.release(connection, keptAfter.fields);
     else connection?.socket.destroy();
   }
 

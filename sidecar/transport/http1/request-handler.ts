@@ -55,7 +55,7 @@ export interface RequestHandler {
   /**
    * Takes over a paused connection that starts with the HTTP/2 preface. If absent, the preface is treated as malformed.
    */
-  onHttp2?(socket: Socket, handover: Handover): Promise<TakenConnection>;
+  onHttp2?(socket: Socket, handover: Handover): Promise<HandedOverConnection>;
 }
 
 /** What another protocol needs to serve a connection. `bytes` is all that has been read from it. */
@@ -67,7 +67,7 @@ export type Handover = {
 };
 
 /** A connection that another protocol serves. */
-export interface TakenConnection {
+export interface HandedOverConnection {
   /** Whether no request is in progress. */
   readonly isIdle: boolean;
   /** Closes the connection after its open requests. */

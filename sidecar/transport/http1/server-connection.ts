@@ -12,11 +12,11 @@ import { type BodySource, IncomingBody, READ_AHEAD_BYTES } from './incoming-body
 import { MessageWriter } from './message-writer.ts';
 import { OutgoingResponse, type ResponseSink, toHeadLines } from './outgoing-response.ts';
 import type {
+  HandedOverConnection,
   Messages,
   RequestFault,
   RequestHandler,
   ServerBounds,
-  TakenConnection,
 } from './request-handler.ts';
 import type { OpenSocket } from './socket-reads.ts';
 import { switchSocket } from './switched-socket.ts';
@@ -57,7 +57,7 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
   #isPaused = false;
   #isTunnel = false;
   /** The HTTP/2 connection, if the client speaks HTTP/2. */
-  #http2: TakenConnection | undefined;
+  #http2: HandedOverConnection | undefined;
   /** Set once the connection has switched protocols. It receives all further bytes. */
   #receive: ((bytes: Buffer) => void) | undefined;
 
@@ -98,7 +98,7 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
     else this.#fail('too-slow');
   }
 
-  askForBody(): void {
+  sendContinue(): void {
     this.#current?.response.inform(100, NO_FIELDS);
   }
 

@@ -21,7 +21,7 @@ type OnBytes = (bytes: Buffer) => void;
 type NextRoom = () => Buffer | undefined;
 
 /** Creates the `onread` option of a socket. */
-export function readsFor(onBytes: OnBytes, nextRoom?: NextRoom): OnReadOpts {
+export function createOnReadOptions(onBytes: OnBytes, nextRoom?: NextRoom): OnReadOpts {
   let room: Buffer | undefined;
   const toBuffer = (): Buffer => {
     room = nextRoom?.();
@@ -57,7 +57,7 @@ export function takeOver(accepted: Socket, onBytes: OnBytes, nextRoom?: NextRoom
   const handle = owner._handle ?? undefined;
   owner._handle = null;
   accepted.destroy();
-  return new Socket({ handle, onread: readsFor(onBytes, nextRoom) });
+  return new Socket({ handle, onread: createOnReadOptions(onBytes, nextRoom) });
 }
 
 function copyShared(length: number): Buffer {

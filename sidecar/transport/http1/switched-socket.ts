@@ -3,7 +3,7 @@
 
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
-import { breakOff, writeInBatch } from './write-batch.ts';
+import { flushAndDestroy, writeInBatch } from './write-batch.ts';
 
 /** A WebSocket writes two pieces for each frame. Up to this size, a copy costs less than a write for each. */
 const MAX_JOINED_BYTES = 16 * 1_024;
@@ -27,7 +27,7 @@ export function switchSocket(socket: Socket, rest: Buffer): SwitchedSocket {
       ),
     final: (done) => socket.end(() => done()),
     destroy: (error, done) => {
-      breakOff(socket);
+      flushAndDestroy(socket);
       done(error);
     },
   });

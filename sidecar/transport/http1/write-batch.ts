@@ -64,7 +64,7 @@ export function flushBatch(): void {
 }
 
 /** Flushes pending writes, then destroys the socket. */
-export function breakOff(socket: Socket): void {
+export function flushAndDestroy(socket: Socket): void {
   flushBatch();
   socket.destroy();
 }

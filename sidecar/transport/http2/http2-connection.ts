@@ -8,7 +8,7 @@ import { NO_BYTES } from '../http1/body-piece.ts';
 import { fieldValue, sizeOf } from '../http1/fields.ts';
 import { declaredFraming, type RequestHead } from '../http1/head.ts';
 import { IncomingBody } from '../http1/incoming-body.ts';
-import type { Handover, RequestFault, TakenConnection } from '../http1/request-handler.ts';
+import type { HandedOverConnection, Handover, RequestFault } from '../http1/request-handler.ts';
 import { StreamResponse } from './stream-response.ts';
 
 /** Maximum concurrent streams. Beyond it, a client queues requests or opens another connection. */
@@ -18,7 +18,7 @@ const WINDOW_BYTES = 256 * 1_024;
 
 const ignore = (): void => undefined;
 
-export class Http2Connection implements TakenConnection {
+export class Http2Connection implements HandedOverConnection {
   readonly #session: ServerHttp2Session;
   readonly #handover: Handover;
   readonly #idleTimer: NodeJS.Timeout;
@@ -80,7 +80,7 @@ export class Http2Connection implements TakenConnection {
       return;
     }
     const body = new IncomingBody(request, {
-      askForBody: () => response.inform(100, []),
+      sendContinue: () => response.inform(100, []),
       adjustFlow: () => (body.isFull && !isDropped ? stream.pause() : stream.resume()),
     });
     stream.on('data', (data: Buffer) => {

@@ -5,7 +5,7 @@ import { type Fields, NO_FIELDS } from '../http1/fields.ts';
 import type { ResponseWriter, WholeResponse } from '../http1/request-handler.ts';
 
 /** HTTP/2 forbids connection-specific headers (RFC 9113, 8.2.2). */
-const OF_CONNECTION =
+const CONNECTION_HEADERS =
   /^(?:connection|upgrade|keep-alive|proxy-connection|te|transfer-encoding|http2-settings)$/;
 
 /** Discards the rest of the request. Returns true if more data is expected and is known to be finite. */
@@ -113,7 +113,7 @@ function toHeaders(fields: Fields): OutgoingHttpHeaders {
     const name = fields[at]?.toLowerCase() ?? '';
     const all = values.get(name) ?? [];
     all.push(fields[at + 1] ?? '');
-    if (!OF_CONNECTION.test(name)) values.set(name, all);
+    if (!CONNECTION_HEADERS.test(name)) values.set(name, all);
   }
   return Object.fromEntries(
     Array.from(values, ([name, all]) => [name, name === 'set-cookie' ? all : all.join(', ')]),

@@ -82,10 +82,10 @@ export class AwsSigner {
     isForUpstream = false,
   ): Promise<SigningResult> {
     const scope = readSignature(request.fields);
-    if (scope === undefined || !SERVICES.has(scope.service)) return refused(PROBLEMS.malformed);
+    if (scope === undefined || !SERVICES.has(scope.service)) return rejected(PROBLEMS.malformed);
     const { host, region = scope.region, service = scope.service } = readOrigin(upstream.origin);
     if (region !== scope.region)
-      return refused(
+      return rejected(
         `The call is signed for a region other than ${region}: add an upstream for that region.`,
       );
     const bodyHash = await hashBody(body);
@@ -99,7 +99,7 @@ export class AwsSigner {
     };
     const isKept = isForUpstream && !this.#signsAny && parts.host === host;
     const keys = isKept ? () => this.#keysForEdit(parts, scope) : await this.#chooseKeys(parts, scope);
-    if (typeof keys === 'string') return refused(keys);
+    if (typeof keys === 'string') return rejected(keys);
     const dispatcher = new SigningDispatcher(upstream.dispatcher, {
       host,
       scope: { region, service, headerNames: scope.headerNames },
@@ -165,7 +165,7 @@ function keysIn(env: NodeJS.ProcessEnv): AwsKeys[] {
   return [{ accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) }];
 }
 
-function refused(problem: string): SigningResult {
+function rejected(problem: string): SigningResult {
   return { kind: 'refused', problem };
 }
 

@@ -2,10 +2,14 @@
 
 import { hostname } from 'node:os';
 import { expect, it, onTestFinished } from 'vitest';
-import { createUniquePodName, forgetRunBudgets, isOfEndedRun } from '../../../cli/budgets/run-budgets.ts';
-import type { UseRecord } from '../../../core/key/durable-use.ts';
+import {
+  belongsToEndedRun,
+  createUniquePodName,
+  forgetRunBudgets,
+} from '../../../cli/budgets/run-budgets.ts';
+import type { UsageRecord } from '../../../core/key/durable-use.ts';
 import { toRow, UPSERT } from '../../../sidecar/state/use-database.ts';
-import { inOneStep, listUse } from '../../../sidecar/state/use-list.ts';
+import { inTransaction, listUsage } from '../../../sidecar/state/use-list.ts';
 import { createFolder } from '../../folder.ts';
 
 const DAY_MS = 86_400_000;
@@ -14,7 +18,7 @@ const NOW_MS = Date.UTC(2027, 0, 1);
 const KILLED = `${hostname()}:pid-2000000000-0a0a0a0a`;
 const OWN = createUniquePodName();
 
-function recordOf(pod: string, changes: Partial<UseRecord> = {}): UseRecord {
+function recordOf(pod: string, changes: Partial<UsageRecord> = {}): UsageRecord {
   return {
     ruleId: 'RateLimitPolicy/default/command-line/run-budget/USD/pod/Total',
     kind: 'key',
@@ -56,7 +60,9 @@ it.each([
 ])('lists, keeps or deletes the budget of %s as appropriate', (_what, record, expected) => {
   const folder = createFolder();
   onTestFinished(() => folder.remove());
-  inOneStep(folder.path, ({ database }) => database.prepare(UPSERT).run(...toRow(record)));
+  inTransaction(folder.path, ({ database }) => database.prepare(UPSERT).run(...toRow(record)));
   forgetRunBudgets(folder.path, OWN, NOW_MS);
-  expect({ isListed: !isOfEndedRun(record), isKept: listUse(folder.path).length === 1 }).toEqual(expected);
+  expect({ isListed: !belongsToEndedRun(record), isKept: listUsage(folder.path).length === 1 }).toEqual(
+    expected,
+  );
 });

@@ -2,7 +2,7 @@
 
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { createProvider, type Provider } from '../../../examples/provider/provider.ts';
-import { listUse } from '../../../sidecar/state/use-list.ts';
+import { listUsage } from '../../../sidecar/state/use-list.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { flyball, nodeCommand, startOnTerminal } from '../flyball.ts';
@@ -46,7 +46,7 @@ it('--budget caps each run separately, appears in flyball explain, and saves no 
   expect(first.err).not.toMatch(/no polic(y|ies)|warning|to allow more/);
   const [, id] = /denied by command-line\/run-budget .*flyball explain (\w+)/.exec(first.err) ?? [];
   expect((await type('explain')).out).toMatch(new RegExp(`^${id} .*run-budget: ${TWO_CALLS} USD`, 's'));
-  expect(listUse(folder.pathOf('flyball'))).toEqual([]);
+  expect(listUsage(folder.pathOf('flyball'))).toEqual([]);
   expect((await run(`--budget ${TWO_CALLS}`)).out).toBe('200 200 429\n');
 });
 

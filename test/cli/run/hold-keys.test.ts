@@ -8,7 +8,7 @@ import { PROVIDERS } from '../../../sidecar/protocol/providers.ts';
 import type { OutgoingRequest } from '../../../sidecar/transport/http1/dispatcher.ts';
 import { KeyedDispatcher } from '../../../sidecar/upstream/keyed-dispatcher.ts';
 import type { Upstream } from '../../../sidecar/upstream/upstream.ts';
-import { openUpstreams, withHeldKeys } from '../../../sidecar/upstream/upstream-table.ts';
+import { openUpstreams, withStoredKeys } from '../../../sidecar/upstream/upstream-table.ts';
 import { defaultSettings } from '../../sidecar/defaults.ts';
 import { SILENT } from '../../silent-log.ts';
 import { folderOf } from '../../temporary-folder.ts';
@@ -128,7 +128,7 @@ it.each([
   const own = ownUpstreams(env);
   const urls = own.kind === 'found' ? own.urls : new Map();
   const table = openUpstreams({ ...defaultSettings(), upstreams }, PROVIDERS, urls, SILENT);
-  const hosts = new CapturedHosts(withHeldKeys(table, hold(env, upstreams).keys, SILENT), env);
+  const hosts = new CapturedHosts(withStoredKeys(table, hold(env, upstreams).keys, SILENT), env);
   const keyed = CALLS.filter((call) => {
     const { protocol, host, pathname } = new URL(call);
     const place = hosts
@@ -151,7 +151,7 @@ it('warns once when a placeholder is forwarded to a provider that may not have t
   const { keys, env } = hold({ OPENAI_API_KEY: KEY });
   const warnings: object[] = [];
   const table = openUpstreams(defaultSettings(), PROVIDERS, new Map(), SILENT);
-  const { heldKeys } = withHeldKeys(table, keys, { warn: (_, fields) => warnings.push({ ...fields }) });
+  const { heldKeys } = withStoredKeys(table, keys, { warn: (_, fields) => warnings.push({ ...fields }) });
   const sent: OutgoingRequest[] = [];
   const dispatcher = { dispatch: (request: OutgoingRequest) => sent.push(request) } as never;
   const request = { target: '/', fields: ['authorization', `Bearer ${env.OPENAI_API_KEY}`] } as never;

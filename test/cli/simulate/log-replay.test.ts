@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { toReplayReport } from '../../../cli/simulate/replay-report.ts';
 import { toMarkdown, toText } from '../../../cli/terminal/report.ts';
 import type { Call } from '../../../core/call/call.ts';
-import { ArrivalOrder, MAX_KEPT_CALLS, MAX_OPEN_MS } from '../../../core/simulate/arrival-order.ts';
+import { ArrivalOrder, MAX_BUFFERED_CALLS, MAX_OPEN_MS } from '../../../core/simulate/arrival-order.ts';
 import { MAX_AGENTS } from '../../../core/simulate/outcome-sums.ts';
 import { createDecisionIds } from '../../../sidecar/call/decision-id.ts';
 import { LogFormat } from '../../../sidecar/observe/records/log-format.ts';
@@ -183,10 +183,10 @@ describe('a log replay', () => {
   it('bounds the number of calls awaiting settlement', () => {
     let taken = 0;
     const order = new ArrivalOrder(() => void taken++);
-    for (let at = 0; at < MAX_KEPT_CALLS + 5; at++) order.allowed(`${at}`, CALL, 0, 0);
+    for (let at = 0; at < MAX_BUFFERED_CALLS + 5; at++) order.allowed(`${at}`, CALL, 0, 0);
     expect(taken).toBe(5);
     order.allowed('later', CALL, MAX_OPEN_MS + 1, 0);
-    expect(taken).toBe(MAX_KEPT_CALLS + 5);
+    expect(taken).toBe(MAX_BUFFERED_CALLS + 5);
   });
 });
 

@@ -1,7 +1,7 @@
 // The reports about a simulated runaway agent.
 
 import { describe, expect, it } from 'vitest';
-import { playRunaway } from '../../../cli/simulate/runaway-agent.ts';
+import { simulateRunaway } from '../../../cli/simulate/runaway-agent.ts';
 import { toRunawayReport } from '../../../cli/simulate/runaway-report.ts';
 import { toText } from '../../../cli/terminal/report.ts';
 import { expectGolden } from '../../golden-file.ts';
@@ -23,7 +23,7 @@ async function reportOf(limit: string, rest = '') {
     policies,
     runaway: ONE_DOLLAR,
     callMicros: 1e6,
-    courses: playRunaway(policies, ONE_DOLLAR, PRICES),
+    courses: simulateRunaway(policies, ONE_DOLLAR, PRICES),
   });
 }
 

@@ -1,7 +1,7 @@
 // Compares the predictions of `simulate --runaway` with how a real sidecar treats such an agent.
 
 import { describe, expect, it } from 'vitest';
-import { playRunaway } from '../../../cli/simulate/runaway-agent.ts';
+import { simulateRunaway } from '../../../cli/simulate/runaway-agent.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { historyOf, POLL } from '../../sidecar/steps/runaways/loops.ts';
 import { fileOf, PRICES, policiesOf } from './simulated.ts';
@@ -36,7 +36,7 @@ describe('a simulated runaway', () => {
       callMs: 100_000,
       clientTimeoutMs: 20_000,
     };
-    const [course] = playRunaway(await policiesOf(policies), runaway, PRICES);
+    const [course] = simulateRunaway(await policiesOf(policies), runaway, PRICES);
     const log = fileOf('');
     const startMs = Date.UTC(2080, 0, 1);
     await playVirtually({ policies, log, startMs, forMs: HOUR_MS }, (sidecar) => {

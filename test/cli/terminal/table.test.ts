@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { PLAIN } from '../../../cli/command/output-style.ts';
-import { takeScreen } from '../../../cli/terminal/screen.ts';
+import { enterAlternateScreen } from '../../../cli/terminal/screen.ts';
 import { tableLines } from '../../../cli/terminal/table.ts';
 
 const SHAPE = { head: ['agent', 'model', 'input tokens', 'USD', 'last reason'], words: 2, lastWords: 1 };
@@ -60,7 +60,10 @@ describe('a table that is too wide', () => {
 
 it('the live view wraps long lines and does not clip full-width ones', () => {
   const written: string[] = [];
-  const screen = takeScreen({ out: (text) => written.push(text), size: () => ({ columns: 7, rows: 2 }) });
+  const screen = enterAlternateScreen({
+    out: (text) => written.push(text),
+    size: () => ({ columns: 7, rows: 2 }),
+  });
   screen.show(['one two three four']);
   expect(written.at(-1)).toBe('\u001b[Hone two\r\nthree\u001b[K');
 });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { UseRates } from '../../../cli/top/use-rates.ts';
+import { UsageRates } from '../../../cli/top/use-rates.ts';
 import type { TopView } from '../../../sidecar/observe/views/top-view.ts';
 
 /** A view at this time in which agent `a` has made the given number of calls of 10 tokens, a third of them denied. */
@@ -11,8 +11,8 @@ function view(atMs: number, calls: number): TopView {
   return { flyball: '0.0.0', namespace: 'default', revision: 1, atMs, limits: [], omittedKeys: 0, agents };
 }
 
-function ratesAfter(...views: readonly TopView[]): ReturnType<UseRates['of']> {
-  const rates = new UseRates();
+function ratesAfter(...views: readonly TopView[]): ReturnType<UsageRates['of']> {
+  const rates = new UsageRates();
   for (const each of views) rates.add(each);
   return rates.of('a');
 }

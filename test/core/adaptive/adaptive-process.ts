@@ -8,7 +8,7 @@ import { hashString } from '../../../core/common/hash-string.ts';
 import type { Decision } from '../../../core/decide/decision.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import { parsePolicy } from '../../../core/policy/parse.ts';
-import { type PolicySet, planPolicySet, type Reach } from '../../../core/policy/plan.ts';
+import { type LimitScope, type PolicySet, planPolicySet } from '../../../core/policy/plan.ts';
 import type { HeldCall } from '../../../core/queue/hold-queue.ts';
 import { createDecider } from '../decide/obedient-callers.ts';
 import { amounts, costOf, createCall } from '../sample-rules.ts';
@@ -23,7 +23,7 @@ const COST = costOf(USED);
 const ACTUAL = amounts(USED);
 
 /** The rules of a policy with this spec, in YAML. */
-export function planOf(spec: string, reach: Reach = 'process'): PolicySet {
+export function planOf(spec: string, reach: LimitScope = 'process'): PolicySet {
   const head = { apiVersion: 'flyball.dev/v1alpha1', kind: 'RateLimitPolicy', metadata: { name: 'test' } };
   const parsed = parsePolicy({ ...head, spec: parse(spec) });
   if (parsed.kind === 'invalid') throw new Error(JSON.stringify(parsed.problems));
@@ -77,7 +77,7 @@ export class AdaptiveProcess {
         if (decision.shadow !== undefined) this.shadowed += 1;
         const watched = this.adaptive.watch(call, decision.chain, COST, agenda.nowMs);
         target.take((answer) => {
-          watched?.answered(answer, hashString(call.user), agenda.nowMs);
+          watched?.recordResponse(answer, hashString(call.user), agenda.nowMs);
           watched?.end('served', ACTUAL, agenda.nowMs);
           this.decider.settle(decision.reservation, ACTUAL, agenda.nowMs);
           this.#wakeAt(agenda.nowMs);

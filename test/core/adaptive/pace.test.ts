@@ -70,7 +70,7 @@ describe('the adaptive pace during degradation', () => {
     ['shared', 1_000, 120],
   ] as const)('with scope "%s", a configured limit of %i and prior usage of 120, allows %i calls in total', (scope, written, whole) => {
     const steps = [{ sent: 500 }, { sent: 120 }, HALVING, { ...HALVING, sent: 300 }];
-    expect(paceAfter(steps).wholeOf({ ...BOUNDS, scope, written })).toBe(whole);
+    expect(paceAfter(steps).fullPaceOf({ ...BOUNDS, scope, written })).toBe(whole);
   });
 
   it('reports its latest cause', () => {

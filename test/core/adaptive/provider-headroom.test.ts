@@ -7,7 +7,7 @@ function roomOf(...limits: (readonly [perMinute: number, before: number, after: 
   for (const [perMinute, remaining] of limits) room.record('', { name: 'tokens', perMinute, remaining }, 0);
   for (const [perMinute, , remaining] of limits)
     room.record('', { name: 'tokens', perMinute, remaining }, 1_000);
-  return room.take();
+  return room.consumeHeadroom();
 }
 
 describe('provider headroom', () => {
@@ -48,7 +48,7 @@ describe('provider headroom', () => {
       [500, 1_400],
     ].map(([remaining = 0, nowMs = 0]) => {
       room.record('m', { name: 'tokens', perMinute: 6_000, remaining }, nowMs);
-      return room.take();
+      return room.consumeHeadroom();
     });
     expect(rooms).toEqual([
       Number.POSITIVE_INFINITY,

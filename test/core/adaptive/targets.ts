@@ -1,6 +1,6 @@
 // Simulated targets in virtual time. Each records its own calls.
 
-import type { TargetAnswer } from '../../../core/adaptive/watched-call.ts';
+import type { TargetResponse } from '../../../core/adaptive/watched-call.ts';
 import type { Choices } from '../../../scripts/corpus/random.ts';
 import type { Agenda } from '../lease/agenda.ts';
 
@@ -13,7 +13,7 @@ export type Visit = { readonly cameMs: number; readonly leftMs: number; readonly
 export type Target = {
   /** In order of completion. */
   readonly visits: readonly Visit[];
-  take(answered: (answer: TargetAnswer) => void): void;
+  take(answered: (answer: TargetResponse) => void): void;
 };
 
 /** A uniform random number between 0 and 1, exclusive. */

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { TargetWatch } from '../../../core/adaptive/target-watch.ts';
-import { type TargetAnswer, WatchedCall } from '../../../core/adaptive/watched-call.ts';
+import { type TargetResponse, WatchedCall } from '../../../core/adaptive/watched-call.ts';
 import type { Call } from '../../../core/call/call.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { NORMAL } from '../../../core/policy/priority.ts';
 import { amounts, createCall, createRule } from '../sample-rules.ts';
 
 const TARGET = { upstreams: ['u'], latency: { objectiveMs: 200, percentile: 95 }, errorPercent: undefined };
-const answerOf = (status: number, more: Partial<TargetAnswer> = {}): TargetAnswer => ({
+const answerOf = (status: number, more: Partial<TargetResponse> = {}): TargetResponse => ({
   status,
   retryAfterMs: 0,
   limits: [],
@@ -30,9 +30,9 @@ function call(watch: TargetWatch, play: (call: WatchedCall) => void, given: Part
 }
 
 const answered =
-  (answer: TargetAnswer, atMs = 0) =>
+  (answer: TargetResponse, atMs = 0) =>
   (call: WatchedCall): void => {
-    call.answered(answer, 1, atMs);
+    call.recordResponse(answer, 1, atMs);
     call.end('served', undefined, atMs);
   };
 
@@ -106,7 +106,7 @@ describe('a watched call', () => {
   ])('when another API key got status %i and this one gets %i, marks its target as %s', (other, status, cause) => {
     const watch = createWatch();
     call(watch, (call) => {
-      call.answered(answerOf(other), 2, 0);
+      call.recordResponse(answerOf(other), 2, 0);
       call.end('left', undefined, 0);
     });
     const limits = status === 429 ? [] : [{ name: 'tokens', perMinute: 6_000, remaining: 0 }];
@@ -142,7 +142,7 @@ describe('an upstream watcher', () => {
       false,
       false,
     ]);
-    expect([watch.addedRules, watch.takeChange(), watch.adaptation.share]).toEqual([[], undefined, 1]);
+    expect([watch.addedRules, watch.consumeChange(), watch.adaptation.share]).toEqual([[], undefined, 1]);
   });
 
   it.each<[string, Partial<LimitRule>, number, number]>([
@@ -202,12 +202,12 @@ describe('an upstream watcher', () => {
     watch.pausedUntilMs = 300;
     expect([watch.step(NORMAL, 299), quotasOf(watch)]).toEqual([false, ['limit:paused 0']]);
     const of = { rule: watch.rule, upstream: 'u', isShadow: false };
-    expect([watch.takeChange(), watch.takeChange()]).toEqual([
+    expect([watch.consumeChange(), watch.consumeChange()]).toEqual([
       { ...of, share: 0, cause: 'paused' },
       undefined,
     ]);
     expect(watch.step(NORMAL, 300)).toBe(true);
-    expect([watch.takeChange(), watch.takeChange()]).toEqual([
+    expect([watch.consumeChange(), watch.consumeChange()]).toEqual([
       { ...of, share: 1, cause: undefined },
       undefined,
     ]);

@@ -173,7 +173,7 @@ describe('degradation', () => {
 
 describe('a pause', () => {
   const ask = (call: WatchedCall | undefined, retryAfterMs: number, nowMs: number): void =>
-    call?.answered({ status: 503, retryAfterMs, limits: [] }, 1, nowMs);
+    call?.recordResponse({ status: 503, retryAfterMs, limits: [] }, 1, nowMs);
 
   it.each([
     ['for the requested duration', [2_000], 2_000],

@@ -6,12 +6,12 @@ import { type Question, REQUEST_MS } from '../../../core/approvals/approval.ts';
 import {
   type ApprovalList,
   ARRIVAL_MS,
-  answer,
+  applyVerdict,
   consult,
-  giveBack,
-  MAX_ANSWERED,
+  MAX_DECIDED,
   MAX_OPEN,
   MAX_OPEN_OF_AGENT,
+  releaseApproval,
 } from '../../../core/approvals/approval-list.ts';
 import { parseApprovals } from '../../../core/approvals/parse-approval.ts';
 
@@ -46,7 +46,7 @@ class Keeper {
   }
 
   answer(id: string, isYes: boolean, amount?: string) {
-    const { list, result } = answer(this.list, { id, isYes, by: 'bob', amount }, this.wallMs);
+    const { list, result } = applyVerdict(this.list, { id, isYes, by: 'bob', amount }, this.wallMs);
     this.list = list;
     return result;
   }
@@ -76,7 +76,7 @@ it('never allows more calls than were approved, in any order of events', () => {
           if (verdict === 'yes') holders.set(claim, id);
         },
         giveBack: (claim: string) => {
-          keeper.list = giveBack(keeper.list, claim);
+          keeper.list = releaseApproval(keeper.list, claim);
           holders.delete(claim);
         },
       };
@@ -142,7 +142,7 @@ it('a budget approval applies once to all calls, with no new request while the t
   keeper.consult('a', question);
   expect(keeper.answer('1', true, '2.50')).toMatchObject({ approval: { budget: { amount: 2_500_000 } } });
   expect(keeper.answer('1', true).outcome).toBe('used');
-  keeper.list = giveBack(keeper.list, '');
+  keeper.list = releaseApproval(keeper.list, '');
   expect([keeper.consult('a', question), keeper.consult('b', question)]).toEqual(['yes 1', 'yes 1']);
   keeper.wallMs = ARRIVAL_MS;
   expect(keeper.consult('a', question)).toBe('open 2');
@@ -173,7 +173,7 @@ it('the list is bounded, and one agent cannot fill it', () => {
   for (let id = 1; id <= MAX_OPEN; id += 1) keeper.answer(String(id), false);
   fill('e', 1);
   keeper.answer(String(MAX_OPEN + 1), false);
-  expect(keeper.list).toHaveLength(MAX_ANSWERED);
+  expect(keeper.list).toHaveLength(MAX_DECIDED);
 });
 
 it.each([
@@ -202,8 +202,8 @@ it('only the claim that received an approval can give it back for another claim 
   keeper.consult('a');
   keeper.answer('1', true);
   keeper.consult('a');
-  expect(giveBack(keeper.list, 'b')).toBe(keeper.list);
-  keeper.list = giveBack(keeper.list, 'a');
+  expect(releaseApproval(keeper.list, 'b')).toBe(keeper.list);
+  keeper.list = releaseApproval(keeper.list, 'a');
   expect([keeper.consult('b'), keeper.consult('a')]).toEqual(['yes 1', 'open 2']);
 });
 

@@ -67,13 +67,13 @@ function act(change: BudgetChange, given: { id?: string; atMs?: number; user?: s
 
 const add = (units: number, id = 'gift') => act({ kind: 'add', units }, { id });
 const undo = (of = 'gift') => act({ kind: 'undo', of });
-const standing = () => [...decider.standingsByKey(RULE, nowMs, createCall({ user: 'ada' }))][0]?.standing;
+const status = () => [...decider.statusesByKey(RULE, nowMs, createCall({ user: 'ada' }))][0]?.status;
 
 describe('a top-up', () => {
   it('applies to one key, may exceed the limit, and leaves spending unchanged', () => {
     for (const user of ['ada', 'grace']) spend(100, user);
     expect(add(500)).toEqual({ outcome: 'done', units: 500, limit: 100, extra: 500, spent: 100, left: 500 });
-    expect(standing()).toMatchObject({ remaining: 500, extra: 500, usedPercent: 0 });
+    expect(status()).toMatchObject({ remaining: 500, extra: 500, usedPercent: 0 });
     expect([spend(1, 'grace'), spend(500), spend(1)]).toEqual([false, true, false]);
   });
 
@@ -85,9 +85,9 @@ describe('a top-up', () => {
     add(50);
     spend(1, 'ada', used);
     pass(HOUR_MS);
-    expect(standing()?.remaining ?? 100).toBe(left);
+    expect(status()?.remaining ?? 100).toBe(left);
     start();
-    expect(standing()?.remaining ?? 100).toBe(left);
+    expect(status()?.remaining ?? 100).toBe(left);
   });
 
   it('is idempotent and persists across sweeps and crashes', () => {
@@ -102,7 +102,7 @@ describe('a top-up', () => {
     add(50);
     disk.save(decider.durable?.exact(nowMs) ?? expect.unreachable());
     start();
-    expect(standing()?.remaining).toBe(150);
+    expect(status()?.remaining).toBe(150);
   });
 
   it('does not count as saved until the write completes', () => {
@@ -164,7 +164,7 @@ describe('a reset', () => {
     spend(1, 'ada', 170);
     expect(act({ kind: 'reset' })).toMatchObject({ units: 120, spent: 170, left: 100 });
     expect(act({ kind: 'reset' })).toMatchObject({ units: 0, left: 100 });
-    expect(standing()).toMatchObject({ usedPercent: 0, resetMs: 0 });
+    expect(status()).toMatchObject({ usedPercent: 0, resetMs: 0 });
   });
 
   it('ignores later refunds from open calls', () => {
@@ -172,7 +172,7 @@ describe('a reset', () => {
     const open = decide(70);
     act({ kind: 'reset' });
     if (open.kind === 'allow') decider.settle(open.reservation, amounts({ TotalTokens: 10 }), nowMs);
-    expect(standing()?.remaining).toBe(90);
+    expect(status()?.remaining).toBe(90);
   });
 });
 
@@ -207,10 +207,10 @@ describe('a correction', () => {
   ])('adjusts a spend of 60 by %i and leaves %i remaining, even after a crash', (units, left) => {
     spend(60);
     correct(units);
-    expect(standing()?.remaining).toBe(left);
+    expect(status()?.remaining).toBe(left);
     start();
     // Up to 1/64 of the limit is persisted in advance.
-    expect(left - Number(standing()?.remaining ?? 100)).toBeOneOf([0, 1, 2]);
+    expect(left - Number(status()?.remaining ?? 100)).toBeOneOf([0, 1, 2]);
   });
 
   it('gives no refund to the next period, but charges an overrun there', () => {
@@ -218,16 +218,16 @@ describe('a correction', () => {
     pass(HOUR_MS);
     spend(30);
     correct(-50);
-    expect(standing()?.remaining).toBe(70);
+    expect(status()?.remaining).toBe(70);
     correct(20);
-    expect(standing()?.remaining).toBe(50);
+    expect(status()?.remaining).toBe(50);
   });
 
   it('gives the same result before and after its estimate is settled', () => {
     const decision = decide(60);
     correct(-50);
     if (decision.kind === 'allow') decider.settle(decision.reservation, amounts({ TotalTokens: 60 }), nowMs);
-    expect(standing()?.remaining).toBe(90);
+    expect(status()?.remaining).toBe(90);
   });
 
   it('releases a held call that is waiting for the refund', () => {
@@ -245,7 +245,7 @@ describe('a correction', () => {
     spend(1);
     pass(30_000);
     correct(-10);
-    expect(standing()?.remaining).toBe(49);
+    expect(status()?.remaining).toBe(49);
   });
 
   it('does not refund an estimate that a reset already cleared', () => {
@@ -255,9 +255,9 @@ describe('a correction', () => {
     pass(1);
     spend(30);
     correct(-50);
-    expect(standing()?.remaining).toBe(70);
+    expect(status()?.remaining).toBe(70);
     correct(-20, nowMs);
-    expect(standing()?.remaining).toBe(90);
+    expect(status()?.remaining).toBe(90);
   });
 
   it('gives a refund after a top-up, and after a reset that was undone', () => {
@@ -267,7 +267,7 @@ describe('a correction', () => {
     undo('reset');
     add(5);
     correct(-50);
-    expect(standing()?.remaining).toBe(95);
+    expect(status()?.remaining).toBe(95);
   });
 
   it('charges overruns to a rate but does not refund it', () => {
@@ -289,6 +289,6 @@ describe('a correction', () => {
   it('does nothing if its limit is not active', () => {
     spend(60);
     correct(30, 0, ruleOf('other', budgetOf(100)));
-    expect(standing()?.remaining).toBe(40);
+    expect(status()?.remaining).toBe(40);
   });
 });

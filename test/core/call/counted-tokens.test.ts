@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { countedTokens, wholeInputTokens } from '../../../core/call/counted-tokens.ts';
+import { countedTokens, totalInputTokens } from '../../../core/call/counted-tokens.ts';
 
 const USAGE = { inputTokens: 10, cacheReadTokens: 1_000, cacheWriteTokens: 200, outputTokens: 7 };
 
@@ -8,7 +8,7 @@ test('cache writes count as input, and cache reads are counted separately', () =
 });
 
 test('total input includes every kind of input token', () => {
-  expect(wholeInputTokens(USAGE)).toBe(1_210);
+  expect(totalInputTokens(USAGE)).toBe(1_210);
 });
 
 test('explicit zeros count as zeros', () => {

@@ -49,7 +49,7 @@ const anyStep: fc.Arbitrary<Step> = fc.oneof(
 /** Every slot of a chain must be a live bucket of its rule: the call's own, or an overflow bucket. */
 function expectLive(keys: KeyTable, chain: Chain, call: Call): void {
   for (const [at, rule] of chain.rules.entries()) {
-    const owner = [...keys.entriesOf(rule)].find((entry) => entry.slot === chain.slots[at]);
+    const owner = [...keys.entriesOf(rule)].find((entry) => entry.row === chain.rows[at]);
     const isOwn = rule.per.every((part, i) =>
       [valueOfPart(call, part), OVERFLOW].includes(owner?.key[i] ?? ''),
     );
@@ -75,7 +75,7 @@ function expectFresh(steps: readonly Step[], bounds: { maxBuckets: number; maxKe
     const chain = chains.chainOf(call, nowMs);
     expect(chain.rules).toEqual(KEYED);
     expectLive(keys, chain, call);
-    for (const slot of chain.slots) buckets.chargeMore(slot, step.amount);
+    for (const slot of chain.rows) buckets.chargeMore(slot, step.amount);
     expect(chains.size).toBeLessThanOrEqual(8);
   }
 }
@@ -98,7 +98,7 @@ describe('the chain cache', () => {
   it('keeps a chain until buckets are freed', () => {
     const { buckets, keys, chains } = createChains(KEYED);
     const chain = chains.chainOf(createCall(), 0);
-    for (const slot of chain.slots) buckets.chargeMore(slot, 1);
+    for (const slot of chain.rows) buckets.chargeMore(slot, 1);
     keys.sweep(0);
     expect(chains.chainOf(createCall(), 0)).toBe(chain);
     keys.sweep(5_000);

@@ -10,7 +10,7 @@ import type { Calendar } from '../../../core/common/calendar.ts';
 import { Decider } from '../../../core/decide/decider.ts';
 import type { Decision } from '../../../core/decide/decision.ts';
 import { toMessage } from '../../../core/denial/message.ts';
-import type { UseRecord } from '../../../core/key/durable-use.ts';
+import type { UsageRecord } from '../../../core/key/durable-use.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { createChoices } from '../../../scripts/corpus/random.ts';
 import { budgetAct } from '../budgets/actions.ts';
@@ -34,7 +34,7 @@ class Process {
   nowMs = 0;
   readonly #startMs: number;
 
-  constructor(rule: LimitRule, startMs = 0, saved: readonly UseRecord[] = []) {
+  constructor(rule: LimitRule, startMs = 0, saved: readonly UsageRecord[] = []) {
     this.#startMs = startMs;
     this.decider = new Decider({ maxBuckets: 10, maxKeysPerAgent: 10, maxChains: 10 }, { saved });
     this.pass(0);
@@ -167,7 +167,7 @@ describe('a paced budget', () => {
   it('reports percentages relative to the full budget', () => {
     const process = new Process(pacedOf());
     const decision = process.open(600);
-    const standings = decision.kind === 'allow' ? process.decider.standings.ofChain(decision.chain, 0) : [];
+    const standings = decision.kind === 'allow' ? process.decider.statuses.ofChain(decision.chain, 0) : [];
     expect(standings).toMatchObject([{ usedPercent: 10, remaining: 5_400 }]);
   });
 

@@ -246,7 +246,9 @@ class BudgetRun {
     const shown = isHidden ? 0 : Math.ceil(Math.max(0, ranMs - firstTokenMs) * tokensPerMs);
     const seen = isHidden ? this.#estimator.unseenOutput(toInput(agent), ranMs) : shown;
     const used = amounts({ USD: input + OUTPUT_PRICE * shown });
-    const held = amounts({ USD: input + OUTPUT_PRICE * this.#estimator.heldOutput(toInput(agent), seen) });
+    const held = amounts({
+      USD: input + OUTPUT_PRICE * this.#estimator.outputToReserve(toInput(agent), seen),
+    });
     this.#decider.topUp(reservation, used, this.#nowMs, held);
   }
 }

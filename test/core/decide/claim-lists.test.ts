@@ -129,7 +129,7 @@ describe('a limit keyed by a list claim', () => {
     const decider = createDecider([createRule({ per: [GROUPS, 'claim:roles'], shape: budgetOf(1) })]);
     const both = (groups: string[], roles: string[]) =>
       decide(decider, createCall({ keys: { [GROUPS]: listOf(groups), 'claim:roles': listOf(roles) } }));
-    expect(allowedOf(both(['a', 'b'], ['r', 's'])).chain.slots).toHaveLength(4);
+    expect(allowedOf(both(['a', 'b'], ['r', 's'])).chain.rows).toHaveLength(4);
     expect(both(['b'], ['s']).kind).toBe('deny');
     expect(both(numbered(200), numbered(200))).toMatchObject({
       denial: { reason: 'IDENTITY_INVALID', detail: expect.stringContaining('more than 256 values') },

@@ -31,8 +31,8 @@ function toolRequest(given: Partial<DecideRequest> = {}): DecideRequest {
 
 /** Returns the remaining compute time in milliseconds. */
 function leftOf(decider: Decider, rule: LimitRule, nowMs: number): number {
-  const [first] = [...decider.standingsByKey(rule, nowMs)];
-  return first?.standing.remaining ?? rule.shape.capacity;
+  const [first] = [...decider.statusesByKey(rule, nowMs)];
+  return first?.status.remaining ?? rule.shape.capacity;
 }
 
 /** The call ran from `startMs` to `nowMs`. */

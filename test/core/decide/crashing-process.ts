@@ -2,9 +2,9 @@
 
 import { BUDGET_WINDOW_MS, type BucketShape } from '../../../core/bucket/bucket-shape.ts';
 import { Decider } from '../../../core/decide/decider.ts';
-import type { BucketName, DueUse, UseRecord } from '../../../core/key/durable-use.ts';
+import type { BucketName, DueUsage, UsageRecord } from '../../../core/key/durable-use.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
-import type { Standing } from '../../../core/view/standing.ts';
+import type { LimitStatus } from '../../../core/view/standing.ts';
 import { amounts, costOf, createCall, createRule } from '../sample-rules.ts';
 
 export const HOUR_MS = 3_600_000;
@@ -15,13 +15,13 @@ export const BOUNDS = { maxBuckets: 100, maxKeysPerAgent: 3, maxChains: 100 };
 export class Disk {
   isFull = false;
   writes = 0;
-  readonly #records = new Map<string, UseRecord>();
+  readonly #records = new Map<string, UsageRecord>();
 
-  get records(): UseRecord[] {
+  get records(): UsageRecord[] {
     return [...this.#records.values()];
   }
 
-  save({ forgotten, records }: DueUse): boolean {
+  save({ forgotten, records }: DueUsage): boolean {
     if (this.isFull) return false;
     this.writes += 1;
     for (const name of forgotten) this.#records.delete(keyOf(name));
@@ -82,7 +82,7 @@ export class CrashingProcess {
       this.#nowMs,
     );
     if (decision.kind !== 'allow') return false;
-    if (!this.#save() && this.#decider.durable?.isBudgetUnsaved(decision.chain.slots)) {
+    if (!this.#save() && this.#decider.durable?.isBudgetUnsaved(decision.chain.rows)) {
       this.#decider.settle(decision.reservation, amounts({}), this.#nowMs);
       return false;
     }
@@ -108,7 +108,10 @@ export class CrashingProcess {
   }
 
   /** Returns each bucket's state after `downMs`, both without and with the crash. */
-  crash(downMs: number): { readonly before: Map<string, Standing>; readonly after: Map<string, Standing> } {
+  crash(downMs: number): {
+    readonly before: Map<string, LimitStatus>;
+    readonly after: Map<string, LimitStatus>;
+  } {
     this.#nowMs += downMs;
     this.#wallMs += downMs;
     this.#decider.setWallClock(this.#nowMs, this.#wallMs);
@@ -118,7 +121,7 @@ export class CrashingProcess {
     return { before, after: this.standings() };
   }
 
-  stop(): { readonly before: Map<string, Standing>; readonly after: Map<string, Standing> } {
+  stop(): { readonly before: Map<string, LimitStatus>; readonly after: Map<string, LimitStatus> } {
     while (this.#open.length > 0) this.settle(0, 1);
     const before = this.standings();
     const exact = this.#decider.durable?.exact(this.#nowMs);
@@ -127,11 +130,11 @@ export class CrashingProcess {
     return { before, after: this.standings() };
   }
 
-  standings(): Map<string, Standing> {
-    const found = new Map<string, Standing>();
+  standings(): Map<string, LimitStatus> {
+    const found = new Map<string, LimitStatus>();
     for (const rule of this.rules)
-      for (const { key, standing, isOverflow } of this.#decider.standingsByKey(rule, this.#nowMs))
-        found.set(`${rule.limit} ${isOverflow ? 'overflow' : key.join()}`, standing);
+      for (const { key, status, isOverflow } of this.#decider.statusesByKey(rule, this.#nowMs))
+        found.set(`${rule.limit} ${isOverflow ? 'overflow' : key.join()}`, status);
     return found;
   }
 

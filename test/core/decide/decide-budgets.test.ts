@@ -248,6 +248,6 @@ describe('a stream that spans the end of a period', () => {
 });
 
 function remaining(rule: LimitRule): number | undefined {
-  const [entry] = decider.standingsByKey(rule, nowMs);
-  return entry?.standing.remaining;
+  const [entry] = decider.statusesByKey(rule, nowMs);
+  return entry?.status.remaining;
 }

@@ -82,7 +82,7 @@ class Conversation {
   }
 
   levels(rule: LimitRule): unknown[] {
-    return [...this.decider.standingsByKey(rule, this.nowMs)];
+    return [...this.decider.statusesByKey(rule, this.nowMs)];
   }
 
   take(next: Step): unknown {
@@ -96,7 +96,7 @@ class Conversation {
       }
       case 'give up': {
         const [one] = this.#held.splice(next.which % Math.max(1, this.#held.length), 1);
-        if (one !== undefined) this.decider.giveUp(one);
+        if (one !== undefined) this.decider.cancelHeld(one);
         return this.#wake();
       }
       case 'advance':

@@ -133,8 +133,8 @@ class Conversation {
   #giveUp(which: number): void {
     const gone = [...this.held.keys()][which % Math.max(1, this.held.size)];
     if (gone === undefined) return;
-    expect(this.decider.giveUp(gone)).toBe(true);
-    expect(this.decider.giveUp(gone)).toBe(false);
+    expect(this.decider.cancelHeld(gone)).toBe(true);
+    expect(this.decider.cancelHeld(gone)).toBe(false);
     this.#left(gone, false);
   }
 

@@ -19,7 +19,7 @@ describe('a call under a shared limit', () => {
   it('is charged and settled only against local limits once granted', () => {
     const decider = createDecider([own, shared]);
     const { reservation, chain } = allowedOf(decider.decide(tokenRequest(60, 1, { terms: granted }), 0));
-    const remaining = () => decider.standings.ofChain(chain, 0).map((standing) => standing.remaining);
+    const remaining = () => decider.statuses.ofChain(chain, 0).map((status) => status.remaining);
     expect(remaining()).toEqual([40, 100]);
     decider.settle(reservation, amounts({ TotalTokens: 10 }), 0);
     expect(remaining()).toEqual([90, 100]);
@@ -55,8 +55,8 @@ describe('a call under a shared limit', () => {
     const decider = createDecider([shared]);
     const { chain } = allowedOf(decider.decide(tokenRequest(1, 1, { terms: granted }), 0));
     decider.noteShared(createCall(), new Map([[shared.id, 20]]), 0);
-    expect(decider.standings.ofChain(chain, 0)).toMatchObject([{ remaining: 20, usedPercent: 80 }]);
-    expect(decider.standings.ofChain(chain, 100)).toMatchObject([{ remaining: 30 }]);
+    expect(decider.statuses.ofChain(chain, 0)).toMatchObject([{ remaining: 20, usedPercent: 80 }]);
+    expect(decider.statuses.ofChain(chain, 100)).toMatchObject([{ remaining: 30 }]);
     expect(decider.check(tokenRequest(50, 1), 100)).toMatchObject({
       kind: 'deny',
       denial: { waitMs: 200 },
@@ -76,7 +76,7 @@ describe('a shared limit enforced locally while its owner is unavailable', () =>
     const decider = createDecider([shared, other]);
     const terms = { ...alone(shared), rules: new Set([other.id]) } as const;
     const { chain } = allowedOf(decider.decide(tokenRequest(60, 1, { terms }), 0));
-    expect(decider.standings.ofChain(chain, 0).map(({ remaining }) => remaining)).toEqual([40, 100]);
+    expect(decider.statuses.ofChain(chain, 0).map(({ remaining }) => remaining)).toEqual([40, 100]);
     expect(decider.decide(tokenRequest(60, 2, { terms }), 0)).toMatchObject({
       denial: { class: 'THROTTLED', waitMs: 200, violations: [{ limit: 'shared' }] },
     });
@@ -123,9 +123,9 @@ describe('a shared limit enforced locally while its owner is unavailable', () =>
     const request = tokenRequest(1, 1, { terms: alone(gauge) });
     const { reservation, chain } = allowedOf(decider.decide(request, 0));
     decider.noteShared(createCall(), new Map([[gauge.id, 2]]), 0);
-    expect(decider.standings.ofChain(chain, 0)).toMatchObject([{ remaining: 1 }]);
+    expect(decider.statuses.ofChain(chain, 0)).toMatchObject([{ remaining: 1 }]);
     decider.settle(reservation, undefined, 0);
-    expect(decider.standings.ofChain(chain, 0)).toMatchObject([{ remaining: 2 }]);
+    expect(decider.statuses.ofChain(chain, 0)).toMatchObject([{ remaining: 2 }]);
   });
 });
 

@@ -62,7 +62,7 @@ describe('a decision', () => {
       denial: { violations: [{ limit: 'user', remaining: 2, requested: 5, quota: 10, windowSeconds: 60 }] },
     });
     const remaining = rules.flatMap((rule) =>
-      [...decider.standingsByKey(rule, 0)].map(({ standing }) => standing.remaining),
+      [...decider.statusesByKey(rule, 0)].map(({ status }) => status.remaining),
     );
     expect(remaining).toEqual([92, 2]);
   });
@@ -223,16 +223,16 @@ describe('limit statuses', () => {
   it('report the remaining amount, the usage and the time until full', () => {
     const decider = createDecider([rule]);
     const decision = allowedOf(decider.decide(tokenRequest(4, 0), 0));
-    expect(decider.standings.ofChain(decision.chain, 6_000)).toEqual([
+    expect(decider.statuses.ofChain(decision.chain, 6_000)).toEqual([
       { rule, remaining: 7, usedPercent: 30, resetMs: 18_000 },
     ]);
     decider.settle(decision.reservation, amounts({ TotalTokens: 16 }), 6_000);
-    expect([...decider.standingsByKey(rule, 6_000)]).toEqual([
+    expect([...decider.statusesByKey(rule, 6_000)]).toEqual([
       {
         key: ['unknown'],
         trust: 'trusted',
         verifiedUser: undefined,
-        standing: { rule, remaining: -5, usedPercent: 150, resetMs: 90_000 },
+        status: { rule, remaining: -5, usedPercent: 150, resetMs: 90_000 },
         isOverflow: false,
         usedPerS: 0,
       },
@@ -245,9 +245,9 @@ describe('limit statuses', () => {
       createRule({ limit: 'tight', unit: 'TotalTokens', shape: MINUTE }),
     ]);
     const decision = allowedOf(decider.decide(tokenRequest(5, 0), 0));
-    expect(decider.standings.tightest(decision.chain, 0)).toMatchObject({
+    expect(decider.statuses.tightest(decision.chain, 0)).toMatchObject({
       at: 1,
-      standing: { remaining: 5, usedPercent: 50 },
+      status: { remaining: 5, usedPercent: 50 },
     });
   });
 
@@ -256,7 +256,7 @@ describe('limit statuses', () => {
     const warned = (amount: number, nowMs: number, user: string): number[] => {
       const asked = tokenRequest(amount, 0, { call: createCall({ user }) });
       const decision = allowedOf(decider.decide(asked, nowMs));
-      const bands = decider.standings.warnings(decision.chain, nowMs).map(({ band }) => band);
+      const bands = decider.statuses.warnings(decision.chain, nowMs).map(({ band }) => band);
       decider.settle(decision.reservation, undefined, nowMs);
       return bands;
     };
@@ -406,10 +406,8 @@ class Life {
   #expectGauges(): void {
     const rules = this.decider.policySet?.rules.filter(({ unit }) => unit === 'Concurrency') ?? [];
     for (const rule of rules) {
-      for (const { standing } of this.decider.standingsByKey(rule, this.nowMs)) {
-        expect(rule.shape.capacity - standing.remaining).toBeLessThanOrEqual(
-          Math.max(rule.shape.capacity, 3),
-        );
+      for (const { status } of this.decider.statusesByKey(rule, this.nowMs)) {
+        expect(rule.shape.capacity - status.remaining).toBeLessThanOrEqual(Math.max(rule.shape.capacity, 3));
       }
     }
   }
@@ -425,8 +423,8 @@ function expectNothingLeft(moments: readonly Moment[]): void {
   }
   for (const rule of life.decider.policySet?.rules ?? []) {
     if (rule.unit !== 'Concurrency') continue;
-    for (const { standing } of life.decider.standingsByKey(rule, life.nowMs)) {
-      expect(standing.remaining).toBe(rule.shape.capacity);
+    for (const { status } of life.decider.statusesByKey(rule, life.nowMs)) {
+      expect(status.remaining).toBe(rule.shape.capacity);
     }
   }
   life.decider.sweep(life.nowMs + 10_000_000);

@@ -7,7 +7,7 @@ import { bucketOfCall } from '../../../core/budgets/budget-name.ts';
 import type { Calendar } from '../../../core/common/calendar.ts';
 import { Decider } from '../../../core/decide/decider.ts';
 import type { Decision } from '../../../core/decide/decision.ts';
-import type { UseRecord } from '../../../core/key/durable-use.ts';
+import type { UsageRecord } from '../../../core/key/durable-use.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { budgetAct } from '../budgets/actions.ts';
 import { amounts, costOf, createCall, createRule } from '../sample-rules.ts';
@@ -21,7 +21,7 @@ function ruleOf(calendar: Calendar, given: Partial<LimitRule> = {}): LimitRule {
 }
 
 /** Starts a process at `startMs` with the usage saved by an earlier one. */
-function start(rule: LimitRule, startMs: number, saved: readonly UseRecord[] = []) {
+function start(rule: LimitRule, startMs: number, saved: readonly UsageRecord[] = []) {
   const decider = new Decider({ maxBuckets: 10, maxKeysPerAgent: 10, maxChains: 10 }, { saved });
   decider.setWallClock(0, startMs);
   decider.apply({ revision: 1, rules: [rule], tools: [] }, 0);
@@ -49,7 +49,7 @@ function start(rule: LimitRule, startMs: number, saved: readonly UseRecord[] = [
         at(wallMs),
       ),
     /** Records that are not rewritten keep their saved values. */
-    save: (wallMs: number): readonly UseRecord[] => {
+    save: (wallMs: number): readonly UsageRecord[] => {
       const { records = [], forgotten = [] } = decider.durable?.exact(at(wallMs)) ?? {};
       return records.length + forgotten.length > 0 ? records : saved;
     },

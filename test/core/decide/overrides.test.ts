@@ -4,9 +4,9 @@ import { describe, expect, it } from 'vitest';
 import { type Call, UNKNOWN } from '../../../core/call/call.ts';
 import { Decider } from '../../../core/decide/decider.ts';
 import { keyOf } from '../../../core/key/key.ts';
-import type { Past } from '../../../core/key/key-table.ts';
+import type { InheritedState } from '../../../core/key/key-table.ts';
 import { toSharedCall } from '../../../core/lease/protocol/shared-call.ts';
-import { readUse } from '../../../core/notices/budget-use.ts';
+import { readRuleUsage } from '../../../core/notices/budget-use.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { type LimitsSource, toAllLimits } from '../../../core/view/limit-view.ts';
 import { amounts, createCall, createRule, withOverrides } from '../sample-rules.ts';
@@ -28,7 +28,7 @@ class Process {
   readonly decider: Decider;
   #nowMs = 0;
 
-  constructor(rule: LimitRule, past: Past = { saved: [] }, wallMs = 0) {
+  constructor(rule: LimitRule, past: InheritedState = { saved: [] }, wallMs = 0) {
     this.decider = new Decider(BOUNDS, past);
     this.decider.setWallClock(0, wallMs);
     this.edit(rule);
@@ -36,7 +36,7 @@ class Process {
 
   get source(): LimitsSource {
     const rules = this.decider.policySet?.rules ?? [];
-    return { revision: 1, rules, standingsByKey: (rule) => this.decider.standingsByKey(rule, this.#nowMs) };
+    return { revision: 1, rules, statusesByKey: (rule) => this.decider.statusesByKey(rule, this.#nowMs) };
   }
 
   edit(rule: LimitRule): void {
@@ -161,7 +161,9 @@ it("views show each key's own amount, and a forbidden key is not shown as exhaus
     { key: team('b'), quota: 0 },
     { key: team('a'), quota: 20, remaining: 15, usedPercent: 25 },
   ]);
-  expect(readUse(process.source, [...process.source.rules]).next().value).toMatchObject([{ share: 0.25 }]);
+  expect(readRuleUsage(process.source, [...process.source.rules]).next().value).toMatchObject([
+    { share: 0.25 },
+  ]);
 });
 
 it('`match.keys` matches only calls with those values, and a wildcard does not match a missing value', () => {

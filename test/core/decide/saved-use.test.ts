@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Decider } from '../../../core/decide/decider.ts';
-import { chunkOf, type DueUse, type UseRecord } from '../../../core/key/durable-use.ts';
+import { type DueUsage, saveStepOf, type UsageRecord } from '../../../core/key/durable-use.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { costOf, createCall, createRule } from '../sample-rules.ts';
 import { BOUNDS, budgetOf, CrashingProcess, Disk, HOUR_MS, ruleOf } from './crashing-process.ts';
@@ -65,13 +65,13 @@ const steps: fc.Arbitrary<Step> = fc.oneof(
 function checkCrash(world: CrashingProcess, downMs: number): void {
   const wasFull = world.disk.isFull;
   const { before, after } = world.crash(downMs);
-  for (const [name, standing] of before) {
+  for (const [name, status] of before) {
     // An evicted bucket counts as full.
-    const left = after.get(name)?.remaining ?? standing.rule.shape.capacity;
-    if (standing.rule.shape.calendar !== undefined || !wasFull)
-      expect(left).toBeLessThanOrEqual(standing.remaining);
+    const left = after.get(name)?.remaining ?? status.rule.shape.capacity;
+    if (status.rule.shape.calendar !== undefined || !wasFull)
+      expect(left).toBeLessThanOrEqual(status.remaining);
     if (!wasFull)
-      expect(left).toBeGreaterThanOrEqual(standing.remaining - chunkOf(standing.rule.shape.capacity));
+      expect(left).toBeGreaterThanOrEqual(status.remaining - saveStepOf(status.rule.shape.capacity));
   }
 }
 
@@ -140,8 +140,8 @@ describe('persisted usage', () => {
     const limitTo = (decider: Decider, capacity: number): number => {
       const rule = ruleOf('day', { capacity, limit: capacity, windowMs: 24 * HOUR_MS });
       decider.apply({ revision: 1, rules: [rule], tools: [] }, 0);
-      disk.save(decider.durable?.due(0) ?? { forgotten: [], records: [], slots: [], version: 0 });
-      return [...decider.standingsByKey(rule, 0)][0]?.standing.remaining ?? capacity;
+      disk.save(decider.durable?.due(0) ?? { forgotten: [], records: [], rows: [], version: 0 });
+      return [...decider.statusesByKey(rule, 0)][0]?.status.remaining ?? capacity;
     };
     const first = new Decider(BOUNDS, { saved: [] });
     limitTo(first, 1_000);
@@ -158,7 +158,7 @@ describe('persisted usage', () => {
     const ruleWith = (limit: number): LimitRule => ruleOf('r', { capacity: 1_000, limit, windowMs: HOUR_MS });
     decider.apply({ revision: 1, rules: [ruleWith(1)], tools: [] }, 0);
     decider.decide(ALL_OF_100, 0);
-    decider.durable?.written(decider.durable?.due(0) as DueUse);
+    decider.durable?.written(decider.durable?.due(0) as DueUsage);
     expect(decider.durable?.due(0)).toBeUndefined();
     decider.apply({ revision: 2, rules: [ruleWith(500)], tools: [] }, HOUR_MS);
     expect(decider.durable?.due(HOUR_MS)?.records).toMatchObject([{ used: 107 }]);
@@ -194,7 +194,7 @@ describe('persisted usage', () => {
     };
     const first = start(8 * HOUR_MS);
     expect(first.decide(ALL_OF_100, 0).kind).toBe('allow');
-    disk.save(first.durable?.due(0) as DueUse);
+    disk.save(first.durable?.due(0) as DueUsage);
     const second = start(7 * HOUR_MS);
     expect(second.decide(ALL_OF_100, 0).kind).toBe('deny');
     second.setWallClock(HOUR_MS, 8 * HOUR_MS);
@@ -208,7 +208,7 @@ describe('persisted usage', () => {
     'Asia/Tokyo',
   ])("is restored into the current period after the policy's time zone changed (%s)", (timeZone) => {
     const wallMs = Date.UTC(2026, 5, 1, 22);
-    const start = (zone: string, saved: readonly UseRecord[]): Decider => {
+    const start = (zone: string, saved: readonly UsageRecord[]): Decider => {
       const calendar = { period: 'Day', timeZone: zone } as const;
       const decider = new Decider(BOUNDS, { saved });
       decider.setWallClock(0, wallMs);
@@ -230,7 +230,7 @@ describe('persisted usage', () => {
     ['no longer listed', true],
   ])('still applies to an agent that is %s after a restart', (_, wasListed) => {
     const rule = createRule({ shape: budgetOf(100), per: ['agent'], unit: 'TotalTokens' });
-    const start = (saved: readonly UseRecord[]): Decider => {
+    const start = (saved: readonly UsageRecord[]): Decider => {
       const decider = new Decider(BOUNDS, { saved });
       decider.setWallClock(0, 7 * HOUR_MS);
       decider.apply({ revision: 1, rules: [rule], tools: [] }, 0);
@@ -260,9 +260,7 @@ describe('persisted usage', () => {
     decider.sweep(2_000);
     decider.apply({ revision: 4, rules: world.rules, tools: [] }, 2_000);
     const [rule] = world.rules;
-    const left = [...decider.standingsByKey(rule as LimitRule, 2_000)].map(
-      ({ standing }) => standing.remaining,
-    );
+    const left = [...decider.statusesByKey(rule as LimitRule, 2_000)].map(({ status }) => status.remaining);
     expect(left).toEqual([0]);
   });
 });

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import type { Call } from '../../../core/call/call.ts';
 import { createRequestCost } from '../../../core/call/cost.ts';
 import { Decider } from '../../../core/decide/decider.ts';
-import type { UseRecord } from '../../../core/key/durable-use.ts';
+import type { UsageRecord } from '../../../core/key/durable-use.ts';
 import { planShard } from '../../../core/lease/owner/shard-rules.ts';
 import { shardOf } from '../../../core/lease/protocol/shard.ts';
 import type { PolicySet } from '../../../core/policy/plan.ts';
@@ -17,7 +17,7 @@ const specOf = (per: string): string =>
 const atOwner = (per = 'session'): PolicySet =>
   planShard([policyWith(specOf(per))], shardOf({ namespace: 'default', policy: 'test' }), 1);
 
-function start(policySet: PolicySet, saved: readonly UseRecord[] = []) {
+function start(policySet: PolicySet, saved: readonly UsageRecord[] = []) {
   const decider = new Decider(BOUNDS, { saved });
   decider.apply(policySet, 0);
   /** Makes the calls and returns how many were allowed. */

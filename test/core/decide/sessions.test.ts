@@ -78,8 +78,8 @@ class World {
   }
 
   get remaining(): number | undefined {
-    const [first] = [...this.#decider.standingsByKey(this.#rule, this.#nowMs)];
-    return first?.standing.remaining;
+    const [first] = [...this.#decider.statusesByKey(this.#rule, this.#nowMs)];
+    return first?.status.remaining;
   }
 
   call({ elapsedMs, session, ends }: AnyCall): void {
@@ -179,8 +179,8 @@ describe('a limit on sessions', () => {
     const decider = createDecider([sessionRule(2), calls]);
     decider.decide(requestOf('a'), 0);
     for (const session of ['b', 'c', 'd']) expect(decider.decide(requestOf(session), 0).kind).toBe('deny');
-    const [active] = [...decider.standingsByKey(sessionRule(2), 0)];
-    expect(active?.standing.remaining).toBe(1);
+    const [active] = [...decider.statusesByKey(sessionRule(2), 0)];
+    expect(active?.status.remaining).toBe(1);
   });
 
   it('in Shadow mode, reports the sessions that it would have denied and does not count them as active', () => {
@@ -235,8 +235,8 @@ describe('a limit on sessions', () => {
       const decision = decider.decide(requestOf(`s${i}`), 0);
       if (decision.kind === 'allow') decider.settle(decision.reservation, undefined, 0);
     }
-    const [full] = [...decider.standingsByKey(sessionRule(3), 0)];
-    expect(full?.standing.remaining).toBe(0);
+    const [full] = [...decider.statusesByKey(sessionRule(3), 0)];
+    expect(full?.status.remaining).toBe(0);
     expect(decider.counts.keys.trusted).toBe(1);
     decider.sweep(WINDOW_MS - 1);
     expect(decider.counts.keys.trusted).toBe(1);

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { AnswerLengths, LONGEST_ANSWER_TOKENS } from '../../../core/estimate/answer-lengths.ts';
+import { MAX_RESPONSE_TOKENS, ResponseLengths } from '../../../core/estimate/answer-lengths.ts';
 
 /** A reference implementation computed from all responses: two steps per octave, each with a memory of 200 calls. */
 class PlainLengths {
@@ -38,8 +38,8 @@ class PlainLengths {
 
 const lengths = fc.oneof(fc.nat(500), fc.nat(20_000), fc.constantFrom(0, 1, 131_072, 1e15));
 
-function taught(answers: readonly number[]): AnswerLengths {
-  const learned = new AnswerLengths();
+function taught(answers: readonly number[]): ResponseLengths {
+  const learned = new ResponseLengths();
   for (const tokens of answers) learned.learn(tokens);
   return learned;
 }
@@ -74,7 +74,7 @@ describe('learned state', () => {
   const learned = taught([100, 300, 300, 9_000]);
 
   it('can be restored in another instance', () => {
-    const later = new AnswerLengths();
+    const later = new ResponseLengths();
     later.resume(learned.learned);
     for (const seen of [0, 200, 5_000]) expect(later.expected(seen)).toBe(learned.expected(seen));
   });
@@ -87,9 +87,9 @@ describe('learned state', () => {
     ],
     ['non-numeric values', { ...learned.learned, reached: learned.learned.reached.map(() => Number.NaN) }],
   ])('is ignored if invalid: %s', (_, broken) => {
-    const later = new AnswerLengths();
+    const later = new ResponseLengths();
     later.resume(broken);
-    expect(later.expected(0)).toBe(new AnswerLengths().expected(0));
+    expect(later.expected(0)).toBe(new ResponseLengths().expected(0));
   });
 });
 
@@ -112,7 +112,7 @@ describe('a quantile', () => {
           const tokens = taught(answers).quantile(share);
           expect(Number.isSafeInteger(tokens)).toBe(true);
           expect(tokens).toBeGreaterThanOrEqual(1);
-          expect(tokens).toBeLessThanOrEqual(2 * LONGEST_ANSWER_TOKENS);
+          expect(tokens).toBeLessThanOrEqual(2 * MAX_RESPONSE_TOKENS);
         },
       ),
     );

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { TokenEstimate } from '../../../core/call/token-estimate.ts';
 import type { Usage } from '../../../core/call/usage.ts';
-import { LONGEST_ANSWER_TOKENS } from '../../../core/estimate/answer-lengths.ts';
+import { MAX_RESPONSE_TOKENS } from '../../../core/estimate/answer-lengths.ts';
 import {
   type EstimateInput,
   Estimator,
@@ -285,14 +285,14 @@ describe('the output estimate', () => {
   test('grows during a response to the tokens received plus twice the expected remainder', () => {
     const estimator = new Estimator();
     learnTimes(estimator, 300, CALL, toUsage(1_000, 200));
-    expect(estimator.heldOutput(CALL, 0)).toBe(estimator.estimate(CALL).learned.output);
+    expect(estimator.outputToReserve(CALL, 0)).toBe(estimator.estimate(CALL).learned.output);
     expect(estimator.expectedOutput(CALL)).toBe(estimator.estimate(CALL).learned.output / 2);
     expect(estimator.expectedOutput({ ...CALL, maxOutputTokens: 100 })).toBe(100);
-    expect(estimator.heldOutput(CALL, 200)).toBeLessThan(300);
+    expect(estimator.outputToReserve(CALL, 200)).toBeLessThan(300);
     // A response longer than any seen before may grow to several times its current length.
-    expect(estimator.heldOutput(CALL, 2_000)).toBeGreaterThan(10_000);
-    expect(estimator.heldOutput({ ...CALL, maxOutputTokens: 4_096 }, 2_000)).toBe(4_096);
-    expect(estimator.heldOutput({ ...CALL, maxOutputTokens: 100 }, 200)).toBe(200);
+    expect(estimator.outputToReserve(CALL, 2_000)).toBeGreaterThan(10_000);
+    expect(estimator.outputToReserve({ ...CALL, maxOutputTokens: 4_096 }, 2_000)).toBe(4_096);
+    expect(estimator.outputToReserve({ ...CALL, maxOutputTokens: 100 }, 200)).toBe(200);
   });
 
   test('uses the median for a typical call, so outliers have no effect', () => {
@@ -329,7 +329,7 @@ describe('the output estimate', () => {
   test('is bounded for an upstream that reports absurd numbers', () => {
     const estimator = new Estimator();
     learnTimes(estimator, 1_000, CALL, toUsage(1_000, 1e15));
-    expect(estimator.estimate(CALL).learned.output).toBeLessThanOrEqual(4 * LONGEST_ANSWER_TOKENS);
+    expect(estimator.estimate(CALL).learned.output).toBeLessThanOrEqual(4 * MAX_RESPONSE_TOKENS);
   });
 });
 

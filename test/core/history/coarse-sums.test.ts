@@ -2,10 +2,10 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { coarsenInSteps, weightOf } from '../../../core/history/coarse-sums.ts';
 import { HOUR_MS, type HourSum, OTHERS } from '../../../core/history/hour-sum.ts';
-import { atOnce } from '../../../lib/runtime/slices.ts';
+import { runToCompletion } from '../../../lib/runtime/slices.ts';
 import { grouped, START_MS, sumOf } from '../../operator/history/sample-sums.ts';
 
-const coarsen = (...given: Parameters<typeof coarsenInSteps>) => atOnce(coarsenInSteps(...given));
+const coarsen = (...given: Parameters<typeof coarsenInSteps>) => runToCompletion(coarsenInSteps(...given));
 const name = fc.constantFrom('a', 'b', 'c', 'd', 'long'.repeat(64));
 const sums = fc.array(
   fc

@@ -19,8 +19,8 @@ it('below capacity, each hour and combination of names has one row with its tota
       const sums = new HourSums();
       for (const sum of [...all, ...all]) sums.add(sum);
       const expected = answerOf([...all, ...all], { ...EVER, by: [...DIMENSIONS, 'hourMs'] });
-      expect(sorted(sums.take())).toEqual(sorted(expected));
-      expect(sums.take()).toEqual([]);
+      expect(sorted(sums.drain())).toEqual(sorted(expected));
+      expect(sums.drain()).toEqual([]);
     }),
   );
 });
@@ -31,7 +31,7 @@ it('at capacity, no amount is lost or moved to another hour, namespace or label'
       const sums = new HourSums(4);
       for (const sum of all) sums.add(sum);
       const query = { ...EVER, by: ['hourMs', 'namespace', 'labels'] } as const;
-      const [rows, expected] = [sums.take(), answerOf(all, query)];
+      const [rows, expected] = [sums.drain(), answerOf(all, query)];
       expect(sorted(answerOf(rows, query))).toEqual(sorted(expected));
       expect(rows.length).toBeLessThanOrEqual(8 + expected.length);
     }),
@@ -42,7 +42,7 @@ it('a flood of sessions drops the session column but keeps agent, user and model
   const sums = new HourSums(100);
   for (let at = 0; at < 10_000; at++) sums.add(sumOf({ session: `s${at}` }));
   sums.add(sumOf({ agent: 'late', user: 'sre' }));
-  const rows = sums.take();
+  const rows = sums.drain();
   expect(rows).toHaveLength(102);
   expect(rows.at(-1)).toEqual(sumOf({ agent: 'late', user: 'sre', session: OTHERS }));
   expect(sumAmounts(rows).calls).toBe(10_001);
@@ -51,7 +51,7 @@ it('a flood of sessions drops the session column but keeps agent, user and model
 it('a flood of tags drops the tags but keeps team and user', () => {
   const [sums, flood] = [new HourSums(100), floodOfTags(10_000)];
   for (const sum of flood) sums.add(sum);
-  const [rows, query] = [sums.take(), { ...BY_TEAM, by: [...BY_TEAM.by, 'user'] } as const];
+  const [rows, query] = [sums.drain(), { ...BY_TEAM, by: [...BY_TEAM.by, 'user'] } as const];
   expect(rows.length).toBeLessThanOrEqual(200);
   expect(sorted(answerOf(rows, query))).toEqual(sorted(answerOf(flood, query)));
 });
@@ -59,7 +59,7 @@ it('a flood of tags drops the tags but keeps team and user', () => {
 it('a call counts in its own hour, even right after an identical call', () => {
   const sums = new HourSums();
   for (const ms of [0, HOUR_MS - 1, HOUR_MS]) sums.at(sumOf(), START_MS + ms).calls += 1;
-  expect(sums.take().map(({ hourMs, calls }) => [hourMs - START_MS, calls])).toEqual([
+  expect(sums.drain().map(({ hourMs, calls }) => [hourMs - START_MS, calls])).toEqual([
     [0, 2],
     [HOUR_MS, 1],
   ]);

@@ -2,16 +2,16 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { BucketTable } from '../../../core/bucket/bucket-table.ts';
 import { KEY_PARTS } from '../../../core/call/call.ts';
-import { DurableUse, type UseRecord } from '../../../core/key/durable-use.ts';
+import { DurableUsage, type UsageRecord } from '../../../core/key/durable-use.ts';
 import { KeyTable } from '../../../core/key/key-table.ts';
 import { createCall, createRule } from '../sample-rules.ts';
 
 const SHAPE = { capacity: 10, limit: 1, windowMs: 3_600_000 };
 const BOUNDS = { maxBuckets: 3, maxKeysPerAgent: 2 };
 
-function createTable(saved: readonly UseRecord[]) {
+function createTable(saved: readonly UsageRecord[]) {
   const buckets = new BucketTable();
-  const durable = new DurableUse(buckets);
+  const durable = new DurableUsage(buckets);
   const use = {
     isPinned: () => false,
     made: durable.track.bind(durable),
@@ -39,24 +39,24 @@ describe('bucket names', () => {
         const rule = createRule({ shape: SHAPE, per });
         const before = createTable([]);
         before.keys.apply([rule], 0);
-        for (const call of calls) before.buckets.chargeMore(before.keys.slotOf(rule, call, 0), 1);
+        for (const call of calls) before.buckets.chargeMore(before.keys.rowOf(rule, call, 0), 1);
         const { records } = before.durable.exact(0);
 
         const after = createTable(structuredClone(records));
         after.keys.apply([rule], 0);
         expect([...after.keys.entriesOf(rule)].length).toBe(before.buckets.size);
         for (const call of calls) {
-          expect(after.buckets.levelOf(after.keys.slotOf(rule, call, 0))).toBe(
-            before.buckets.levelOf(before.keys.slotOf(rule, call, 0)),
+          expect(after.buckets.levelOf(after.keys.rowOf(rule, call, 0))).toBe(
+            before.buckets.levelOf(before.keys.rowOf(rule, call, 0)),
           );
         }
         const listed = (table: typeof before) =>
-          [...table.keys.entriesOf(rule)].map(({ slot: _, ...entry }) => entry);
+          [...table.keys.entriesOf(rule)].map(({ row: _, ...entry }) => entry);
         expect(listed(after)).toEqual(expect.arrayContaining(listed(before)));
         const fresh = createCall({ agent: 'a', user: 'new', session: 'new', model: 'new' });
         const kindOf = ({ keys }: typeof before) => {
-          const slot = keys.slotOf(rule, fresh, 0);
-          return [...keys.entriesOf(rule)].find((entry) => entry.slot === slot)?.isOverflow;
+          const slot = keys.rowOf(rule, fresh, 0);
+          return [...keys.entriesOf(rule)].find((entry) => entry.row === slot)?.isOverflow;
         };
         expect(kindOf(after)).toBe(kindOf(before));
       }),

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { Slot } from '../../../core/bucket/bucket-shape.ts';
+import type { BucketIndex } from '../../../core/bucket/bucket-shape.ts';
 import { BucketTable } from '../../../core/bucket/bucket-table.ts';
 import type { Call } from '../../../core/call/call.ts';
 import { valueOfPart } from '../../../core/call/custom-parts.ts';
@@ -43,9 +43,9 @@ function callOf({ agent, user, verified }: { agent: number; user: number; verifi
 /** A key table whose pinned slots the test chooses. */
 class KeyWorld {
   readonly buckets = new BucketTable();
-  readonly pinned = new Set<Slot>();
-  readonly forgotten: Slot[] = [];
-  readonly reshaped: Slot[] = [];
+  readonly pinned = new Set<BucketIndex>();
+  readonly forgotten: BucketIndex[] = [];
+  readonly reshaped: BucketIndex[] = [];
   readonly keys: KeyTable;
 
   constructor(bounds: KeyBounds) {
@@ -58,14 +58,19 @@ class KeyWorld {
     this.keys.apply(RULES, 0);
   }
 
-  level(slot: Slot, nowMs: number): number {
+  level(slot: BucketIndex, nowMs: number): number {
     this.buckets.refill(slot, nowMs);
     return this.buckets.levelOf(slot);
   }
 
   /** Charges the key's bucket if it holds the amount. Returns the mark needed to close the charge. */
-  take(rule: LimitRule, call: Call, amount: number, nowMs: number): { slot: Slot; mark: number } | undefined {
-    const slot = this.keys.slotOf(rule, call, nowMs);
+  take(
+    rule: LimitRule,
+    call: Call,
+    amount: number,
+    nowMs: number,
+  ): { slot: BucketIndex; mark: number } | undefined {
+    const slot = this.keys.rowOf(rule, call, nowMs);
     if (this.level(slot, nowMs) < amount) return undefined;
     return { slot, mark: chargeMarked(this.buckets, slot, amount) };
   }
@@ -85,8 +90,8 @@ class KeyWorld {
     for (const slot of this.slots(rule)) if (((bits >> slot) & 1) === 1) this.pinned.add(slot);
   }
 
-  slots(rule: LimitRule): Slot[] {
-    return [...this.keys.entriesOf(rule)].map(({ slot }) => slot);
+  slots(rule: LimitRule): BucketIndex[] {
+    return [...this.keys.entriesOf(rule)].map(({ row: slot }) => slot);
   }
 }
 
@@ -149,7 +154,7 @@ const anyBounds = fc.record({
   maxKeysPerAgent: fc.integer({ min: 1, max: 3 }),
 });
 
-type OpenCharge = { readonly slot: Slot; readonly mark: number; readonly entry: { cost: number } };
+type OpenCharge = { readonly slot: BucketIndex; readonly mark: number; readonly entry: { cost: number } };
 
 function closeOne(
   world: KeyWorld,
@@ -202,7 +207,7 @@ function expectOnlyFullForgotten(bounds: KeyBounds, steps: readonly Step[], pins
   }
 }
 
-function expectSwept(world: KeyWorld, rule: LimitRule, open: ReadonlySet<Slot>, nowMs: number): void {
+function expectSwept(world: KeyWorld, rule: LimitRule, open: ReadonlySet<BucketIndex>, nowMs: number): void {
   const before = world.slots(rule);
   const { generation } = world.keys;
   const kept = before.filter(
@@ -256,7 +261,7 @@ describe('a key table', () => {
   it("gives a key that leaves the overflow bucket no more than that bucket's remaining amount", () => {
     const world = new KeyWorld({ maxBuckets: 1, maxKeysPerAgent: 10 });
     const [first, second] = [createCall({ user: 'u1' }), createCall({ user: 'u2' })];
-    world.pinned.add(world.keys.slotOf(BY_USER, first, 0));
+    world.pinned.add(world.keys.rowOf(BY_USER, first, 0));
     expect(world.take(BY_USER, second, 12, 0)).toBeDefined();
     expect(world.keys.overflowSizeOf('claimed')).toBe(1);
     world.pinned.clear();
@@ -306,10 +311,10 @@ describe('a key table', () => {
     ['has no client-supplied key parts', createRule({ limit: 'all', shape: SHAPE, per: [] }), createCall()],
   ])('keeps client-supplied keys apart from a call that %s', (_, rule, call) => {
     const world = new KeyWorld({ maxBuckets: 10, maxKeysPerAgent: 5 });
-    for (let i = 0; i < 100; i++) world.keys.slotOf(BY_USER, createCall({ user: `u${i}` }), 0);
-    for (let i = 0; i < 100; i++) world.keys.slotOf(BY_SESSION, createCall({ session: `s${i}` }), 0);
-    const own = world.keys.slotOf(rule, call, 0);
-    expect([...world.keys.entriesOf(rule)].find(({ slot }) => slot === own)).toMatchObject({
+    for (let i = 0; i < 100; i++) world.keys.rowOf(BY_USER, createCall({ user: `u${i}` }), 0);
+    for (let i = 0; i < 100; i++) world.keys.rowOf(BY_SESSION, createCall({ session: `s${i}` }), 0);
+    const own = world.keys.rowOf(rule, call, 0);
+    expect([...world.keys.entriesOf(rule)].find(({ row: slot }) => slot === own)).toMatchObject({
       trust: 'trusted',
       isOverflow: false,
     });
@@ -320,7 +325,8 @@ describe('a key table', () => {
     const gauge = createRule({ limit: 'running', unit: 'Concurrency', shape, per: ['user'] });
     const { keys, buckets } = new KeyWorld({ maxBuckets: 1, maxKeysPerAgent: 1 });
     keys.apply([gauge], 0);
-    const slotOf = (user: string, nowMs: number): Slot => keys.slotOf(gauge, createCall({ user }), nowMs);
+    const slotOf = (user: string, nowMs: number): BucketIndex =>
+      keys.rowOf(gauge, createCall({ user }), nowMs);
     const first = slotOf('ann', 0);
     buckets.chargeMore(first, 1);
     const overflow = slotOf('ben', 0);
@@ -344,7 +350,7 @@ describe('a key table', () => {
     for (const agent of ['a', 'b', 'c'])
       expect(world.take(byAgent, createCall({ agent }), 12, 0)).toBeDefined();
     const mallory = createCall({ user: 'mallory', userVerified: true, agentListed: false });
-    for (let i = 0; i < 1_000; i++) world.keys.slotOf(BY_AGENT, { ...mallory, agent: `x${i}` }, 0);
+    for (let i = 0; i < 1_000; i++) world.keys.rowOf(BY_AGENT, { ...mallory, agent: `x${i}` }, 0);
     expect(world.keys.sizeOf('trusted')).toBe(8);
     expect(world.keys.overflowSizeOf('trusted')).toBe(1);
   });
@@ -353,14 +359,14 @@ describe('a key table', () => {
     const world = new KeyWorld({ maxBuckets: 10, maxKeysPerAgent: 5 });
     const byUpstream = createRule({ limit: 'upstream', shape: SHAPE, per: ['upstream'] });
     world.keys.apply([...RULES, byUpstream], 0);
-    for (let i = 0; i < 100; i++) world.keys.slotOf(byUpstream, createCall({ upstream: `x${i}` }), 0);
+    for (let i = 0; i < 100; i++) world.keys.rowOf(byUpstream, createCall({ upstream: `x${i}` }), 0);
     expect([world.keys.sizeOf('claimed'), world.keys.sizeOf('trusted')]).toEqual([5, 0]);
   });
 
   it('gives a verified user that floods model names a separate overflow bucket', () => {
     const world = new KeyWorld({ maxBuckets: 1_000, maxKeysPerAgent: 1_000 });
     const modelOf = (user: string, n: number) => createCall({ user, userVerified: true, model: `m${n}` });
-    for (let n = 0; n < 500; n++) world.keys.slotOf(BY_MODEL, modelOf('mallory', n), 0);
+    for (let n = 0; n < 500; n++) world.keys.rowOf(BY_MODEL, modelOf('mallory', n), 0);
     expect(world.keys.sizeOf('trusted')).toBe(100);
     expect(world.take(BY_MODEL, modelOf('mallory', 400), 12, 0)).toBeDefined();
     expect(world.take(BY_MODEL, modelOf('mallory', 401), 1, 0)).toBeUndefined();
@@ -394,12 +400,12 @@ describe('a key table', () => {
   it('scans for evictable keys at most once a second', () => {
     const world = new KeyWorld({ maxBuckets: 1, maxKeysPerAgent: 5 });
     const rule = BY_AGENT;
-    const first = world.keys.slotOf(rule, createCall({ user: 'u1' }), 0);
-    const shared = world.keys.slotOf(rule, createCall({ user: 'u2' }), 0);
+    const first = world.keys.rowOf(rule, createCall({ user: 'u1' }), 0);
+    const shared = world.keys.rowOf(rule, createCall({ user: 'u2' }), 0);
     expect(world.forgotten).toEqual([first]);
-    expect(shared).not.toBe(world.keys.slotOf(rule, createCall({ user: 'u3' }), 999));
+    expect(shared).not.toBe(world.keys.rowOf(rule, createCall({ user: 'u3' }), 999));
     expect(world.keys.sizeOf('claimed')).toBe(1);
-    world.keys.slotOf(rule, createCall({ user: 'u4' }), 1_000);
+    world.keys.rowOf(rule, createCall({ user: 'u4' }), 1_000);
     expect(world.forgotten.length).toBeGreaterThan(1);
   });
 });
@@ -440,7 +446,7 @@ describe('a new set of rules', () => {
     world.keys.apply([], 1_999);
     world.keys.sweep(4_000);
     expect(world.buckets.size).toBe(0);
-    expect(() => world.keys.slotOf(rule, call, 4_000)).toThrow('never applied');
+    expect(() => world.keys.rowOf(rule, call, 4_000)).toThrow('never applied');
   });
 
   it('invalidates cached bucket lookups', () => {

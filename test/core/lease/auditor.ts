@@ -14,7 +14,7 @@ import type { BucketName } from '../../../core/key/durable-use.ts';
 import type { BucketShares } from '../../../core/lease/owner/bucket-shares.ts';
 import type { ShardOwner } from '../../../core/lease/owner/shard-owner.ts';
 import { HALF_OF_RATE } from '../../../core/lease/protocol/safety.ts';
-import { toWholeCall } from '../../../core/lease/protocol/shared-call.ts';
+import { toFullCall } from '../../../core/lease/protocol/shared-call.ts';
 import type { Share } from '../../../core/lease/sidecar/share.ts';
 import type { SlotShare } from '../../../core/lease/sidecar/slot-share.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
@@ -160,7 +160,7 @@ export class Auditor {
           byUse += Math.max(0, seen.byUse - bucket.allowances.allowanceOf(sidecar.instance));
     }
     assertAtMost('limit-shares.ts: equal allowances of missing sidecars ≤ missingEqual', equal, missingEqual);
-    assertAtMost('limit-shares.ts: their allowances by use ≤ missingByUse', byUse, bucket.missingByUse);
+    assertAtMost('limit-shares.ts: their allowances by use ≤ missingByUse', byUse, bucket.missingByUsage);
   }
 
   #auditShare(sidecar: SimulatedSidecar, share: Share, seen: SeenShare): void {
@@ -260,7 +260,7 @@ export class Auditor {
 
   #meterOfShare(share: Share | SlotShare): Meter {
     const meter =
-      this.#byObject.get(share) ?? this.#meterOf(bucketOfCall(this.#rule, toWholeCall(share.name.of.call)));
+      this.#byObject.get(share) ?? this.#meterOf(bucketOfCall(this.#rule, toFullCall(share.name.of.call)));
     this.#byObject.set(share, meter);
     return meter;
   }

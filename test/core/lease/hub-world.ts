@@ -1,6 +1,6 @@
 // Clusters and their hub in virtual time. Each cluster is a `SharedWorld`: a real owner with real sidecars.
 
-import type { UseRecord } from '../../../core/key/durable-use.ts';
+import type { UsageRecord } from '../../../core/key/durable-use.ts';
 import { ShardOwner } from '../../../core/lease/owner/shard-owner.ts';
 import type { Awaited, ClusterSpend, Draw, DrawReply } from '../../../core/lease/protocol/chunk-messages.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
@@ -74,7 +74,7 @@ export class HubWorld {
   }
 
   /** A backup of the hub. */
-  get records(): readonly UseRecord[] {
+  get records(): readonly UsageRecord[] {
     return this.#disk.records;
   }
 
@@ -106,11 +106,11 @@ export class HubWorld {
   }
 
   /** With `backup`, the hub's store is restored first. */
-  startHub(backup?: readonly UseRecord[]): void {
+  startHub(backup?: readonly UsageRecord[]): void {
     this.killHub();
     if (backup !== undefined) {
       this.#disk = new Disk();
-      this.#disk.save({ forgotten: [], records: backup, slots: [], version: 0 });
+      this.#disk.save({ forgotten: [], records: backup, rows: [], version: 0 });
       this.#awaited = undefined;
     }
     const { nowMs, names } = this;
@@ -171,7 +171,7 @@ export class HubWorld {
       if (!isOpen) return;
       isOpen = false;
       if (reply === undefined) holder.failed(this.nowMs);
-      else holder.take(reply, this.nowMs);
+      else holder.applyReply(reply, this.nowMs);
       this.cluster(at).wakeOwner();
     };
     const isLate = this.choices.between(1, 1_000) <= (this.#options.late ?? 0);
@@ -188,7 +188,7 @@ export class HubWorld {
   #take(cluster: string, draw: Draw, answer: (reply: DrawReply) => void): void {
     if (this.#hub === undefined || !this.names.includes(cluster)) return;
     this.#open.set(cluster, answer);
-    this.#hub.ledger?.take(cluster, draw, this.nowMs);
+    this.#hub.ledger?.applyDraw(cluster, draw, this.nowMs);
     this.#serveAt(this.nowMs);
   }
 
@@ -210,13 +210,13 @@ export class HubWorld {
   }
 
   #write(hub: ShardOwner): void {
-    const due = hub.takeDueUse();
+    const due = hub.takeDueUsage();
     if (due === undefined) return;
     this.agenda.at(this.nowMs + WRITE_MS / 2, () => {
       if (hub === this.#hub) this.#disk.save(due);
     });
     this.agenda.at(this.nowMs + WRITE_MS, () => {
-      hub.useSaved(due, this.nowMs);
+      hub.usageSaved(due, this.nowMs);
       this.#serveAt(this.nowMs);
     });
   }

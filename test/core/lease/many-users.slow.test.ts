@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { toMessage } from '../../../core/denial/message.ts';
 import { ShardOwner } from '../../../core/lease/owner/shard-owner.ts';
 import type { ReserveReply } from '../../../core/lease/protocol/reserve-messages.ts';
-import { toWholeDenial } from '../../../core/lease/protocol/shared-denial.ts';
+import { toFullDenial } from '../../../core/lease/protocol/shared-denial.ts';
 import { ReserveClient } from '../../../core/lease/sidecar/reserve-client.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { heapBytes } from '../heap-bytes.ts';
@@ -36,10 +36,10 @@ function createOwner(rules: readonly LimitRule[], elsewhere = 0) {
   const talk = (more = {}): ReserveReply[] => {
     nowMs += 100;
     const report = client.takeReport(1, nowMs);
-    if (report !== undefined) owner.take('s', { ...report, ...more }, nowMs);
-    const due = owner.takeDueUse();
-    if (due !== undefined) owner.useSaved(due, nowMs);
-    return [...owner.takeReplies(nowMs).values()].flatMap((reply) => client.take(reply, nowMs));
+    if (report !== undefined) owner.applyReport('s', { ...report, ...more }, nowMs);
+    const due = owner.takeDueUsage();
+    if (due !== undefined) owner.usageSaved(due, nowMs);
+    return [...owner.takeReplies(nowMs).values()].flatMap((reply) => client.applyReply(reply, nowMs));
   };
   /** Makes one call per user, adding `more` to the reports. Returns the denials as callers see them. */
   const call = (first: number, count: number, more = {}): string[] => {
@@ -55,7 +55,7 @@ function createOwner(rules: readonly LimitRule[], elsewhere = 0) {
     const answers: ReserveReply[] = [];
     while (answers.length < count) answers.push(...talk(more));
     for (const { id } of answers) client.end(id, undefined);
-    return answers.flatMap((each) => (each.kind === 'refused' ? toMessage(toWholeDenial(each, rules)) : []));
+    return answers.flatMap((each) => (each.kind === 'refused' ? toMessage(toFullDenial(each, rules)) : []));
   };
   /** Makes calls for this many users, pausing after every hundred. */
   const callAll = (users: number, pauseMs: number): void => {
@@ -101,9 +101,9 @@ it('a bucket evicted during a write is deleted by the next write', () => {
   // One more call reports the completion of the previous ones.
   call(199, 1);
   owner.wake(1.5 * HOUR_MS, 1.5 * HOUR_MS);
-  const due = owner.takeDueUse();
+  const due = owner.takeDueUsage();
   expect(due?.forgotten).toHaveLength(100);
   owner.wake(2 * HOUR_MS, 2 * HOUR_MS);
-  if (due !== undefined) owner.useSaved(due, 2 * HOUR_MS);
-  expect(owner.takeDueUse()?.forgotten).toHaveLength(100);
+  if (due !== undefined) owner.usageSaved(due, 2 * HOUR_MS);
+  expect(owner.takeDueUsage()?.forgotten).toHaveLength(100);
 });

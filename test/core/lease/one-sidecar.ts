@@ -1,7 +1,7 @@
 // One sidecar and the successive owners of one shard. The test scripts message loss and crashes.
 
 import type { Unit } from '../../../core/call/unit.ts';
-import type { UseRecord } from '../../../core/key/durable-use.ts';
+import type { UsageRecord } from '../../../core/key/durable-use.ts';
 import { ShardOwner } from '../../../core/lease/owner/shard-owner.ts';
 import type { Draw, DrawReply } from '../../../core/lease/protocol/chunk-messages.ts';
 import type { ReserveReply } from '../../../core/lease/protocol/reserve-messages.ts';
@@ -90,7 +90,7 @@ export class OneSidecar {
   }
 
   /** Shuts the owner down gracefully once its grants expire. The next one has these rules. Returns the handover. */
-  moveOwner(rules = this.#rules): readonly UseRecord[] | undefined {
+  moveOwner(rules = this.#rules): readonly UsageRecord[] | undefined {
     this.#epoch += 1;
     const handedOver = this.#owner.handover(this.#nowMs);
     this.#rules = rules;
@@ -113,7 +113,7 @@ export class OneSidecar {
     this.#owner.wake(this.#nowMs, this.#nowMs);
   }
 
-  #takeOver(expected: readonly string[], handedOver: readonly UseRecord[] | undefined): ShardOwner {
+  #takeOver(expected: readonly string[], handedOver: readonly UsageRecord[] | undefined): ShardOwner {
     const start = {
       shard: 0,
       epoch: this.#epoch,
@@ -138,26 +138,26 @@ export class OneSidecar {
     if (draw === undefined) return;
     const reply = this.#hub?.(draw);
     if (reply === undefined) holder?.failed(this.#nowMs);
-    else holder?.take(reply, this.#nowMs);
+    else holder?.applyReply(reply, this.#nowMs);
   }
 
   #talk(): ReserveReply[] {
     if (this.appliesPolicies) this.#appliedRevision = this.#revision;
     const report = this.client.takeReport(this.#appliedRevision, this.#nowMs);
-    if (report !== undefined) this.#owner.take('s', report, this.#nowMs);
+    if (report !== undefined) this.#owner.applyReport('s', report, this.#nowMs);
     this.#draw();
     this.#owner.wake(this.#nowMs, this.#nowMs);
-    const due = this.#owner.takeDueUse();
-    if (due !== undefined && this.isStoreAway) this.#owner.useNotSaved(this.#nowMs);
+    const due = this.#owner.takeDueUsage();
+    if (due !== undefined && this.isStoreAway) this.#owner.usageSaveFailed(this.#nowMs);
     else if (due !== undefined) {
       this.disk.save(due);
-      this.#owner.useSaved(due, this.#nowMs);
+      this.#owner.usageSaved(due, this.#nowMs);
     }
     return [...this.#owner.takeReplies(this.#nowMs).values()].flatMap((reply) => {
       const session = `${reply.epoch} ${reply.session}`;
       if (session !== this.#session) this.sessions += 1;
       this.#session = session;
-      return this.isDeaf ? [] : this.client.take(reply, this.#nowMs);
+      return this.isDeaf ? [] : this.client.applyReply(reply, this.#nowMs);
     });
   }
 }

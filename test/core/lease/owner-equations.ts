@@ -1,6 +1,6 @@
 // Asserts the equations in the header comments of core/lease/owner/. It only reads, so it cannot change a run.
 
-import type { Slot } from '../../../core/bucket/bucket-shape.ts';
+import type { BucketIndex } from '../../../core/bucket/bucket-shape.ts';
 import type { BucketTable } from '../../../core/bucket/bucket-table.ts';
 import type { Chunk } from '../../../core/bucket/chunk.ts';
 import type { AllowanceTable } from '../../../core/lease/owner/allowance-table.ts';
@@ -33,13 +33,13 @@ export function assertOwnerEquations({ accounts }: ShardOwner): void {
 }
 
 /** For each bucket, the units of grants in transit, or for a concurrency limit the slots of granted calls. */
-function grantedUnits({ sessions, decider }: ShardOwner['accounts']): ReadonlyMap<Slot, number> {
+function grantedUnits({ sessions, decider }: ShardOwner['accounts']): ReadonlyMap<BucketIndex, number> {
   const { buckets } = decider.ownerBuckets.tables;
-  const units = new Map<Slot, number>();
+  const units = new Map<BucketIndex, number>();
   const open = [...sessions.values()].flatMap(({ requests }) => [...requests.open.values()]);
   for (const { state, request, isWithheld } of open) {
     if (state.kind !== 'granted') continue;
-    for (const [at, slot] of state.chain.slots.entries()) {
+    for (const [at, slot] of state.chain.rows.entries()) {
       const cost = request.cost[state.chain.chargeAt[at] as number] as number;
       if (isWithheld || buckets.isGauge(slot)) units.set(slot, (units.get(slot) ?? 0) + cost);
     }
@@ -71,7 +71,7 @@ function assertAllowancesInUse(table: AllowanceTable): void {
 }
 
 function assertFreeUnits(bucket: BucketShares, buckets: BucketTable, granted: number): void {
-  const { slot, rule, last } = bucket.free;
+  const { row: slot, rule, last } = bucket.free;
   const { leased, missingHeld, oldLeases, inUse } = last.elsewhere;
   const [allowance, refilled] = [
     inUse.reduce((sum, each) => sum + each.allowance, 0),
@@ -94,7 +94,10 @@ function assertFreeUnits(bucket: BucketShares, buckets: BucketTable, granted: nu
     assertEqual('free-units.ts: leased = what the accounts hold', leased, bucket.leased);
 }
 
-function assertSlots({ slots, decider }: ShardOwner['accounts'], granted: ReadonlyMap<Slot, number>): void {
+function assertSlots(
+  { slots, decider }: ShardOwner['accounts'],
+  granted: ReadonlyMap<BucketIndex, number>,
+): void {
   const table = decider.ownerBuckets.tables.buckets;
   const { buckets, setAside } = slots.accounts;
   for (const [slot, bucket] of buckets) {
@@ -108,7 +111,7 @@ function assertSlots({ slots, decider }: ShardOwner['accounts'], granted: Readon
 }
 
 function assertChunks(buckets: BucketTable): void {
-  const runningUnits = (slot: Slot, { periodEndMs, leasedTotal, returned }: Chunk): number =>
+  const runningUnits = (slot: BucketIndex, { periodEndMs, leasedTotal, returned }: Chunk): number =>
     periodEndMs === buckets.periodEndMs(slot) ? leasedTotal - returned : 0;
   for (const [slot, accounts] of buckets.accounts) {
     const all = accounts.reduce((sum, each) => sum + runningUnits(slot, each), buckets.levelOf(slot));

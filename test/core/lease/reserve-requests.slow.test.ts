@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { BUDGET_WINDOW_MS } from '../../../core/bucket/bucket-shape.ts';
-import { chunkOf } from '../../../core/key/durable-use.ts';
+import { saveStepOf } from '../../../core/key/durable-use.ts';
 import { createRule } from '../sample-rules.ts';
 import { type MeteredCall, ReserveWorld, type WorldOptions } from './reserve-world.ts';
 
@@ -122,7 +122,7 @@ describe('a budget that sidecars reserve', () => {
     const world = run({ seed, rules: [budget], crashEveryMs: 12_000, callsPerS: 150 }, 60_000);
     const used = world.calls.reduce((sum, call) => sum + call.used, 0);
     expect(used).toBeLessThanOrEqual(budget.shape.capacity);
-    const lost = world.reservedAtCrashes + world.crashes * chunkOf(budget.shape.capacity);
+    const lost = world.reservedAtCrashes + world.crashes * saveStepOf(budget.shape.capacity);
     expect(used).toBeGreaterThan(budget.shape.capacity - lost - 100);
   });
 });

@@ -144,7 +144,7 @@ export class ReserveWorld {
     if (report === undefined) return;
     this.messages += 1;
     const at = this.#sidecars.indexOf(sidecar);
-    this.#network.send(this.#nowMs, () => this.#owner?.take(`${at}`, report, this.#nowMs));
+    this.#network.send(this.#nowMs, () => this.#owner?.applyReport(`${at}`, report, this.#nowMs));
   }
 
   #serve(): void {
@@ -152,7 +152,7 @@ export class ReserveWorld {
     if (owner === undefined) return;
     owner.wake(this.#nowMs, 7 * HOUR_MS + this.#nowMs);
     assertOwnerEquations(owner);
-    const due = owner.takeDueUse();
+    const due = owner.takeDueUsage();
     if (due !== undefined) {
       // A write may succeed even if its acknowledgement is lost.
       this.#network.send(this.#nowMs, () => this.#disk.save(due));
@@ -164,15 +164,15 @@ export class ReserveWorld {
       this.messages += 1;
       const sidecar = this.#sidecars[Number(name)] as SimulatedSidecar;
       this.#network.send(this.#nowMs, () => {
-        for (const answer of sidecar.client.take(reply, this.#localMs(sidecar)))
+        for (const answer of sidecar.client.applyReply(reply, this.#localMs(sidecar)))
           this.#answered(sidecar, answer.id, answer.kind === 'granted');
       });
     }
   }
 
-  #saved(owner: ShardOwner, due: Parameters<ShardOwner['useSaved']>[0]): void {
+  #saved(owner: ShardOwner, due: Parameters<ShardOwner['usageSaved']>[0]): void {
     this.#disk.save(due);
-    owner.useSaved(due, this.#nowMs);
+    owner.usageSaved(due, this.#nowMs);
   }
 
   #answered(sidecar: SimulatedSidecar, id: number, isGranted: boolean): void {

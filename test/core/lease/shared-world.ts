@@ -4,8 +4,8 @@
 import type { BudgetAction, BudgetResult } from '../../../core/budgets/budget-action.ts';
 import { type Call, UNKNOWN } from '../../../core/call/call.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
-import type { BucketName, DueUse, UseRecord } from '../../../core/key/durable-use.ts';
-import { type HeldShare, isOfSlots, type SidecarDeath } from '../../../core/lease/owner/held-share.ts';
+import type { BucketName, DueUsage, UsageRecord } from '../../../core/key/durable-use.ts';
+import { isSlotShare, type ShareRecord, type SidecarDeath } from '../../../core/lease/owner/held-share.ts';
 import type { KeyLoss } from '../../../core/lease/owner/shard-books.ts';
 import { ShardOwner } from '../../../core/lease/owner/shard-owner.ts';
 import type { OwnerStart } from '../../../core/lease/owner/takeover.ts';
@@ -108,10 +108,10 @@ export class SharedWorld {
   readonly #faults: Faults | undefined;
   readonly #reportMs: number;
   /** The write in progress. It takes effect when it completes or its owner stops. */
-  #writing: DueUse | undefined;
+  #writing: DueUsage | undefined;
   readonly #priorityOf: WorldOptions['priorityOf'];
   /** What owners have saved, by bucket. */
-  readonly #saved = new Map<string, UseRecord>();
+  readonly #saved = new Map<string, UsageRecord>();
   /** Processes that are not known to be dead, and where they run. */
   readonly #register = new Map<string, number>();
   /** The arrival time of the last message in each direction of each link. */
@@ -123,9 +123,9 @@ export class SharedWorld {
   #rule: LimitRule;
   #revision = 1;
   #owner: ShardOwner | undefined;
-  #handedOver: readonly UseRecord[] | undefined;
-  #heldShares: readonly HeldShare[] = [];
-  #savedSlots: readonly HeldShare[] = [];
+  #handedOver: readonly UsageRecord[] | undefined;
+  #heldShares: readonly ShareRecord[] = [];
+  #savedSlots: readonly ShareRecord[] = [];
   #isSavingSlots = false;
   #isFinal = false;
   #epoch = 0;
@@ -156,10 +156,10 @@ export class SharedWorld {
 
   /** The usage that views show for each key of a budget. Leased units count as remaining. */
   get used(): ReadonlyMap<string, number> {
-    const standings = this.#owner?.standingsByKey(this.#rule, this.nowMs) ?? [];
+    const standings = this.#owner?.statusesByKey(this.#rule, this.nowMs) ?? [];
     const { capacity } = this.#rule.shape;
     return new Map(
-      Array.from(standings, ({ key, standing }) => [key[0] ?? UNKNOWN, capacity - standing.remaining]),
+      Array.from(standings, ({ key, status }) => [key[0] ?? UNKNOWN, capacity - status.remaining]),
     );
   }
 
@@ -280,7 +280,7 @@ export class SharedWorld {
         this.#transcript?.addReport(this.nowMs, at, report);
         this.#send(at, 'up', () =>
           this.#read(() => {
-            if (this.#register.has(instance)) owner?.take(instance, report, this.nowMs);
+            if (this.#register.has(instance)) owner?.applyReport(instance, report, this.nowMs);
             this.auditor.afterOwner(this.#owner, this.nowMs);
             this.#serveAt(this.nowMs);
           }),
@@ -295,7 +295,7 @@ export class SharedWorld {
     this.#endWrite();
     this.#transcript?.add(this.nowMs, 'owner ends', this.#handedOver);
     this.#heldShares =
-      this.#owner?.takeHeldShares(this.nowMs).filter((share) => !isOfSlots(share)) ?? this.#heldShares;
+      this.#owner?.takeShareRecords(this.nowMs).filter((share) => !isSlotShare(share)) ?? this.#heldShares;
     this.#owner = undefined;
     this.auditor.afterOwner(undefined, this.nowMs);
     for (const sidecar of this.sidecars) sidecar.disconnect();
@@ -305,7 +305,7 @@ export class SharedWorld {
   stopOwner(): void {
     this.#endWrite();
     this.#listLosses();
-    this.#save(this.#owner?.exactUse(this.nowMs));
+    this.#save(this.#owner?.exactUsage(this.nowMs));
     this.#handedOver = this.#owner?.handover(this.nowMs);
     this.#isFinal ||= this.#owner !== undefined;
     this.killOwner();
@@ -326,7 +326,7 @@ export class SharedWorld {
       this.auditor.except('etcd was restored');
       this.#saved.clear();
       const records = toRestoredUsage(this.#rule, saved, spentPercent, this.nowMs);
-      this.#save({ forgotten: [], records, slots: [], version: 0 });
+      this.#save({ forgotten: [], records, rows: [], version: 0 });
       [this.#heldShares, this.#savedSlots, this.#isFinal, this.#handedOver] = [[], [], false, undefined];
       this.#register.clear();
       for (const [instance, at] of registered) this.#register.set(instance, at);
@@ -404,7 +404,7 @@ export class SharedWorld {
 
   #bury(instance: string, death?: SidecarDeath): void {
     this.#register.delete(instance);
-    this.#owner?.gone(instance, this.nowMs, death);
+    this.#owner?.removeSidecar(instance, this.nowMs, death);
     this.#serveAt(this.nowMs);
   }
 
@@ -414,13 +414,13 @@ export class SharedWorld {
     this.lost.push(...losses);
   }
 
-  #write(owner: ShardOwner, due: DueUse): void {
+  #write(owner: ShardOwner, due: DueUsage): void {
     this.#listLosses();
     this.#writing = due;
     const end = (): void => {
       if (this.#writing !== due) return;
       this.#endWrite();
-      owner.useSaved(due, this.nowMs);
+      owner.usageSaved(due, this.nowMs);
       if (this.writeMs > 0) this.#serveAt(this.nowMs);
     };
     if (this.writeMs === 0) end();
@@ -444,9 +444,9 @@ export class SharedWorld {
     if (this.ownerClockAheadMs !== 0) this.auditor.except("the owner's clock is wrong");
     if (this.nowMs >= owner.nextWakeMs) owner.wake(this.nowMs, this.nowMs + this.ownerClockAheadMs);
     owner.reconcile(this.nowMs);
-    const due = owner.takeDueUse();
+    const due = owner.takeDueUsage();
     if (due !== undefined) this.#write(owner, due);
-    if (owner.isHeldSharesDue && !this.#isSavingSlots) this.#saveSlots(owner);
+    if (owner.areShareRecordsDue && !this.#isSavingSlots) this.#saveSlots(owner);
     for (const [instance, reply] of owner.takeReplies(this.nowMs)) this.#reply(instance, reply);
     this.#cluster?.serve(owner);
     this.auditor.afterOwner(owner, this.nowMs);
@@ -464,18 +464,18 @@ export class SharedWorld {
 
   /** The write takes effect immediately and is acknowledged later. */
   #saveSlots(owner: ShardOwner): void {
-    const shares = owner.takeHeldShares(this.nowMs);
-    this.#savedSlots = shares.filter(isOfSlots);
+    const shares = owner.takeShareRecords(this.nowMs);
+    this.#savedSlots = shares.filter(isSlotShare);
     this.#transcript?.add(this.nowMs, 'owner saves slots', this.#savedSlots);
     this.#isSavingSlots = true;
     this.agenda.at(this.nowMs + 300, () => {
       this.#isSavingSlots = false;
-      owner.heldSharesSaved(shares, this.nowMs);
+      owner.shareRecordsSaved(shares, this.nowMs);
       this.#serveAt(this.nowMs);
     });
   }
 
-  #save(due: DueUse | undefined): void {
+  #save(due: DueUsage | undefined): void {
     const nameOf = ({ kind, key }: BucketName): string => JSON.stringify([kind, key]);
     if (due !== undefined)
       this.#transcript?.add(this.nowMs, 'owner saves', [...due.forgotten, ...due.records]);

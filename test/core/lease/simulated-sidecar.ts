@@ -98,7 +98,7 @@ export class SimulatedSidecar {
       TunedShares,
     );
     this.apply([rule], 1);
-    this.shares = this.#decider.shared?.of(shardOf(rule)) as ShareHolder;
+    this.shares = this.#decider.shared?.holderOf(shardOf(rule)) as ShareHolder;
     if (saved !== undefined) this.shares.resume(saved, createCall(), this.#nowMs);
     this.shares.saveWith((written) => {
       this.kept = written;
@@ -133,7 +133,7 @@ export class SimulatedSidecar {
 
   take(reply: OwnerReply): void {
     if (this.isDead) return;
-    this.#shardClient.take(reply, this.#nowMs);
+    this.#shardClient.handleReply(reply, this.#nowMs);
     this.#start.onStep();
     this.#wakeAt(this.#start.agenda.nowMs);
   }
@@ -148,11 +148,11 @@ export class SimulatedSidecar {
   /** The level of a share, without refilling it; undefined while its bucket only mirrors the owner's. */
   levelOf({ name }: Share): number | undefined {
     const { buckets } = this.#decider.ownerBuckets.tables;
-    return buckets.shares.has(name.slot) ? buckets.levelOf(name.slot) : undefined;
+    return buckets.shares.has(name.row) ? buckets.levelOf(name.row) : undefined;
   }
 
   capacityOf({ name }: Share): number {
-    return this.#decider.ownerBuckets.tables.buckets.capacityOf(name.slot);
+    return this.#decider.ownerBuckets.tables.buckets.capacityOf(name.row);
   }
 
   /** Expires overrides before returning the time, as `DeciderClock` does. The wall clock is assumed to be accurate. */
@@ -172,7 +172,7 @@ export class SimulatedSidecar {
     else if (!this.#asksAgain(call, decision.reservation)) {
       const warn = (): void => {
         this.warnings.push(
-          ...this.#decider.standings.warnings(decision.chain, this.#nowMs).map(({ band }) => band),
+          ...this.#decider.statuses.warnings(decision.chain, this.#nowMs).map(({ band }) => band),
         );
       };
       const end = (used: CostVector): void => {
@@ -193,7 +193,7 @@ export class SimulatedSidecar {
 
   /** As in `WaitingCalls`: a call whose grant was returned needs a new one. */
   #asksAgain(call: OpenCall, reservation: ReservationId): boolean {
-    const rules = call.waiting.takeGivenBack(this.#nowMs);
+    const rules = call.waiting.drainReleasedRules(this.#nowMs);
     if (rules.length === 0) return false;
     this.#decider.settle(reservation, UNSENT, this.#nowMs);
     this.#ask(call, rules);
@@ -209,8 +209,8 @@ export class SimulatedSidecar {
       request: waiting.request,
       parts: [{ shardClient: this.#shardClient, rules }],
       ended: () => this.#asked.delete(asked),
-      answered: (answer) => {
-        waiting.answered(answer, rules, this.#nowMs);
+      onReply: (answer) => {
+        waiting.recordReply(answer, rules, this.#nowMs);
         if (answer.kind === 'denied') this.#next(call, { kind: 'deny', denial: answer.denial });
         else this.#next(call, this.#decider.decide(waiting.request, this.#nowMs));
       },

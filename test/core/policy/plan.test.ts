@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { planPolicySet, type Reach, type Selectable, selects } from '../../../core/policy/plan.ts';
+import { type LimitScope, planPolicySet, type Selectable, selects } from '../../../core/policy/plan.ts';
 import type { Limit, Policy } from '../../../core/policy/policy.ts';
 import { NAMESPACE_NAME_LABEL } from '../../../core/policy/value/selector.ts';
 
@@ -152,7 +152,7 @@ describe('a plan', () => {
   });
 
   it("governs only the policy's namespace in a multi-namespace setup, and any caller otherwise", () => {
-    const rulesFor = (namespace: string, reach: Reach) => {
+    const rulesFor = (namespace: string, reach: LimitScope) => {
       const namespaceLabels = { [NAMESPACE_NAME_LABEL]: namespace };
       return planPolicySet([POLICY], { labels: {}, namespaceLabels }, 1, reach).rules.length;
     };

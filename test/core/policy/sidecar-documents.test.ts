@@ -3,13 +3,13 @@
 import { expect, it } from 'vitest';
 import { LastGoodPolicies } from '../../../core/policy/last-good-policies.ts';
 import { toSidecarDocuments } from '../../../core/policy/sidecar-documents.ts';
-import { atOnce } from '../../../lib/runtime/slices.ts';
+import { runToCompletion } from '../../../lib/runtime/slices.ts';
 import { withLimit, withSpec, writtenLimit } from './policies.ts';
 
 const send = (document: object) => toSidecarDocuments(JSON.stringify(document));
 
 function read(documents: readonly string[]) {
-  const load = atOnce(new LastGoodPolicies().read(1, documents));
+  const load = runToCompletion(new LastGoodPolicies().read(1, documents));
   if (load.kind === 'broken') throw new Error('no document can be read');
   return load;
 }

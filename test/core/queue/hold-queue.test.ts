@@ -120,14 +120,14 @@ describe('a queue of held calls', () => {
     queue.join(0, first, 5, 1);
     queue.tryAt(0, 500);
     queue.join(0, second, 5, 1);
-    expect(queue.dueSlots(0)).toEqual([]);
+    expect(queue.dueRows(0)).toEqual([]);
     expect(queue.nextWakeMs()).toBe(500);
     queue.leave(first);
-    expect(queue.dueSlots(0)).toEqual([0]);
+    expect(queue.dueRows(0)).toEqual([0]);
     queue.tryAt(0, 700);
     queue.join(0, createHeld('b'), 1, 1);
     expect(queue.head(0)?.subject.session).toBe('b');
-    expect(queue.dueSlots(0)).toEqual([0]);
+    expect(queue.dueRows(0)).toEqual([0]);
   });
 
   it('keeps the age of a call that moves to the queue of another bucket', () => {
@@ -161,9 +161,9 @@ describe('a queue of held calls', () => {
     const held = createHeld('a');
     queue.join(1, held, 1, 1);
     queue.jump(2, held, 1, 1);
-    expect(queue.slots()).toEqual([1, 2]);
+    expect(queue.rows()).toEqual([1, 2]);
     queue.abandon(held);
-    expect([queue.slots(), queue.nextWakeMs()]).toEqual([[], Number.POSITIVE_INFINITY]);
+    expect([queue.rows(), queue.nextWakeMs()]).toEqual([[], Number.POSITIVE_INFINITY]);
   });
 
   it('returns exactly the expired calls and schedules a wake-up by the next deadline', () => {
@@ -180,7 +180,7 @@ describe('a queue of held calls', () => {
           held.forEach((one, i) => {
             if (calls[i]?.leaves) queue.leave(one);
           });
-          for (const slot of queue.slots()) queue.tryAt(slot, Number.POSITIVE_INFINITY);
+          for (const slot of queue.rows()) queue.tryAt(slot, Number.POSITIVE_INFINITY);
           for (let nowMs = 0; nowMs <= 101; nowMs += 10) {
             const left = held.filter((one, i) => !calls[i]?.leaves && one.deadlineMs > nowMs - 10);
             const soonest = Math.min(...left.map((one) => one.deadlineMs));

@@ -118,7 +118,7 @@ describe('retry storm detection', () => {
     status = 429,
     retryAfterMs?: number,
   ): RunawayRules {
-    for (const atMs of timesMs) rules.answered(CALL, status, retryAfterMs, atMs);
+    for (const atMs of timesMs) rules.recordResponse(CALL, status, retryAfterMs, atMs);
     return rules;
   }
   const pauseAt = (rules: RunawayRules, nowMs: number, call = CALL): number => {

@@ -75,7 +75,7 @@ describe('a loop', () => {
 
 describe('a retry storm', () => {
   function fail(rules: RunawayRules, count: number, nowMs: number): RunawayRules {
-    for (let i = 0; i < count; i++) rules.answered(CALL, 429, undefined, nowMs);
+    for (let i = 0; i < count; i++) rules.recordResponse(CALL, 429, undefined, nowMs);
     return rules;
   }
 

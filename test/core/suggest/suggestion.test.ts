@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { ObservedCall, ObservedUse } from '../../../core/suggest/observed-call.ts';
+import type { ObservedCall, ObservedUsage } from '../../../core/suggest/observed-call.ts';
 import { type SuggestedLimit, type SuggestOptions, suggestLimits } from '../../../core/suggest/suggestion.ts';
-import { UseProfile } from '../../../core/suggest/use-profile.ts';
+import { UsageProfile } from '../../../core/suggest/use-profile.ts';
 import { observed } from './observed.ts';
 
 const MINUTE_MS = 60_000;
@@ -11,10 +11,10 @@ const OPTIONS: SuggestOptions = {
   spanMs: MINUTE_MS,
 };
 
-type Given = Partial<ObservedCall> & Partial<ObservedUse> & { readonly atOnce?: number };
+type Given = Partial<ObservedCall> & Partial<ObservedUsage> & { readonly atOnce?: number };
 
 function suggest(calls: readonly Given[], options: Partial<SuggestOptions> = {}): SuggestedLimit[] {
-  const profile = new UseProfile();
+  const profile = new UsageProfile();
   for (const { inputTokens = 100, outputTokens = 0, costMicros = 10, atOnce = 1, ...call } of calls) {
     profile.add({
       call: observed(call.atMs ?? 0, call),

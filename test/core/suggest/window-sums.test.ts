@@ -1,14 +1,14 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { UNIT_INDEX } from '../../../core/call/unit.ts';
-import { WindowSums, type WindowUse } from '../../../core/suggest/use-profile.ts';
+import { WindowSums, type WindowUsage } from '../../../core/suggest/use-profile.ts';
 import { amounts } from '../sample-rules.ts';
 
 type Shown = readonly [key: string, requests: number, atOnce: number];
 
 function createSums(windowMs: number, maxKeys = 1_000): { sums: WindowSums; taken: Shown[] } {
   const taken: Shown[] = [];
-  const sums = new WindowSums(windowMs, maxKeys, ({ key, used }: WindowUse) =>
+  const sums = new WindowSums(windowMs, maxKeys, ({ key, used }: WindowUsage) =>
     taken.push([key, used[UNIT_INDEX.Requests] ?? 0, used[UNIT_INDEX.Concurrency] ?? 0]),
   );
   return { sums, taken };

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { toFullestLimits } from '../../../core/view/limit-view.ts';
-import type { KeyStanding } from '../../../core/view/standing.ts';
+import type { KeyStatus } from '../../../core/view/standing.ts';
 import { createRule } from '../sample-rules.ts';
 
 const shape = { capacity: 100, limit: 100, windowMs: 60_000 };
@@ -14,19 +14,19 @@ const USE = new Map<LimitRule, readonly number[]>([
   [createRule({ policy: 'unused', limit: 'calls', per: ['user'], shape }), []],
 ]);
 
-function standingsByKey(rule: LimitRule): KeyStanding[] {
+function statusesByKey(rule: LimitRule): KeyStatus[] {
   return (USE.get(rule) ?? []).map((usedPercent, at) => ({
     key: [`user-${at}`],
     trust: 'claimed',
     verifiedUser: undefined,
     isOverflow: false,
-    standing: { rule, remaining: 100 - usedPercent, usedPercent, resetMs: 0 },
+    status: { rule, remaining: 100 - usedPercent, usedPercent, resetMs: 0 },
     usedPerS: 0,
   }));
 }
 
 it("reports each policy's most utilized limit without user names, even if other policies have thousands of fuller keys", () => {
-  const { limits } = toFullestLimits({ revision: 1, rules: [...USE.keys()], standingsByKey });
+  const { limits } = toFullestLimits({ revision: 1, rules: [...USE.keys()], statusesByKey });
   expect(limits.map(({ policy, limit, usedPercent }) => `${policy} ${limit} ${usedPercent}`)).toEqual([
     'agents/crowd calls 99',
     'agents/quiet spend 30',

@@ -22,7 +22,7 @@ function createKeys(tokensOf: (key: number) => number) {
     decider,
     reserve,
     calls: Array.from({ length: KEYS }, (_, key) => reserve(key, tokensOf(key))),
-    list: () => rules.flatMap((rule) => [...decider.standingsByKey(rule, 0)]),
+    list: () => rules.flatMap((rule) => [...decider.statusesByKey(rule, 0)]),
   };
 }
 
@@ -33,7 +33,7 @@ it.each([
   const { calls, list } = createKeys(() => tokens);
   let reads = 0;
   for (const { chain } of calls) {
-    const { slots } = chain;
+    const { rows: slots } = chain;
     const get = () => {
       reads += 1;
       return slots;

@@ -1,7 +1,7 @@
 // Checks that the client and the server of each admin route are compatible.
 
 import { expect, it, onTestFinished } from 'vitest';
-import type { PersonAnswer } from '../../../core/approvals/approval.ts';
+import type { ApproverVerdict } from '../../../core/approvals/approval.ts';
 import type { StopAction } from '../../../core/stops/stop-action.ts';
 import { adminRoutes } from '../../../lib/admin/admin.ts';
 import { adminClient } from '../../../lib/admin/client.ts';
@@ -33,7 +33,7 @@ async function serve(routes: PrivateRoutes): Promise<URL> {
 
 it('admin requests and responses round-trip between the client and the routes', async () => {
   const stops: StopAction[] = [];
-  const answers: PersonAnswer[] = [];
+  const answers: ApproverVerdict[] = [];
   const routes = adminRoutes({
     stops: async () => stops,
     stop: async (act) => {

@@ -10,7 +10,7 @@ import { planPolicySet } from '../../../core/policy/plan.ts';
 import { toQuarantineAction } from '../../../core/runaways/quarantine.ts';
 import type { StopAction } from '../../../core/stops/stop-action.ts';
 import { RESEND_MS } from '../../../lib/notices/alertmanager-channel.ts';
-import { NOTICE_METRICS, observeBudgetUse } from '../../../lib/notices/notice-metrics.ts';
+import { NOTICE_METRICS, observeBudgetUsage } from '../../../lib/notices/notice-metrics.ts';
 import { CLOSE_MS, NoticeSender, type SenderParts } from '../../../lib/notices/notice-sender.ts';
 import type { NoticeSettings } from '../../../lib/notices/notice-settings.ts';
 import { CLAIM_MS, SentInMemory } from '../../../lib/notices/sent-notices.ts';
@@ -69,14 +69,14 @@ async function createWorld(limit = BUDGET) {
     get rules() {
       return state.rules;
     },
-    *standingsByKey(rule) {
-      for (const entry of decider.standingsByKey(rule, state.nowMs)) {
+    *statusesByKey(rule) {
+      for (const entry of decider.statusesByKey(rule, state.nowMs)) {
         state.keysRead += 1;
         yield entry;
       }
     },
   };
-  observeBudgetUse(metrics, limits);
+  observeBudgetUsage(metrics, limits);
   const senders: NoticeSender[] = [];
   const add = (settings: NoticeSettings = {}, parts: Partial<SenderParts> = {}): NoticeSender => {
     const sender = new NoticeSender(

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { warnOfLaterUse, watchClock } from '../../../lib/runtime/clock-watch.ts';
+import { warnOfFutureUsage, watchClock } from '../../../lib/runtime/clock-watch.ts';
 import { toLog } from '../../../lib/runtime/log.ts';
 import { createFakeClock } from './fake-clock.ts';
 
@@ -33,7 +33,7 @@ it('logs each clock jump once, and ignores small corrections', () => {
 
 it('reports usage with a future timestamp as a clock problem', () => {
   const { lines, log } = createLines();
-  warnOfLaterUse([{ wallMs: 0 }, { wallMs: DAY_MS + 5_000 }], DAY_MS, log);
-  warnOfLaterUse([{ wallMs: 0 }, { wallMs: 3 * DAY_MS }], DAY_MS, log);
+  warnOfFutureUsage([{ wallMs: 0 }, { wallMs: DAY_MS + 5_000 }], DAY_MS, log);
+  warnOfFutureUsage([{ wallMs: 0 }, { wallMs: 3 * DAY_MS }], DAY_MS, log);
   expect(lines).toEqual([`warn the clock is earlier than the timestamp of the saved usage ${2 * DAY_MS}`]);
 });

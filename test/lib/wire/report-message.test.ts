@@ -5,7 +5,7 @@ import { createModelCost, createRequestCost, PROMPT } from '../../../core/call/c
 import {
   REPORT_BOUNDS,
   SENT_TOP_UPS,
-  SENT_TOP_UPS_BESIDE_SLOTS,
+  SENT_TOP_UPS_WITH_SLOTS,
   type SidecarReport,
   textLengthOf,
 } from '../../../core/lease/protocol/reserve-messages.ts';
@@ -77,7 +77,7 @@ describe('a report', () => {
 
   it.each([
     [0, SENT_TOP_UPS],
-    [REPORT_BOUNDS.slotShares, SENT_TOP_UPS_BESIDE_SLOTS],
+    [REPORT_BOUNDS.slotShares, SENT_TOP_UPS_WITH_SLOTS],
   ])('fits in one message at its maximum size, with %i slot shares', (slots, topUps) => {
     const id = 'ü'.repeat(256);
     const names = {

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { HOUR_MS, sumAmounts } from '../../../core/history/hour-sum.ts';
-import { atOnce } from '../../../lib/runtime/slices.ts';
+import { runToCompletion } from '../../../lib/runtime/slices.ts';
 import { readUsage, toUsageMessageInSteps } from '../../../lib/wire/usage-message.ts';
 import { START_MS, sumOf } from '../../operator/history/sample-sums.ts';
 import { answerOf, BY_TEAM, floodOfTags, sorted } from '../history/sums.ts';
 
 const ROW = [5, 'agent', 'user', 'session', 'tool', 'model', 'upstream', 1, 2, 3, 4, 5, 6, 7, 3];
 const toUsageMessage = (...given: Parameters<typeof toUsageMessageInSteps>) =>
-  atOnce(toUsageMessageInSteps(...given));
+  runToCompletion(toUsageMessageInSteps(...given));
 const read = (rows: unknown) => readUsage({ seq: 1n, sums: JSON.stringify(rows) }).sums;
 
 describe('a usage report', () => {

@@ -5,7 +5,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { REQUEST_MS } from '../../../core/approvals/approval.ts';
 import { ApprovalKeeper } from '../../../lib/admin/approval-keeper.ts';
 import { createClock } from '../../../lib/runtime/clock.ts';
-import { answerApprovalRequest } from '../../../operator/approvals/approval-requests.ts';
+import { handleApprovalRequest } from '../../../operator/approvals/approval-requests.ts';
 import { EtcdApprovalStore } from '../../../operator/approvals/etcd-approval-store.ts';
 import { BudgetRegister } from '../../../operator/budgets/budget-register.ts';
 import { ApprovalRequestSchema } from '../../../proto/gen/flyball/v1/approval_pb.ts';
@@ -46,7 +46,7 @@ function createKeeper(keys = new MemoryKeys()) {
       store: books,
       clock,
       budgets: { act: () => ({ outcome: 'unknown' }) },
-      answered: () => undefined,
+      onVerdict: () => undefined,
     }),
   };
 }
@@ -83,7 +83,7 @@ it('only one of several concurrent claims across replicas gets the approval', as
   const keys = new MemoryKeys();
   const { keeper, store } = createKeeper(keys);
   const { id } = await keeper.consult(QUESTION, 'first');
-  await keeper.answer({ id, isYes: true, by: 'bob' });
+  await keeper.recordVerdict({ id, isYes: true, by: 'bob' });
   expect(JSON.stringify(await store.read('/'))).not.toContain('secret');
   const verdicts = await Promise.all(
     [...'abcdefgh'].map((claim) => createKeeper(keys).keeper.consult(QUESTION, claim)),
@@ -107,7 +107,7 @@ it('a sidecar can request approval only in its own namespace and cannot rename a
       claim: 'c'.repeat(16),
       question: JSON.stringify(question),
     });
-    return (await answerApprovalRequest(keeper, 'b', request)).problem;
+    return (await handleApprovalRequest(keeper, 'b', request)).problem;
   };
   const budgetOf = (namespace: string) => ({
     ...QUESTION,
@@ -130,13 +130,13 @@ it('a sidecar can request approval only in its own namespace and cannot rename a
     { policy: 'b/p', what: 'more of the budget day for agent coder' },
   ]);
   const [, { id = '' } = {}] = await keeper.list();
-  expect(await keeper.answer({ id, isYes: true, by: 'bob' })).toMatchObject({ outcome: 'failed' });
+  expect(await keeper.recordVerdict({ id, isYes: true, by: 'bob' })).toMatchObject({ outcome: 'failed' });
 });
 
 it("an approved top-up reaches the budget's owner even if the replica fails after storing it", async () => {
   const { keeper, store } = createKeeper();
   const { id } = await keeper.consult({ ...QUESTION, budget: BUDGET }, 'first');
-  await keeper.answer({ id, isYes: true, by: 'bob', amount: '2.00' });
+  await keeper.recordVerdict({ id, isYes: true, by: 'bob', amount: '2.00' });
   expect(await new BudgetRegister(store, createClock()).pending()).toMatchObject([
     { act: { kind: 'add', id: `approval-${id}`, units: 2_000_000, by: 'bob' } },
   ]);
@@ -158,7 +158,7 @@ it.each([
   const { keeper } = createKeeper();
   const ask = (budget: object) => {
     const question = JSON.stringify({ ...QUESTION, budget: { ...BUDGET, ...budget } });
-    return answerApprovalRequest(
+    return handleApprovalRequest(
       keeper,
       'a',
       create(ApprovalRequestSchema, { claim: 'c'.repeat(16), question }),

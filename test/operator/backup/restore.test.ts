@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { HOUR_MS } from '../../../core/history/hour-sum.ts';
-import type { UseRecord } from '../../../core/key/durable-use.ts';
+import type { UsageRecord } from '../../../core/key/durable-use.ts';
 import { shardOf } from '../../../core/lease/protocol/shard.ts';
 import { createClock } from '../../../lib/runtime/clock.ts';
 import { type Backup, formatBackup, parseBackup, takeBackup } from '../../../operator/backup/backup.ts';
@@ -19,7 +19,7 @@ import { entriesOf, readAuditLog, verifyAuditLog } from '../../../operator/regis
 import { readDocuments } from '../../../operator/registry/policy-document.ts';
 import { Registry } from '../../../operator/registry/registry.ts';
 import { auditKey } from '../../../operator/registry/registry-layout.ts';
-import { readSavedUse, UseTable } from '../../../operator/shards/use-table.ts';
+import { readSavedUsage, UsageTable } from '../../../operator/shards/use-table.ts';
 import { toOwnersMessage } from '../../../operator/sidecars/owners-message.ts';
 import { KEY_PREFIX, type Store } from '../../../operator/store/store.ts';
 import { EVER, START_MS, sumOf } from '../history/sample-sums.ts';
@@ -151,7 +151,7 @@ describe('a restore', () => {
   ])("charges the stated amount and the sidecars' possible shares when it runs in %s", async (_, laterMs, expected) => {
     const claim = await put(lost, claimKey(SHARD), '');
     const records = Object.entries({ ann: 20, bob: 95, eve: 130 }).map(
-      ([user, used]): UseRecord => ({
+      ([user, used]): UsageRecord => ({
         ruleId: 'RateLimitPolicy/default/test/each/Requests/user/Day',
         kind: 'key',
         payer: '',
@@ -163,11 +163,11 @@ describe('a restore', () => {
       }),
     );
     const epoch = claim.kind === 'written' ? claim.revision : 0;
-    await new UseTable(lost, { shard: SHARD, epoch }).save({ forgotten: [], records });
+    await new UsageTable(lost, { shard: SHARD, epoch }).save({ forgotten: [], records });
     const backup = await save();
     wallMs += laterMs;
     await restoreFrom(backup);
-    const saved = await readSavedUse(store, SHARD);
+    const saved = await readSavedUsage(store, SHARD);
     const used = saved.map(({ ruleId, key, used }) => [`${ruleId.split('/')[3]} ${key[1]}`.trim(), used]);
     expect(Object.fromEntries(used)).toEqual(expected);
     expect(saved.map(({ periodEndMs }) => periodEndMs > wallMs)).not.toContain(false);
@@ -202,16 +202,16 @@ describe('a restore', () => {
       ...totals,
     };
     const epoch = claim.kind === 'written' ? claim.revision : 0;
-    await new UseTable(lost, { shard: SHARD, epoch }).save({ forgotten: [], records: [record] });
+    await new UsageTable(lost, { shard: SHARD, epoch }).save({ forgotten: [], records: [record] });
     await restoreFrom(await save());
-    expect((await readSavedUse(store, SHARD)).map(({ used }) => used)).toEqual(expected);
+    expect((await readSavedUsage(store, SHARD)).map(({ used }) => used)).toEqual(expected);
   });
 
   it('restores each call in the usage history once, even from the middle of a compaction', async () => {
     const intake = new UsageIntake(lost, clock);
     const report = async (seq: number): Promise<void> => {
       const sums = [sumOf(), sumOf({ hourMs: START_MS - HOUR_MS })];
-      intake.take({ namespace: 'team', instance: 'one' }, { seq, sums }, () => undefined);
+      intake.enqueue({ namespace: 'team', instance: 'one' }, { seq, sums }, () => undefined);
       await intake.write();
     };
     for (let other = 0; other < 500; other++) await put(lost, 'other', '');

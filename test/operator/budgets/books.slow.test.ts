@@ -5,7 +5,7 @@ import { createClock } from '../../../lib/runtime/clock.ts';
 import { takeBackup } from '../../../operator/backup/backup.ts';
 import { restore } from '../../../operator/backup/restore.ts';
 import { memberKey } from '../../../operator/membership/cluster-layout.ts';
-import { readSavedUse } from '../../../operator/shards/use-table.ts';
+import { readSavedUsage } from '../../../operator/shards/use-table.ts';
 import type { Store } from '../../../operator/store/store.ts';
 import { call, startControlled } from '../../sidecar/control/controlled.ts';
 import { type Governed, policyOf } from '../../sidecar/governed.ts';
@@ -68,7 +68,7 @@ const leaseOf = (name = ''): string =>
 /** Waits until a new owner has finished reconciling, which saves these calls as settled. */
 async function untilReconciled(wallMs: number) {
   const [record] = await until(
-    () => readSavedUse(store, SHARD),
+    () => readSavedUsage(store, SHARD),
     ([saved]) => saved !== undefined && saved.wallMs > wallMs && !saved.books?.isComplete,
   );
   return record;

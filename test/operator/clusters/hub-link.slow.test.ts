@@ -1,7 +1,7 @@
 // The link between a cluster and the replicas of a hub, over TLS on loopback.
 
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { type ChunkReport, type Draw, MOST_CHUNKS } from '../../../core/lease/protocol/chunk-messages.ts';
+import { type ChunkReport, type Draw, MAX_CHUNKS } from '../../../core/lease/protocol/chunk-messages.ts';
 import { createClock } from '../../../lib/runtime/clock.ts';
 import type { LogFields } from '../../../lib/runtime/log.ts';
 import { HubLink } from '../../../operator/clusters/hub-link.ts';
@@ -91,8 +91,8 @@ it('a budget that is unknown to the hub is logged once', async () => {
 
 it('serves a maximum-size lease request with long names', async () => {
   const { draw } = await openLink('eu', hub);
-  const chunks = Array(MOST_CHUNKS).fill({ ...REPORT, name: { ...REPORT.name, key: ['語'.repeat(2_000)] } });
-  await expect.poll(async () => (await draw({ chunks }))?.chunks.length, PATIENCE).toBe(MOST_CHUNKS);
+  const chunks = Array(MAX_CHUNKS).fill({ ...REPORT, name: { ...REPORT.name, key: ['語'.repeat(2_000)] } });
+  await expect.poll(async () => (await draw({ chunks }))?.chunks.length, PATIENCE).toBe(MAX_CHUNKS);
 });
 
 it.each([

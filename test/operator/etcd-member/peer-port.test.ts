@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
-import { answerAsEmpty, readPeerMembers } from '../../../operator/etcd-member/prepare-member.ts';
+import { readPeerMembers, serveAsEmpty } from '../../../operator/etcd-member/prepare-member.ts';
 import { createCertificate } from '../../certificate.ts';
 import { createFolder } from '../../folder.ts';
 import { freePorts } from '../store/etcd.ts';
@@ -14,7 +14,7 @@ it('a member reports that it has no data, and releases its port to etcd even whi
   const tls = { ca: readFileSync(certFile), cert: readFileSync(certFile), key: readFileSync(keyFile) };
   const [port = 0] = await freePorts(1);
   const url = new URL(`https://127.0.0.1:${port}`);
-  const stop = await answerAsEmpty(url, tls);
+  const stop = await serveAsEmpty(url, tls);
   const peer = connect(port, '127.0.0.1').resume();
   await once(peer, 'connect');
   await expect.poll(() => readPeerMembers(url.href, tls), { timeout: 30_000 }).toEqual([]);

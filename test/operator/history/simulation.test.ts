@@ -91,7 +91,7 @@ class World {
     const message = sidecar.outbox.next(this.#wallMs);
     if (message === undefined) return;
     const stored = (): void => void this.#network.push(() => sidecar.outbox.stored(message.seq));
-    this.#network.push(() => this.#pick(this.#intakes).take(sidecar, readUsage(message), stored));
+    this.#network.push(() => this.#pick(this.#intakes).enqueue(sidecar, readUsage(message), stored));
   }
 
   #deliver(): void {

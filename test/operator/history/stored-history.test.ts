@@ -4,7 +4,7 @@ import { DAY_MS } from '../../../core/history/coarse-sums.ts';
 import { HOUR_MS, type HourSum } from '../../../core/history/hour-sum.ts';
 import { createClock } from '../../../lib/runtime/clock.ts';
 import { MAX_AGE_MS, MAX_REPORT_ROWS } from '../../../lib/wire/usage-message.ts';
-import { JOURNAL_SLOTS, USAGE_PREFIX } from '../../../operator/history/history-layout.ts';
+import { JOURNAL_CAPACITY, USAGE_PREFIX } from '../../../operator/history/history-layout.ts';
 import { foldJournal, ROOMS } from '../../../operator/history/journal-fold.ts';
 import { MAX_OF_NAMESPACE, UsageIntake } from '../../../operator/history/replica-history.ts';
 import {
@@ -12,7 +12,7 @@ import {
   type Marks,
   mark,
   senderOf,
-  toKeptMarks,
+  toRetainedMarks,
 } from '../../../operator/history/report-marks.ts';
 import { StoredHistory } from '../../../operator/history/stored-history.ts';
 import type { Store } from '../../../operator/store/store.ts';
@@ -34,7 +34,7 @@ beforeEach(() => {
 /** Resolves to whether the report was acknowledged. */
 async function report(sums: readonly HourSum[], namespace = 'team'): Promise<boolean> {
   let isStored = false;
-  intake.take({ namespace, instance: 'one' }, { seq: ++seq, sums }, () => {
+  intake.enqueue({ namespace, instance: 'one' }, { seq: ++seq, sums }, () => {
     isStored = true;
   });
   await intake.write();
@@ -57,18 +57,18 @@ describe('a report', () => {
   });
 
   it('is not acknowledged while the journal is full, and counts once there is room', async () => {
-    for (let entry = 0; entry < JOURNAL_SLOTS; entry++) await report([sumOf()]);
+    for (let entry = 0; entry < JOURNAL_CAPACITY; entry++) await report([sumOf()]);
     expect(await report([sumOf()])).toBe(false);
-    expect(await calls()).toBe(JOURNAL_SLOTS);
+    expect(await calls()).toBe(JOURNAL_CAPACITY);
     await foldJournal(store, wallMs);
     await intake.write();
-    expect(await calls()).toBe(JOURNAL_SLOTS + 1);
+    expect(await calls()).toBe(JOURNAL_CAPACITY + 1);
   });
 
   it('waits behind only one report from a flooding namespace, whose backlog is bounded', async () => {
     const sums = agents(MAX_REPORT_ROWS);
     for (let at = 0; at < 20; at++)
-      intake.take({ namespace: 'flood', instance: `i${at}` }, { seq: 1, sums }, () => undefined);
+      intake.enqueue({ namespace: 'flood', instance: `i${at}` }, { seq: 1, sums }, () => undefined);
     await report([sumOf()]);
     await intake.write();
     expect(await reader.query({ ...EVER, by: [], where: { namespace: ['team'] } })).toMatchObject([
@@ -84,10 +84,10 @@ describe('a report', () => {
     mark(marks, own, 7, wallMs);
     for (let at = 0; at < MAX_MARKS + 10; at++)
       mark(marks, senderOf({ namespace: 'flood', instance: `i${at}` }), 1, wallMs);
-    const kept = toKeptMarks(marks, wallMs + MAX_AGE_MS);
+    const kept = toRetainedMarks(marks, wallMs + MAX_AGE_MS);
     expect(kept.size).toBe(MAX_MARKS);
     expect(mark(kept, own, 7, wallMs)).toBe(false);
-    expect(toKeptMarks(marks, wallMs + MAX_AGE_MS + HOUR_MS).size).toBe(0);
+    expect(toRetainedMarks(marks, wallMs + MAX_AGE_MS + HOUR_MS).size).toBe(0);
   });
 });
 

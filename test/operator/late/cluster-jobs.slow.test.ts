@@ -7,7 +7,7 @@ import { createClock } from '../../../lib/runtime/clock.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
 import { memberKey } from '../../../operator/membership/cluster-layout.ts';
 import { CORRECTIONS_PREFIX } from '../../../operator/shards/correction-queue.ts';
-import { readSavedUse } from '../../../operator/shards/use-table.ts';
+import { readSavedUsage } from '../../../operator/shards/use-table.ts';
 import type { Store } from '../../../operator/store/store.ts';
 import { startControlled } from '../../sidecar/control/controlled.ts';
 import { policyOf } from '../../sidecar/governed.ts';
@@ -87,7 +87,7 @@ it('a job fetched by another sidecar is settled in both the budget and the usage
   const collectors = [await connect('one'), await connect('two')];
   await Promise.all(collectors.map((each) => fetchJob(each, id)));
   await untilSpent(world, [owner, other], cost + estimate);
-  expect((await readSavedUse(own, SHARD))[0]?.books?.settled).toBe(cost + estimate);
+  expect((await readSavedUsage(own, SHARD))[0]?.books?.settled).toBe(cost + estimate);
   await Promise.all(collectors.map((each) => each.close()));
   const usage = await until(
     () => other.admin.usage({ fromMs: 0, toMs: Date.now() + 3_600_000, by: [] }),

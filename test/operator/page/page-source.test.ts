@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { preferredOwner, shardOf } from '../../../core/lease/protocol/shard.ts';
-import { atOnce } from '../../../lib/runtime/slices.ts';
+import { runToCompletion } from '../../../lib/runtime/slices.ts';
 import { toUsageMessageInSteps } from '../../../lib/wire/usage-message.ts';
 import { call, startControlled } from '../../sidecar/control/controlled.ts';
 import { policyOf } from '../../sidecar/governed.ts';
@@ -113,7 +113,7 @@ describe('the web UI history', () => {
     const replicas = [await world.start(named('test')), await world.start(named('test'))];
     for (const { address } of replicas) {
       const client = greet(address);
-      client.say({ case: 'usage', value: atOnce(toUsageMessageInSteps(1, [sumOf()], START_MS)) });
+      client.say({ case: 'usage', value: runToCompletion(toUsageMessageInSteps(1, [sumOf()], START_MS)) });
       await client.hear('usageStored');
       client.say({ case: 'usage', value: { seq: 2n, sums: '[[1]]' } });
       expect((await client.ended).details).toBe('usage.sums: agent must be a string');

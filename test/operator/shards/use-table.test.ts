@@ -1,15 +1,15 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { UseRecord } from '../../../core/key/durable-use.ts';
+import type { UsageRecord } from '../../../core/key/durable-use.ts';
 import { createClock } from '../../../lib/runtime/clock.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
 import { claimKey } from '../../../operator/membership/cluster-layout.ts';
-import { UseTable } from '../../../operator/shards/use-table.ts';
+import { UsageTable } from '../../../operator/shards/use-table.ts';
 import type { Store } from '../../../operator/store/store.ts';
 import { createMemoryStore, MemoryKeys } from '../store/memory-store.ts';
 
 const SHARD = 7;
 
-function recordOf(user: string, used: number, periodEndMs = Number.POSITIVE_INFINITY): UseRecord {
+function recordOf(user: string, used: number, periodEndMs = Number.POSITIVE_INFINITY): UsageRecord {
   const key = ['trusted', '', user];
   return { ruleId: 'r', kind: 'key', key, payer: '', used, wallMs: 5, mostAllowed: 10, periodEndMs };
 }
@@ -22,14 +22,14 @@ beforeEach(() => {
 });
 
 /** Takes the shard from its current owner. */
-function own(through = store): UseTable {
+function own(through = store): UsageTable {
   keys.write([], [{ kind: 'delete', key: claimKey(SHARD) }]);
   const written = keys.write([], [{ kind: 'put', key: claimKey(SHARD), value: '' }]);
   if (written.kind === 'conflict') throw new Error('not written');
-  return new UseTable(through, { shard: SHARD, epoch: written.revision });
+  return new UsageTable(through, { shard: SHARD, epoch: written.revision });
 }
 
-const byUser = (records: readonly UseRecord[]): Record<string, number> =>
+const byUser = (records: readonly UsageRecord[]): Record<string, number> =>
   Object.fromEntries(records.map(({ key, used }) => [key[2], used]));
 
 describe("a shard's saved usage", () => {

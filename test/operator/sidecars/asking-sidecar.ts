@@ -96,7 +96,7 @@ export class AskingSidecar {
       const replies = heard.flatMap((message) =>
         message.case === 'reply' ? [readReply(message.value)] : [],
       );
-      for (const answer of replies.flatMap((reply) => this.#borrower.take(reply, nowMs))) {
+      for (const answer of replies.flatMap((reply) => this.#borrower.applyReply(reply, nowMs))) {
         this.#waiting.get(answer.id)?.(answer);
         this.#waiting.delete(answer.id);
       }

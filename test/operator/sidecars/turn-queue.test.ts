@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
-import { TurnQueue } from '../../../operator/sidecars/turn-queue.ts';
+import { RoundRobinQueue } from '../../../operator/sidecars/turn-queue.ts';
 import { until } from '../../sidecar/until.ts';
 
 it('a lightly loaded worker waits for only one item from each other worker', async () => {
-  const queue = new TurnQueue();
+  const queue = new RoundRobinQueue();
   const done: string[] = [];
   const workerOf = (name: string, pieces: number) => ({
     work: () => {
@@ -23,7 +23,7 @@ it('a lightly loaded worker waits for only one item from each other worker', asy
 });
 
 it('yields to the event loop while work is pending', async () => {
-  const queue = new TurnQueue();
+  const queue = new RoundRobinQueue();
   let isOver = false;
   queue.add({ work: () => !isOver });
   await new Promise((resolve) => setTimeout(resolve, 1));

@@ -193,7 +193,7 @@ it('a sidecar keeps its stops when etcd is emptied, and applies the next action'
   );
   const tell = async (keys: MemoryKeys): Promise<void> => {
     const { entries } = await createMemoryStore(createClock(), keys).read('/flyball/v1/stops/active');
-    sidecar.take(entries[0]?.value ?? '{"revision":0,"stops":[]}');
+    sidecar.applyUpdate(entries[0]?.value ?? '{"revision":0,"stops":[]}');
   };
   const [before, emptied] = [new MemoryKeys(), new MemoryKeys()];
   for (const agent of ['a', 'b']) await createRegister(before).act(actionOf({ agent }));
@@ -239,7 +239,7 @@ it('quarantines leave capacity for other namespaces and for manual stops', async
   const counts = [];
   for (const namespace of 'abcde') {
     for (let at = 0; at <= MAX_OF_NAMESPACE; at += 1)
-      await service.take(namespace, { runaway: String(at).padStart(8, '0'), policy: 'p', reason: '' });
+      await service.record(namespace, { runaway: String(at).padStart(8, '0'), policy: 'p', reason: '' });
     counts.push((await register.stops()).length);
   }
   expect(counts).toEqual([32, 64, 96, MAX_STOPS / 2, MAX_STOPS / 2]);

@@ -3,7 +3,7 @@
 import { randomUUID } from 'node:crypto';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
-import { onceATurn } from '../../../operator/once-per-tick.ts';
+import { oncePerTick } from '../../../operator/once-per-tick.ts';
 import {
   MAX_WRITE_BYTES,
   MAX_WRITE_CHANGES,
@@ -73,7 +73,7 @@ export function createMemoryStore(clock: Clock, keys = new MemoryKeys()): Store 
 
 function watch(keys: MemoryKeys, prefix: string, changed: (reading: Reading) => void): () => void {
   let isWatching = true;
-  const notify = onceATurn(() => {
+  const notify = oncePerTick(() => {
     if (isWatching) changed(keys.read(prefix));
   });
   notify();

@@ -2,7 +2,7 @@
 // checks whether the "cache misses" rule reports their conversations, both unchanged and with a broken cache.
 
 import { networkInterfaces } from 'node:os';
-import { atOnce } from '../../../lib/runtime/slices.ts';
+import { runToCompletion } from '../../../lib/runtime/slices.ts';
 import { runsOf, scanOf } from '../../../sidecar/protocol/json/json-outline.ts';
 import { KnownRuns } from '../../../sidecar/protocol/json/known-runs.ts';
 import { replay } from './cache-replay.ts';
@@ -22,7 +22,7 @@ const cacheRows = [];
 for (const agent of AGENTS) {
   const bodies = await record(agent);
   const known = new KnownRuns();
-  for (const body of bodies) atOnce(scanOf(body, () => known.within(agent.name)));
+  for (const body of bodies) runToCompletion(scanOf(body, () => known.within(agent.name)));
   const foundBytes = bodies.flatMap(runsOf).reduce((sum, { run }) => sum + run.bytes, 0);
   const sizes = bodies.map(({ length }) => length);
   const bytes = sizes.reduce((sum, size) => sum + size, 0);

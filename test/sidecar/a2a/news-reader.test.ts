@@ -1,7 +1,7 @@
 // Tests extracting task updates from messages that are too long to be searched in place.
 
 import { describe, expect, it } from 'vitest';
-import { type A2aNews, NewsReader } from '../../../sidecar/a2a/answer.ts';
+import { type A2aUpdate, UpdateReader } from '../../../sidecar/a2a/answer.ts';
 import { MAX_RESULT_BYTES } from '../../../sidecar/tasks/buffered-response.ts';
 
 const PIECE_BYTES = 10_000;
@@ -10,9 +10,9 @@ const taskOf = (id: string, textBytes: number): string =>
   JSON.stringify({ task: { id, status: { state: 'working' }, metadata: { text: 'a'.repeat(textBytes) } } });
 
 function idsIn(contentType: string, body: string): string[] {
-  const seen: A2aNews[] = [];
+  const seen: A2aUpdate[] = [];
   const head = { status: 200, reason: '', fields: ['content-type', contentType] };
-  const reader = new NewsReader(head, (news) => seen.push(news));
+  const reader = new UpdateReader(head, (news) => seen.push(news));
   const bytes = Buffer.from(body);
   for (let at = 0; at < bytes.length; at += PIECE_BYTES) reader.push(bytes.subarray(at, at + PIECE_BYTES));
   reader.end(Buffer.alloc(0));

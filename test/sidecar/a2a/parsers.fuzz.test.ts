@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { CLEAN_ID } from '../../../core/call/call.ts';
-import { type A2aNews, NewsReader, readNews } from '../../../sidecar/a2a/answer.ts';
+import { type A2aUpdate, readUpdate, UpdateReader } from '../../../sidecar/a2a/answer.ts';
 import { routeCard } from '../../../sidecar/a2a/card.ts';
 import { parseDelegation } from '../../../sidecar/a2a/delegations.ts';
 import { readRestRequest, readRpcRequest, toA2aDenialResponse } from '../../../sidecar/a2a/request.ts';
@@ -65,13 +65,13 @@ test('a stream yields the same task updates for any chunking, with URL-safe ids'
   );
   fc.assert(
     fc.property(fc.array(event), fc.integer({ min: 1, max: 50 }), (events, size) => {
-      const seen: A2aNews[] = [];
+      const seen: A2aUpdate[] = [];
       const head = { status: 200, reason: '', fields: ['content-type', 'text/event-stream'] };
-      const reader = new NewsReader(head, (news) => seen.push(news));
+      const reader = new UpdateReader(head, (news) => seen.push(news));
       const bytes = Buffer.from(events.map((each) => `data: ${JSON.stringify(each)}\r\n\r\n`).join(''));
       for (let at = 0; at < bytes.length; at += size) reader.push(bytes.subarray(at, at + size));
       reader.end(Buffer.alloc(0));
-      expect(seen).toEqual(events.flatMap((each) => readNews(toBytes(each)) ?? []));
+      expect(seen).toEqual(events.flatMap((each) => readUpdate(toBytes(each)) ?? []));
       for (const news of seen) if (news.kind === 'task') expect(encodeURIComponent(news.id)).not.toBe('');
     }),
   );

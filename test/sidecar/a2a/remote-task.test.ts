@@ -4,7 +4,7 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { MAX_TTL_MS } from '../../../core/tasks/task.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import { createTelemetry } from '../../../lib/runtime/telemetry.ts';
-import type { A2aNews } from '../../../sidecar/a2a/answer.ts';
+import type { A2aUpdate } from '../../../sidecar/a2a/answer.ts';
 import { Delegations, LINGER_MS } from '../../../sidecar/a2a/delegations.ts';
 import { RemoteTasks } from '../../../sidecar/a2a/remote-task.ts';
 import { createMetrics } from '../../../sidecar/call/metrics.ts';
@@ -14,7 +14,7 @@ import { Tasks } from '../../../sidecar/tasks/tasks.ts';
 import { SILENT } from '../../silent-log.ts';
 
 const CALLER = 'c'.repeat(32);
-const WORKING: A2aNews = { kind: 'task', id: 't', state: 'working' };
+const WORKING: A2aUpdate = { kind: 'task', id: 't', state: 'working' };
 const clock: Clock = { nowMs: () => Date.now(), wallMs: () => Date.now() };
 
 beforeEach(() => void vi.useFakeTimers());
@@ -28,11 +28,11 @@ function createStorage() {
   };
 }
 
-function follow(answer: A2aNews | undefined) {
+function follow(answer: A2aUpdate | undefined) {
   const context = { clock, log: SILENT, metrics: createMetrics(createTelemetry(clock)) };
   const tasks = new Tasks(new TaskRecords(createStorage(), context), context);
   const seen = { verbs: new Set<string>(), settled: 0 };
-  const ask = async (verb: string): Promise<A2aNews | undefined> => {
+  const ask = async (verb: string): Promise<A2aUpdate | undefined> => {
     seen.verbs.add(verb);
     return answer;
   };
@@ -42,7 +42,7 @@ function follow(answer: A2aNews | undefined) {
     upstream: 'researcher',
     tool: 'rpc',
     remoteId: 't',
-    agent: { ask },
+    agent: { sendRequest: ask },
     isStopped: () => false,
     renew: () => undefined,
     settle: () => ++seen.settled,
@@ -61,7 +61,7 @@ it('one team member can use at most a quarter of the open tasks and of the waiti
       upstream: 'researcher',
       tool: 'rpc',
       remoteId: 't',
-      agent: { ask: async () => undefined },
+      agent: { sendRequest: async () => undefined },
       isStopped: () => false,
       renew: () => undefined,
       settle: () => undefined,

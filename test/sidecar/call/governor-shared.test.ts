@@ -5,7 +5,7 @@ import type { FinalDecision } from '../../../core/decide/decision.ts';
 import { UNSENT } from '../../../core/decide/settlement.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { Governor } from '../../../sidecar/call/governor.ts';
-import type { SharedAnswer } from '../../../sidecar/call/shared-limits.ts';
+import type { SharedReply } from '../../../sidecar/call/shared-limits.ts';
 import type { Waited } from '../../../sidecar/call/waited.ts';
 import type { Hold } from '../../../sidecar/call/waiting-calls.ts';
 import { amounts, costOf, createCall, createRule } from '../../core/sample-rules.ts';
@@ -23,7 +23,7 @@ afterEach(() => governor?.close());
 function ask(...rules: readonly LimitRule[]) {
   const settled: unknown[] = [];
   const asked: string[][] = [];
-  let answer: (given: SharedAnswer) => void = () => undefined;
+  let answer: (given: SharedReply) => void = () => undefined;
   governor = new Governor({ maxBuckets: 10, maxKeysPerAgent: 10, maxChains: 10 }, clock, {
     shared: {
       reserve: (_request, wanted, answered) => {
@@ -136,7 +136,7 @@ describe('a call that an owner has granted', () => {
     const { governor, decided, grant } = ask(shared);
     grant(0, [shared]);
     expect(decided[0]?.[0].kind).toBe('allow');
-    expect([...governor.views.standingsByKey(shared)]).toMatchObject([{ standing: { remaining: 0 } }]);
+    expect([...governor.views.statusesByKey(shared)]).toMatchObject([{ status: { remaining: 0 } }]);
   });
 });
 

@@ -4,7 +4,7 @@ import { create } from '@bufbuild/protobuf';
 import { expect, it } from 'vitest';
 import { ApprovalKeeper } from '../../../lib/admin/approval-keeper.ts';
 import { createClock } from '../../../lib/runtime/clock.ts';
-import { answerApprovalRequest } from '../../../operator/approvals/approval-requests.ts';
+import { handleApprovalRequest } from '../../../operator/approvals/approval-requests.ts';
 import { ApprovalRequestSchema } from '../../../proto/gen/flyball/v1/approval_pb.ts';
 import { ControlApprovals } from '../../../sidecar/control/control-approvals.ts';
 import type { ReplicaStream } from '../../../sidecar/control/link/replica-stream.ts';
@@ -30,17 +30,17 @@ it.each([
     store: new LocalApprovalStore(undefined, SILENT),
     clock: createClock(),
     budgets: { act: () => ({ outcome: 'unknown' }) },
-    answered: () => undefined,
+    onVerdict: () => undefined,
   });
   const problems = ['', 'etcd does not answer'];
   const send: ReplicaStream['send'] = async ({ message }) => {
     if (message?.case !== 'approvalRequest') return;
-    const reply = await answerApprovalRequest(keeper, 'a', create(ApprovalRequestSchema, message.value));
-    service.take({ ...reply, problem: problems.shift() ?? '' });
+    const reply = await handleApprovalRequest(keeper, 'a', create(ApprovalRequestSchema, message.value));
+    service.handleReply({ ...reply, problem: problems.shift() ?? '' });
   };
   const service = new ControlApprovals(() => [{ isFull: false, send }]);
   const { id } = await service.consult(QUESTION, FIRST);
-  await keeper.answer({ id, isYes: true, by: 'bob' });
+  await keeper.recordVerdict({ id, isYes: true, by: 'bob' });
   await expect(service.consult(QUESTION, FIRST)).rejects.toThrow('etcd');
   expect(await service.consult(QUESTION, claim)).toMatchObject({ kind: 'yes', id });
   expect(await service.consult(QUESTION, THIRD)).toMatchObject({ kind: 'open' });

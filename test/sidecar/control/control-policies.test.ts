@@ -29,7 +29,7 @@ describe('policies from the control plane', () => {
     const { policies, taken } = follow();
     const answers = [];
     for (const revision of [4, 4, 3, 7, 4])
-      answers.push(await policies.take({ revision, documents: [GOOD] }));
+      answers.push(await policies.applyRevision({ revision, documents: [GOOD] }));
     expect(taken).toEqual(['loaded 4', 'loaded 7']);
     expect(answers.map(({ revision }) => revision)).toEqual([4, 4, 4, 7, 7]);
   });
@@ -38,7 +38,9 @@ describe('policies from the control plane', () => {
     const { policies, taken } = follow();
     const documents = Array.from({ length: 500 }, (_, i) => GOOD.replace('"p"', `"p${i}"`));
     setImmediate(() => taken.push('a call'));
-    const answers = await Promise.all([1, 2, 3].map((revision) => policies.take({ revision, documents })));
+    const answers = await Promise.all(
+      [1, 2, 3].map((revision) => policies.applyRevision({ revision, documents })),
+    );
     expect(taken).toEqual(['a call', 'loaded 1', 'loaded 3']);
     expect(answers.at(-1)).toEqual({ revision: 3, problem: '' });
   });
@@ -48,8 +50,8 @@ describe('policies from the control plane', () => {
     ['not a policy', '{"kind": "Pod"}', 'revision 2, document 2: '],
   ])('are applied except for an unusable document (%s), which is reported to the control plane', async (_, broken, why) => {
     const { policies, taken } = follow();
-    await policies.take({ revision: 1, documents: [GOOD] });
-    const { revision, problem } = await policies.take({ revision: 2, documents: [GOOD, broken] });
+    await policies.applyRevision({ revision: 1, documents: [GOOD] });
+    const { revision, problem } = await policies.applyRevision({ revision: 2, documents: [GOOD, broken] });
     expect([taken, revision]).toEqual([['loaded 1', 'loaded 2'], 2]);
     expect(problem).toContain(why);
   });

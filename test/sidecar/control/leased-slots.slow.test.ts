@@ -2,7 +2,7 @@
 
 import { expect, it, onTestFinished } from 'vitest';
 import { createClock } from '../../../lib/runtime/clock.ts';
-import { HELD_SHARES_PREFIX } from '../../../operator/shards/held-shares-table.ts';
+import { SHARE_RECORDS_PREFIX } from '../../../operator/shards/held-shares-table.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
 import { createMemoryStore } from '../../operator/store/memory-store.ts';
 import { askChat, chatBody } from '../front-ends/http/chat.ts';
@@ -23,7 +23,7 @@ async function lease(world: ControlWorld, sidecars: readonly Governed[]): Promis
   await Promise.all(sidecars.map((sidecar) => call(sidecar)));
   const store = createMemoryStore(createClock(), world.keys);
   await until(
-    () => store.read(HELD_SHARES_PREFIX),
+    () => store.read(SHARE_RECORDS_PREFIX),
     ({ entries }) => entries.some(({ value }) => JSON.parse(value).shares.length === sidecars.length),
   );
   // Saved shares are leased immediately, so they arrive before these grants.

@@ -156,7 +156,7 @@ export class ScriptedControl {
 
   #take(instance: string, report: SidecarReport): void {
     this.reports += 1;
-    this.#ownerOf(report.shard).take(instance, report, this.#now());
+    this.#ownerOf(report.shard).applyReport(instance, report, this.#now());
     if (report.epoch > 0) for (const { id } of report.asks) this.asks.add(`${instance}/${id}`);
     this.#answer();
   }
@@ -232,8 +232,8 @@ export class ScriptedControl {
   /** Saves the owners' usage immediately and sends their replies. */
   #answer(): void {
     for (const owner of this.#owners.values()) {
-      const due = owner.takeDueUse();
-      if (due !== undefined) owner.useSaved(due, this.#now());
+      const due = owner.takeDueUsage();
+      if (due !== undefined) owner.usageSaved(due, this.#now());
       for (const [instance, reply] of owner.takeReplies(this.#now())) {
         for (const { stream, hello } of this.#sessions)
           if (hello.instance === instance) say(stream, { case: 'reply', value: toReplyMessage(reply) });

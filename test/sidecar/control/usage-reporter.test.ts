@@ -26,7 +26,7 @@ beforeEach(() => {
     nowMs: () => Date.now(),
     wallMs: () => Date.now(),
   });
-  reporter.start({ sums: { take: () => sums.splice(0) }, activity: () => [] });
+  reporter.start({ sums: { drain: () => sums.splice(0) }, activity: () => [] });
 });
 afterEach(() => vi.useRealTimers());
 

@@ -7,7 +7,7 @@ describe('a roster with an allowlist', () => {
     const roster = new AgentRoster(new Set(names));
     for (const name of names) {
       expect(roster.problemOf(name)).toBeUndefined();
-      roster.take(name);
+      roster.register(name);
     }
     expect(roster.problemOf('b')).toContain('--agents');
   });
@@ -18,7 +18,7 @@ describe('a roster without an allowlist', () => {
     const roster = new AgentRoster(undefined);
     for (let i = 0; i < MAX_UNLISTED_AGENTS; i++) {
       expect(roster.problemOf(`a${i}`)).toBeUndefined();
-      roster.take(`a${i}`);
+      roster.register(`a${i}`);
     }
     expect(roster.problemOf('one-more')).toContain('--agents');
     expect(roster.problemOf('a0')).toBeUndefined();

@@ -164,7 +164,9 @@ it('cached keys survive changes to control plane settings other than the audienc
   const { userTokens } = await openSettings(defaultSettings(), { log: SILENT }, control, context);
   const token = await first.sign({ aud: 'agents' });
   const checkUnder = async (more: object) => {
-    control.sent.take([JSON.stringify({ userKeysUrl: provider.url, userAudience: 'agents', ...more })]);
+    control.sent.applyOffered([
+      JSON.stringify({ userKeysUrl: provider.url, userAudience: 'agents', ...more }),
+    ]);
     return (await userTokens.check(token)).kind;
   };
   expect(await checkUnder({})).toBe('verified');

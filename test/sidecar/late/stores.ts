@@ -32,7 +32,7 @@ export function sqliteWorld(clock: Clock): StoreWorld {
   return {
     store,
     refresh: async () => undefined,
-    corrections: async () => store.takeCorrections([BUCKET.ruleId]),
+    corrections: async () => store.drainCorrections([BUCKET.ruleId]),
   };
 }
 

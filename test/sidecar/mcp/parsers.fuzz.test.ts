@@ -2,7 +2,7 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { atOnce } from '../../../lib/runtime/slices.ts';
+import { runToCompletion } from '../../../lib/runtime/slices.ts';
 import { contradictsBody, findToolCall, readMcp } from '../../../sidecar/mcp/message.ts';
 import { editLists } from '../../../sidecar/mcp/own-responses.ts';
 import { MAX_KEYS, readJson } from '../../../sidecar/protocol/http/json-body.ts';
@@ -79,7 +79,7 @@ describe('findToolCall', () => {
     const methods = fc.tuple(...[...'tools/call'].map(spellingsOf)).map((letters) => letters.join(''));
     fc.assert(
       fc.property(methods, fc.constantFrom('utf8', 'utf16le'), fc.string(), (method, encoding, before) => {
-        expect(atOnce(findToolCall(Buffer.from(`${before}"${method}"`, encoding)))).toBe(true);
+        expect(runToCompletion(findToolCall(Buffer.from(`${before}"${method}"`, encoding)))).toBe(true);
       }),
     );
   });

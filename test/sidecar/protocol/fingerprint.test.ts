@@ -7,7 +7,7 @@ function second(texts: readonly string[], calls: readonly string[] = ['run', 'ru
   const conversation = new Conversation();
   for (const [at, text] of texts.entries()) {
     const news = [fingerprintOf({ call: calls[at] ?? '', text, isFailure: false })];
-    conversation.take({ length: at + 1, news }, 0);
+    conversation.recordTurn({ length: at + 1, news }, 0);
   }
   return ['new', 'alike', 'known'][conversation.calls + conversation.alikeCalls] ?? '';
 }

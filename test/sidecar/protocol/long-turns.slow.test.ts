@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import { atOnce } from '../../../lib/runtime/slices.ts';
+import { runToCompletion } from '../../../lib/runtime/slices.ts';
 import { turns as anthropic } from '../../../sidecar/protocol/anthropic/messages/endpoint.ts';
 import { turns as gemini } from '../../../sidecar/protocol/gemini/generate/endpoint.ts';
 import { STEP_BYTES, scanOf } from '../../../sidecar/protocol/json/json-outline.ts';
@@ -26,7 +26,7 @@ describe.each([
   'gemini',
 ] as const)('long strings in the conversation history (%s)', (api) => {
   const read = (step: Partial<Step>, task?: string) =>
-    atOnce(stepsOf(historyOf(api, [{ ...POLL, ...step }], task), DIALECTS[api]));
+    runToCompletion(stepsOf(historyOf(api, [{ ...POLL, ...step }], task), DIALECTS[api]));
 
   it('distinguishes first messages and arguments that differ by one letter in the middle', () => {
     const [a, again, b] = ['a', 'a', 'b'].map((letter) =>
@@ -71,12 +71,12 @@ it('each of many large results in one message counts as new', () => {
     { role: 'assistant', content: ids.map((id) => ({ type: 'tool_use', id, name: 'read', input: { id } })) },
     { role: 'user', content: ids.map((id) => ({ type: 'tool_result', tool_use_id: id, content })) },
   ];
-  expect(atOnce(stepsOf({ messages }, anthropic))?.news).toHaveLength(11);
+  expect(runToCompletion(stepsOf({ messages }, anthropic))?.news).toHaveLength(11);
 });
 
 it('a message with very many values counts as new', () => {
   const messages = [{ role: 'assistant' }, { role: 'user', content: Array(40_000).fill({}) }];
-  expect(atOnce(stepsOf({ messages }, chat))?.news).toHaveLength(1);
+  expect(runToCompletion(stepsOf({ messages }, chat))?.news).toHaveLength(1);
 });
 
 // These hashes must not change, because the ids of stored quarantines are derived from them.
@@ -92,7 +92,7 @@ it.each([
     71_799_033,
   ],
 ])('the hash of a first message with %s is stable across versions', (_, content, hash) => {
-  const opening = () => atOnce(stepsOf({ messages: [{ role: 'user', content }] }, chat))?.opening;
+  const opening = () => runToCompletion(stepsOf({ messages: [{ role: 'user', content }] }, chat))?.opening;
   expect([opening(), opening()]).toEqual([hash, hash]);
 });
 
@@ -108,9 +108,11 @@ it('a long first message is parsed once for all calls of its conversation', () =
   const known = new KnownRuns();
   for (const polls of [2, 3, 4]) {
     const body = toBody(historyOf('chat', Array(polls).fill(POLL), HALF));
-    const scan = atOnce(scanOf(body, () => known.within('')));
+    const scan = runToCompletion(scanOf(body, () => known.within('')));
     const request = chatEndpoint.parseRequest(body);
-    atOnce(readTurnInSteps(scan, counting, (request.kind === 'parsed' && request.facts.itemBounds) || []));
+    runToCompletion(
+      readTurnInSteps(scan, counting, (request.kind === 'parsed' && request.facts.itemBounds) || []),
+    );
   }
   expect(parsed).toBe(1);
 });
@@ -118,6 +120,7 @@ it('a long first message is parsed once for all calls of its conversation', () =
 it('a first message is not mistaken for another with the same length and checksum', () => {
   const [mine, other] = ['plumless', 'buckeroo'];
   expect(crc32(other)).toBe(crc32(mine));
-  const opening = (word: string) => atOnce(stepsOf(historyOf('chat', [], long(word)), chat))?.opening;
+  const opening = (word: string) =>
+    runToCompletion(stepsOf(historyOf('chat', [], long(word)), chat))?.opening;
   expect(opening(other)).not.toBe(opening(mine));
 });

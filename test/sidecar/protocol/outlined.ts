@@ -1,6 +1,6 @@
 // The endpoint for every kind of request, and helpers that scan a request in steps of a given size.
 
-import { atOnce, type Steps } from '../../../lib/runtime/slices.ts';
+import { runToCompletion, type Steps } from '../../../lib/runtime/slices.ts';
 import { messages } from '../../../sidecar/protocol/anthropic/messages/endpoint.ts';
 import { embedContent, embedContents } from '../../../sidecar/protocol/gemini/embeddings/endpoint.ts';
 import { generate } from '../../../sidecar/protocol/gemini/generate/endpoint.ts';
@@ -29,7 +29,7 @@ export function outlined(body: Buffer, stepBytes: number | undefined): JsonScan 
     body,
     0,
     body.length,
-    stepBytes === undefined ? undefined : atOnce(outlineOf(body, stepBytes)),
+    stepBytes === undefined ? undefined : runToCompletion(outlineOf(body, stepBytes)),
   );
 }
 

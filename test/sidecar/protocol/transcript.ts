@@ -4,23 +4,23 @@ import { readFileSync } from 'node:fs';
 import type { Usage } from '../../../core/call/usage.ts';
 import type { InputFeatures } from '../../../core/estimate/features.ts';
 import type {
-  AnswerHead,
-  Asked,
   CallFacts,
   ParsedRequest,
   RequestFacts,
+  ResponseHeadInfo,
+  ResponseOptions,
   UsageReader,
 } from '../../../sidecar/protocol/protocol.ts';
 
-export const STREAM: AnswerHead = {
+export const STREAM: ResponseHeadInfo = {
   status: 200,
   contentType: 'text/event-stream; charset=utf-8',
   contentEncoding: '',
 };
-export const PLAIN: AnswerHead = { status: 200, contentType: 'application/json', contentEncoding: '' };
+export const PLAIN: ResponseHeadInfo = { status: 200, contentType: 'application/json', contentEncoding: '' };
 
 /** Request facts. Non-streaming by default. */
-export function factsWith(asked: Partial<Asked> = {}): Asked {
+export function factsWith(asked: Partial<ResponseOptions> = {}): ResponseOptions {
   return { stream: false, usageSpliced: false, ...asked };
 }
 

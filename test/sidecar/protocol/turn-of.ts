@@ -1,6 +1,6 @@
 // Reads the latest turn of a request as a sidecar does, using the offsets that its endpoint recorded.
 
-import { atOnce, type Steps } from '../../../lib/runtime/slices.ts';
+import { runToCompletion, type Steps } from '../../../lib/runtime/slices.ts';
 import type { TurnDialect } from '../../../sidecar/protocol/turns/turn-dialect.ts';
 import { type ReadTurn, readTurnInSteps } from '../../../sidecar/protocol/turns/turn-reader.ts';
 import { ENDPOINTS, outlined } from './outlined.ts';
@@ -18,5 +18,5 @@ export function turnSteps(
 }
 
 export function readTurn(body: Buffer, dialect: TurnDialect): ReadTurn | undefined {
-  return atOnce(turnSteps(body, dialect));
+  return runToCompletion(turnSteps(body, dialect));
 }

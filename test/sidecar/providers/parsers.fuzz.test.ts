@@ -7,9 +7,9 @@ import { chat, generate } from '../../../sidecar/protocol/ollama/native/endpoint
 import { tools } from '../../../sidecar/protocol/ollama/native/tools/dialect.ts';
 import { embeddings } from '../../../sidecar/protocol/openai/embeddings/endpoint.ts';
 import type { Endpoint, UsageReader } from '../../../sidecar/protocol/protocol.ts';
-import { UnreadableAnswer } from '../../../sidecar/protocol/tool-calls/tool-dialect.ts';
+import { UnreadableResponse } from '../../../sidecar/protocol/tool-calls/tool-dialect.ts';
 import { predictEmbeddings } from '../../../sidecar/protocol/vertex/embeddings/endpoint.ts';
-import { IncomingAnswer } from '../../../sidecar/steps/model-tools/incoming-answer.ts';
+import { IncomingResponse } from '../../../sidecar/steps/model-tools/incoming-answer.ts';
 import { damaged } from '../../damaged-text.ts';
 import { cutsOf } from '../protocol/cuts.ts';
 
@@ -84,7 +84,7 @@ it.each([
 it('finds every tool call in an Ollama response and forwards every byte', () => {
   fc.assert(
     fc.property(withCuts(answers), ({ chunks, text, messages }) => {
-      const incoming = new IncomingAnswer(tools, 2 ** 20);
+      const incoming = new IncomingResponse(tools, 2 ** 20);
       const passages = [
         ...chunks.flatMap((chunk) => incoming.push(chunk.toString('latin1'))),
         ...incoming.end(),
@@ -99,7 +99,7 @@ it('finds every tool call in an Ollama response and forwards every byte', () => 
 
 it('a tool call that spans lines does not pass unchecked', () => {
   const text = JSON.stringify({ message: { tool_calls: [{ function: { name: 'a' } }] } }, null, 1);
-  expect(() => new IncomingAnswer(tools, 2 ** 20).push(text)).toThrow(UnreadableAnswer);
+  expect(() => new IncomingResponse(tools, 2 ** 20).push(text)).toThrow(UnreadableResponse);
 });
 
 const predictions = fc.array(fc.nat(9_999), { minLength: 1, maxLength: 5 }).map((counts) => {

@@ -160,7 +160,7 @@ it('settings do not flap while replicas differ, and invalid ones are logged once
     seen.push(text);
   });
   for (const offered of [['old'], ['new', 'old'], [], ['new'], ['old', 'new'], ['newer'], ['newer'], ['']])
-    sent.take(offered);
+    sent.applyOffered(offered);
   expect(seen).toEqual(['old', 'new', expect.stringContaining('upgrade this sidecar'), '']);
 });
 

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { chunkOf } from '../../../core/key/durable-use.ts';
+import { saveStepOf } from '../../../core/key/durable-use.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 import { type SidecarProcess, startSidecarProcess } from '../sidecar-process.ts';
 import { CALL_POINTS, type Crash, WRITE_POINTS } from './crash-points.ts';
@@ -49,7 +49,7 @@ describe('a budget after the sidecar is killed', { timeout: LIMIT_MS }, () => {
     expect(await drain(second)).toBe('refused');
     await second.close();
     expect(upstream.arrived).toBeLessThanOrEqual(LIMIT);
-    expect(upstream.arrived).toBeGreaterThanOrEqual(LIMIT - chunkOf(LIMIT) - PARALLEL);
+    expect(upstream.arrived).toBeGreaterThanOrEqual(LIMIT - saveStepOf(LIMIT) - PARALLEL);
   });
 
   it.each(
@@ -68,7 +68,7 @@ describe('a budget after the sidecar is killed', { timeout: LIMIT_MS }, () => {
     expect(await drain(second)).toBe('refused');
     await second.close();
     expect(upstream.arrived).toBeLessThanOrEqual(LIMIT);
-    expect(upstream.arrived).toBeGreaterThanOrEqual(LIMIT - chunkOf(LIMIT) - PARALLEL);
+    expect(upstream.arrived).toBeGreaterThanOrEqual(LIMIT - saveStepOf(LIMIT) - PARALLEL);
   });
 
   it('is never overspent after repeated kills, and loses at most one save step plus open reservations each time', async () => {
@@ -86,7 +86,7 @@ describe('a budget after the sidecar is killed', { timeout: LIMIT_MS }, () => {
     expect(await drain(last)).toBe('refused');
     await last.close();
     expect(upstream.arrived).toBeLessThanOrEqual(LIMIT);
-    expect(upstream.arrived).toBeGreaterThanOrEqual(LIMIT - crashes * (chunkOf(LIMIT) + PARALLEL));
+    expect(upstream.arrived).toBeGreaterThanOrEqual(LIMIT - crashes * (saveStepOf(LIMIT) + PARALLEL));
   });
 
   it.each(
@@ -100,6 +100,6 @@ describe('a budget after the sidecar is killed', { timeout: LIMIT_MS }, () => {
     expect(await drain(second)).toBe('refused');
     await second.close();
     expect(upstream.arrived).toBeLessThanOrEqual(LIMIT);
-    expect(upstream.arrived).toBeGreaterThanOrEqual(LIMIT - chunkOf(LIMIT));
+    expect(upstream.arrived).toBeGreaterThanOrEqual(LIMIT - saveStepOf(LIMIT));
   });
 });

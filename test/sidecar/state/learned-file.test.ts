@@ -29,8 +29,8 @@ function taught(...agents: readonly string[]): Estimator {
 
 describe('learned response lengths', () => {
   it('persist for the next process, merged with data from other processes', () => {
-    writeLearned(folder.path, taught('a', 'b').learnedAnswers());
-    writeLearned(folder.path, taught('c').learnedAnswers());
+    writeLearned(folder.path, taught('a', 'b').learnedResponses());
+    writeLearned(folder.path, taught('c').learnedResponses());
     const next = new Estimator();
     next.resume(readLearned(folder.path));
     const known = taught('a').expectedOutput(callOf('a'));
@@ -48,7 +48,7 @@ describe('learned response lengths', () => {
   ])('are discarded and rewritten if the file is %s', (_, text) => {
     if (text !== undefined) folder.write('learned.json', text);
     expect(readLearned(folder.path)).toEqual([]);
-    writeLearned(folder.path, taught('a').learnedAnswers());
+    writeLearned(folder.path, taught('a').learnedResponses());
     expect(readLearned(folder.path)).toHaveLength(1);
   });
 
@@ -56,7 +56,7 @@ describe('learned response lengths', () => {
     const agents = Array.from({ length: 300 }, (_, i) => `a${i}`);
     const estimator = new Estimator();
     for (const agent of agents) estimator.learn(callOf(agent), USAGE);
-    writeLearned(folder.path, estimator.learnedAnswers());
+    writeLearned(folder.path, estimator.learnedResponses());
     const kept = readLearned(folder.path);
     expect([kept.length, kept[0]?.agent, kept.at(-1)?.agent]).toEqual([256, 'a299', 'a44']);
     expect(readFileSync(folder.pathOf('learned.json')).length).toBeLessThan(256 * 1_024);

@@ -1,14 +1,14 @@
 // An in-memory usage store, used as the reference in contract tests.
 
-import type { BucketName, UseRecord } from '../../../core/key/durable-use.ts';
-import type { UseStore } from '../../../sidecar/state/use-store.ts';
+import type { BucketName, UsageRecord } from '../../../core/key/durable-use.ts';
+import type { UsageStore } from '../../../sidecar/state/use-store.ts';
 
 function nameOf({ ruleId, kind, key }: BucketName): string {
   return JSON.stringify([ruleId, kind, key]);
 }
 
-export function createMemoryUseStore(): UseStore {
-  const records = new Map<string, UseRecord>();
+export function createMemoryUseStore(): UsageStore {
+  const records = new Map<string, UsageRecord>();
   return {
     load: () => [...records.values()],
     save: (due) => {

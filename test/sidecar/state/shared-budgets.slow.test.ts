@@ -5,12 +5,12 @@ import { bucketOfCall } from '../../../core/budgets/budget-name.ts';
 import { TYPICAL } from '../../../core/call/cost.ts';
 import { UNIT_INDEX } from '../../../core/call/unit.ts';
 import type { DecideRequest } from '../../../core/chain/decide-request.ts';
-import { UseTrend } from '../../../core/page/use-trend.ts';
+import { UsageTrend } from '../../../core/page/use-trend.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { selectMostUsed } from '../../../core/view/limit-view.ts';
 import { Governor } from '../../../sidecar/call/governor.ts';
 import { SharedBudgets } from '../../../sidecar/state/shared-budgets.ts';
-import { listUse } from '../../../sidecar/state/use-list.ts';
+import { listUsage } from '../../../sidecar/state/use-list.ts';
 import { budgetAct } from '../../core/budgets/actions.ts';
 import { budgetOf, HOUR_MS, ruleOf } from '../../core/decide/crashing-process.ts';
 import { amounts, costOf, createCall, createRule } from '../../core/sample-rules.ts';
@@ -46,7 +46,7 @@ function endAll(): void {
 
 /** The persisted usage of each budget. */
 function savedUse(): number[] {
-  return listUse(folder.pathOf('state')).map(({ used }) => used);
+  return listUsage(folder.pathOf('state')).map(({ used }) => used);
 }
 
 /** Simulates `flyball usage --reset all` from an earlier version. */
@@ -468,7 +468,7 @@ it("the runaway forecast ignores another process's earlier spending on a key", (
   const spend = (process: Process, amount: number, user: string): void => {
     process.governor.settle(process.call(amount, user) ?? -1, amounts({ TotalTokens: amount }));
   };
-  const trend = new UseTrend();
+  const trend = new UsageTrend();
   trend.sample(rules, selectMostUsed(here.governor.views), 0);
   spend(other, 60, 'ada');
   spend(here, 1, 'ada');

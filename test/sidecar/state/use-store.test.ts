@@ -1,13 +1,13 @@
 import { closeSync, mkdirSync, openSync, readdirSync, renameSync, statSync, writeSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { UseRecord } from '../../../core/key/durable-use.ts';
-import { openSqliteUseStore } from '../../../sidecar/state/persistent-usage.ts';
-import type { UseStore } from '../../../sidecar/state/use-store.ts';
+import type { UsageRecord } from '../../../core/key/durable-use.ts';
+import { openSqliteUsageStore } from '../../../sidecar/state/persistent-usage.ts';
+import type { UsageStore } from '../../../sidecar/state/use-store.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 import { createMemoryUseStore } from './memory-use-store.ts';
 
-const RECORD: UseRecord = {
+const RECORD: UsageRecord = {
   ruleId: 'RateLimitPolicy/agents/review/day/USD/user/Day',
   kind: 'key',
   key: ['ada'],
@@ -22,7 +22,7 @@ const RECORD: UseRecord = {
 const PAGE_BYTES = 4_096;
 
 let folder: Folder;
-let open: UseStore[] = [];
+let open: UsageStore[] = [];
 
 beforeEach(() => {
   folder = createFolder();
@@ -34,19 +34,19 @@ afterEach(() => {
   folder.remove();
 });
 
-function openStore(): UseStore {
-  const store = openSqliteUseStore(folder.pathOf('state'));
+function openStore(): UsageStore {
+  const store = openSqliteUsageStore(folder.pathOf('state'));
   open.push(store);
   return store;
 }
 
-function reopened(): UseStore {
+function reopened(): UsageStore {
   for (const store of open) store.close();
   open = [];
   return openStore();
 }
 
-const STORES: readonly (readonly [string, () => UseStore])[] = [
+const STORES: readonly (readonly [string, () => UsageStore])[] = [
   ['in memory', createMemoryUseStore],
   ['SQLite', openStore],
 ];
@@ -61,7 +61,7 @@ describe.each(STORES)('a usage store (%s)', (_, create) => {
 
   it('keeps one record per bucket, identified by rule, kind and key', () => {
     const store = create();
-    const records: UseRecord[] = [
+    const records: UsageRecord[] = [
       RECORD,
       { ...RECORD, kind: 'overflow' },
       { ...RECORD, key: ['ada', 'grace'] },
@@ -83,7 +83,7 @@ describe.each(STORES)('a usage store (%s)', (_, create) => {
 
   it('round-trips every number and string', () => {
     const store = create();
-    const records: UseRecord[] = [
+    const records: UsageRecord[] = [
       { ...RECORD, key: ['total'], used: 1e15, mostAllowed: 1e15, periodEndMs: Number.POSITIVE_INFINITY },
       { ...RECORD, key: ['none'], used: 0, mostAllowed: 0, periodEndMs: 0 },
       { ...RECORD, key: ['naïve "q" \\ 漢字 \u2028', ''], payer: '🤖' },
@@ -134,7 +134,7 @@ describe('the SQLite usage store', () => {
   it('saves each step atomically', () => {
     const store = openStore();
     store.save({ forgotten: [], records: [RECORD] });
-    const broken = { ...RECORD, kind: 'no such kind' as UseRecord['kind'] };
+    const broken = { ...RECORD, kind: 'no such kind' as UsageRecord['kind'] };
     expect(() => store.save({ forgotten: [RECORD], records: [{ ...RECORD, used: 5 }, broken] })).toThrow();
     expect(store.load()).toEqual([RECORD]);
     store.save({ forgotten: [], records: [{ ...RECORD, used: 6 }] });
@@ -143,7 +143,7 @@ describe('the SQLite usage store', () => {
 
   it('can be opened by only one process at a time', () => {
     openStore();
-    expect(() => openSqliteUseStore(folder.pathOf('state'))).toThrow(
+    expect(() => openSqliteUsageStore(folder.pathOf('state'))).toThrow(
       /in use by another flyball process; use a separate --state DIR for each process/,
     );
   });
@@ -211,7 +211,7 @@ describe('a state file', () => {
   it('is rejected with the reason if its path is invalid', () => {
     folder.write('file', '');
     for (const place of ['file', 'file/state'])
-      expect(() => openSqliteUseStore(folder.pathOf(place))).toThrow(
+      expect(() => openSqliteUsageStore(folder.pathOf(place))).toThrow(
         `the state folder ${folder.pathOf(place)} or one of its parents is not a folder; use a different --state DIR`,
       );
   });

@@ -20,7 +20,7 @@ function deployWindow(nowMs: () => number, opensMs: number): AdmissionStep {
         const call = admission.calls.find(({ request }) => matchesTool(['deploy'], request.call.toolNames));
         const forMs = opensMs - nowMs();
         if (call === undefined || forMs <= 0) return undefined;
-        return forMs > admission.deadline.leftForRule(call.request.hold)
+        return forMs > admission.deadline.remainingForRule(call.request.hold)
           ? { kind: 'deny', call, denial: CLOSED }
           : { kind: 'wait', call, waitsFor: 'rule', forMs };
       },
@@ -78,7 +78,7 @@ it('a step that checks tools enables tool call parsing, including in responses',
   expect([
     active.policies.toolPolicies.hasToolRules,
     active.hasToolRules,
-    active.readsToolCallsInAnswers,
+    active.readsToolCallsInResponses,
   ]).toEqual([false, true, true]);
 });
 

@@ -86,6 +86,6 @@ test('a call with an idempotency key still runs if its caller disconnects while 
 
 test('a result kept in memory does not retain the larger response buffer that it came from', () => {
   const spool = new Spool();
-  spool.keep('id', Buffer.alloc(8_000_000).subarray(0, 300_000), 1);
+  spool.storeBody('id', Buffer.alloc(8_000_000).subarray(0, 300_000), 1);
   expect(spool.get('id')?.buffer.byteLength).toBe(300_000);
 });

@@ -12,7 +12,7 @@ const STORES: Record<string, (clock: Clock) => TaskStore & { sweep(): Promise<vo
   SQLite: (clock) => new SqliteTaskStore(undefined, clock),
   'the control plane': (clock) => {
     const shared = new SharedTasks(createMemoryStore(clock), clock);
-    return { ...shared.of('default'), sweep: () => shared.sweep() };
+    return { ...shared.forNamespace('default'), sweep: () => shared.sweep() };
   },
 };
 
@@ -87,7 +87,7 @@ describe('the quota for results in etcd', () => {
     const shared = new SharedTasks(createMemoryStore(clock), clock);
     const body = Buffer.alloc(MAX_SHARED_BODY_BYTES);
     const put = (number: number) =>
-      shared.of('default').put(sampleTask(number, clock.wallMs(), { state: 'succeeded' }), 0, body);
+      shared.forNamespace('default').put(sampleTask(number, clock.wallMs(), { state: 'succeeded' }), 0, body);
     return { clock, shared, put };
   }
 

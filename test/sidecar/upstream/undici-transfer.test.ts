@@ -28,7 +28,7 @@ describe('an upload to an HTTP/2 server', () => {
       server.close();
     });
 
-    const source = { askForBody: () => undefined, adjustFlow: () => undefined };
+    const source = { sendContinue: () => undefined, adjustFlow: () => undefined };
     const body = new IncomingBody({ framing: 5, expectation: undefined }, source);
     const { transfer } = send(dispatcher, { body });
     await once(server, 'connection');

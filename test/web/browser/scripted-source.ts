@@ -1,7 +1,7 @@
 // An in-memory data source for the web UI. Stops and verdicts follow the rules in core.
 
-import type { Approval, PersonAnswer } from '../../../core/approvals/approval.ts';
-import { type AnswerOutcome, answer } from '../../../core/approvals/approval-list.ts';
+import type { Approval, ApproverVerdict } from '../../../core/approvals/approval.ts';
+import { applyVerdict, type VerdictOutcome } from '../../../core/approvals/approval-list.ts';
 import { toExtraAmount } from '../../../core/approvals/budget-question.ts';
 import type { BudgetAction, BudgetRecord, BudgetResult } from '../../../core/budgets/budget-action.ts';
 import { type BudgetSearch, type FoundBudgets, findBudgets } from '../../../core/budgets/budget-search.ts';
@@ -59,11 +59,11 @@ export class ScriptedSource implements PageSource {
     return { outcome: 'done' };
   }
 
-  async answer(said: PersonAnswer): Promise<AnswerOutcome> {
+  async answer(said: ApproverVerdict): Promise<VerdictOutcome> {
     const atMs = this.#clock.wallMs();
     const first = this.answers.find(({ id }) => id === said.id);
     if (first !== undefined) return { outcome: 'unchanged', approval: first };
-    const { list: book, result, answered } = answer(this.#book, said, atMs);
+    const { list: book, result, answered } = applyVerdict(this.#book, said, atMs);
     this.#book = book;
     if (answered) this.answers.push(answered);
     const extra = answered && toExtraAmount(answered);

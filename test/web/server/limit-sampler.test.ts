@@ -3,10 +3,10 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { Decider } from '../../../core/decide/decider.ts';
-import type { UseRecord } from '../../../core/key/durable-use.ts';
+import type { UsageRecord } from '../../../core/key/durable-use.ts';
 import { KEYS_OF_STEP } from '../../../core/notices/budget-keys.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
-import type { KeyStanding } from '../../../core/view/standing.ts';
+import type { KeyStatus } from '../../../core/view/standing.ts';
 import { LimitSampler } from '../../../web/server/limit-sampler.ts';
 import { allowedOf, createDecider, tokenRequest } from '../../core/decide/obedient-callers.ts';
 import { planned } from '../../core/decide/planned-sessions.ts';
@@ -23,7 +23,7 @@ function createBudget() {
   const decider = createDecider(rules);
   decider.setWallClock(0, 23 * HOUR);
   const sampler = new LimitSampler(
-    { revision: 1, rules, standingsByKey: (rule) => decider.standingsByKey(rule, Date.now()) },
+    { revision: 1, rules, statusesByKey: (rule) => decider.statusesByKey(rule, Date.now()) },
     { nowMs: () => Date.now() },
   );
   const reserve = (tokens: number) =>
@@ -89,7 +89,7 @@ it('counts a new key from zero, but not what was spent before sampling began', (
 
 it("does not mistake a newly acquired shard's saved usage for a runaway", () => {
   const { rules } = planned(POLICY);
-  const takeOver = (saved: readonly UseRecord[]) => {
+  const takeOver = (saved: readonly UsageRecord[]) => {
     const decider = new Decider({ maxBuckets: 10, maxKeysPerAgent: 10, maxChains: 10 }, { saved });
     decider.setWallClock(0, 0);
     decider.apply({ revision: 1, rules, tools: [] }, 0);
@@ -99,8 +99,8 @@ it("does not mistake a newly acquired shard's saved usage for a runaway", () => 
   const { reservation } = allowedOf(previous.decide(tokenRequest(60_000, 1), 0));
   previous.settle(reservation, amounts({ TotalTokens: 60_000 }), 0);
   let owner: typeof previous | undefined;
-  const standingsByKey = (rule: LimitRule) => owner?.standingsByKey(rule, Date.now()) ?? [];
-  const sampler = new LimitSampler({ revision: 1, rules, standingsByKey }, { nowMs: () => Date.now() });
+  const statusesByKey = (rule: LimitRule) => owner?.statusesByKey(rule, Date.now()) ?? [];
+  const sampler = new LimitSampler({ revision: 1, rules, statusesByKey }, { nowMs: () => Date.now() });
   sampler.start();
   owner = takeOver(previous.durable?.exact(0).records ?? []);
   vi.advanceTimersByTime(20 * SECOND);
@@ -123,14 +123,14 @@ function createCrowd() {
   decider.setWallClock(0, 0);
   decider.decide(tokenRequest(10, 1), 0);
   const listed: string[] = [];
-  function* standingsByKey(rule: LimitRule): Iterable<KeyStanding> {
-    for (const entry of decider.standingsByKey(rule, 0))
+  function* statusesByKey(rule: LimitRule): Iterable<KeyStatus> {
+    for (const entry of decider.statusesByKey(rule, 0))
       for (let key = 0; key < 10_000; key++) {
         listed.push(rule.limit);
         yield { ...entry, key: [`a${key}`] };
       }
   }
-  return { listed, sampler: new LimitSampler({ revision: 1, rules, standingsByKey }, { nowMs: () => 0 }) };
+  return { listed, sampler: new LimitSampler({ revision: 1, rules, statusesByKey }, { nowMs: () => 0 }) };
 }
 
 it('samples only budgets, and yields to the event loop between them', async () => {

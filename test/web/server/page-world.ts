@@ -1,7 +1,7 @@
 // The web UI server with an in-memory source and a frozen clock.
 
 import { onTestFinished } from 'vitest';
-import { answer } from '../../../core/approvals/approval-list.ts';
+import { applyVerdict } from '../../../core/approvals/approval-list.ts';
 import type { BudgetAction } from '../../../core/budgets/budget-action.ts';
 import { type HourSum, NO_AMOUNTS, sumAmounts } from '../../../core/history/hour-sum.ts';
 import type { HistoryQuery, HistoryReader, Span } from '../../../core/history/usage-history.ts';
@@ -101,7 +101,7 @@ export async function startPage(
       return { outcome: 'done' };
     },
     answer: async (said) => {
-      const { list: book, result, answered } = answer(world.state.approvals, said, clock.wallMs());
+      const { list: book, result, answered } = applyVerdict(world.state.approvals, said, clock.wallMs());
       if (answered) acts.answers.push(answered);
       world.state = { ...world.state, approvals: book.filter(({ state }) => state === 'open') };
       return result;

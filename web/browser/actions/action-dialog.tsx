@@ -12,7 +12,7 @@ import { ToolArguments } from '../parts/tool-arguments.tsx';
 import { parseField, toField, unitWord } from '../words/amounts.ts';
 import { keyWords, spanWords, usedWords } from '../words/limits.ts';
 import { HOUR_MS, nextMidnight } from '../words/times.ts';
-import { type Act, closeDialog, dialog, needsCode, perform } from './action.ts';
+import { closeDialog, dialog, needsCode, perform, type SimpleAction } from './action.ts';
 import { type Entered, Field, Form } from './form.tsx';
 import { SignInForm } from './sign-in.tsx';
 
@@ -44,7 +44,7 @@ export function ActionDialog() {
   }
 }
 
-function CodeDialog({ act: { title, verb, change, request } }: { readonly act: Act }) {
+function CodeDialog({ act: { title, verb, change, request } }: { readonly act: SimpleAction }) {
   return (
     <FormDialog title={title} verb={verb} toChange={() => change}>
       {request && (

@@ -8,7 +8,7 @@ import { session } from '../data/session.ts';
 import type { AgentRef } from '../parts/link.tsx';
 
 /** An action that needs no further input. `title` describes it in full, and `verb` labels its button. */
-export type Act = {
+export type SimpleAction = {
   readonly title: string;
   readonly verb: string;
   readonly change: WriteRequest;
@@ -21,7 +21,7 @@ export type Act = {
 export type OpenDialog =
   | { readonly kind: 'stop'; readonly agent: AgentRef }
   | { readonly kind: 'more'; readonly who: string; readonly limit: LimitRow }
-  | { readonly kind: 'code'; readonly act: Act }
+  | { readonly kind: 'code'; readonly act: SimpleAction }
   | { readonly kind: 'sign-in' };
 
 export const dialog = signal<OpenDialog | undefined>(undefined);
@@ -39,7 +39,7 @@ export function closeDialog(): void {
 }
 
 /** Performs an action, first prompting for the confirmation code if required. */
-export async function start(action: Act): Promise<void> {
+export async function start(action: SimpleAction): Promise<void> {
   if (needsCode()) {
     dialog.value = { kind: 'code', act: action };
     return;

@@ -3,7 +3,7 @@
 import type { Blocked, LimitRow } from '../../../core/page/page-api.ts';
 import type { AgentRef } from '../parts/link.tsx';
 import { counted, exactAmount } from '../words/amounts.ts';
-import { type Act, dialog, type OpenDialog, start } from './action.ts';
+import { dialog, type OpenDialog, type SimpleAction, start } from './action.ts';
 
 /** The agent's name, or the number of agents. For a stop that matches no agent, its target. */
 export function whoIsBlocked({ agents, count, target }: Blocked): string {
@@ -22,13 +22,19 @@ export function BlockedButtons({ blocked }: { readonly blocked: Blocked }) {
         act={{ title: `Resume ${who}`, verb: 'Resume', change: { method: 'DELETE', path: `stops/${id}` } }}
       />
     );
-  const answer = (allow: boolean) => ({ method: 'POST', path: `answers/${id}`, body: { allow } }) as const;
+  const verdictRequest = (allow: boolean) =>
+    ({ method: 'POST', path: `answers/${id}`, body: { allow } }) as const;
   const verb = asks === null ? 'Allow' : `Allow ${exactAmount(asks.unit, asks.amount)}`;
   const title = `${verb} ${asks === null ? 'the tool call of' : 'more for'} ${who}`;
   return (
     <>
-      <ActionButton act={{ title: `Deny ${who}`, verb: 'Deny', change: answer(false), request: blocked }} />
-      <ActionButton act={{ title, verb, change: answer(true), request: blocked }} class="button main" />
+      <ActionButton
+        act={{ title: `Deny ${who}`, verb: 'Deny', change: verdictRequest(false), request: blocked }}
+      />
+      <ActionButton
+        act={{ title, verb, change: verdictRequest(true), request: blocked }}
+        class="button main"
+      />
     </>
   );
 }
@@ -47,7 +53,7 @@ function ActionButton({
   act: action,
   class: names = 'button',
 }: {
-  readonly act: Act;
+  readonly act: SimpleAction;
   readonly class?: string;
 }) {
   // Ignore the second click of a double click: another agent's row may have moved under the pointer.

@@ -13,9 +13,9 @@ import {
 import { go } from '../data/address.ts';
 import { nowMs } from '../data/clock.ts';
 import { useStableOrder } from '../data/stable-order.ts';
-import { LimitUse, Spark, Usd } from '../parts/figures.tsx';
+import { LimitUsage, Spark, Usd } from '../parts/figures.tsx';
 import { AgentLink, Link, Name } from '../parts/link.tsx';
-import { counted, percent, whole } from '../words/amounts.ts';
+import { counted, formatInteger, percent } from '../words/amounts.ts';
 import { endWords, STATE_WORDS } from '../words/limits.ts';
 
 type Column = {
@@ -83,7 +83,7 @@ export function SpendTable({
         {reply.count > 1 &&
           line(
             reply.sum,
-            asked.has('q') ? counted(reply.count, 'match', 'matches') : `All ${whole(reply.count)}`,
+            asked.has('q') ? counted(reply.count, 'match', 'matches') : `All ${formatInteger(reply.count)}`,
           )}
         {rows.map((row) => line(row, <RowName by={by} row={row} rows={rows} />))}
       </tbody>
@@ -116,12 +116,12 @@ function columnsOf(by: Grouping, month: string, { sum, rows }: RowsReply): Colum
       cell: (row) => <Usd micros={row.month} guessed={row.guessed?.month} />,
     },
     { title: 'Share', class: 'wide', cell: share },
-    { title: 'Calls today', class: 'num mid', order: 'calls', cell: (row) => whole(row.calls) },
+    { title: 'Calls today', class: 'num mid', order: 'calls', cell: (row) => formatInteger(row.calls) },
     {
       title: 'Denied',
       class: 'num mid',
       order: 'denied',
-      cell: ({ denied }) => <span class={denied === 0 ? 'quiet' : undefined}>{whole(denied)}</span>,
+      cell: ({ denied }) => <span class={denied === 0 ? 'quiet' : undefined}>{formatInteger(denied)}</span>,
     },
   ];
   if (by !== 'agent') return isCustomPart(by) ? [...figures, FULLEST] : figures;
@@ -192,7 +192,7 @@ function Fullest({ row: { limit } }: { readonly row: SpendRow }) {
   const end = endWords(limit, nowMs.peek());
   return (
     <>
-      <LimitUse limit={limit} />
+      <LimitUsage limit={limit} />
       {end !== '' && <span class="quiet">, {end}</span>}
     </>
   );

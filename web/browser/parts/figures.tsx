@@ -44,7 +44,7 @@ export function LimitName({ limit: { policy, name } }: { readonly limit: LimitRo
 }
 
 /** Shows a limit's usage as a bar and as text. */
-export function LimitUse({ limit }: { readonly limit: LimitRow }) {
+export function LimitUsage({ limit }: { readonly limit: LimitRow }) {
   const share = limit.quota === 0 ? 1 : Math.min(1, Math.max(0, limit.used / limit.quota));
   return (
     <>

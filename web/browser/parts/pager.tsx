@@ -1,5 +1,5 @@
 import type { Pages } from '../data/pages.ts';
-import { whole } from '../words/amounts.ts';
+import { formatInteger } from '../words/amounts.ts';
 
 type PagerProps = { readonly pages: Pages; readonly rows: number; readonly count?: number };
 
@@ -9,8 +9,8 @@ export function Pager({ pages: { skipped, previous, next }, rows, count }: Pager
   return (
     <div class="pager">
       <span>
-        {whole(skipped + 1)}–{whole(skipped + rows)}
-        {count !== undefined && ` of ${whole(count)}`}
+        {formatInteger(skipped + 1)}–{formatInteger(skipped + rows)}
+        {count !== undefined && ` of ${formatInteger(count)}`}
       </span>
       <button type="button" class="link shown" aria-disabled={!previous} onClick={() => previous?.()}>
         Previous

@@ -30,9 +30,9 @@ function toggleTheme(): void {
   withStorage((storage) => storage.setItem(KEY, theme));
 }
 
-function withStorage(use: (storage: Storage) => void): void {
+function withStorage(callback: (storage: Storage) => void): void {
   try {
-    use(localStorage);
+    callback(localStorage);
   } catch {
     // A browser may block storage for this site. The choice then lasts until the page is left.
   }

@@ -8,7 +8,7 @@ import { AgentLink, Name } from '../parts/link.tsx';
 import { Note } from '../parts/note.tsx';
 import { Pager } from '../parts/pager.tsx';
 import { type Column, Table } from '../parts/table.tsx';
-import { whole } from '../words/amounts.ts';
+import { formatInteger } from '../words/amounts.ts';
 import { clockTime } from '../words/times.ts';
 
 const WAYS: Readonly<Record<string, string>> = { page: 'this page', command: 'command line' };
@@ -38,7 +38,7 @@ const DENIALS: readonly Column<DenialRow>[] = [
         </span>
         {why}
         <span class="below">
-          <bdi>{call}</bdi> · {count > 1 && `${whole(count)} times recently · `}
+          <bdi>{call}</bdi> · {count > 1 && `${formatInteger(count)} times recently · `}
           <code class="id">{id}</code>
         </span>
       </>
@@ -77,7 +77,7 @@ function DeniedCalls({ activity: { denials, denialsNotListed } }: { readonly act
       )}
       {denialsNotListed > 0 && (
         <p class="foot">
-          {whole(denialsNotListed)} older rows are not listed. Open an agent to see its denials.
+          {formatInteger(denialsNotListed)} older rows are not listed. Open an agent to see its denials.
         </p>
       )}
     </div>

@@ -7,12 +7,12 @@ import { go } from '../data/address.ts';
 import { nowMs } from '../data/clock.ts';
 import { FAST_MS, usePolled } from '../data/polled.ts';
 import { Dialog } from '../parts/dialog.tsx';
-import { Fact, GuessNote, LimitName, LimitUse, Usd } from '../parts/figures.tsx';
+import { Fact, GuessNote, LimitName, LimitUsage, Usd } from '../parts/figures.tsx';
 import { type AgentRef, Name } from '../parts/link.tsx';
 import { Note } from '../parts/note.tsx';
 import { type Column, Table } from '../parts/table.tsx';
 import { ToolArguments } from '../parts/tool-arguments.tsx';
-import { counted, whole } from '../words/amounts.ts';
+import { counted, formatInteger } from '../words/amounts.ts';
 import { blockedWords, endWords, keyWords, STATE_WORDS } from '../words/limits.ts';
 import { clockTime, monthOf } from '../words/times.ts';
 import { groundOf, WHEN, wayOf } from './activity-view.tsx';
@@ -33,7 +33,7 @@ const LIMITS: readonly Column<LimitRow>[] = [
     'Used',
     (limit) => (
       <>
-        <LimitUse limit={limit} />
+        <LimitUsage limit={limit} />
         <span class="below">{endWords(limit, nowMs.peek())}</span>
       </>
     ),
@@ -76,7 +76,7 @@ function Calls({ part: { calls, denied } }: { readonly part: PartRow }) {
   return (
     <>
       {(calls > 0 || denied === 0) && <div>{counted(calls, 'call')}</div>}
-      {denied > 0 && <div>{whole(denied)} denied</div>}
+      {denied > 0 && <div>{formatInteger(denied)} denied</div>}
     </>
   );
 }
@@ -122,8 +122,8 @@ function AgentStatus({ agent }: { readonly agent: AgentReply }) {
         <Fact name={monthOf(nowMs.peek())}>
           <Usd micros={agent.month} guessed={agent.guessed?.month} />
         </Fact>
-        <Fact name="Calls today">{whole(agent.calls)}</Fact>
-        <Fact name="Denied today">{whole(agent.denied)}</Fact>
+        <Fact name="Calls today">{formatInteger(agent.calls)}</Fact>
+        <Fact name="Denied today">{formatInteger(agent.denied)}</Fact>
         {agent.cache.share && <Fact name="Cached input today">{agent.cache.share}</Fact>}
         {agent.cache.lost > 0 && (
           <Fact name="Lost to cache misses today">

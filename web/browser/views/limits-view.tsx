@@ -6,12 +6,12 @@ import { address } from '../data/address.ts';
 import { nowMs } from '../data/clock.ts';
 import { usePages } from '../data/pages.ts';
 import { useStableOrder } from '../data/stable-order.ts';
-import { LimitName, LimitUse } from '../parts/figures.tsx';
+import { LimitName, LimitUsage } from '../parts/figures.tsx';
 import { Name } from '../parts/link.tsx';
 import { Note } from '../parts/note.tsx';
 import { Pager } from '../parts/pager.tsx';
 import { type Column, Table } from '../parts/table.tsx';
-import { counted, whole } from '../words/amounts.ts';
+import { counted, formatInteger } from '../words/amounts.ts';
 import { endWords, keyWords } from '../words/limits.ts';
 
 const COLUMNS: readonly Column<LimitRow>[] = [
@@ -32,7 +32,7 @@ const COLUMNS: readonly Column<LimitRow>[] = [
     'Used',
     (limit) => (
       <>
-        <LimitUse limit={limit} />
+        <LimitUsage limit={limit} />
         <span class="phone quiet">{endWords(limit, nowMs.peek())}</span>
       </>
     ),
@@ -83,6 +83,6 @@ function moreOf(limit: LimitRow) {
 }
 
 function enforcement({ revision, sidecars: { connected, behind } }: LimitsReply): string {
-  const who = `${whole(connected - behind)} of ${counted(connected, 'sidecar')}`;
+  const who = `${formatInteger(connected - behind)} of ${counted(connected, 'sidecar')}`;
   return `Policy revision ${revision} is enforced by ${who}.`;
 }

@@ -23,11 +23,11 @@ const UNITS: Readonly<Record<Unit, readonly [word: string, steps: number]>> = {
   ArgumentSum: ['', 1_000_000],
 };
 
-export const whole = (count: number): string => WHOLE.format(count);
+export const formatInteger = (count: number): string => WHOLE.format(count);
 
 /** Formats a count with its noun, such as `1 agent` or `1,200 agents`. */
 export function counted(count: number, one: string, many = `${one}s`): string {
-  return `${whole(count)} ${count === 1 ? one : many}`;
+  return `${formatInteger(count)} ${count === 1 ? one : many}`;
 }
 
 /** Formats dollars to the cent, or to two significant digits below ten cents, so that only zero is shown as $0.00. */

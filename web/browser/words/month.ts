@@ -2,7 +2,7 @@
 
 import type { Forecast, Overview } from '../../../core/page/page-api.ts';
 import { markGuess } from '../../../core/prices/guess-words.ts';
-import { aboutUsd, counted, plainUsd, usd, whole } from './amounts.ts';
+import { aboutUsd, counted, formatInteger, plainUsd, usd } from './amounts.ts';
 import { DAY_MS, dateOf, monthOf } from './times.ts';
 
 export type Month = Overview['month'];
@@ -20,7 +20,7 @@ export function blockedSentence({ headline: { blocked, asking }, may, savedNote 
   const who = `${counted(blocked, 'agent is', 'agents are')} blocked`;
   const waits = `waiting for ${may.answer ? 'your approval' : 'approval'}`;
   if (asking === 0) return `${who}.`;
-  return asking === blocked ? `${who} and ${waits}.` : `${who}, ${whole(asking)} of them ${waits}.`;
+  return asking === blocked ? `${who} and ${waits}.` : `${who}, ${formatInteger(asking)} of them ${waits}.`;
 }
 
 /** The second sentence of the headline. */

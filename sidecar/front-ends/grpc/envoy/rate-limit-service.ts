@@ -12,7 +12,7 @@ import { NO_HOLD } from '../../../../core/chain/hold-policy.ts';
 import type { Denial } from '../../../../core/denial/denial.ts';
 import { countedViolations, limitName } from '../../../../core/denial/violation.ts';
 import { RecentTable } from '../../../../core/runaways/recent-table.ts';
-import type { Standing } from '../../../../core/view/standing.ts';
+import type { LimitStatus } from '../../../../core/view/standing.ts';
 import type { Handlers, Received } from '../../../../lib/wire/service-definition.ts';
 import {
   RateLimitResponse_Code as Code,
@@ -90,7 +90,7 @@ class DueReports {
   }
 
   /** Consumes one pending report. Returns false if there was none. */
-  take(call: Call): boolean {
+  consume(call: Call): boolean {
     const caller = callerOf(call);
     const count = this.#counts.get(caller) ?? 0;
     if (count > 0) this.#counts.set(caller, count - 1);
@@ -131,7 +131,7 @@ class RateLimitRpc {
       return;
     }
     this.#call = read.wanted.call;
-    this.#context.roster.take(this.#call.agent);
+    this.#context.roster.register(this.#call.agent);
     if (read.kind !== 'request') this.#checkAndCharge(read);
     else if (this.#context.admissions.isDraining) this.#deny(stopping(this.#connection.id));
     else this.#decide(read);
@@ -155,7 +155,9 @@ class RateLimitRpc {
     const { governor } = this.#context;
     allowed.settle(use);
     if (use.usage !== undefined) this.#due.expect(allowed.call);
-    this.#reply(toAllowedResponse(this.#descriptors, governor.views.standings(allowed.chain), allowed.id));
+    this.#reply(
+      toAllowedResponse(this.#descriptors, governor.views.limitStatuses(allowed.chain), allowed.id),
+    );
   }
 
   /**
@@ -167,7 +169,7 @@ class RateLimitRpc {
     const request = { ...wanted, hold: NO_HOLD };
     const preview = admissions.preview(request);
     const hasTokens = use.usage !== undefined;
-    const wasDue = kind !== 'check' && hasTokens && this.#due.take(wanted.call);
+    const wasDue = kind !== 'check' && hasTokens && this.#due.consume(wanted.call);
     const isReport = kind === 'report' || wasDue;
     // A report describes a call that has already run, so do not record a denial.
     if (!isReport && preview.kind === 'deny') {
@@ -177,7 +179,7 @@ class RateLimitRpc {
     if (!isReport && hasTokens) this.#due.expect(wanted.call);
     if (kind !== 'check') this.#charge(request, use, preview.chain);
     if (preview.kind === 'deny') this.#sendDenial({ denial: preview.denial, decisionId: '' });
-    else this.#reply(toAllowedResponse(this.#descriptors, governor.views.standings(preview.chain)));
+    else this.#reply(toAllowedResponse(this.#descriptors, governor.views.limitStatuses(preview.chain)));
   }
 
   #charge(request: UnqueuedRequest, use: EnvoyCall['use'], chain: Chain | undefined): void {
@@ -215,12 +217,12 @@ class RateLimitRpc {
 /** Builds the response for an allowed call. Each descriptor's status shows the call's tightest enforced limit. */
 function toAllowedResponse(
   descriptors: number,
-  standings: readonly Standing[],
+  limitStatuses: readonly LimitStatus[],
   decisionId?: string,
 ): RateLimitResponse {
   const fields = decisionId === undefined ? [] : ['flyball-decision', decisionId];
-  appendLimitHeaders(fields, standings);
-  const [tightest] = standings
+  appendLimitHeaders(fields, limitStatuses);
+  const [tightest] = limitStatuses
     .filter(({ rule }) => !rule.shadow && rule.unit !== 'Concurrency')
     .sort((a, b) => b.usedPercent - a.usedPercent);
   const status = toStatus(Code.OK, tightest && toShownLimit(tightest));
@@ -252,7 +254,7 @@ function toDeniedResponse(
   });
 }
 
-function toShownLimit({ rule, remaining, resetMs }: Standing): ShownLimit {
+function toShownLimit({ rule, remaining, resetMs }: LimitStatus): ShownLimit {
   const name = limitName(rule.policy, rule.limit);
   return { name, quota: rule.quota, windowSeconds: windowSecondsOf(rule.shape), remaining, resetMs };
 }

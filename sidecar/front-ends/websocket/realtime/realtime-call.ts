@@ -5,7 +5,7 @@ import type { CallRequest } from '../../../call/call-request.ts';
 import { changeFacts } from '../../../protocol/changed-endpoint.ts';
 import { isMap, type JsonObject, mapOf, numberOf } from '../../../protocol/json/json.ts';
 import { responses } from '../../../protocol/openai/responses/endpoint.ts';
-import type { AnswerEnd, Endpoint, UsageReader } from '../../../protocol/protocol.ts';
+import type { Endpoint, ResponseEnding, UsageReader } from '../../../protocol/protocol.ts';
 import { NO_BYTES } from '../../../transport/http1/body-piece.ts';
 import { NO_FACTS } from '../../http/caller.ts';
 import { NOT_READ } from '../../http/read-request.ts';
@@ -42,12 +42,12 @@ export class RealtimeCall {
   readonly body: Buffer;
   /** The endpoint that meters the call; undefined if its cost cannot be determined. */
   readonly endpoint: Endpoint | undefined;
-  readonly #whyUnread: string;
+  readonly #unreadReason: string;
 
   constructor(socket: KnownSocket, known: KnownCall) {
     const { model, previous } = known;
     count += 1;
-    this.#whyUnread = model === undefined ? NO_MODEL : NO_AUDIO_PRICE;
+    this.#unreadReason = model === undefined ? NO_MODEL : NO_AUDIO_PRICE;
     this.body = Buffer.from(JSON.stringify({ count, model, previous_response_id: previous, input: '' }));
     this.endpoint = isReadable(socket, known)
       ? { parseRequest: REQUESTS.parseRequest, createUsageReader: () => this.reader }
@@ -60,7 +60,7 @@ export class RealtimeCall {
     const facts = parsed?.kind === 'parsed' ? parsed.facts : NOT_READ;
     const isUnreadable = facts === NOT_READ;
     const { request } = caller.meter(facts.calls[0] ?? NO_FACTS, { facts, isUnreadable });
-    return isUnreadable ? { ...request, why: request.why ?? this.#whyUnread } : request;
+    return isUnreadable ? { ...request, why: request.why ?? this.#unreadReason } : request;
   }
 }
 
@@ -86,7 +86,7 @@ const AUDIO_BYTES_PER_TEXT_BYTE = 800;
 /** Collects realtime usage. The session forwards events itself, and reports them to this reader. */
 export class RealtimeUsage implements UsageReader {
   outputBytes = 0;
-  ending: AnswerEnd = 'open';
+  ending: ResponseEnding = 'open';
   #usage: Usage | undefined;
 
   /** Counts an event with audio that is `eventBytes` long. */

@@ -78,7 +78,7 @@ export class RealtimeSession implements Session {
 
   closed(): void {
     this.#tools.close();
-    this.#socket.upstream.release(this.#tools);
+    this.#socket.upstream.resumeDelivery(this.#tools);
   }
 
   tick(): void {
@@ -112,17 +112,17 @@ export class RealtimeSession implements Session {
     const call = socket.createCall({
       send: () => {
         socket.toUpstream(message);
-        if (this.#unannounced.push(response) < MAX_UNANNOUNCED) socket.agent.release(call);
+        if (this.#unannounced.push(response) < MAX_UNANNOUNCED) socket.agent.resumeDelivery(call);
       },
       deliver: () => undefined,
       deny: (denial) => {
         if (call.wasSent) closeDenied(socket, denial);
         else socket.reply(Buffer.from(toRealtimeError(denial, eventId)));
       },
-      ended: () => socket.agent.release(call),
+      ended: () => socket.agent.resumeDelivery(call),
     });
     const response = { call, metered, eventId };
-    socket.agent.hold(call);
+    socket.agent.pauseDelivery(call);
     call.start(metered.endpoint, metered.body);
   }
 
@@ -136,16 +136,16 @@ export class RealtimeSession implements Session {
       // progress.
       queueMicrotask(() => response.call.receive(NO_BYTES, false));
     };
-    const asked = this.#unannounced.shift();
-    if (asked !== undefined) {
-      begin(asked);
+    const requested = this.#unannounced.shift();
+    if (requested !== undefined) {
+      begin(requested);
       return;
     }
     const metered = this.#toCall();
-    socket.upstream.hold(metered);
+    socket.upstream.pauseDelivery(metered);
     this.#adopt(metered, (call) => {
       begin({ call, metered, eventId: '' });
-      socket.upstream.release(metered);
+      socket.upstream.resumeDelivery(metered);
     });
   }
 

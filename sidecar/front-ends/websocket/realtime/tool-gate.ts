@@ -6,7 +6,7 @@ import { isUnknownCall } from '../../../protocol/openai/responses/tool-types.ts'
 import { toCall, toResult } from '../../../protocol/openai/responses/tools/call-items.ts';
 import { toErrorText } from '../../../protocol/tool-calls/notice.ts';
 import { MAX_CALLS } from '../../../protocol/tool-calls/tool-dialect.ts';
-import { MAX_ASKED_AGAIN } from '../../../steps/model-tools/model-turn.ts';
+import { MAX_FOLLOW_UPS } from '../../../steps/model-tools/model-turn.ts';
 import { ToolDecisions } from '../../../steps/model-tools/tool-decisions.ts';
 import { NO_FACTS } from '../../http/caller.ts';
 import type { ProxiedSocket } from '../proxied-socket.ts';
@@ -19,7 +19,7 @@ export const MAY_HAVE_CALL = /^response\.(?:output_item\.|function_call_argument
 export class ToolGate {
   readonly #socket: ProxiedSocket;
   readonly #model: string;
-  readonly #askAgain: () => void;
+  readonly #sendFollowUp: () => void;
   readonly #waiting: Message[] = [];
   #waitingBytes = 0;
   /** The latest version of each pending tool call, by item id. */
@@ -29,23 +29,23 @@ export class ToolGate {
   /** The results of the calls that were last denied. The provider may add their items to the conversation late. */
   #denied: ReadonlyMap<unknown, unknown> = new Map();
   #isCompleted = false;
-  #askedAgain = 0;
+  #followUps = 0;
   #decisions: ToolDecisions | undefined;
 
-  /** `askAgain` starts a response, after all calls of the last one were withheld. */
-  constructor(socket: ProxiedSocket, model: string, askAgain: () => void) {
+  /** `toFollowUp` starts a response, after all calls of the last one were withheld. */
+  constructor(socket: ProxiedSocket, model: string, sendFollowUp: () => void) {
     this.#socket = socket;
     this.#model = model;
-    this.#askAgain = askAgain;
+    this.#sendFollowUp = sendFollowUp;
   }
 
   /** Forwards an upstream event to the agent, or buffers it. */
   pass(type: string, message: Message): void {
     const socket = this.#socket;
-    const isGuarded = socket.context.governor.active.readsToolCallsInAnswers || this.#waiting.length > 0;
+    const isGuarded = socket.context.governor.active.readsToolCallsInResponses || this.#waiting.length > 0;
     if (isGuarded && MAY_HAVE_CALL.test(type)) this.#read(type, mapOf(parseJson(message.data)));
     if (this.#calls.size === 0) {
-      if (type === 'response.done') this.#askedAgain = 0;
+      if (type === 'response.done') this.#followUps = 0;
       if (!type.startsWith('conversation.item.') || withoutCalls(message.data, this.#denied))
         socket.toAgent(message);
       return;
@@ -84,7 +84,7 @@ export class ToolGate {
     const decisions = new ToolDecisions(context, caller.toModelCaller({ ...NO_FACTS, model: this.#model }));
     const items = [...this.#calls.values()];
     this.#decisions = decisions;
-    upstream.hold(this);
+    upstream.pauseDelivery(this);
     decisions.decide(
       items.map((item) => toCall(item, 0)),
       (denials) => {
@@ -116,9 +116,9 @@ export class ToolGate {
       socket.toUpstream({ data, isBinary: false });
     }
     // An agent that received a tool call starts the next response itself.
-    this.#askedAgain = isNoneLeft ? this.#askedAgain + 1 : 0;
-    if (isNoneLeft && this.#isCompleted && this.#askedAgain <= MAX_ASKED_AGAIN) this.#askAgain();
-    socket.upstream.release(this);
+    this.#followUps = isNoneLeft ? this.#followUps + 1 : 0;
+    if (isNoneLeft && this.#isCompleted && this.#followUps <= MAX_FOLLOW_UPS) this.#sendFollowUp();
+    socket.upstream.resumeDelivery(this);
   }
 }
 

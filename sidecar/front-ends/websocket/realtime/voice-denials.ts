@@ -19,7 +19,7 @@ const TOOLS_UNGOVERNED = denial(
 
 /** Returns a denial if tool calls that the sidecar cannot withhold would bypass a rule. */
 export function toolDenialOf({ governor }: Handshake['context']): Denial | undefined {
-  return governor.active.readsToolCallsInAnswers && governor.active.hasEnforcedToolRules
+  return governor.active.readsToolCallsInResponses && governor.active.hasEnforcedToolRules
     ? TOOLS_UNGOVERNED
     : undefined;
 }

@@ -50,13 +50,13 @@ class UnreadSession implements Session {
     this.#unread = new RealtimeCall(socket, {});
     this.#call = socket.createCall({
       send: () => {
-        for (const peer of peers) peer.release(this);
+        for (const peer of peers) peer.resumeDelivery(this);
       },
       deliver: () => undefined,
       deny: (denial) => closeDenied(socket, denial),
       ended: () => undefined,
     });
-    for (const peer of peers) peer.hold(this);
+    for (const peer of peers) peer.pauseDelivery(this);
     this.#call.start(undefined, this.#unread.body);
   }
 

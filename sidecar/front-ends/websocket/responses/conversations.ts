@@ -4,7 +4,7 @@
 import type { BodyMemory, Claim, Claimant } from '../../http/body-memory.ts';
 
 /** A conversation up to and including one response. */
-export type KeptConversation = {
+export type StoredConversation = {
   /** The response id, as seen by the agent. */
   readonly id: string;
   /** The conversation items as seen by the agent, as comma-separated JSON objects. */
@@ -24,18 +24,18 @@ export class Conversations {
    * Entries are wrappers that get cleared, because a Map's old hash tables stay in V8's old generation and retain their
    * values.
    */
-  readonly #byLane = new Map<object, { kept: KeptConversation | undefined; readonly claim: Claim }>();
+  readonly #byLane = new Map<object, { kept: StoredConversation | undefined; readonly claim: Claim }>();
 
   constructor(maxBytes: number, memory: BodyMemory) {
     this.maxBytes = maxBytes;
     this.#memory = memory;
   }
 
-  of(lane: object): KeptConversation | undefined {
+  of(lane: object): StoredConversation | undefined {
     return this.#byLane.get(lane)?.kept;
   }
 
-  keep(lane: object, conversation: KeptConversation, subject: Claimant['subject']): void {
+  store(lane: object, conversation: StoredConversation, subject: Claimant['subject']): void {
     this.forget(lane);
     const bytes = conversation.items.length;
     if (bytes > this.maxBytes) return;
@@ -44,10 +44,10 @@ export class Conversations {
   }
 
   forget(lane: object): void {
-    const slot = this.#byLane.get(lane);
-    if (slot === undefined) return;
-    this.#memory.release(slot.claim);
-    slot.kept = undefined;
+    const entry = this.#byLane.get(lane);
+    if (entry === undefined) return;
+    this.#memory.release(entry.claim);
+    entry.kept = undefined;
     this.#byLane.delete(lane);
   }
 }

@@ -5,7 +5,7 @@ import { type JsonObject, mapsOf } from '../../../protocol/json/json.ts';
 import { RequestDocument } from '../../../protocol/tool-calls/request-document.ts';
 import { NO_BYTES } from '../../../transport/http1/body-piece.ts';
 import { EventFields, type ValueSpan } from '../event-fields.ts';
-import type { KeptConversation } from './conversations.ts';
+import type { StoredConversation } from './conversations.ts';
 
 const QUOTE = 0x22;
 const OPEN_ARRAY = 0x5b;
@@ -15,14 +15,14 @@ const PREVIOUS = 'previous_response_id';
 export class CreateEvent {
   /** The event as an agent would send it over HTTP. */
   readonly whole: Buffer;
-  /** The `previous_response_id` that precedes the known history. See `KeptConversation.root`. */
+  /** The `previous_response_id` that precedes the known history. See `StoredConversation.root`. */
   readonly root: string;
   readonly #given: EventFields;
   /** The conversation that `whole` starts with. */
-  readonly #earlier: KeptConversation | undefined;
+  readonly #earlier: StoredConversation | undefined;
 
   /** `earlier` is the conversation that the event continues. It is omitted if `whole` would exceed `maxBytes`. */
-  constructor(given: EventFields, earlier: KeptConversation | undefined, maxBytes: number) {
+  constructor(given: EventFields, earlier: StoredConversation | undefined, maxBytes: number) {
     const isList = given.span('input') === undefined || itemsOf(given) !== undefined;
     const whole =
       earlier && isList ? withInput(given, earlier.root, [earlier.items, itemsOf(given)]) : undefined;

@@ -8,7 +8,7 @@ import { EventFields, TEXT_DELTA, typeOf } from '../event-fields.ts';
 import { toFrames } from '../event-frames.ts';
 import type { ProxiedSocket } from '../proxied-socket.ts';
 import type { SocketCall } from '../socket-call.ts';
-import type { KeptConversation } from './conversations.ts';
+import type { StoredConversation } from './conversations.ts';
 import { type CreateEvent, listItems } from './create-event.ts';
 import { readErrorEvent } from './error-events.ts';
 import { ERROR_TYPE } from './lane-turns.ts';
@@ -28,7 +28,7 @@ type CallLane = {
   deliver(event: Buffer): void;
   deny(denial: HttpResponse): void;
   /** Called once. `conversation` is undefined unless the agent can continue from a response. */
-  ended(conversation: KeptConversation | undefined): void;
+  ended(conversation: StoredConversation | undefined): void;
 };
 
 export class LaneCall {

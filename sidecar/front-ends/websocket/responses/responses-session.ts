@@ -29,7 +29,7 @@ const CONTROLS: ReadonlySet<string> = new Set(['response.interrupt', 'response.i
  * Upstream events that belong to a response, or whose type cannot be read. Others, such as the replies to `CONTROLS`,
  * are forwarded immediately.
  */
-const OF_ANSWER = /^(?:$|error$|response\.(?!interrupt\.|inject\.|steer\.))/;
+const RESPONSE_EVENT = /^(?:$|error$|response\.(?!interrupt\.|inject\.|steer\.))/;
 
 type Lane = {
   readonly name: string;
@@ -84,14 +84,14 @@ export class ResponsesSession implements Session {
     const event = EventFields.of(message.data);
     const type = event?.text('type') ?? '';
     if (event === undefined)
-      this.#refuse('', 'An event must be a single JSON object without duplicate fields.');
+      this.#reject('', 'An event must be a single JSON object without duplicate fields.');
     else if (type === 'response.create') this.#enqueue(event);
     else if (type === 'response.steer') this.#socket.reply(Buffer.from(toSteerFailure(event)));
     else if (CONTROLS.has(type)) {
       for (const { call } of this.#lanes.values()) call?.forgetOutput();
       this.#socket.toUpstream(message);
     } else
-      this.#refuse('', 'The event type is unknown, so the event cannot be governed: send response.create.');
+      this.#reject('', 'The event type is unknown, so the event cannot be governed: send response.create.');
   }
 
   fromUpstream(message: Message): void {
@@ -100,8 +100,8 @@ export class ResponsesSession implements Session {
     const lane = this.#lanes.get(this.#hasNamedLanes ? laneOf(data) : '');
     const call = lane?.call;
     // The agent would mistake a late event for part of its next turn.
-    const isOfAnswer = type === TEXT_DELTA || OF_ANSWER.test(type);
-    if (!isOfAnswer || !lane?.turns.isLate(type, data, call?.isRunning === true))
+    const isResponseEvent = type === TEXT_DELTA || RESPONSE_EVENT.test(type);
+    if (!isResponseEvent || !lane?.turns.isLate(type, data, call?.isRunning === true))
       this.#pass(type, message, call);
   }
 
@@ -114,7 +114,7 @@ export class ResponsesSession implements Session {
     const { data } = message;
     if (type !== TEXT_DELTA || call !== this.#text?.call) this.#passText();
     if (type === TEXT_DELTA && call?.isRunning) this.#collectText(call, data);
-    else if (!OF_ANSWER.test(type)) this.#socket.toAgent(message);
+    else if (!RESPONSE_EVENT.test(type)) this.#socket.toAgent(message);
     else if (call?.isRunning) call.receive(type, data);
     else if (ERROR_TYPE.test(type)) this.#socket.toAgent(message);
     // Close the socket, because this output and its tool calls were never submitted for a decision.
@@ -141,7 +141,7 @@ export class ResponsesSession implements Session {
     const name = event.text('stream_id');
     const lane = this.#lanes.get(name) ?? { name, waiting: [], turns: new LaneTurns(), call: undefined };
     if (!this.#lanes.has(name) && this.#lanes.size >= MAX_LANES) {
-      this.#refuse(
+      this.#reject(
         name,
         `A socket may use at most ${MAX_LANES} stream_id values: reuse one, or open another socket.`,
       );
@@ -163,8 +163,8 @@ export class ResponsesSession implements Session {
     waiting.events -= event === undefined ? 0 : 1;
     waiting.bytes -= event?.bytes.length ?? 0;
     if (waiting.events >= MAX_WAITING || waiting.bytes >= socket.context.maxBodyBytes)
-      socket.agent.hold(this);
-    else socket.agent.release(this);
+      socket.agent.pauseDelivery(this);
+    else socket.agent.resumeDelivery(this);
     socket.countMessages();
     if (event === undefined) return;
     lane.call = new LaneCall(socket, this.#toCreateEvent(event), {
@@ -174,7 +174,7 @@ export class ResponsesSession implements Session {
       ended: (conversation) => {
         lane.call = undefined;
         if (conversation !== undefined && !socket.isClosing)
-          this.#conversations.keep(lane, conversation, socket.subject);
+          this.#conversations.store(lane, conversation, socket.subject);
         this.#advance(lane);
       },
     });
@@ -191,7 +191,7 @@ export class ResponsesSession implements Session {
     return new CreateEvent(event, earlier, conversations.maxBytes);
   }
 
-  #refuse(lane: string, problem: string): void {
+  #reject(lane: string, problem: string): void {
     this.#deny(lane, this.#socket.record(malformed(problem)));
   }
 

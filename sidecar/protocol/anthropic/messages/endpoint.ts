@@ -2,8 +2,8 @@
 
 import { type JsonObject, mapOf, mapsOf, textOf } from '../../json/json.ts';
 import { KeySearch } from '../../json/key-search.ts';
-import type { AnswerHead, Asked, Endpoint, UsageReader } from '../../protocol.ts';
-import { AnswerReader } from '../../read-answer/answer-reader.ts';
+import type { Endpoint, ResponseHeadInfo, ResponseOptions, UsageReader } from '../../protocol.ts';
+import { JsonResponseReader } from '../../read-answer/answer-reader.ts';
 import { shapeOf } from '../../read-answer/answer-shape.ts';
 import { createEitherReader } from '../../read-answer/either-reader.ts';
 import { StreamReader, type StreamShape } from '../../read-answer/stream-reader.ts';
@@ -23,14 +23,14 @@ export const turns: TurnDialect = {
           { kind: 'answer', content: blocks.map(({ text }) => text) },
           ...blocks.filter(({ type }) => type === 'tool_use').map(toCall),
         ]
-      : blocks.map((block) => ofCaller(block, role === 'user'));
+      : blocks.map((block) => toCallerPiece(block, role === 'user'));
   },
   note: { kind: 'added', toItem: (content) => ({ role: 'user', content }) },
   // No note can be added while a provider tool is waiting for results, because the API then accepts no other content.
-  barsNote: ({ messages }) => {
+  rejectsNote: ({ messages }) => {
     const blocks = blocksOf(messages);
-    const answered = new Set(blocks.flatMap((block) => block.tool_use_id ?? []));
-    return blocks.some(({ type, id }) => type === 'server_tool_use' && !answered.has(textOf(id)));
+    const resultIds = new Set(blocks.flatMap((block) => block.tool_use_id ?? []));
+    return blocks.some(({ type, id }) => type === 'server_tool_use' && !resultIds.has(textOf(id)));
   },
   signsHistory: ({ thinking, messages }) =>
     (mapOf(thinking).type ?? 'disabled') !== 'disabled' ||
@@ -41,7 +41,7 @@ export const turns: TurnDialect = {
 const BLOCK = { trigger: 'detail' } as const;
 
 /** A non-streaming response. */
-export const MESSAGE_ANSWER = shapeOf({
+export const MESSAGE_RESPONSE = shapeOf({
   id: 'id',
   usage: 'usage',
   model: 'model',
@@ -87,16 +87,16 @@ function blocksOf(messages: unknown): JsonObject[] {
   return mapsOf(messages).flatMap(({ content }) => mapsOf(content));
 }
 
-function ofCaller(block: JsonObject, isOfUser: boolean): ConversationPiece {
+function toCallerPiece(block: JsonObject, isOfUser: boolean): ConversationPiece {
   const { type, tool_use_id: id, content, is_error: isError } = block;
   return type === 'tool_result'
     ? { kind: 'result', id: textOf(id), content, isFailure: isError === true }
     : { kind: 'message', content: block, isOfUser };
 }
 
-function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
+function createUsageReader(requested: ResponseOptions, head: ResponseHeadInfo): UsageReader {
   const report = new MessageUsage();
-  return createEitherReader(asked, head, (isStream) =>
-    isStream ? new StreamReader(STREAM, report) : new AnswerReader(MESSAGE_ANSWER, report),
+  return createEitherReader(requested, head, (isStream) =>
+    isStream ? new StreamReader(STREAM, report) : new JsonResponseReader(MESSAGE_RESPONSE, report),
   );
 }

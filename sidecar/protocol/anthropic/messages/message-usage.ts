@@ -55,7 +55,7 @@ const REFUSAL_KEYS = new JsonKeyTable(['type', 'category']);
 const FREE: ReadonlySet<string | undefined> = new Set(['cyber', 'cryptanalysis', 'general_harms', undefined]);
 
 /** Types of iterations that are billed, and never included in the top-level counts. */
-const BILLED_BESIDE: ReadonlySet<string | undefined> = new Set(['compaction', 'advisor_message']);
+const BILLED_SEPARATELY: ReadonlySet<string | undefined> = new Set(['compaction', 'advisor_message']);
 
 /** The usage reported for one message, by a non-streaming response or by consecutive stream events. */
 export class MessageUsage implements UsageCollector, Attempts {
@@ -203,7 +203,7 @@ function billedUsage(message: Usage, { iterations, freeHandovers, isFreeStop }: 
   // After a fallback, the top-level counts of a stream mix those of the first and the last model.
   const fallback = iterations.findLast(({ type }) => type === 'fallback_message')?.usage;
   const last = fallback ?? message;
-  const beside = iterations.flatMap(({ type, usage }) => (BILLED_BESIDE.has(type) ? [usage] : []));
+  const beside = iterations.flatMap(({ type, usage }) => (BILLED_SEPARATELY.has(type) ? [usage] : []));
   const others = fallback ? [...billedBefore(iterations, freeHandovers), ...beside] : beside;
   const isFree = isFreeStop && last.outputTokens === 0;
   if (last === message && others.length === 0 && !isFree) return message;

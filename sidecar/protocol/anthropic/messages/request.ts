@@ -1,7 +1,7 @@
 // Parses the cost and the caller from the body of POST /v1/messages, in one pass and without copying.
 
 import type { Steps } from '../../../../lib/runtime/slices.ts';
-import { readFields, readObjectInSteps, takeType } from '../../json/json-fields.ts';
+import { consumeType, readFields, readObjectInSteps } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
 import { JsonScan } from '../../json/json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
@@ -182,7 +182,7 @@ class MessagesRequest implements RequestReader<Field> {
     }
     scan.enterArray();
     while (scan.nextItem() && scan.problem === undefined) {
-      if ((yield* takeType(scan))?.startsWith('compact')) this.isUnbounded = true;
+      if ((yield* consumeType(scan))?.startsWith('compact')) this.isUnbounded = true;
       if (scan.isDue()) yield;
     }
   }

@@ -3,8 +3,8 @@
 import type { Usage } from '../../../../core/call/usage.ts';
 import { readFieldsIfObject } from '../../json/json-fields.ts';
 import type { JsonScan } from '../../json/json-scan.ts';
-import type { AnswerHead, Asked, Endpoint, UsageReader } from '../../protocol.ts';
-import { AnswerReader } from '../../read-answer/answer-reader.ts';
+import type { Endpoint, ResponseHeadInfo, ResponseOptions, UsageReader } from '../../protocol.ts';
+import { JsonResponseReader } from '../../read-answer/answer-reader.ts';
 import { MAX_WORD_BYTES, shapeOf } from '../../read-answer/answer-shape.ts';
 import { readerFor } from '../../read-answer/encoded-reader.ts';
 import { jsonParsers } from '../../read-request/request-reader.ts';
@@ -28,7 +28,7 @@ export function converse(model: string, stream: boolean): Endpoint {
 }
 
 /** The shape of a non-streaming response, the `metadata` event, and a delta that is too long to buffer. */
-const ANSWER = shapeOf({
+const RESPONSE_SHAPE = shapeOf({
   output: 'text',
   delta: shapeOf({ text: 'text', toolUse: 'text', reasoningContent: shapeOf({ text: 'text' }) }),
   usage: 'usage',
@@ -37,12 +37,12 @@ const ANSWER = shapeOf({
   trace: shapeOf({ promptRouter: shapeOf({ invokedModelId: 'model' }) }),
 });
 
-function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
+function createUsageReader(requested: ResponseOptions, head: ResponseHeadInfo): UsageReader {
   return readerFor(
     head,
-    isInFrames(asked, head)
+    isInFrames(requested, head)
       ? new FrameReader(new ConverseEvents())
-      : new AnswerReader(ANSWER, new ConverseUsage()),
+      : new JsonResponseReader(RESPONSE_SHAPE, new ConverseUsage()),
   );
 }
 
@@ -86,10 +86,10 @@ class ConverseEvents implements PayloadReader {
 
   read(type: string, bytes: Buffer, start: number, end: number): void {
     if (type === 'contentBlockDelta') this.#json.addDelta(bytes, start, end);
-    else if (type === 'metadata') this.#json.parse(ANSWER, bytes, start, end);
+    else if (type === 'metadata') this.#json.parse(RESPONSE_SHAPE, bytes, start, end);
   }
 
   readLong(): (piece: Buffer) => void {
-    return this.#json.parseLong(ANSWER);
+    return this.#json.parseLong(RESPONSE_SHAPE);
   }
 }

@@ -11,7 +11,7 @@ export const turns: TurnDialect = {
           ...mapsOf(content).flatMap(toCalls),
         ]
       : // Skip cache points, which move between calls.
-        mapsOf(content).flatMap((block) => (block.cachePoint === undefined ? ofCaller(block) : [])),
+        mapsOf(content).flatMap((block) => (block.cachePoint === undefined ? toCallerPiece(block) : [])),
   // Some models require roles to alternate.
   note: {
     kind: 'joined',
@@ -28,7 +28,7 @@ function toCalls({ toolUse }: JsonObject): ConversationPiece[] {
   return [{ kind: 'call', id: textOf(toolUse.toolUseId), tool: textOf(toolUse.name), args: toolUse.input }];
 }
 
-function ofCaller(block: JsonObject): ConversationPiece {
+function toCallerPiece(block: JsonObject): ConversationPiece {
   const { toolResult: result } = block;
   if (!isMap(result)) return { kind: 'message', content: block.text ?? block, isOfUser: true };
   const content = mapsOf(result.content).map((part) => part.text ?? part);

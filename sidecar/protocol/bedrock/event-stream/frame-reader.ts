@@ -1,12 +1,12 @@
 // Reads an Amazon event stream as it arrives: its usage, the size of its text, and how it ends.
 
 import type { Usage } from '../../../../core/call/usage.ts';
-import type { AnswerEnd, UsageReader } from '../../protocol.ts';
+import type { ResponseEnding, UsageReader } from '../../protocol.ts';
 import { CHECKSUM_BYTES, eventTypeOf, FAILURE, PRELUDE_BYTES, payloadAt } from './frame.ts';
 import { FrameCursor } from './frame-cursor.ts';
 
 /** Maximum size of a frame that is buffered when it spans several chunks. */
-const MAX_KEPT_BYTES = 65_536;
+const MAX_BUFFERED_BYTES = 65_536;
 const EMPTY = Buffer.alloc(0);
 
 /** Reads the payloads of one API's events. Never throws. */
@@ -26,8 +26,8 @@ export class FrameReader implements UsageReader {
   readonly #cursor = new FrameCursor();
   #hasFailed = false;
   /** The start of an incomplete frame. */
-  #kept = EMPTY;
-  #keptBytes = 0;
+  #buffered = EMPTY;
+  #bufferedBytes = 0;
   #long: ((piece: Buffer) => void) | undefined;
   /** The headers of the last frame, and its type. Nearly every frame repeats the previous frame's headers. */
   #headers = EMPTY;
@@ -41,7 +41,7 @@ export class FrameReader implements UsageReader {
     return this.#payloads.outputBytes;
   }
 
-  get ending(): AnswerEnd {
+  get ending(): ResponseEnding {
     if (this.#payloads.isWhole) return 'whole';
     return this.#hasFailed ? 'failed' : 'open';
   }
@@ -81,23 +81,23 @@ export class FrameReader implements UsageReader {
 
   #add(piece: Buffer, isLast: boolean): void {
     if (this.#long !== undefined) this.#long(piece);
-    else if (this.#keptBytes + piece.length > MAX_KEPT_BYTES) this.#beginLong(piece);
-    else this.#keep(piece);
+    else if (this.#bufferedBytes + piece.length > MAX_BUFFERED_BYTES) this.#beginLong(piece);
+    else this.#bufferPiece(piece);
     if (!isLast) return;
-    if (this.#long === undefined) this.#read(this.#kept, 0, this.#keptBytes);
+    if (this.#long === undefined) this.#read(this.#buffered, 0, this.#bufferedBytes);
     this.#long = undefined;
-    this.#keptBytes = 0;
+    this.#bufferedBytes = 0;
   }
 
-  #keep(piece: Buffer): void {
-    const needed = this.#keptBytes + piece.length;
-    if (needed > this.#kept.length)
-      this.#kept = Buffer.concat([this.#kept], Math.min(2 * needed, MAX_KEPT_BYTES));
-    this.#keptBytes += piece.copy(this.#kept, this.#keptBytes);
+  #bufferPiece(piece: Buffer): void {
+    const needed = this.#bufferedBytes + piece.length;
+    if (needed > this.#buffered.length)
+      this.#buffered = Buffer.concat([this.#buffered], Math.min(2 * needed, MAX_BUFFERED_BYTES));
+    this.#bufferedBytes += piece.copy(this.#buffered, this.#bufferedBytes);
   }
 
   #beginLong(piece: Buffer): void {
-    const start = Buffer.concat([this.#kept.subarray(0, this.#keptBytes), piece]);
+    const start = Buffer.concat([this.#buffered.subarray(0, this.#bufferedBytes), piece]);
     const payload = Math.min(payloadAt(start, 0), start.length);
     this.#long = this.#payloads.readLong(this.#typeOf(start, PRELUDE_BYTES, payload));
     this.#long(start.subarray(payload));
@@ -109,7 +109,7 @@ export class FrameReader implements UsageReader {
     if (known.length === end - start)
       while (same < known.length && known[same] === bytes[start + same]) same++;
     if (same === end - start && same > 0) return this.#type;
-    this.#headers = Buffer.from(bytes.subarray(start, Math.min(end, start + MAX_KEPT_BYTES)));
+    this.#headers = Buffer.from(bytes.subarray(start, Math.min(end, start + MAX_BUFFERED_BYTES)));
     this.#type = eventTypeOf(this.#headers);
     this.#hasFailed ||= this.#type === FAILURE;
     return this.#type;

@@ -2,7 +2,7 @@
 
 import type { JsonObject } from '../../json/json.ts';
 import type { EventFraming, FramedDialect } from '../../tool-calls/framing.ts';
-import { type ToolDialect, UnreadableAnswer } from '../../tool-calls/tool-dialect.ts';
+import { type ToolDialect, UnreadableResponse } from '../../tool-calls/tool-dialect.ts';
 import { CHUNK, decodeChunk, encodeChunk } from './chunk.ts';
 import { CHECKSUM_BYTES, eventTypeOf, FAILURE, PRELUDE_BYTES, payloadAt, toFrame } from './frame.ts';
 import { FrameCursor } from './frame-cursor.ts';
@@ -36,7 +36,7 @@ class Frames implements EventFraming {
 
   cut(piece: string): number {
     const end = this.#cursor.pass(toBytes(piece));
-    if (this.#cursor.isLost) throw new UnreadableAnswer('it is not a valid event stream');
+    if (this.#cursor.isLost) throw new UnreadableResponse('it is not a valid event stream');
     return end;
   }
 

@@ -2,8 +2,8 @@
 
 import type { Usage } from '../../../../core/call/usage.ts';
 import { JsonScan } from '../../json/json-scan.ts';
-import { AnswerReader } from '../../read-answer/answer-reader.ts';
-import { type AnswerShape, readAnswer, type Words } from '../../read-answer/answer-shape.ts';
+import { JsonResponseReader } from '../../read-answer/answer-reader.ts';
+import { type ResponseShape, readResponseFields, type Words } from '../../read-answer/answer-shape.ts';
 import { OutputMeter } from '../../read-answer/output-meter.ts';
 import { type Served, servedUsage } from '../../served-usage.ts';
 import type { UsageCollector } from '../../usage-collector.ts';
@@ -33,22 +33,22 @@ export class JsonPayloads {
     return this.#deltas.addEvent(bytes, start, end);
   }
 
-  parse(shape: AnswerShape, bytes: Buffer, start: number, end: number): void {
-    const found = readAnswer(new JsonScan(bytes, start, end), shape, this.#report);
-    if (found !== undefined) this.#take(found.words, found.textBytes);
+  parse(shape: ResponseShape, bytes: Buffer, start: number, end: number): void {
+    const found = readResponseFields(new JsonScan(bytes, start, end), shape, this.#report);
+    if (found !== undefined) this.#record(found.words, found.textBytes);
   }
 
   /** Like `parse`, for a fragmented event. Returns the function that receives the fragments. */
-  parseLong(shape: AnswerShape): (piece: Buffer) => void {
-    const reader = new AnswerReader(shape, this.#report);
+  parseLong(shape: ResponseShape): (piece: Buffer) => void {
+    const reader = new JsonResponseReader(shape, this.#report);
     return (piece) => {
       const before = reader.outputBytes;
       reader.push(piece);
-      this.#take(reader.words, reader.outputBytes - before);
+      this.#record(reader.words, reader.outputBytes - before);
     };
   }
 
-  #take({ type, id, model }: Words, textBytes: number): void {
+  #record({ type, id, model }: Words, textBytes: number): void {
     const served = this.#served;
     this.lastType = type;
     this.#textBytes += textBytes;

@@ -16,11 +16,11 @@ import { makerOf } from '../model-id.ts';
 import { type CalledModel, parseInSteps } from '../request.ts';
 import { createUsageReader } from './usage.ts';
 
-const OF_ANTHROPIC = { ...messages, tools: inFrames(messagesTools, 'chunks') };
+const ANTHROPIC_FORMAT = { ...messages, tools: inFrames(messagesTools, 'chunks') };
 /** Amazon's Nova models use the Converse message and event format. */
-const OF_AMAZON = { turns, tools: inFrames(converseTools, 'chunks') };
+const AMAZON_FORMAT = { turns, tools: inFrames(converseTools, 'chunks') };
 /** The other vendors whose models call tools follow OpenAI's chat completions. */
-const OF_OTHERS = { ...chat, tools: inFrames(chatTools, 'chunks') };
+const OPENAI_FORMAT = { ...chat, tools: inFrames(chatTools, 'chunks') };
 
 /**
  * Returns the streaming or non-streaming endpoint for a model. A model behind an opaque ARN is assumed to be
@@ -35,9 +35,9 @@ export function invoke(model: string, stream: boolean): Endpoint {
     maker === 'anthropic' || (maker === undefined && scan.bytes.includes('"anthropic_version"'))
       ? parseOfAnthropic(scan, called)
       : parseInSteps(scan, called);
-  const ofOthers = maker === 'amazon' ? OF_AMAZON : OF_OTHERS;
+  const ofOthers = maker === 'amazon' ? AMAZON_FORMAT : OPENAI_FORMAT;
   return {
-    ...(maker === 'anthropic' || maker === undefined ? OF_ANTHROPIC : ofOthers),
+    ...(maker === 'anthropic' || maker === undefined ? ANTHROPIC_FORMAT : ofOthers),
     ...jsonParsers(parse),
     createUsageReader,
   };

@@ -7,8 +7,8 @@ import { type Fields, fieldValue, NO_FIELDS } from '../../../transport/http1/fie
 import { MessageUsage } from '../../anthropic/messages/message-usage.ts';
 import type { JsonScan } from '../../json/json-scan.ts';
 import { KeySearch } from '../../json/key-search.ts';
-import type { AnswerHead, Asked, UsageReader } from '../../protocol.ts';
-import { AnswerReader } from '../../read-answer/answer-reader.ts';
+import type { ResponseHeadInfo, ResponseOptions, UsageReader } from '../../protocol.ts';
+import { JsonResponseReader } from '../../read-answer/answer-reader.ts';
 import { shapeOf } from '../../read-answer/answer-shape.ts';
 import { readerFor } from '../../read-answer/encoded-reader.ts';
 import type { ReportPart, UsageCollector } from '../../usage-collector.ts';
@@ -25,7 +25,7 @@ const REPORTS = [new KeySearch('usage'), new KeySearch(METRICS)];
 const TEXTS = { generation: 'text', outputText: 'text', text: 'text', outputs: 'text' } as const;
 
 const MESSAGE = { usage: 'usage', model: 'model' } as const;
-const OF_EVENT = {
+const EVENT_FIELDS = {
   ...TEXTS,
   ...MESSAGE,
   type: 'type',
@@ -34,7 +34,7 @@ const OF_EVENT = {
   [METRICS]: 'tools',
 } as const;
 
-const ANSWER = shapeOf({
+const RESPONSE_SHAPE = shapeOf({
   ...TEXTS,
   ...MESSAGE,
   content: 'text',
@@ -45,15 +45,17 @@ const ANSWER = shapeOf({
   embedding: 'result',
   embeddings: 'result',
 });
-const EVENT = shapeOf(OF_EVENT);
-const LONG_EVENT = shapeOf({ ...OF_EVENT, delta: 'text', contentBlockDelta: 'text', choices: 'text' });
+const EVENT = shapeOf(EVENT_FIELDS);
+const LONG_EVENT = shapeOf({ ...EVENT_FIELDS, delta: 'text', contentBlockDelta: 'text', choices: 'text' });
 
 /** Creates a usage reader for one response, streamed or not. */
-export function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
+export function createUsageReader(requested: ResponseOptions, head: ResponseHeadInfo): UsageReader {
   const report = new InvokeUsage(head.fields ?? NO_FIELDS);
   return readerFor(
     head,
-    isInFrames(asked, head) ? new FrameReader(new Chunks(report)) : new AnswerReader(ANSWER, report),
+    isInFrames(requested, head)
+      ? new FrameReader(new Chunks(report))
+      : new JsonResponseReader(RESPONSE_SHAPE, report),
   );
 }
 

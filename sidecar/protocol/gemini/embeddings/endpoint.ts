@@ -1,7 +1,7 @@
 // The `Endpoint`s for embedContent and batchEmbedContents.
 
-import type { AnswerHead, Asked, Endpoint, UsageReader } from '../../protocol.ts';
-import { AnswerReader } from '../../read-answer/answer-reader.ts';
+import type { Endpoint, ResponseHeadInfo, ResponseOptions, UsageReader } from '../../protocol.ts';
+import { JsonResponseReader } from '../../read-answer/answer-reader.ts';
 import { shapeOf } from '../../read-answer/answer-shape.ts';
 import { readerFor } from '../../read-answer/encoded-reader.ts';
 import { jsonParsers } from '../../read-request/request-reader.ts';
@@ -9,7 +9,7 @@ import { TokenUsage } from '../token-usage.ts';
 import { parseBatchInSteps, parseInSteps } from './request.ts';
 
 /** The shape of an embeddings response. The vectors do not count as output, because the model generates no text. */
-const ANSWER = shapeOf({
+const RESPONSE_SHAPE = shapeOf({
   embedding: 'result',
   embeddings: 'result',
   usageMetadata: 'usage',
@@ -29,6 +29,6 @@ export function embedContents(model: string): Endpoint {
 // Reads the usage from the responses of embedContent and batchEmbedContents. Older models report none.
 
 /** Creates a usage reader for one response, which is never streamed. */
-function createUsageReader(_asked: Asked, head: AnswerHead): UsageReader {
-  return readerFor(head, new AnswerReader(ANSWER, new TokenUsage('')), false);
+function createUsageReader(_asked: ResponseOptions, head: ResponseHeadInfo): UsageReader {
+  return readerFor(head, new JsonResponseReader(RESPONSE_SHAPE, new TokenUsage('')), false);
 }

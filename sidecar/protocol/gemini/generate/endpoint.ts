@@ -2,8 +2,8 @@
 
 import { isMap, type JsonObject, mapOf, mapsOf, textOf } from '../../json/json.ts';
 import { KeySearch } from '../../json/key-search.ts';
-import type { AnswerHead, Asked, Endpoint, UsageReader } from '../../protocol.ts';
-import { AnswerReader } from '../../read-answer/answer-reader.ts';
+import type { Endpoint, ResponseHeadInfo, ResponseOptions, UsageReader } from '../../protocol.ts';
+import { JsonResponseReader } from '../../read-answer/answer-reader.ts';
 import { shapeOf } from '../../read-answer/answer-shape.ts';
 import { createEitherReader } from '../../read-answer/either-reader.ts';
 import { StreamReader, type StreamShape } from '../../read-answer/stream-reader.ts';
@@ -22,7 +22,7 @@ export const turns: TurnDialect = {
           { kind: 'answer', content: mapsOf(parts).map(({ text, thought }) => thought || text) },
           ...mapsOf(parts).flatMap(toCalls),
         ]
-      : mapsOf(parts).map(ofCaller),
+      : mapsOf(parts).map(toCallerPiece),
   note: { kind: 'added', toItem: (text) => ({ role: 'user', parts: [{ text }] }) },
 };
 
@@ -40,7 +40,7 @@ const GROUNDING = shapeOf({
 });
 
 /** The shape of a response, and of each chunk of a stream. A chunk is an event or, without `alt=sse`, a list item. */
-const ANSWER = shapeOf({
+const RESPONSE_SHAPE = shapeOf({
   candidates: shapeOf({
     content: shapeOf({ parts: PARTS }),
     finishReason: 'finish',
@@ -54,8 +54,8 @@ const ANSWER = shapeOf({
 });
 
 const STREAM: StreamShape = {
-  event: ANSWER,
-  longEvent: ANSWER,
+  event: RESPONSE_SHAPE,
+  longEvent: RESPONSE_SHAPE,
   report: new KeySearch('usageMetadata'),
   repeatsText: false,
 };
@@ -64,7 +64,7 @@ const STREAM: StreamShape = {
 export function generate(model: string, stream: boolean): Endpoint {
   return {
     ...jsonParsers((scan) => parseInSteps(scan, model, stream)),
-    createUsageReader: (asked, head) => createUsageReader(model, asked, head),
+    createUsageReader: (requested, head) => createUsageReader(model, requested, head),
     tools,
     turns,
   };
@@ -77,7 +77,7 @@ function toCalls(part: JsonObject): ConversationPiece[] {
   return isMap(call) ? [{ kind: 'call', id: '', tool: textOf(call.name), args: call.args }] : [];
 }
 
-function ofCaller(part: JsonObject): ConversationPiece {
+function toCallerPiece(part: JsonObject): ConversationPiece {
   const result = fieldOf(part, 'functionResponse');
   if (!isMap(result)) return { kind: 'message', content: part.text ?? part, isOfUser: true };
   // Clients wrap a tool's text in a single-field object with an arbitrary key.
@@ -88,9 +88,15 @@ function ofCaller(part: JsonObject): ConversationPiece {
 }
 
 /** Creates a usage reader for one response from this model, streamed or not. */
-export function createUsageReader(model: string, asked: Asked, head: AnswerHead): UsageReader {
+export function createUsageReader(
+  model: string,
+  requested: ResponseOptions,
+  head: ResponseHeadInfo,
+): UsageReader {
   const report = new TokenUsage(model);
-  return createEitherReader(asked, head, (isStream) =>
-    isStream ? new StreamReader(STREAM, report) : new AnswerReader({ ...ANSWER, mayBeList: true }, report),
+  return createEitherReader(requested, head, (isStream) =>
+    isStream
+      ? new StreamReader(STREAM, report)
+      : new JsonResponseReader({ ...RESPONSE_SHAPE, mayBeList: true }, report),
   );
 }

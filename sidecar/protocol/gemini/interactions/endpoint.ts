@@ -40,7 +40,7 @@ const FIELDS = new JsonKeyTable([
 type Field = (typeof FIELDS.names)[number];
 const CONFIG_FIELDS = new JsonKeyTable(['max_output_tokens']);
 
-const RUNS_ON =
+const CONTINUES_AT_PROVIDER =
   'An interaction with `agent`, `environment` or `background` runs on at the provider, unseen: leave that out, or limit this agent only in Requests.';
 const NO_CAP =
   'Flyball cannot cap an interaction, and the limit is strict: set `generation_config.max_output_tokens`, or give the limit `reserve: Learned`.';
@@ -125,7 +125,7 @@ class InteractionRequest implements RequestReader<Field> {
       isUnbounded: this.runsTools,
       whyUnbounded: this.cap === undefined ? NO_CAP : undefined,
       hasUnreadTools: features.tools > 0,
-      quote: this.runsOn ? { why: RUNS_ON } : undefined,
+      quote: this.runsOn ? { why: CONTINUES_AT_PROVIDER } : undefined,
     });
     return {
       calls: [call],

@@ -1,19 +1,19 @@
 // Reads the usage from the responses of POST /interactions.
 
-import { wholeInputTokens } from '../../../../core/call/counted-tokens.ts';
+import { totalInputTokens } from '../../../../core/call/counted-tokens.ts';
 import type { Usage } from '../../../../core/call/usage.ts';
 import { readFieldsIfObject } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
 import type { JsonScan } from '../../json/json-scan.ts';
 import { KeySearch } from '../../json/key-search.ts';
-import type { AnswerHead, Asked, UsageReader } from '../../protocol.ts';
-import { AnswerReader } from '../../read-answer/answer-reader.ts';
+import type { ResponseHeadInfo, ResponseOptions, UsageReader } from '../../protocol.ts';
+import { JsonResponseReader } from '../../read-answer/answer-reader.ts';
 import { MAX_WORD_BYTES, shapeOf } from '../../read-answer/answer-shape.ts';
 import { createEitherReader } from '../../read-answer/either-reader.ts';
 import { StreamReader, type StreamShape } from '../../read-answer/stream-reader.ts';
 import { readTokens } from '../../token-count.ts';
 import { laterUsage, type UsageCollector } from '../../usage-collector.ts';
-import { withToolUse } from '../grounding.ts';
+import { withToolUsage } from '../grounding.ts';
 import { type ModalityCounts, readModalities, withModalities } from '../media-tokens.ts';
 
 const OPEN_ARRAY = 0x5b;
@@ -21,7 +21,7 @@ const OPEN_ARRAY = 0x5b;
 const STATE = { id: 'id', status: 'status', model: 'model', service_tier: 'tier', usage: 'usage' } as const;
 /** Besides text, steps contain media and opaque signatures, which do not count as text. */
 const CONTENT = shapeOf({ text: 'text' });
-const ANSWER = shapeOf({
+const RESPONSE_SHAPE = shapeOf({
   ...STATE,
   steps: shapeOf({ type: 'detail', content: CONTENT, arguments: 'text' }),
   error: 'error',
@@ -66,10 +66,10 @@ const BILLED_STEP = /^(?!google_search_|google_maps_|function_)\w+_result$/;
 type Report = { readonly own: Usage; readonly tools: Usage; readonly grounding: ReadonlyMap<string, number> };
 
 /** Creates a usage reader for one response, streamed or not. */
-export function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
+export function createUsageReader(requested: ResponseOptions, head: ResponseHeadInfo): UsageReader {
   const report = new InteractionUsage();
-  return createEitherReader(asked, head, (isStream) =>
-    isStream ? new StreamReader(STREAM, report) : new AnswerReader(ANSWER, report),
+  return createEitherReader(requested, head, (isStream) =>
+    isStream ? new StreamReader(STREAM, report) : new JsonResponseReader(RESPONSE_SHAPE, report),
   );
 }
 
@@ -81,7 +81,7 @@ class InteractionUsage implements UsageCollector {
   get usage(): Usage | undefined {
     if (this.#report === undefined) return undefined;
     const { own, tools, grounding } = this.#report;
-    return withToolUse(own, {
+    return withToolUsage(own, {
       input: tools,
       webSearches: grounding.get('google_search') ?? 0,
       mapsSearches: grounding.get('google_maps') ?? 0,
@@ -94,7 +94,7 @@ class InteractionUsage implements UsageCollector {
     if (report === undefined) return undefined;
     return () => {
       const known = this.#report;
-      const isFilled = known !== undefined && wholeInputTokens(report.own) === 0;
+      const isFilled = known !== undefined && totalInputTokens(report.own) === 0;
       this.#report = { ...(isFilled ? known : report), own: laterUsage(known?.own, report.own) };
     };
   }

@@ -9,7 +9,7 @@ import { toModelCall } from '../../model-call.ts';
 import type { OutputField, ParsedRequest, RequestFacts } from '../../protocol.ts';
 import { InputMeter } from '../../read-request/input-meter.ts';
 import { OutputFields } from '../../read-request/output-field.ts';
-import { readFlag, readModel, takeNull } from '../../read-request/request-fields.ts';
+import { consumeNull, readFlag, readModel } from '../../read-request/request-fields.ts';
 import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
 
 const OPEN_OBJECT = 0x7b;
@@ -64,7 +64,7 @@ class NativeRequest implements RequestReader<Field> {
         this.model = readModel(scan);
         break;
       case 'stream':
-        this.stream = takeNull(scan) || readFlag(scan);
+        this.stream = consumeNull(scan) || readFlag(scan);
         break;
       case 'options':
         this.readOptions();

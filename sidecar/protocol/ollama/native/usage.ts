@@ -4,7 +4,7 @@
 import type { Usage } from '../../../../core/call/usage.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
 import { isEscaped, MALFORMED, stringEnd } from '../../json/json-tokens.ts';
-import type { AnswerEnd, UsageReader } from '../../protocol.ts';
+import type { ResponseEnding, UsageReader } from '../../protocol.ts';
 import { ChunkSpan } from '../../read-answer/chunk-span.ts';
 
 const QUOTE = 0x22;
@@ -40,7 +40,7 @@ type Key = (typeof KEYS.names)[number];
  */
 export class LinesReader implements UsageReader {
   outputBytes = 0;
-  ending: AnswerEnd = 'open';
+  ending: ResponseEnding = 'open';
   isBlank = true;
   private reported: Usage | undefined = undefined;
   private depth = 0;
@@ -65,7 +65,7 @@ export class LinesReader implements UsageReader {
   push(chunk: Buffer): Buffer {
     for (let pos = 0; pos < chunk.length; ) {
       if (this.isInString) pos = this.passString(chunk, pos);
-      else this.take(chunk[pos] ?? 0, ++pos);
+      else this.consume(chunk[pos] ?? 0, ++pos);
     }
     if (this.isInString && this.expectsKey) this.key.carry(chunk, chunk.length);
     return chunk;
@@ -76,26 +76,26 @@ export class LinesReader implements UsageReader {
   }
 
   /** Consumes a byte outside of strings. `next` is the offset after it. */
-  private take(byte: number, next: number): void {
+  private consume(byte: number, next: number): void {
     if (byte === QUOTE) {
       this.isInString = true;
       if (this.expectsKey) this.key.begin(next);
       else if (this.member === 'error') this.ending = 'failed';
       // A count given as a string must not be read as 0.
-      else this.takeLiteral(byte);
+      else this.consumeLiteral(byte);
     } else if (byte === COMMA) this.expectsKey = this.isInKnownObject;
     else if ((byte | BRACE_BIT) === OPEN_OBJECT) {
       this.depth += 1;
       this.expectsKey = this.isInKnownObject;
     } else if ((byte | BRACE_BIT) === CLOSE_OBJECT) this.close();
-    else if (this.depth === 1 && byte !== COLON && byte > SPACE) this.takeLiteral(byte);
+    else if (this.depth === 1 && byte !== COLON && byte > SPACE) this.consumeLiteral(byte);
   }
 
   private get isInKnownObject(): boolean {
     return this.depth === 1 || (this.depth === 2 && this.member === 'message');
   }
 
-  private takeLiteral(byte: number): void {
+  private consumeLiteral(byte: number): void {
     const { member } = this;
     const digit = byte >= ZERO && byte <= ZERO + 9 ? byte - ZERO : Number.NaN;
     if (member === 'prompt_eval_count') this.input = this.input * 10 + digit;

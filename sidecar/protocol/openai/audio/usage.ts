@@ -7,14 +7,14 @@ import { JsonKeyTable } from '../../json/json-keys.ts';
 import type { JsonScan } from '../../json/json-scan.ts';
 import { KeySearch } from '../../json/key-search.ts';
 import { NO_REPORT } from '../../media/media-endpoint.ts';
-import type { AnswerHead, UsageReader } from '../../protocol.ts';
-import { AnswerReader } from '../../read-answer/answer-reader.ts';
+import type { ResponseHeadInfo, UsageReader } from '../../protocol.ts';
+import { JsonResponseReader } from '../../read-answer/answer-reader.ts';
 import { shapeOf } from '../../read-answer/answer-shape.ts';
 import { readerFor } from '../../read-answer/encoded-reader.ts';
 import { StreamReader, type StreamShape } from '../../read-answer/stream-reader.ts';
 import { LastUsage, readTokenUsage } from '../token-usage.ts';
 
-const ANSWER = shapeOf({ text: 'result', usage: 'usage', error: 'error' });
+const RESPONSE_SHAPE = shapeOf({ text: 'result', usage: 'usage', error: 'error' });
 const EVENT = shapeOf({ type: 'type', usage: 'usage', error: 'error' });
 const STREAM: StreamShape = {
   event: EVENT,
@@ -32,11 +32,16 @@ const MAX_SECONDS = 10_000_000;
  * Creates a usage reader for the audio API. Audio, plain text and subtitle responses report no usage. `spoken` says
  * whether the call's input or its output is audio.
  */
-export function createAudioReader(head: AnswerHead, spoken: 'inputTokens' | 'outputTokens'): UsageReader {
+export function createAudioReader(
+  head: ResponseHeadInfo,
+  spoken: 'inputTokens' | 'outputTokens',
+): UsageReader {
   const report = new LastUsage((scan) => readUsage(scan, spoken));
   const type = head.contentType.toLowerCase();
   if (type.startsWith('text/event-stream')) return readerFor(head, new StreamReader(STREAM, report), false);
-  return type.includes('json') ? readerFor(head, new AnswerReader(ANSWER, report), false) : NO_REPORT;
+  return type.includes('json')
+    ? readerFor(head, new JsonResponseReader(RESPONSE_SHAPE, report), false)
+    : NO_REPORT;
 }
 
 function readUsage(scan: JsonScan, spoken: 'inputTokens' | 'outputTokens'): Usage | undefined {

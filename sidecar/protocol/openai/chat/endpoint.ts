@@ -3,9 +3,9 @@
 import type { Usage } from '../../../../core/call/usage.ts';
 import type { JsonScan } from '../../json/json-scan.ts';
 import { KeySearch } from '../../json/key-search.ts';
-import type { AnswerHead, Asked, Endpoint, UsageReader } from '../../protocol.ts';
-import { AnswerReader } from '../../read-answer/answer-reader.ts';
-import { type AnswerShape, shapeOf } from '../../read-answer/answer-shape.ts';
+import type { Endpoint, ResponseHeadInfo, ResponseOptions, UsageReader } from '../../protocol.ts';
+import { JsonResponseReader } from '../../read-answer/answer-reader.ts';
+import { type ResponseShape, shapeOf } from '../../read-answer/answer-shape.ts';
 import { createEitherReader } from '../../read-answer/either-reader.ts';
 import { StreamReader, type StreamShape } from '../../read-answer/stream-reader.ts';
 import { label, objectWith, TEXT, TextEvents } from '../../read-answer/text-events.ts';
@@ -24,7 +24,7 @@ const REPORT = { usage: 'usage', error: 'error' } as const;
 const OUTERMOST = { ...REPORT, model: 'model', service_tier: 'tier', timings: 'timings' } as const;
 
 /** A non-streaming response. */
-export const CHAT_ANSWER: AnswerShape = {
+export const CHAT_RESPONSE: ResponseShape = {
   ...shapeOf({ ...OUTERMOST, choices: shapeOf(REPORT, 'text'), x_groq: shapeOf(REPORT) }),
   usual: shapeOf({ ...OUTERMOST, choices: 'text' }),
 };
@@ -69,12 +69,12 @@ const CHAT_STREAM: StreamShape = {
  * Creates a usage reader for one response, streamed or not. If the sidecar asked for the usage event, the reader
  * removes it from the stream. That is impossible in a compressed response (see `EncodedReader`).
  */
-function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
-  const { answers = 1 } = asked;
+function createUsageReader(requested: ResponseOptions, head: ResponseHeadInfo): UsageReader {
+  const { answers = 1 } = requested;
   const report = answers > 1 ? new ChoiceUsage(answers) : new LastUsage(readTokenUsage);
-  const filter = asked.usageSpliced ? new ExtraEventFilter() : undefined;
-  return createEitherReader(asked, head, (isStream) =>
-    isStream ? new StreamReader(CHAT_STREAM, report, filter) : new AnswerReader(CHAT_ANSWER, report),
+  const filter = requested.usageSpliced ? new ExtraEventFilter() : undefined;
+  return createEitherReader(requested, head, (isStream) =>
+    isStream ? new StreamReader(CHAT_STREAM, report, filter) : new JsonResponseReader(CHAT_RESPONSE, report),
   );
 }
 

@@ -39,7 +39,7 @@ const CHOICES = new KeySearch('choices');
 const EMPTY = Buffer.alloc(0);
 
 /** Maximum buffered size of an incomplete event. */
-const MAX_HELD_BYTES = MAX_EVENT_BYTES;
+const MAX_BUFFERED_BYTES = MAX_EVENT_BYTES;
 
 /**
  * Removes the extra usage events from one stream. Complete events are forwarded with the chunk in which they arrived.
@@ -49,50 +49,50 @@ const MAX_HELD_BYTES = MAX_EVENT_BYTES;
 export class ExtraEventFilter implements EventFilter {
   /** The start and end offsets, in the stream, of this chunk's extra events. */
   private cuts: (readonly [from: number, to: number])[] = [];
-  private readonly held = new ChunkSpan(MAX_HELD_BYTES);
+  private readonly buffered = new ChunkSpan(MAX_BUFFERED_BYTES);
   /** The stream offset of the buffered bytes; -1 if nothing is buffered. */
-  private heldFrom = -1;
+  private bufferedFrom = -1;
   /** The stream offset of the last event that was partly passed on; -1 if there was none. */
   private passedFrom = -1;
   /** The offset of the incomplete event that was searched for `choices`, and how far it was searched. */
   private searchedFrom = -1;
   private searchedTo = 0;
 
-  see({ bytes, start, end, from, to }: SseEvents, hasReport: boolean): void {
+  onEvent({ bytes, start, end, from, to }: SseEvents, hasReport: boolean): void {
     if (hasReport && from !== this.passedFrom && isUsageChunk(bytes, start, end)) this.cuts.push([from, to]);
   }
 
-  take(events: SseEvents, chunk: Buffer): Buffer {
+  filterChunk(events: SseEvents, chunk: Buffer): Buffer {
     const { total } = events;
     const base = total - chunk.length;
-    const holdFrom = this.holdFrom(events);
-    if (this.cuts.length === 0 && this.heldFrom < 0) {
-      if (holdFrom === total) return chunk;
-      this.hold(chunk, holdFrom, base);
-      return chunk.subarray(0, holdFrom - base);
+    const bufferStart = this.bufferStart(events);
+    if (this.cuts.length === 0 && this.bufferedFrom < 0) {
+      if (bufferStart === total) return chunk;
+      this.bufferTail(chunk, bufferStart, base);
+      return chunk.subarray(0, bufferStart - base);
     }
-    if (this.cuts.length === 0 && holdFrom === this.heldFrom) {
-      this.held.carry(chunk, chunk.length);
+    if (this.cuts.length === 0 && bufferStart === this.bufferedFrom) {
+      this.buffered.carry(chunk, chunk.length);
       return EMPTY;
     }
-    const from = this.heldFrom < 0 ? base : this.heldFrom;
-    const seen = this.heldFrom < 0 ? chunk : Buffer.concat([this.held.kept ?? EMPTY, chunk]);
-    const out = this.withoutCuts(seen.subarray(0, holdFrom - from), from);
-    this.heldFrom = -1;
-    if (holdFrom < total) this.hold(seen, holdFrom, from);
+    const from = this.bufferedFrom < 0 ? base : this.bufferedFrom;
+    const seen = this.bufferedFrom < 0 ? chunk : Buffer.concat([this.buffered.buffered ?? EMPTY, chunk]);
+    const out = this.withoutCuts(seen.subarray(0, bufferStart - from), from);
+    this.bufferedFrom = -1;
+    if (bufferStart < total) this.bufferTail(seen, bufferStart, from);
     return out;
   }
 
   end(): Buffer {
-    const held = this.heldFrom < 0 ? EMPTY : (this.held.kept ?? EMPTY);
-    return this.withoutCuts(held, this.heldFrom);
+    const buffered = this.bufferedFrom < 0 ? EMPTY : (this.buffered.buffered ?? EMPTY);
+    return this.withoutCuts(buffered, this.bufferedFrom);
   }
 
   /** The stream offset from which to buffer; `total` to buffer nothing. */
-  private holdFrom(events: SseEvents): number {
+  private bufferStart(events: SseEvents): number {
     const { from, total } = events;
     if (from < 0 || from === this.passedFrom) return total;
-    if (total - from <= MAX_HELD_BYTES && this.couldBeExtra(events)) return from;
+    if (total - from <= MAX_BUFFERED_BYTES && this.couldBeExtra(events)) return from;
     this.passedFrom = from;
     return total;
   }
@@ -114,10 +114,10 @@ export class ExtraEventFilter implements EventFilter {
     return bytes[choices] === OPEN_ARRAY && (item === end || bytes[item] === CLOSE_ARRAY);
   }
 
-  private hold(seen: Buffer, from: number, seenFrom: number): void {
-    this.heldFrom = from;
-    this.held.begin(from - seenFrom);
-    this.held.carry(seen, seen.length);
+  private bufferTail(seen: Buffer, from: number, seenFrom: number): void {
+    this.bufferedFrom = from;
+    this.buffered.begin(from - seenFrom);
+    this.buffered.carry(seen, seen.length);
   }
 
   private withoutCuts(bytes: Buffer, bytesFrom: number): Buffer {

@@ -11,7 +11,7 @@ import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
 import { InputMeter } from '../../read-request/input-meter.ts';
 import { OTHER_MODEL_FIELDS } from '../../read-request/other-models.ts';
 import { OutputFields } from '../../read-request/output-field.ts';
-import { readCount, readFlag, readModel, readText, takeNull } from '../../read-request/request-fields.ts';
+import { consumeNull, readCount, readFlag, readModel, readText } from '../../read-request/request-fields.ts';
 import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
 import { CALLER_FIELDS, CallerFields } from '../caller-fields.ts';
 
@@ -48,7 +48,7 @@ const FIELDS = new JsonKeyTable([
  * OpenAI's own models accept `max_completion_tokens`, and the newer ones accept only that. Other servers use
  * `max_tokens`.
  */
-export const TAKES_COMPLETION_TOKENS = /^(ft:)?(gpt-(?!oss)|chatgpt-|o\d)/;
+export const ACCEPTS_COMPLETION_TOKENS = /^(ft:)?(gpt-(?!oss)|chatgpt-|o\d)/;
 
 type Field = (typeof FIELDS.names)[number];
 
@@ -152,7 +152,7 @@ class ChatRequest implements RequestReader<Field> {
         input.readCode();
         break;
       case 'web_search_options':
-        this.searches = !takeNull(scan) && scan.skip();
+        this.searches = !consumeNull(scan) && scan.skip();
         break;
       default:
         return input.otherModels.readField(scan, field);
@@ -168,7 +168,7 @@ class ChatRequest implements RequestReader<Field> {
     const answers = Math.max(1, Math.min(this.choices * this.prompts, Number.MAX_SAFE_INTEGER));
     cap.answers = answers;
     cap.closingBrace = closingBrace;
-    if (tokens === undefined && !this.isCompletion && TAKES_COMPLETION_TOKENS.test(this.model))
+    if (tokens === undefined && !this.isCompletion && ACCEPTS_COMPLETION_TOKENS.test(this.model))
       cap.name = 'max_completion_tokens';
     const call = toModelCall({
       model: this.model,

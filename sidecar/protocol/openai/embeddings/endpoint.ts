@@ -7,14 +7,14 @@ import { JsonKeyTable } from '../../json/json-keys.ts';
 import type { JsonScan } from '../../json/json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
 import type {
-  AnswerHead,
-  Asked,
   Endpoint,
   ParsedRequest,
   RequestFacts,
+  ResponseHeadInfo,
+  ResponseOptions,
   UsageReader,
 } from '../../protocol.ts';
-import { AnswerReader } from '../../read-answer/answer-reader.ts';
+import { JsonResponseReader } from '../../read-answer/answer-reader.ts';
 import { shapeOf } from '../../read-answer/answer-shape.ts';
 import { readerFor } from '../../read-answer/encoded-reader.ts';
 import { InputMeter } from '../../read-request/input-meter.ts';
@@ -28,7 +28,7 @@ const FIELDS = new JsonKeyTable(['model', 'input', 'user']);
 type Field = (typeof FIELDS.names)[number];
 
 /** The shape of an embeddings response. The vectors do not count as output, because the model generates no text. */
-const ANSWER = shapeOf({ data: 'result', usage: 'usage', model: 'model', error: 'error' });
+const RESPONSE_SHAPE = shapeOf({ data: 'result', usage: 'usage', model: 'model', error: 'error' });
 
 const COUNTS = new JsonKeyTable(['prompt_tokens', 'total_tokens', 'prompt_tokens_details', ...COST_FIELDS]);
 
@@ -78,8 +78,8 @@ function parseInSteps(scan: JsonScan): Steps<ParsedRequest> {
 }
 
 /** A reader for one response, which is never a stream. */
-function createUsageReader(_asked: Asked, head: AnswerHead): UsageReader {
-  return readerFor(head, new AnswerReader(ANSWER, new LastUsage(readUsage)), false);
+function createUsageReader(_asked: ResponseOptions, head: ResponseHeadInfo): UsageReader {
+  return readerFor(head, new JsonResponseReader(RESPONSE_SHAPE, new LastUsage(readUsage)), false);
 }
 
 /** Reads the usage of an embeddings response. All tokens are input, and some servers report only the total. */

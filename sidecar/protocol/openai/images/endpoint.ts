@@ -3,13 +3,13 @@
 import { UNREADABLE_MODEL } from '../../../../core/call/call.ts';
 import type { MediaTokens, Usage } from '../../../../core/call/usage.ts';
 import { exactly, NO_TOKENS, type Quoted } from '../../../../core/prices/quote.ts';
-import { atOnce } from '../../../../lib/runtime/slices.ts';
+import { runToCompletion } from '../../../../lib/runtime/slices.ts';
 import { JsonScan } from '../../json/json-scan.ts';
 import { KeySearch } from '../../json/key-search.ts';
 import { type MediaRequest, mediaEndpoint } from '../../media/media-endpoint.ts';
 import { countOf, type MediaFields, wordOf } from '../../media/media-fields.ts';
-import type { AnswerHead, Asked, UsageReader } from '../../protocol.ts';
-import { AnswerReader } from '../../read-answer/answer-reader.ts';
+import type { ResponseHeadInfo, ResponseOptions, UsageReader } from '../../protocol.ts';
+import { JsonResponseReader } from '../../read-answer/answer-reader.ts';
 import { shapeOf } from '../../read-answer/answer-shape.ts';
 import { createEitherReader } from '../../read-answer/either-reader.ts';
 import { StreamReader, type StreamShape } from '../../read-answer/stream-reader.ts';
@@ -36,7 +36,7 @@ const BYTES_PER_TOKEN = 4;
 const OPEN_ENDED =
   'No field bounds the tokens of a GIF, an SVG or a chosen `complexity`, and the limit is strict: leave that out, or give the limit `reserve: Learned`.';
 
-const ANSWER = shapeOf({ data: 'result', usage: 'usage', svg_usage: 'tools', error: 'error' });
+const RESPONSE_SHAPE = shapeOf({ data: 'result', usage: 'usage', svg_usage: 'tools', error: 'error' });
 const EVENT = shapeOf({ type: 'type', usage: 'usage', error: 'error' });
 const STREAM: StreamShape = {
   event: EVENT,
@@ -159,7 +159,7 @@ function svgAuthorOf(fields: MediaFields<Name>): MediaRequest['otherModels'] {
   const svg = fields.get('svg');
   if (svg === undefined) return reader.models;
   const scan = svg.bytes.length > MAX_SVG_BYTES ? undefined : new JsonScan(svg.bytes);
-  if (scan !== undefined) atOnce(reader.readPath(scan, [MODEL], 'helper'));
+  if (scan !== undefined) runToCompletion(reader.readPath(scan, [MODEL], 'helper'));
   if (scan?.atEnd() !== true) reader.add(UNREADABLE_MODEL, 'helper');
   return reader.models;
 }
@@ -197,10 +197,10 @@ function gridTokens([cells, factor]: Grid, [width, height]: Size): number {
   return Math.ceil(factor * Math.ceil((cells * across * (2_000_000 + width * height)) / 4_000_000));
 }
 
-function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
+function createUsageReader(requested: ResponseOptions, head: ResponseHeadInfo): UsageReader {
   const report = new ImageUsage();
-  return createEitherReader(asked, head, (isStream) =>
-    isStream ? new StreamReader(STREAM, report) : new AnswerReader(ANSWER, report),
+  return createEitherReader(requested, head, (isStream) =>
+    isStream ? new StreamReader(STREAM, report) : new JsonResponseReader(RESPONSE_SHAPE, report),
   );
 }
 

@@ -6,8 +6,8 @@ import { readFieldsIfObject } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
 import type { JsonScan } from '../../json/json-scan.ts';
 import { KeySearch } from '../../json/key-search.ts';
-import type { AnswerHead, Asked, Endpoint, UsageReader } from '../../protocol.ts';
-import { AnswerReader } from '../../read-answer/answer-reader.ts';
+import type { Endpoint, ResponseHeadInfo, ResponseOptions, UsageReader } from '../../protocol.ts';
+import { JsonResponseReader } from '../../read-answer/answer-reader.ts';
 import { type SearchCount, shapeOf } from '../../read-answer/answer-shape.ts';
 import { createEitherReader } from '../../read-answer/either-reader.ts';
 import { StreamReader, type StreamShape } from '../../read-answer/stream-reader.ts';
@@ -44,10 +44,10 @@ function toPiece(item: JsonObject): ConversationPiece {
   return { kind: 'message', content: content ?? item, isOfUser: role === 'user' };
 }
 
-function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
+function createUsageReader(requested: ResponseOptions, head: ResponseHeadInfo): UsageReader {
   const report = new ResponseUsage();
-  return createEitherReader(asked, head, (isStream) =>
-    isStream ? new StreamReader(RESPONSE_STREAM, report) : new AnswerReader(RESPONSE_ANSWER, report),
+  return createEitherReader(requested, head, (isStream) =>
+    isStream ? new StreamReader(RESPONSE_STREAM, report) : new JsonResponseReader(RESPONSE_BODY, report),
   );
 }
 
@@ -145,7 +145,7 @@ const countAction: SearchCount = (type, searches) => {
 const ITEM = { type: countItem, action: shapeOf({ type: countAction }), svg_usage: 'detail' } as const;
 
 /** A non-streaming response. */
-export const RESPONSE_ANSWER = shapeOf({
+export const RESPONSE_BODY = shapeOf({
   ...STATE,
   output: shapeOf({ ...ITEM, action: { ...ITEM.action, isText: true } }, 'text'),
 });

@@ -40,7 +40,7 @@ const FIELDS = new JsonKeyTable([
 type Field = (typeof FIELDS.names)[number];
 
 /** The minimum output cap that the API accepts. */
-const LEAST_CAP = 16;
+const MIN_CAP = 16;
 
 /** A larger tool definition is not parsed, and is assumed to be a provider tool. */
 const MAX_TOOL_BYTES = 64 * 1_024;
@@ -79,7 +79,7 @@ class ResponsesRequest implements RequestReader<Field> {
     this.caller = new CallerFields(scan);
     this.cap = new OutputFields(scan);
     this.cap.name = 'max_output_tokens';
-    this.cap.least = LEAST_CAP;
+    this.cap.least = MIN_CAP;
   }
 
   read(field: Field): Steps<unknown> | undefined {

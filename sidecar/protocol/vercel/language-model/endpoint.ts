@@ -1,8 +1,14 @@
 // The `Endpoint` for POST /vN/ai/language-model. A response is a result of the AI SDK, or a stream of its parts.
 
 import { KeySearch } from '../../json/key-search.ts';
-import type { AnswerHead, Asked, Endpoint, RouteHeaders, UsageReader } from '../../protocol.ts';
-import { AnswerReader } from '../../read-answer/answer-reader.ts';
+import type {
+  Endpoint,
+  ResponseHeadInfo,
+  ResponseOptions,
+  RouteHeaders,
+  UsageReader,
+} from '../../protocol.ts';
+import { JsonResponseReader } from '../../read-answer/answer-reader.ts';
 import { shapeOf } from '../../read-answer/answer-shape.ts';
 import { createEitherReader } from '../../read-answer/either-reader.ts';
 import { StreamReader, type StreamShape } from '../../read-answer/stream-reader.ts';
@@ -41,9 +47,9 @@ export function languageModel(headers: RouteHeaders): Endpoint {
   };
 }
 
-function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
+function createUsageReader(requested: ResponseOptions, head: ResponseHeadInfo): UsageReader {
   const report = new GatewayUsage();
-  return createEitherReader(asked, head, (isStream) =>
-    isStream ? new StreamReader(STREAM, report) : new AnswerReader(RESPONSE, report),
+  return createEitherReader(requested, head, (isStream) =>
+    isStream ? new StreamReader(STREAM, report) : new JsonResponseReader(RESPONSE, report),
   );
 }

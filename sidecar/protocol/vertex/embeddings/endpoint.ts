@@ -7,8 +7,8 @@ import { type ModalityCounts, readModalities, withModalities } from '../../gemin
 import { readFieldsIfObject } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
 import type { JsonScan } from '../../json/json-scan.ts';
-import type { AnswerHead, Asked, Endpoint, UsageReader } from '../../protocol.ts';
-import { AnswerReader } from '../../read-answer/answer-reader.ts';
+import type { Endpoint, ResponseHeadInfo, ResponseOptions, UsageReader } from '../../protocol.ts';
+import { JsonResponseReader } from '../../read-answer/answer-reader.ts';
 import { shapeOf } from '../../read-answer/answer-shape.ts';
 import { readerFor } from '../../read-answer/encoded-reader.ts';
 import { jsonParsers } from '../../read-request/request-reader.ts';
@@ -19,7 +19,7 @@ export function predictEmbeddings(model: string): Endpoint {
   return { ...jsonParsers((scan) => parseInstancesInSteps(scan, model)), createUsageReader };
 }
 
-const ANSWER = shapeOf({
+const RESPONSE_SHAPE = shapeOf({
   predictions: shapeOf({ embeddings: shapeOf({ statistics: 'usage', values: 'result' }) }),
   error: 'error',
 });
@@ -27,8 +27,8 @@ const ANSWER = shapeOf({
 const COUNT = new JsonKeyTable(['token_count', 'tokensDetails']);
 
 /** A reader for one response, which is never a stream. */
-function createUsageReader(_asked: Asked, head: AnswerHead): UsageReader {
-  return readerFor(head, new AnswerReader(ANSWER, new SummedUsage()), false);
+function createUsageReader(_asked: ResponseOptions, head: ResponseHeadInfo): UsageReader {
+  return readerFor(head, new JsonResponseReader(RESPONSE_SHAPE, new SummedUsage()), false);
 }
 
 /** Adds up the statistics of all instances. */

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { bucketOfCall } from '../../../../core/budgets/budget-name.ts';
 import {
-  type ChunkAnswer,
+  type ChunkReply,
   type ChunkReport,
   type Draw,
   type DrawReply,
-  MOST_CHUNKS,
+  MAX_CHUNKS,
 } from '../../../../core/lease/protocol/chunk-messages.ts';
 import type { ReserveReply } from '../../../../core/lease/protocol/reserve-messages.ts';
 import type { LimitRule } from '../../../../core/policy/plan.ts';
@@ -32,10 +32,10 @@ class Cluster {
   session = 'first';
   isCut = false;
   /** Overrides fields in each reply. */
-  fields: Partial<ChunkAnswer> = {};
+  fields: Partial<ChunkReply> = {};
   /** Unsolicited entries to include in the next reply. */
-  unasked: ChunkAnswer[] = [];
-  answer: ChunkAnswer | undefined;
+  unasked: ChunkReply[] = [];
+  answer: ChunkReply | undefined;
 
   constructor(rules: readonly LimitRule[] = [budget]) {
     this.world = new OneSidecar(rules, (draw) => this.#reply(draw));
@@ -121,8 +121,8 @@ describe('a call under a multi-cluster budget', () => {
     expect(cluster.drain(own)).toBe(60);
     expect(cluster.call(1, own)).toMatchObject(EXHAUSTED);
     cluster.world.owner.wake(HOUR_MS, HOUR_MS);
-    expect([...cluster.world.owner.standingsByKey(own, HOUR_MS)]).toMatchObject([
-      { standing: { remaining: limit } },
+    expect([...cluster.world.owner.statusesByKey(own, HOUR_MS)]).toMatchObject([
+      { status: { remaining: limit } },
     ]);
   });
 
@@ -168,7 +168,7 @@ describe('a call under a multi-cluster budget', () => {
     world.pass(200);
     const held = world.ask([budget, one], { Requests: 30, Concurrency: 1 }, 9_000);
     world.pass(20);
-    cluster.unasked = [{ ...(cluster.answer as ChunkAnswer), share: 0 }];
+    cluster.unasked = [{ ...(cluster.answer as ChunkReply), share: 0 }];
     cluster.fields = { share: 0 };
     const before = world.pass(1_200);
     cluster.fields = {};
@@ -203,7 +203,7 @@ describe("a cluster's lease", () => {
     const cluster = begin();
     cluster.world.isStoreAway = true;
     cluster.fields = { share: 0 };
-    cluster.unasked = [{ ...(cluster.answer as ChunkAnswer), share: 0 }];
+    cluster.unasked = [{ ...(cluster.answer as ChunkReply), share: 0 }];
     cluster.world.pass(3_000);
     expect(cluster.reports.filter(({ returned }) => returned > 0)).toEqual([]);
     cluster.free = 0;
@@ -224,7 +224,7 @@ describe("a cluster's lease", () => {
 
   it('is reported by a new holder if the hub recalls it after its record was lost', () => {
     const restored = new Cluster();
-    restored.unasked = [{ ...(begin().answer as ChunkAnswer), holder: 'lost', share: 0 }];
+    restored.unasked = [{ ...(begin().answer as ChunkReply), holder: 'lost', share: 0 }];
     restored.world.pass(2_500);
     expect(restored.reports[0]).toMatchObject({ name: bucketOfCall(budget, createCall()), wanted: 0 });
   });
@@ -352,7 +352,7 @@ describe('a new hub session', () => {
       cluster.world.ask(rule, { Requests: 1 });
     }
     expect(cluster.world.pass(2_000).filter(({ kind }) => kind === 'granted')).toHaveLength(250);
-    expect(listing(cluster).map(({ chunks }) => chunks.length)).toEqual([MOST_CHUNKS, MOST_CHUNKS, 50]);
+    expect(listing(cluster).map(({ chunks }) => chunks.length)).toEqual([MAX_CHUNKS, MAX_CHUNKS, 50]);
   });
 
   it.each([

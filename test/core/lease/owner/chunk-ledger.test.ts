@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { bucketOfCall } from '../../../../core/budgets/budget-name.ts';
 import type { ChunkLedger } from '../../../../core/lease/owner/chunk-ledger.ts';
 import { ShardOwner } from '../../../../core/lease/owner/shard-owner.ts';
-import type { Awaited, ChunkAnswer, ChunkReport } from '../../../../core/lease/protocol/chunk-messages.ts';
+import type { Awaited, ChunkReply, ChunkReport } from '../../../../core/lease/protocol/chunk-messages.ts';
 import type { LimitRule } from '../../../../core/policy/plan.ts';
 import { budgetAct } from '../../budgets/actions.ts';
 import { Disk, HOUR_MS } from '../../decide/crashing-process.ts';
@@ -63,16 +63,16 @@ class Hub {
   take(cluster: string, report?: Partial<ChunkReport>): void {
     const chunks = report ? [{ name: NAME, holder: cluster, periodEndMs: HOUR_MS, ...ZEROS, ...report }] : [];
     const session = this.#sessions.get(cluster) ?? '';
-    this.ledger.take(cluster, { shard: 0, session, isComplete: true, chunks }, this.nowMs);
+    this.ledger.applyDraw(cluster, { shard: 0, session, isComplete: true, chunks }, this.nowMs);
     this.pass(0);
   }
 
   save(): void {
-    const due = this.owner.takeDueUse();
-    if (due !== undefined && this.disk.save(due)) this.owner.useSaved(due, this.nowMs);
+    const due = this.owner.takeDueUsage();
+    if (due !== undefined && this.disk.save(due)) this.owner.usageSaved(due, this.nowMs);
   }
 
-  draw(cluster: string, report?: Partial<ChunkReport>): ChunkAnswer | undefined {
+  draw(cluster: string, report?: Partial<ChunkReport>): ChunkReply | undefined {
     this.take(cluster, report);
     this.save();
     const reply = this.ledger.takeReply(cluster, this.nowMs);
@@ -82,7 +82,7 @@ class Hub {
   }
 
   /** The first lease request only obtains the session. */
-  list(cluster: string, report?: Partial<ChunkReport>): ChunkAnswer | undefined {
+  list(cluster: string, report?: Partial<ChunkReport>): ChunkReply | undefined {
     this.draw(cluster, report);
     return this.draw(cluster, report);
   }
@@ -94,10 +94,10 @@ describe('a lease', () => {
   it('is sent only after it is saved, regardless of later leases to other clusters', () => {
     const hub = new Hub([]);
     hub.take('eu', lacks(10));
-    const due = hub.owner.takeDueUse();
+    const due = hub.owner.takeDueUsage();
     expect(hub.ledger.takeReply('eu', 0)).toBeUndefined();
     hub.take('us', lacks(10));
-    if (due !== undefined) hub.owner.useSaved(due, 0);
+    if (due !== undefined) hub.owner.usageSaved(due, 0);
     expect(hub.ledger.takeReply('eu', 0)?.chunks).toMatchObject([{ leasedTotal: 10 }]);
     expect(hub.ledger.takeReply('us', 0)).toBeUndefined();
   });

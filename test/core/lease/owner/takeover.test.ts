@@ -5,7 +5,7 @@ import { ShardOwner } from '../../../../core/lease/owner/shard-owner.ts';
 import type { OwnerStart } from '../../../../core/lease/owner/takeover.ts';
 import type { OwnerReply } from '../../../../core/lease/protocol/reserve-messages.ts';
 import { atOwnerMs, GRANT_MS } from '../../../../core/lease/protocol/safety.ts';
-import { ReserveClient, type Wanted } from '../../../../core/lease/sidecar/reserve-client.ts';
+import { type NewRequest, ReserveClient } from '../../../../core/lease/sidecar/reserve-client.ts';
 import type { LimitRule } from '../../../../core/policy/plan.ts';
 import { costOf, createCall, createRule } from '../../sample-rules.ts';
 
@@ -34,12 +34,12 @@ function begin(rule: LimitRule, epoch: number, start: Partial<OwnerStart> = {}):
 
 function report(name: string, sidecar: ReserveClient): void {
   const said = sidecar.takeReport(1, nowMs);
-  if (said !== undefined) owner.take(name, said, nowMs);
+  if (said !== undefined) owner.applyReport(name, said, nowMs);
 }
 
 /** Delivers a reply to this sidecar and returns the number of calls granted. */
 function hear(name: string, reply: OwnerReply): number {
-  const answers = sidecars.get(name)?.take(reply, nowMs) ?? [];
+  const answers = sidecars.get(name)?.applyReply(reply, nowMs) ?? [];
   return answers.filter(({ kind }) => kind === 'granted').length;
 }
 
@@ -55,7 +55,7 @@ function pass(ms: number, silent: readonly string[] = []): number {
 }
 
 function ask(name: string, rule: LimitRule, calls = 1): number[] {
-  const wanted: Wanted = {
+  const wanted: NewRequest = {
     rules: [rule.id],
     call: createCall(),
     metering: 'complete',
@@ -133,10 +133,10 @@ describe('a new owner', () => {
   it('does not wait for sidecars that are dead or never reserved anything', () => {
     const rule = slotsOf(1, 'Closed');
     begin(rule, 2, { expected: new Set(['dead', 'idle']) });
-    owner.gone('dead', nowMs);
+    owner.removeSidecar('dead', nowMs);
     ask('two', rule);
     expect(pass(2_000)).toBe(0);
-    owner.hasNothing('idle', nowMs);
+    owner.markUnused('idle', nowMs);
     expect(pass(1_000)).toBe(1);
   });
 });

@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { AllowanceTable } from '../../../../core/lease/owner/allowance-table.ts';
 import { AllowancesInUse } from '../../../../core/lease/owner/allowances-in-use.ts';
-import { FreeUnits, NOTHING_ELSEWHERE } from '../../../../core/lease/owner/free-units.ts';
+import { FreeUnits, NO_EXTERNAL_UNITS } from '../../../../core/lease/owner/free-units.ts';
 import { Headroom } from '../../../../core/lease/owner/headroom.ts';
 import { Inheritance } from '../../../../core/lease/owner/inheritance.ts';
 import { Overlap } from '../../../../core/lease/owner/overlap.ts';
@@ -15,12 +15,12 @@ import { createRate, MINUTE_MS } from '../figures.ts';
 it('free-units.ts: what a disconnected sidecar may refill is set aside, and released when it reconnects', () => {
   const rule = createRate(600, MINUTE_MS);
   const { tables } = createDecider([rule]).ownerBuckets;
-  const free = new FreeUnits(tables, tables.keys.slotOf(rule, createCall(), 0), {
+  const free = new FreeUnits(tables, tables.keys.rowOf(rule, createCall(), 0), {
     rule,
     limitOf: toSharedLimit,
   });
   const disconnected = {
-    ...NOTHING_ELSEWHERE,
+    ...NO_EXTERNAL_UNITS,
     inUse: [new AllowancesInUse([{ allowance: 0.25, sinceMs: 0 }])],
   };
   const terms = (): number[] => [free.level, free.aside, free.room];
@@ -32,7 +32,7 @@ it('free-units.ts: what a disconnected sidecar may refill is set aside, and rele
   free.update(disconnected, 0, 28_000);
   expect(terms()).toEqual([60, 70, 470]);
   free.charge(65);
-  free.update(NOTHING_ELSEWHERE, 0, 28_000);
+  free.update(NO_EXTERNAL_UNITS, 0, 28_000);
   expect(terms()).toEqual([65, 0, 535]);
 });
 
@@ -41,7 +41,7 @@ it('allowance-table.ts: a reduction frees nothing until acknowledged, and an unr
   const report = (id: string, acked: number, nowMs: number): void =>
     table.report(id, { session: 1, acked, part: 0, isIdle: false }, undefined, nowMs);
   const answer = (id: string, wanted: number, nowMs: number): number =>
-    table.answer(id, table.grow(id, wanted, 0), 10_000, nowMs).part;
+    table.recordReply(id, table.grow(id, wanted, 0), 10_000, nowMs).part;
   for (const id of ['A', 'B']) report(id, 0, 0);
   expect([answer('A', 1 / 2, 0), answer('A', 1 / 4, 0), table.grow('B', 1 / 4, 0)]).toEqual([
     1 / 2,

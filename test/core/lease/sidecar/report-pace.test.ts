@@ -14,20 +14,20 @@ it('stops backing off once the owner replies in time, even if no report has shar
   const pace = createSlowed();
   pace.sent(2, false, 1_000);
   expect(pace.quietUntilMs).toBe(1_800);
-  pace.answered(2, 1_005);
+  pace.acknowledged(2, 1_005);
   expect(pace.quietUntilMs).toBeLessThan(1_005);
 });
 
 it('a reply to a held call does not mark the owner as late', () => {
   const pace = new ReportPace(SIDECAR_TUNING);
   pace.sent(1, false, 0);
-  pace.answered(1, 240);
+  pace.acknowledged(1, 240);
   expect(pace.quietUntilMs).toBeLessThan(240);
 });
 
 it('keeps backing off while the owner is late', () => {
   const pace = createSlowed();
   pace.sent(2, false, 1_000);
-  pace.answered(2, 1_300);
+  pace.acknowledged(2, 1_300);
   expect(pace.quietUntilMs).toBe(1_800);
 });

@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
 import { createRequestCost } from '../../../../core/call/cost.ts';
 import { REPORT_BOUNDS } from '../../../../core/lease/protocol/reserve-messages.ts';
-import { ReserveClient, type Wanted } from '../../../../core/lease/sidecar/reserve-client.ts';
+import { type NewRequest, ReserveClient } from '../../../../core/lease/sidecar/reserve-client.ts';
 import { createCall } from '../../sample-rules.ts';
 
-const WANTED: Wanted = {
+const WANTED: NewRequest = {
   rules: ['r'],
   call: createCall(),
   cost: createRequestCost(),

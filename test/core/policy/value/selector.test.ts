@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
-  holdsFor,
   type LabelSet,
+  matchesLabels,
   type Requirement,
   type Selector,
   toSelectorText,
@@ -46,7 +46,7 @@ describe('a selector', () => {
       fc.property(anySelector, anyLabels, (selector, labels) => {
         const entries = new Map(Object.entries(labels));
         const expected = selector.every((one) => allowed(one).has(entries.get(one.key)));
-        expect(holdsFor(selector, labels)).toBe(expected);
+        expect(matchesLabels(selector, labels)).toBe(expected);
       }),
     );
   });
@@ -62,7 +62,7 @@ describe('a selector', () => {
     [{ operator: 'DoesNotExist', key: 'app' }, { app: '' }, false],
     [{ operator: 'DoesNotExist', key: 'app' }, { tier: 'x' }, true],
   ])('follows Kubernetes semantics: %o against %o is %s', (requirement, labels, holds) => {
-    expect(holdsFor([requirement], labels)).toBe(holds);
+    expect(matchesLabels([requirement], labels)).toBe(holds);
   });
 
   it('is formatted in kubectl syntax', () => {

@@ -5,7 +5,7 @@ import { globSync, readFileSync } from 'node:fs';
 import { createServer, type RequestListener } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { takePrices } from '../../../../lib/prices/take-prices.ts';
+import { fetchPrices } from '../../../../lib/prices/take-prices.ts';
 import { Collector } from '../../../../lib/runtime/otlp/collector.ts';
 import { collect, type OutboundRequest, sendRequest } from '../../../../lib/runtime/outbound/client.ts';
 import { type Egress, proxyFromEnv } from '../../../../lib/runtime/outbound/egress.ts';
@@ -145,7 +145,7 @@ describe('a plain HTTP request', () => {
     const proxy = await startHttpProxy(port);
     const egress = behind({ HTTP_PROXY: `127.0.0.1:${proxy.port}` });
     const url = new URL(`http://${PRIVATE}:${port}/data.json`);
-    await expect(takePrices(url, undefined, { wallMs: 0, egress })).rejects.toThrow(/JSON/);
+    await expect(fetchPrices(url, undefined, { wallMs: 0, egress })).rejects.toThrow(/JSON/);
     expect(proxy.seen).toEqual([`GET ${url.href}`]);
   });
 });

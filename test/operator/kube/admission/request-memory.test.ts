@@ -14,13 +14,13 @@ function bodyOf(bytes: number): PassThrough {
 it('aborts incomplete bodies, oldest first, before they use too much memory', async () => {
   const room = new RequestMemory();
   const stalled = Array.from({ length: 6 }, () => bodyOf(3 * MIB));
-  const cut = stalled.map((request) => expect(room.use(request, read)).rejects.toThrow('body was truncated'));
+  const cut = stalled.map((request) => expect(room.withBody(request, read)).rejects.toThrow('body was truncated'));
   // Only two of the bodies fit in memory.
   await Promise.all(cut.slice(0, 4));
   expect(stalled.map(({ destroyed }) => destroyed)).toEqual([true, true, true, true, false, false]);
   const good = new PassThrough();
   good.end('a review');
-  expect(await room.use(good, read)).toBe('a review');
+  expect(await room.withBody(good, read)).toBe('a review');
   for (const request of stalled) request.destroy();
   await Promise.all(cut);
 });
@@ -28,9 +28,9 @@ it('aborts incomplete bodies, oldest first, before they use too much memory', as
 it('evicts the oldest incomplete body, even if it is still sending', async () => {
   const room = new RequestMemory();
   const slow = bodyOf(5 * MIB);
-  const refused = expect(room.use(slow, read)).rejects.toMatchObject({ code: 'EXHAUSTED' });
+  const refused = expect(room.withBody(slow, read)).rejects.toMatchObject({ code: 'EXHAUSTED' });
   const good = bodyOf(2 * MIB);
-  const answered = room.use(good, read);
+  const answered = room.withBody(good, read);
   await new Promise(setImmediate);
   slow.write(Buffer.alloc(2 * MIB, ' '));
   await new Promise(setImmediate);
@@ -47,14 +47,14 @@ it('never evicts a request in progress, and lets a request that does not fit ret
   });
   let first: Promise<void> | undefined;
   await new Promise<void>((isRead) => {
-    first = room.use(bodyOf(5 * MIB).end(), () => {
+    first = room.withBody(bodyOf(5 * MIB).end(), () => {
       isRead();
       return answered;
     });
   });
-  await expect(room.use(bodyOf(5 * MIB).end(), read)).rejects.toMatchObject({ code: 'EXHAUSTED' });
-  expect(await room.use(bodyOf(2 * MIB).end(), read)).toHaveLength(2 * MIB);
+  await expect(room.withBody(bodyOf(5 * MIB).end(), read)).rejects.toMatchObject({ code: 'EXHAUSTED' });
+  expect(await room.withBody(bodyOf(2 * MIB).end(), read)).toHaveLength(2 * MIB);
   finish();
   await first;
-  expect(await room.use(bodyOf(5 * MIB).end(), read)).toHaveLength(5 * MIB);
+  expect(await room.withBody(bodyOf(5 * MIB).end(), read)).toHaveLength(5 * MIB);
 });

@@ -249,7 +249,7 @@ describe('a namespace admin', () => {
       store: new EtcdApprovalStore(store),
       clock,
       budgets: { act: () => ({ outcome: 'unknown' }) },
-      answered: () => undefined,
+      onVerdict: () => undefined,
     });
     const ask = async (namespace: string, digest: string): Promise<string> => {
       const question = {

@@ -161,14 +161,14 @@ describe('when the API server is busy, the client', () => {
     const client = await busyOnce(429, {});
     const waitsMs: number[] = [];
     const send = () => client.send({ method: 'GET', path: '/api/v1/pods' });
-    expect(await client.patiently(send, (waitMs) => waitsMs.push(waitMs))).toEqual({});
+    expect(await client.withUnlimitedRetries(send, (waitMs) => waitsMs.push(waitMs))).toEqual({});
     expect(waitsMs).toEqual([1_000]);
   });
 
   it('stops waiting once it is closed', async () => {
     const client = await busyOnce(429, { 'retry-after': '300' });
     const send = () => client.send({ method: 'GET', path: '/api/v1/pods' });
-    await expect(client.patiently(send, () => void client.close())).rejects.toMatchObject({
+    await expect(client.withUnlimitedRetries(send, () => void client.close())).rejects.toMatchObject({
       code: 'EXHAUSTED',
     });
   });

@@ -47,18 +47,18 @@ describe("a namespace's CA bundles for sidecars", () => {
   });
 
   it('are distributed to every namespace that needs them, even if one is terminating', async () => {
-    await bundles.spread(0);
+    await bundles.distribute(0);
     trusted = 'old\nnew';
     let isEnding = true;
     api.before = ({ path }) => {
       if (isEnding && path.includes('/a/')) throw new Problem('FORBIDDEN', 'it is being terminated');
     };
     bundles.renew();
-    await bundles.spread(0);
+    await bundles.distribute(0);
     expect(['a', 'b', 'c'].map(told)).toEqual(['old\n', 'old\nnew\n', 'old\nnew\n']);
     isEnding = false;
     const before = writesOf(api);
-    await bundles.spread(0);
+    await bundles.distribute(0);
     expect([told('a'), writesOf(api)]).toEqual(['old\nnew\n', before + 1]);
   });
 });

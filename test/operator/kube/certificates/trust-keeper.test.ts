@@ -39,7 +39,7 @@ describe("a replica's trust material", () => {
     const renewed = (): void => undefined;
     keeper = new TrustKeeper({ ...common, settings, certificates, etcdCertificates, bundles, renewed });
     await keeper.reconcile();
-    await bundles.spread(0);
+    await bundles.distribute(0);
   });
 
   const authorityIn = (path: string): unknown => mapOf(api.at(path)?.data)['ca.crt'];
@@ -100,9 +100,9 @@ describe("a replica's trust material", () => {
 
   it('is restored within ten minutes if a user deleted a CA bundle and no pod starts', async () => {
     api.delete(BUNDLE);
-    await bundles.spread(599_000);
+    await bundles.distribute(599_000);
     expect(api.at(BUNDLE)).toBeUndefined();
-    await bundles.spread(600_000);
+    await bundles.distribute(600_000);
     expect(authorityIn(BUNDLE)).toContain('BEGIN CERTIFICATE');
   });
 });

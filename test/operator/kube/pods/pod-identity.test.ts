@@ -42,7 +42,7 @@ describe('pod identity', () => {
       },
     });
     const tokens = Array.from({ length: 4_000 }, (_, n) => `pod-${n % 2_000}`);
-    const pods = await Promise.all(tokens.map((token) => identities.of(token, 0)));
+    const pods = await Promise.all(tokens.map((token) => identities.resolve(token, 0)));
     expect(pods.map(({ name }) => name)).toEqual(tokens);
     expect([most, all]).toEqual([50, 2_000]);
   });
@@ -57,9 +57,9 @@ describe('pod identity', () => {
         return review(request);
       },
     });
-    await expect(identities.of('a', 0)).rejects.toThrow('no');
+    await expect(identities.resolve('a', 0)).rejects.toThrow('no');
     isAway = false;
-    for (const nowMs of [0, 9_999, 10_000]) await identities.of('a', nowMs);
+    for (const nowMs of [0, 9_999, 10_000]) await identities.resolve('a', nowMs);
     expect(all).toBe(3);
   });
 });

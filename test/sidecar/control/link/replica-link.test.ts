@@ -19,8 +19,8 @@ it("announcing a replica shortens the link's backoff and never extends it", asyn
   });
   onTestFinished(() => link.close());
   link.connect(60_000);
-  link.hurry(1);
-  link.hurry(60_000);
+  link.shortenBackoff(1);
+  link.shortenBackoff(60_000);
   await until(
     () => attempts,
     (count) => count === 1,

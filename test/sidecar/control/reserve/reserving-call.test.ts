@@ -49,7 +49,7 @@ it('releases and repeats a reservation at one owner after waiting for a slower o
       callerHash: () => 1,
     },
     parts: [quick, slow].map(({ shardClient }) => ({ shardClient, rules: [rule] })),
-    answered: ({ kind }) => answers.push(kind),
+    onReply: ({ kind }) => answers.push(kind),
     ended: () => undefined,
   });
   quick.grant();
@@ -76,7 +76,7 @@ it('notifies the owner when the client will not retry a denied call', () => {
       callerHash: () => 1,
     },
     parts: [{ shardClient, rules: [rule] }],
-    answered: () => undefined,
+    onReply: () => undefined,
     ended: () => undefined,
   });
   expect(wanted).toMatchObject([{ prefersHold: true }]);

@@ -9,8 +9,8 @@ import { RESERVATION_DEADLINE_MS } from '../../../../core/chain/engine.ts';
 import { MAX_OPEN_JOBS } from '../../../../core/late/late-job.ts';
 import {
   BackgroundJobs,
+  type JobCall,
   type JobKey,
-  type KeptCall,
 } from '../../../../sidecar/front-ends/http/background-jobs.ts';
 import type { ForwardedEnd } from '../../../../sidecar/front-ends/http/forwarded-call.ts';
 import type { UsageReader } from '../../../../sidecar/protocol/protocol.ts';
@@ -55,7 +55,7 @@ function readerOf(update: JobUpdate | undefined): UsageReader {
 /** A call that records how it ends. */
 function createCall() {
   const seen = { renewals: 0, ends: [] as (Usage | 'estimate' | undefined)[] };
-  const call: KeptCall = {
+  const call: JobCall = {
     pricedBy: undefined,
     progressAt: () => undefined,
     renew: () => seen.renewals++,

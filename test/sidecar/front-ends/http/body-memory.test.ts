@@ -33,7 +33,7 @@ describe('buffering responses with a 16-byte memory budget', () => {
     const { memory, add, claims, claimantOf, settled } = createMemory();
     for (const other of others) add(other);
     const resumed: number[] = [];
-    const answers = sizes.map((bytes) => memory.countAnswer(claimantOf('a', 'u', 's'), bytes));
+    const answers = sizes.map((bytes) => memory.countResponse(claimantOf('a', 'u', 's'), bytes));
     const growing = answers.map((answer, at) => memory.mayGrow(answer, () => resumed.push(at)));
     return { memory, claims, answers, growing, resumed, settled };
   }
@@ -64,7 +64,7 @@ describe('buffering responses with a 16-byte memory budget', () => {
     const { memory, claimantOf } = createMemory();
     const claimant = claimantOf('a', 'u', 's');
     memory.count(claimant, 'busy', 12);
-    expect(memory.mayGrow(memory.countAnswer(claimant, 5), () => undefined)).toBe(true);
+    expect(memory.mayGrow(memory.countResponse(claimant, 5), () => undefined)).toBe(true);
   });
 });
 

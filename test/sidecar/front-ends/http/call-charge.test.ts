@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import type { Usage } from '../../../../core/call/usage.ts';
 import { chargeOf, type EndedCall } from '../../../../sidecar/front-ends/http/call-charge.ts';
-import type { MeteredModelCall, MeteredUse } from '../../../../sidecar/protocol/meter/meter.ts';
+import type { MeteredModelCall, MeteredUsage } from '../../../../sidecar/protocol/meter/meter.ts';
 import type { UsageReader } from '../../../../sidecar/protocol/protocol.ts';
 
 const REPORT: Usage = { inputTokens: 10, cacheReadTokens: 0, cacheWriteTokens: 0, outputTokens: 5 };
 
-function toUse(usage: Usage): MeteredUse {
+function toUse(usage: Usage): MeteredUsage {
   const { inputTokens: input, outputTokens: output } = usage;
   return { usage, tokens: { input, cacheReads: 0, output }, spendMicros: undefined };
 }

@@ -118,5 +118,5 @@ it('a denied body that is being discarded is not forwarded after a pause', () =>
 });
 
 function incoming(framing: IncomingBody['framing']): IncomingBody {
-  return new IncomingBody({ framing, expectation: undefined }, { askForBody() {}, adjustFlow() {} });
+  return new IncomingBody({ framing, expectation: undefined }, { sendContinue() {}, adjustFlow() {} });
 }

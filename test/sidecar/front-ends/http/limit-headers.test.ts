@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { Standing } from '../../../../core/view/standing.ts';
+import type { LimitStatus } from '../../../../core/view/standing.ts';
 import { appendLimitHeaders } from '../../../../sidecar/front-ends/http/limit-headers.ts';
 import { createRule } from '../../../core/sample-rules.ts';
 
 type Given = { readonly limit: string; readonly usedPercent: number; readonly windowMs: number };
 
-function toStanding({ limit, usedPercent, windowMs }: Given): Standing {
+function toStanding({ limit, usedPercent, windowMs }: Given): LimitStatus {
   const rule = createRule({ limit, warnAt: [80], shape: { capacity: 100, limit: 100, windowMs } });
   return { rule, remaining: 100 - usedPercent, usedPercent, resetMs: 10 * usedPercent };
 }

@@ -114,7 +114,7 @@ describe('retained conversations', () => {
     const conversations = new Conversations(60, new BodyMemory(100));
     const lanes = [{}, {}, {}, {}];
     for (const [at, bytes] of [50, 40, 40, 61].entries())
-      conversations.keep(
+      conversations.store(
         lanes[at] ?? {},
         { id: '', items: Buffer.alloc(bytes), root: 'null', model: '' },
         () => ({ party: '', user: '', session: '' }),

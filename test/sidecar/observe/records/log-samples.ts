@@ -2,7 +2,7 @@
 
 import type { Call } from '../../../../core/call/call.ts';
 import type { Denial, Violation } from '../../../../core/denial/denial.ts';
-import { AT_ONCE } from '../../../../sidecar/call/waited.ts';
+import { NO_WAIT } from '../../../../sidecar/call/waited.ts';
 import type { DecisionRecord, SettlementRecord } from '../../../../sidecar/observe/records/log-line.ts';
 
 export const CALL: Call = {
@@ -53,7 +53,7 @@ export function decisionOf(id: string, change: Partial<DecisionRecord> = {}): De
     call: CALL,
     denial: undefined,
     tightest: VIOLATION,
-    waited: AT_ONCE,
+    waited: NO_WAIT,
     ...change,
   };
 }

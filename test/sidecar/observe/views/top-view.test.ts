@@ -1,19 +1,19 @@
 import { describe, expect, it } from 'vitest';
 import { toAllLimits } from '../../../../core/view/limit-view.ts';
-import type { KeyStanding } from '../../../../core/view/standing.ts';
+import type { KeyStatus } from '../../../../core/view/standing.ts';
 import { toAgentViews } from '../../../../sidecar/observe/views/top-view.ts';
 import { createRule } from '../../../core/sample-rules.ts';
 
 const RULE = createRule({ per: ['user'], shape: { capacity: 10, limit: 10, windowMs: 60_000 } });
 
-function entry(user: string, usedPercent: number, verifiedUser?: string): KeyStanding {
-  const standing = { rule: RULE, remaining: 10 - usedPercent / 10, usedPercent, resetMs: 0 };
+function entry(user: string, usedPercent: number, verifiedUser?: string): KeyStatus {
+  const status = { rule: RULE, remaining: 10 - usedPercent / 10, usedPercent, resetMs: 0 };
   const trust = verifiedUser === undefined ? 'claimed' : 'trusted';
-  return { key: [user], trust, verifiedUser, isOverflow: false, standing, usedPerS: 0 };
+  return { key: [user], trust, verifiedUser, isOverflow: false, status, usedPerS: 0 };
 }
 
-function limitsOf(entries: readonly KeyStanding[]) {
-  return toAllLimits({ revision: 1, rules: [RULE], standingsByKey: () => entries });
+function limitsOf(entries: readonly KeyStatus[]) {
+  return toAllLimits({ revision: 1, rules: [RULE], statusesByKey: () => entries });
 }
 
 describe('the limits in the top view', () => {

@@ -145,7 +145,7 @@ it('a stop in the middle of a frame waits for that frame to end', () => {
   const frame = frameOf('messageStart', { role: 'assistant' });
   response.begin(200, ['content-type', 'application/vnd.amazon.eventstream']);
   response.write(frame.subarray(0, 5));
-  response.interrupt({ answer: toJsonResponse(403, { message: 'no' }), event: '' }, () => undefined);
+  response.interrupt({ response: toJsonResponse(403, { message: 'no' }), event: '' }, () => undefined);
   response.write(Buffer.concat([frame.subarray(5), frame]));
   const { headers } = CODEC.decode(Buffer.concat(writes).subarray(frame.length));
   expect(headers[':exception-type']?.value).toBe('validationException');

@@ -2,7 +2,7 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { atOnce } from '../../../../lib/runtime/slices.ts';
+import { runToCompletion } from '../../../../lib/runtime/slices.ts';
 import { readJson, readJsonInSteps } from '../../../../sidecar/protocol/http/json-body.ts';
 import { parseJson } from '../../../../sidecar/protocol/json/json.ts';
 import type { ParsedRequest } from '../../../../sidecar/protocol/protocol.ts';
@@ -65,10 +65,12 @@ describe('incremental parsing with any step size', () => {
         const body = Buffer.from(request);
         for (const endpoint of Object.values(ENDPOINTS)) {
           const whole = endpoint.parseRequest(body);
-          expect(plain(atOnce(parseOutlined(endpoint, body, bytes)))).toEqual(plain(whole));
+          expect(plain(runToCompletion(parseOutlined(endpoint, body, bytes)))).toEqual(plain(whole));
           if (whole.kind === 'invalid' || endpoint.turns === undefined) continue;
           const turns = [
-            atOnce(readTurnInSteps(outlined(body, bytes), endpoint.turns, whole.facts.itemBounds ?? [])),
+            runToCompletion(
+              readTurnInSteps(outlined(body, bytes), endpoint.turns, whole.facts.itemBounds ?? []),
+            ),
             readTurn(body, endpoint.turns),
           ];
           const [sliced, expected] = turns.map((turn) => ({
@@ -121,7 +123,7 @@ describe('incremental parsing with any step size', () => {
     fc.assert(
       fc.property(damaged(fc.oneof(jsonText(), strings)), stepBytes, (document, bytes) => {
         const body = Buffer.from(document);
-        const read = atOnce(readJsonInSteps(outlined(body, bytes)));
+        const read = runToCompletion(readJsonInSteps(outlined(body, bytes)));
         expect(JSON.stringify(read?.value)).toBe(JSON.stringify(parseJson(body)));
         expect(read?.repeatDepth).toBe(readJson(body)?.repeatDepth);
       }),

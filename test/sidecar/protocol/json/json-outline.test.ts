@@ -1,9 +1,9 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { atOnce, type Steps } from '../../../../lib/runtime/slices.ts';
+import { runToCompletion, type Steps } from '../../../../lib/runtime/slices.ts';
 import { findToolCall } from '../../../../sidecar/mcp/message.ts';
 import { readJsonInSteps } from '../../../../sidecar/protocol/http/json-body.ts';
 import { outlineOf, STEP_BYTES } from '../../../../sidecar/protocol/json/json-outline.ts';
-import { takeValue } from '../../../../sidecar/protocol/json/json-value.ts';
+import { parseValue } from '../../../../sidecar/protocol/json/json-value.ts';
 import { ENDPOINTS, outlined, parseOutlined } from '../outlined.ts';
 
 const STEPS = 12;
@@ -56,7 +56,7 @@ it.each([
 ])('parses the short %s of a large container in batches', (_, document) => {
   const parse = vi.spyOn(JSON, 'parse');
   onTestFinished(() => parse.mockRestore());
-  atOnce(takeValue(outlined(Buffer.from(document), STEP_BYTES)));
+  runToCompletion(parseValue(outlined(Buffer.from(document), STEP_BYTES)));
   expect(parse.mock.calls.length).toBeLessThan(2 * STEPS);
 });
 
@@ -64,7 +64,7 @@ it('the search for a hidden tool call yields to the event loop, and finds a call
   expect(pausesOf(findToolCall(Buffer.from(many('x'))))).toBe(STEPS);
   const method = Array.from('"tools/call"', (letter) => `\\u00${letter.charCodeAt(0).toString(16)}`).join('');
   for (let before = 1; before < method.length; before += 1)
-    expect(atOnce(findToolCall(Buffer.from('x'.repeat(STEP_BYTES - before) + method)))).toBe(true);
+    expect(runToCompletion(findToolCall(Buffer.from('x'.repeat(STEP_BYTES - before) + method)))).toBe(true);
 });
 
 describe('scan limits', () => {
@@ -91,7 +91,7 @@ describe('scan limits', () => {
     const expected = problem ? { problem: expect.stringMatching(problem) } : { kind: 'parsed' };
     for (const parsed of [
       ENDPOINTS.chat.parseRequest(body),
-      atOnce(parseOutlined(ENDPOINTS.chat, body, STEP_BYTES)),
+      runToCompletion(parseOutlined(ENDPOINTS.chat, body, STEP_BYTES)),
     ])
       expect(parsed.kind === 'invalid' ? { problem: parsed.problem } : { kind: parsed.kind }).toEqual(
         expected,

@@ -2,7 +2,7 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { atOnce } from '../../../../lib/runtime/slices.ts';
+import { runToCompletion } from '../../../../lib/runtime/slices.ts';
 import { runsOf, scanOf } from '../../../../sidecar/protocol/json/json-outline.ts';
 import { KnownRuns } from '../../../../sidecar/protocol/json/known-runs.ts';
 import { hasText } from '../../../../sidecar/protocol/json/text-search.ts';
@@ -26,8 +26,8 @@ const PADDING = 'x'.repeat(2_000);
 const NOTICE = `[The tool x was not run. (flyball ${'0'.repeat(24)})]`;
 const RUNTIME = 'Runtime: agent=main | session=a | sessionId=b | host=c';
 const WITHHELD: WithheldCalls = {
-  ofNotice: () => ({ part: { type: 'tool_use', id: 'a' }, result: { tool_use_id: 'a' }, callsBefore: 0 }),
-  behind: () => [],
+  findByNotice: () => ({ part: { type: 'tool_use', id: 'a' }, result: { tool_use_id: 'a' }, callsBefore: 0 }),
+  findAfterThinking: () => [],
   hasUnmarked: false,
 };
 
@@ -94,11 +94,11 @@ function* requestsOf({ api, order, indent, system, tools, turns }: Conversation)
 /** Everything that decisions and estimates read from a request, and every form in which it is forwarded. */
 function read(body: Buffer, { parseInSteps, turns, tools }: Endpoint, known?: KnownRuns): unknown {
   if (!parseInSteps || !turns || !tools) throw new Error('the endpoint has no conversations');
-  const scan = atOnce(scanOf(body, known && (() => known.within('')), 0));
-  const parsed = atOnce(parseInSteps(scan));
+  const scan = runToCompletion(scanOf(body, known && (() => known.within('')), 0));
+  const parsed = runToCompletion(parseInSteps(scan));
   if (parsed.kind === 'invalid') return parsed;
   const { output, ...facts } = parsed.facts;
-  const turn = atOnce(readTurnInSteps(scan, turns, facts.itemBounds ?? []));
+  const turn = runToCompletion(readTurnInSteps(scan, turns, facts.itemBounds ?? []));
   const offers: Offer[] = [];
   const document = new RequestDocument(body);
   tools.restore(document, WITHHELD);

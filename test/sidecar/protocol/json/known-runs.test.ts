@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import { hashString } from '../../../../core/common/hash-string.ts';
-import { atOnce } from '../../../../lib/runtime/slices.ts';
+import { runToCompletion } from '../../../../lib/runtime/slices.ts';
 import { turns } from '../../../../sidecar/protocol/anthropic/messages/endpoint.ts';
 import { parseInSteps } from '../../../../sidecar/protocol/anthropic/messages/request.ts';
 import { runsOf, scanOf } from '../../../../sidecar/protocol/json/json-outline.ts';
@@ -14,10 +14,10 @@ const history = (length: number, name = '') => Array.from({ length }, (_, at) =>
 
 function read(known: KnownRuns, request: object | Buffer, scope = 'a') {
   const body = Buffer.isBuffer(request) ? request : Buffer.from(JSON.stringify(request));
-  const scan = atOnce(scanOf(body, () => known.within(scope), 0));
+  const scan = runToCompletion(scanOf(body, () => known.within(scope), 0));
   const foundBytes = runsOf(body).reduce((sum, { run }) => sum + run.bytes, 0);
   const newItems = Math.round((body.length - foundBytes) / ITEM_BYTES);
-  return { foundBytes, newItems, runs: runsOf(body).length, parsed: atOnce(parseInSteps(scan)) };
+  return { foundBytes, newItems, runs: runsOf(body).length, parsed: runToCompletion(parseInSteps(scan)) };
 }
 
 function grown(length: number): KnownRuns {
@@ -41,10 +41,10 @@ describe('cached byte ranges', () => {
     const messages = history(21).map((each, at) => (at % 2 === 0 ? each : { ...each, role: 'assistant' }));
     const parsedItems = [17, 19, 21].map((length) => {
       const body = Buffer.from(JSON.stringify({ messages: messages.slice(0, length) }));
-      const scan = atOnce(scanOf(body, () => known.within('a')));
-      const parsed = atOnce(parseInSteps(scan));
+      const scan = runToCompletion(scanOf(body, () => known.within('a')));
+      const parsed = runToCompletion(parseInSteps(scan));
       const piecesOf = vi.fn(turns.piecesOf);
-      atOnce(
+      runToCompletion(
         readTurnInSteps(
           scan,
           { ...turns, piecesOf },
@@ -133,7 +133,7 @@ describe('cached byte ranges', () => {
 
   it('cap the number of indexed items in proportion to the request size', () => {
     const body = Buffer.from(JSON.stringify({ messages: Array.from({ length: 12_000 }, () => '') }));
-    const scan = atOnce(scanOf(body, () => new KnownRuns().within(''), 0));
+    const scan = runToCompletion(scanOf(body, () => new KnownRuns().within(''), 0));
     expect(scan.outline?.items?.size).toBe(Math.ceil(body.length / 128));
   });
 
@@ -149,13 +149,13 @@ describe('cached byte ranges', () => {
       provedBytes += run?.bytes ?? 0;
       return run;
     };
-    atOnce(scanOf(body, () => ({ ...finder, find }), 0));
+    runToCompletion(scanOf(body, () => ({ ...finder, find }), 0));
     expect(provedBytes).toBeGreaterThan(0);
     expect(provedBytes).toBeLessThanOrEqual(body.length);
   });
 
   it('are not looked up for a small request', () => {
-    const scan = atOnce(
+    const scan = runToCompletion(
       scanOf(Buffer.from(JSON.stringify({ messages: history(12) })), () => expect.unreachable()),
     );
     expect(scan.outline).toBeUndefined();

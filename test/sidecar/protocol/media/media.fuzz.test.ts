@@ -2,7 +2,7 @@
 
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { atOnce } from '../../../../lib/runtime/slices.ts';
+import { runToCompletion } from '../../../../lib/runtime/slices.ts';
 import { interactions } from '../../../../sidecar/protocol/gemini/interactions/endpoint.ts';
 import { veo } from '../../../../sidecar/protocol/gemini/predict/endpoint.ts';
 import { audioMsOf } from '../../../../sidecar/protocol/media/audio-length.ts';
@@ -41,9 +41,11 @@ it("multipart parsing agrees with Node's parser, and accepts every form that Nod
       const written = new Response(form);
       const type = written.headers.get('content-type') ?? '';
       const original = Buffer.from(await written.arrayBuffer());
-      expect(atOnce(readForm(original, type))?.map(({ name, value }) => [name, value])).toEqual(fields);
+      expect(runToCompletion(readForm(original, type))?.map(({ name, value }) => [name, value])).toEqual(
+        fields,
+      );
       const body = edited(original, changes);
-      const ours = atOnce(readForm(body, type));
+      const ours = runToCompletion(readForm(body, type));
       const theirs = await new Response(body, { headers: { 'content-type': type } })
         .formData()
         .catch(() => undefined);

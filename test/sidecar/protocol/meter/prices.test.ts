@@ -197,7 +197,7 @@ describe('provider-specific prices', () => {
   test('the models of known deployments are remembered when new prices arrive', () => {
     const [{ prices }, seller] = [startPrices(), sellerOf('azure')];
     prices.of('prod', { served: 'gpt-4o-mini', seller });
-    prices.use({ book: bookOf({ 'gpt-4o-mini': costing('0.1') }), unpriced: 'newest' });
+    prices.setRules({ book: bookOf({ 'gpt-4o-mini': costing('0.1') }), unpriced: 'newest' });
     expect(inputDollars(prices.of('prod', { seller }))).toBe(0.1);
   });
 });

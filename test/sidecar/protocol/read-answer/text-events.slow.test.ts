@@ -8,8 +8,11 @@ import * as chat from '../../../../sidecar/protocol/openai/chat/endpoint.ts';
 import * as responses from '../../../../sidecar/protocol/openai/responses/endpoint.ts';
 import type { Endpoint } from '../../../../sidecar/protocol/protocol.ts';
 import { parseEvent } from '../../../../sidecar/protocol/tool-calls/framing.ts';
-import { type ToolDialect, UnreadableAnswer } from '../../../../sidecar/protocol/tool-calls/tool-dialect.ts';
-import { IncomingAnswer } from '../../../../sidecar/steps/model-tools/incoming-answer.ts';
+import {
+  type ToolDialect,
+  UnreadableResponse,
+} from '../../../../sidecar/protocol/tool-calls/tool-dialect.ts';
+import { IncomingResponse } from '../../../../sidecar/steps/model-tools/incoming-answer.ts';
 import { bytewise, cutsOf } from '../cuts.ts';
 
 const CHUNK = '"id":"chatcmpl-1","object":"chat.completion.chunk","created":1795449600,"model":"gpt-5.4"';
@@ -163,13 +166,13 @@ describe.each(APIS)('a $name stream', ({ endpoint, texts, forms, members }) => {
       return texts.count(toFrame(data), 0, lastHead) > 0;
     };
     const passes = (data: string): boolean => {
-      const answer = endpoint.tools && new IncomingAnswer(endpoint.tools, 2 ** 20);
+      const answer = endpoint.tools && new IncomingResponse(endpoint.tools, 2 ** 20);
       answer?.push(toFrame('{}'));
       try {
         const [first] = answer?.push(toFrame(data)) ?? [];
         return first?.text === toFrame(data) && first.events.length === 0;
       } catch (error) {
-        if (error instanceof UnreadableAnswer) return false;
+        if (error instanceof UnreadableResponse) return false;
         throw error;
       }
     };

@@ -3,7 +3,7 @@ import { InterruptibleResponse } from '../../../../sidecar/protocol/response/int
 import type { Fields } from '../../../../sidecar/transport/http1/fields.ts';
 
 const EVENTS = ['content-type', 'text/event-stream'];
-const INTERRUPTION = { answer: { status: 403, headers: [], body: 'denied' }, event: 'data: last\n\n' };
+const INTERRUPTION = { response: { status: 403, headers: [], body: 'denied' }, event: 'data: last\n\n' };
 
 /** `text` is what the caller receives, with markers for the status and how the response ends. */
 function open(fields?: Fields) {

@@ -28,7 +28,7 @@ function hide(dialect: ToolDialect, given: object) {
 function restore(dialect: ToolDialect, given: object, part: JsonObject, partsAfter?: number) {
   const call = { part, result: { result: 1 }, callsBefore: 0, partsAfter };
   return edit(given, (request) =>
-    dialect.restore(request, { ofNotice: () => call, behind: () => [], hasUnmarked: false }),
+    dialect.restore(request, { findByNotice: () => call, findAfterThinking: () => [], hasUnmarked: false }),
   );
 }
 
@@ -157,8 +157,10 @@ it("the follow-up request includes all of Bedrock's redacted reasoning and citat
   ];
   for (const [contentBlockIndex, delta] of deltas)
     reader.read({ contentBlockDelta: { contentBlockIndex, delta } });
-  expect(edit({}, (request) => bedrock.askAgain(request, reader.answer, [])).messages[0].content).toEqual([
-    { reasoningContent: { redactedContent: btoa('ab') } },
-    { citationsContent: { content: [{ text: 'So.' }], citations: [{ title: 'A' }] } },
-  ]);
+  expect(edit({}, (request) => bedrock.toFollowUp(request, reader.response, [])).messages[0].content).toEqual(
+    [
+      { reasoningContent: { redactedContent: btoa('ab') } },
+      { citationsContent: { content: [{ text: 'So.' }], citations: [{ title: 'A' }] } },
+    ],
+  );
 });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { toTargetAnswer } from '../../../../sidecar/steps/adaptive/target-answer.ts';
+import { toTargetResponse } from '../../../../sidecar/steps/adaptive/target-answer.ts';
 
 const WALL_MS = Date.parse('2026-01-01T00:00:00Z');
 
@@ -13,7 +13,7 @@ describe('an upstream response', () => {
     [['retry-after', '-5'], 0],
     [[], 0],
   ])('is parsed for its retry delay (headers: %j, delay: %d ms)', (fields, ms) => {
-    expect(toTargetAnswer(429, fields, WALL_MS).retryAfterMs).toBe(ms);
+    expect(toTargetResponse(429, fields, WALL_MS).retryAfterMs).toBe(ms);
   });
 
   it('reports the OpenAI and Anthropic limits whose headers are complete and valid', () => {
@@ -28,7 +28,7 @@ describe('an upstream response', () => {
       'anthropic-ratelimit-tokens-limit': '100',
       'anthropic-ratelimit-tokens-remaining': '-1',
     }).flat();
-    expect(toTargetAnswer(200, fields, WALL_MS).limits).toEqual([
+    expect(toTargetResponse(200, fields, WALL_MS).limits).toEqual([
       { name: 'tokens', perMinute: 30_000, remaining: 12 },
       { name: 'output-tokens', perMinute: 8_000, remaining: 0 },
     ]);

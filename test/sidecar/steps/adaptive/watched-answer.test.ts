@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { WatchedAnswer } from '../../../../sidecar/steps/adaptive/watched-answer.ts';
+import { WatchedResponse } from '../../../../sidecar/steps/adaptive/watched-answer.ts';
 import { AdaptiveProcess, planOf } from '../../../core/adaptive/adaptive-process.ts';
 import { createWorld, RATE, specOf } from '../../../core/adaptive/scenarios.ts';
 import { costOf, createCall } from '../../../core/sample-rules.ts';
@@ -21,7 +21,7 @@ describe('event streams that start immediately and then stall', () => {
         { call, cost, metering: 'complete', hold: { maxHoldMs: 0 }, callerHash: () => 0 },
         0,
       );
-      const answer = WatchedAnswer.of(
+      const answer = WatchedResponse.of(
         [{ allowed: { watched: adaptive.watch(call, chain, cost, 0) } }],
         clock,
         false,

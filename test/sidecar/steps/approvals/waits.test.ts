@@ -41,7 +41,7 @@ function startGate(spec: object) {
   const keeper: ApprovalKeeper = new ApprovalKeeper({
     clock,
     store: new LocalApprovalStore(undefined, SILENT),
-    answered: () => undefined,
+    onVerdict: () => undefined,
     budgets: { act: (act) => governor.changeBudget(act) },
   });
   const opened: string[] = [];
@@ -63,7 +63,8 @@ function startGate(spec: object) {
       await vi.advanceTimersByTimeAsync(STEP_MS);
     }
   };
-  const approve = (): Promise<unknown> => keeper.answer({ id: opened.at(-1) ?? '', isYes: true, by: 'bob' });
+  const approve = (): Promise<unknown> =>
+    keeper.recordVerdict({ id: opened.at(-1) ?? '', isYes: true, by: 'bob' });
   return { clock, context, keeper, opened, results, submit, send, pass, approve };
 }
 

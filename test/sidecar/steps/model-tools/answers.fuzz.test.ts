@@ -154,12 +154,12 @@ describe('a request of any shape', () => {
         (dialect, given, isKnown) => {
           const request = new RequestDocument(Buffer.from(JSON.stringify({ ...given, 'a"b': 1 }, null, 1)));
           dialect.restore(request, {
-            ofNotice: () => (isKnown ? withheld : undefined),
-            behind: () => [],
+            findByNotice: () => (isKnown ? withheld : undefined),
+            findAfterThinking: () => [],
             hasUnmarked: true,
           });
           dialect.filterOffers(request, () => isKnown);
-          dialect.askAgain(request, { id: 'a', parts: [{}], canContinue: true }, [{}]);
+          dialect.toFollowUp(request, { id: 'a', parts: [{}], canContinue: true }, [{}]);
           expect(JSON.parse(String(request.toBytes()))).toMatchObject({ 'a"b': 1 });
         },
       ),

@@ -22,10 +22,10 @@ it('decodes a large response only once the maximum size would fit in memory, the
       isWatching: false,
       maxBytes: MAX_BYTES,
       fields: [],
-      answered: () => false,
+      onResponseEnd: () => false,
     },
     {
-      keepAnswer: (bytes) => {
+      setResponseBytes: (bytes) => {
         peakBytes = bytes === 0 ? 0 : Math.max(peakBytes, bytes);
       },
       mayGrow: (onRoom) => {

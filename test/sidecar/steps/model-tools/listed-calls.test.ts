@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { tools } from '../../../../sidecar/protocol/openai/responses/tools/dialect.ts';
-import { IncomingAnswer } from '../../../../sidecar/steps/model-tools/incoming-answer.ts';
+import { IncomingResponse } from '../../../../sidecar/steps/model-tools/incoming-answer.ts';
 import { openGuarded } from './recorded-response.ts';
 
 const READ = { id: 'fc_1', type: 'function_call', call_id: 'c1', name: 'read', arguments: '{"a":"¶"}' };
@@ -32,7 +32,7 @@ function filter(...frames: readonly string[]) {
 
 describe('the last event of a response', () => {
   it('is not parsed if it only repeats the streamed calls', () => {
-    const answer = new IncomingAnswer(tools, 2 ** 20);
+    const answer = new IncomingResponse(tools, 2 ** 20);
     answer.push(done(READ) + done(DELETE));
     const text = completed([READ, { type: 'message' }, DELETE]);
     expect(answer.push(text)).toEqual([{ text, calls: [], events: [] }]);
@@ -62,7 +62,7 @@ describe('the last event of a response', () => {
   });
 
   it('is parsed for its web search count', () => {
-    const answer = new IncomingAnswer(tools, 2 ** 20);
+    const answer = new IncomingResponse(tools, 2 ** 20);
     answer.push(done(READ) + completed([READ], { tool_usage: { web_search: { num_requests: 2 } } }));
     expect(answer.providerCalls.list()).toHaveLength(2);
   });

@@ -43,9 +43,9 @@ export function openGuarded(dialect: ToolDialect, decideOne: DecideOne, isWatchi
       isWatching,
       maxBytes: 100_000,
       fields: [],
-      answered: () => false,
+      onResponseEnd: () => false,
     },
-    { keepAnswer: () => undefined, mayGrow: () => true },
+    { setResponseBytes: () => undefined, mayGrow: () => true },
   );
   response.begin(200, []);
   return { response, writes, failures };

@@ -60,7 +60,7 @@ describe.each([
     2,
     'chunked',
   ] as const)('streams a body and starts the upstream timeout when it ends: %s', async (framing) => {
-    const source = { askForBody: () => undefined, adjustFlow: () => undefined };
+    const source = { sendContinue: () => undefined, adjustFlow: () => undefined };
     const body = new IncomingBody({ framing, expectation: undefined }, source);
     body.push(Buffer.from('a'), false);
     const { ended } = send(dispatcher, { body, headMs: 1 });

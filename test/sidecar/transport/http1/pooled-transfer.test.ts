@@ -59,7 +59,7 @@ describe('a transfer', () => {
     ['HTTP/1.1 413 Too Large\r\n\r\nno', /^sent 413 no E[A-Z]+$/],
     ['', /^sent E[A-Z]+$/],
   ])('delivers the data received if the upstream closes during the upload: %j', async (response, events) => {
-    const source = { askForBody: () => undefined, adjustFlow: () => undefined };
+    const source = { sendContinue: () => undefined, adjustFlow: () => undefined };
     const body = new IncomingBody({ framing: 100, expectation: undefined }, source);
     const { ended } = send(pool, { body });
     const { socket } = await upstream.next();

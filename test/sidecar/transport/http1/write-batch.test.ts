@@ -7,7 +7,11 @@ import { Worker } from 'node:worker_threads';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { listen } from '../../../../lib/runtime/listen.ts';
 import { ConnectionPool } from '../../../../sidecar/transport/http1/connection-pool.ts';
-import { breakOff, writeInBatch, writeParts } from '../../../../sidecar/transport/http1/write-batch.ts';
+import {
+  flushAndDestroy,
+  writeInBatch,
+  writeParts,
+} from '../../../../sidecar/transport/http1/write-batch.ts';
 import { createAuthority } from '../../../certificate.ts';
 import { POOL_OPTIONS, send } from './transfers.ts';
 
@@ -59,7 +63,7 @@ describe('writes in one event loop turn', () => {
   it('are neither lost nor reordered when the connection is aborted', async () => {
     const opened = await open(2);
     for (const piece of 'abc') for (const { socket } of opened) writeInBatch(socket, piece);
-    for (const { socket } of opened) breakOff(socket);
+    for (const { socket } of opened) flushAndDestroy(socket);
     expect(await Promise.all(opened.map(({ peer }) => text(peer)))).toEqual(['abc', 'abc']);
   });
 

@@ -17,7 +17,7 @@ export const tools: ToolDialect = {
   keepAlive: 'event: ping\ndata: {"type":"ping"}\n\n',
   namesEvents: true,
   createReader: (providerCalls) => new MessageReader(providerCalls),
-  createRewriter: (answerId) => new MessageRewriter(answerId),
+  createRewriter: (responseId) => new MessageRewriter(responseId),
   wantsJson: (request) => isMap(mapOf(request.get('output_config')).format ?? request.get('output_format')),
   filterOffers,
 };

@@ -34,7 +34,7 @@ export const history: ToolHistory = {
   },
   resume,
   isResumption,
-  askAgain(request, { id, parts, container }, results) {
+  toFollowUp(request, { id, parts, container }, results) {
     if (container) request.set('container', { ...mapOf(request.get('container')), id: container });
     // A forced tool choice would make the model call the same tool again.
     const choice = mapOf(request.get('tool_choice'));

@@ -14,7 +14,7 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
   const isNoChoiceLeft = narrowOffers(request, keeps);
   const left = new Set(mapsOf(request.get('tools')).map(idOf));
   const removed = new Set(offered.map(idOf).filter((id) => !left.has(id)));
-  if (removed.size > 0) mendRest(request, removed);
+  if (removed.size > 0) removeDanglingReferences(request, removed);
   for (const tool of toolsInMessages(request)) keeps({ ...offerOf(tool), isFixed: true }, false);
   return isNoChoiceLeft;
 }
@@ -53,7 +53,7 @@ function idOf({ name, tool_name, server_name, mcp_server_name }: JsonObject): st
   return server === '' ? textOf(tool_name ?? name) : `server ${server}`;
 }
 
-function mendRest(request: RequestDocument, removed: ReadonlySet<string>): void {
+function removeDanglingReferences(request: RequestDocument, removed: ReadonlySet<string>): void {
   const isGone = ({ tool, ...block }: JsonObject): boolean =>
     isMap(tool) ? isGone(tool) : textOf(block.type).endsWith('_reference') && removed.has(idOf(block));
   if (request.includes('_reference"'))

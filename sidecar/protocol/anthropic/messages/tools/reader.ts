@@ -4,15 +4,15 @@ import { type JsonObject, mapOf, mapsOf, textOf } from '../../../json/json.ts';
 import { BlockReader } from '../../../tool-calls/block-reader.ts';
 import type { UnfinishedCall } from '../../../tool-calls/call-reader.ts';
 import { namesOfProviderTool, namesOfRemoteTool } from '../../../tool-calls/provider-calls.ts';
-import type { ModelAnswer, ToolCall } from '../../../tool-calls/tool-dialect.ts';
+import type { ModelResponse, ToolCall } from '../../../tool-calls/tool-dialect.ts';
 import { runnerOfBlock } from '../tool-types.ts';
 import { toActionCall } from './toolsets.ts';
 
 export class MessageReader extends BlockReader {
   #container: unknown;
 
-  override get answer(): ModelAnswer {
-    return { ...super.answer, container: textOf(mapOf(this.#container).id) };
+  override get response(): ModelResponse {
+    return { ...super.response, container: textOf(mapOf(this.#container).id) };
   }
 
   read(event: JsonObject): ToolCall[] {
@@ -40,11 +40,11 @@ export class MessageReader extends BlockReader {
 
   protected toPart(block: JsonObject): [JsonObject, ('agent' | 'provider')?] {
     const runner = runnerOfBlock(block.type);
-    if (runner === 'provider') this.providerCalls?.see(namesAtProvider(block));
+    if (runner === 'provider') this.providerCalls?.record(namesAtProvider(block));
     if (runner === 'provider' || runner === 'agent') return [{ ...block }, runner];
     if (!isUnknownCall(block)) return [{ ...block }];
     // The agent may run a call of an unknown type, so it is decided like the agent's own tool calls.
-    this.providerCalls?.seeUnknown(textOf(block.type));
+    this.providerCalls?.recordUnknown(textOf(block.type));
     return [{ ...block }, 'agent'];
   }
 

@@ -52,7 +52,7 @@ export class MessageRewriter extends PieceRewriter {
   }
 
   #replace(index: number, text: string): [number, JsonObject][] {
-    return this.numbers.ofNotice(index, text !== '').map((number) => [number, { type: 'text', text }]);
+    return this.numbers.forNotice(index, text !== '').map((number) => [number, { type: 'text', text }]);
   }
 
   #rewriteBlock(event: JsonObject, texts: Texts): JsonObject[] {

@@ -15,7 +15,7 @@ export const tools: ToolDialect = {
   keepAlive: '',
   namesEvents: false,
   createReader: (providerCalls) => new ConverseReader(providerCalls),
-  createRewriter: (answerId) => new ConverseRewriter(answerId),
+  createRewriter: (responseId) => new ConverseRewriter(responseId),
   wantsJson: (request) => isMap(mapOf(request.get('outputConfig')).textFormat),
   filterOffers,
 };

@@ -23,7 +23,7 @@ export const history: ToolHistory = {
     // Bedrock rejects tool calls in the history if the request defines no tools.
     if (isMap(request.get('toolConfig'))) restoreMessages(request, withheld, FORMS);
   },
-  askAgain(request, { parts }, results) {
+  toFollowUp(request, { parts }, results) {
     const { toolChoice, ...unforced } = mapOf(request.get('toolConfig'));
     // A forced tool choice would make the model call the same tool again.
     if (toolChoice !== undefined && mapOf(toolChoice).auto === undefined) request.set('toolConfig', unforced);

@@ -3,14 +3,14 @@
 import { isMap, type JsonObject, listOf, mapOf, mapsOf, textOf } from '../../../json/json.ts';
 import { BlockReader } from '../../../tool-calls/block-reader.ts';
 import { namesOfProviderTool } from '../../../tool-calls/provider-calls.ts';
-import type { ModelAnswer, ToolCall } from '../../../tool-calls/tool-dialect.ts';
+import type { ModelResponse, ToolCall } from '../../../tool-calls/tool-dialect.ts';
 import { runnerOfBlock } from './tool-types.ts';
 
 export class ConverseReader extends BlockReader {
   /** Whether the response has a block that is not assembled, such as an image or the result of a provider's tool. */
   #lacksPart = false;
 
-  override get answer(): ModelAnswer {
+  override get response(): ModelResponse {
     return {
       id: '',
       parts: this.parts.map(withCitations),
@@ -23,7 +23,7 @@ export class ConverseReader extends BlockReader {
     if (isMap(start)) return this.start(start.contentBlockIndex, mapOf(start.start), event);
     if (isMap(delta)) return this.#add(delta.contentBlockIndex, mapOf(delta.delta), event);
     if (isMap(stop)) return this.stop(stop.contentBlockIndex, event);
-    return this.readWhole(blocksOfAnswer(event), mapOf(event.messageStop ?? event).stopReason);
+    return this.readWhole(blocksOfResponse(event), mapOf(event.messageStop ?? event).stopReason);
   }
 
   protected useOf({ toolUse }: JsonObject): JsonObject {
@@ -34,10 +34,10 @@ export class ConverseReader extends BlockReader {
     const { toolUse } = block;
     for (const member of Object.keys(block))
       if (/(?:Use|Call)$/.test(member) && runnerOfBlock(member) === undefined)
-        this.providerCalls?.seeUnknown(member);
+        this.providerCalls?.recordUnknown(member);
     if (!isMap(toolUse)) return [{ ...block }];
     const runner = toolUse.type === 'server_tool_use' ? 'provider' : 'agent';
-    if (runner === 'provider') this.providerCalls?.see(namesOfProviderTool(textOf(toolUse.name)));
+    if (runner === 'provider') this.providerCalls?.record(namesOfProviderTool(textOf(toolUse.name)));
     return [{ ...block, toolUse: { ...toolUse }, id: toolUse.toolUseId }, runner];
   }
 
@@ -58,7 +58,7 @@ export class ConverseReader extends BlockReader {
 }
 
 /** Returns the content blocks of a non-streaming response, or none for a stream event. */
-export function blocksOfAnswer({ output }: JsonObject): JsonObject[] {
+export function blocksOfResponse({ output }: JsonObject): JsonObject[] {
   return mapsOf(mapOf(mapOf(output).message).content);
 }
 

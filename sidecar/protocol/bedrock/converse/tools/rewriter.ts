@@ -2,7 +2,7 @@
 
 import { isMap, type JsonObject, mapOf, numberOf } from '../../../json/json.ts';
 import { PieceRewriter, type Texts, withTexts } from '../../../tool-calls/call-rewriter.ts';
-import { blocksOfAnswer } from './reader.ts';
+import { blocksOfResponse } from './reader.ts';
 
 const BLOCK_EVENTS = ['contentBlockStart', 'contentBlockDelta', 'contentBlockStop'];
 
@@ -15,7 +15,7 @@ export class ConverseRewriter extends PieceRewriter {
     if (type !== undefined) return this.#rewriteBlock(event, type, texts);
     if (isMap(event.messageStart)) return this.isFirst ? [event] : [];
     if (!isMap(event.output ?? event.messageStop ?? event.metadata)) return [event];
-    this.#blocks.push(...withTexts(blocksOfAnswer(event), texts));
+    this.#blocks.push(...withTexts(blocksOfResponse(event), texts));
     return this.defer(event);
   }
 
@@ -41,7 +41,7 @@ export class ConverseRewriter extends PieceRewriter {
     if (type !== 'contentBlockStart') return [];
     // A text block has no start event.
     return this.numbers
-      .ofNotice(given, text !== '')
+      .forNotice(given, text !== '')
       .flatMap((contentBlockIndex) => [
         { contentBlockDelta: { contentBlockIndex, delta: { text } } },
         { contentBlockStop: { contentBlockIndex } },

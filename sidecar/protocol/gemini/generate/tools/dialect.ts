@@ -16,7 +16,7 @@ export const tools: ToolDialect = {
   keepAlive: '\r\n\r\n',
   namesEvents: false,
   createReader: (providerCalls) => new ContentReader(providerCalls),
-  createRewriter: (answerId) => new ContentRewriter(answerId),
+  createRewriter: (responseId) => new ContentRewriter(responseId),
   wantsJson: (request) =>
     fieldOf(mapOf(request.get(nameIn(request, 'generationConfig'))), 'responseMimeType') ===
     'application/json',

@@ -2,7 +2,7 @@
 
 import { isMap, type JsonObject, listOf, mapOf, mapsOf, textOf } from '../../../json/json.ts';
 import { hasNotice } from '../../../tool-calls/notice.ts';
-import { restoreAnswers, withResults } from '../../../tool-calls/restored-answers.ts';
+import { restoreResponses, withResults } from '../../../tool-calls/restored-answers.ts';
 import { type RestoredTurn, restoreTurns } from '../../../tool-calls/restored-messages.ts';
 import type { ToolHistory, WithheldCall, WithheldCalls } from '../../../tool-calls/tool-dialect.ts';
 import { callingOf, setCalling } from './offers.ts';
@@ -27,7 +27,7 @@ export const history: ToolHistory = {
     call.thoughtSignature ? call : { ...call, functionCall: { ...mapOf(call.functionCall), args: {} } },
   restore: (request, withheld) =>
     restoreTurns(request, 'contents', (turn) => restoreTurn(turn, withheld), addResults),
-  askAgain(request, { parts }, results) {
+  toFollowUp(request, { parts }, results) {
     const given = request.get('contents');
     // A single content object may be sent without an array or a role.
     const contents = (isMap(given) ? [given] : listOf(given)).map((content) =>
@@ -42,9 +42,9 @@ export const history: ToolHistory = {
 
 /** Some clients store each stream event as a separate content. */
 function restoreTurn(turn: readonly JsonObject[], withheld: WithheldCalls): RestoredTurn[] {
-  const answers = turn[0]?.role === 'model' ? restoreAnswers(partsOf(turn), withheld, FORMS) : undefined;
-  if (answers === undefined) return [{ messages: withSignature(turn, withheld) }];
-  return answers.map(({ parts, owed }) => ({ messages: [{ ...turn[0], parts }], owed }));
+  const responses = turn[0]?.role === 'model' ? restoreResponses(partsOf(turn), withheld, FORMS) : undefined;
+  if (responses === undefined) return [{ messages: withSignature(turn, withheld) }];
+  return responses.map(({ parts, owed }) => ({ messages: [{ ...turn[0], parts }], owed }));
 }
 
 function addResults(turn: readonly JsonObject[], owed: readonly WithheldCall[]): JsonObject[] {

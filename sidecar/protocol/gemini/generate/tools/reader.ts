@@ -23,7 +23,7 @@ export class ContentReader extends CallReader {
       this.canContinue = !this.#hasChoices && this.#finishReason === 'STOP';
       this.#report('google_search', mapOf(candidate.groundingMetadata).webSearchQueries);
       this.#report('url_context', mapOf(candidate.urlContextMetadata).urlMetadata);
-      return partsOf(candidate).flatMap((part) => this.#take(index, part));
+      return partsOf(candidate).flatMap((part) => this.#readPart(index, part));
     });
   }
 
@@ -38,12 +38,13 @@ export class ContentReader extends CallReader {
     if (listOf(calls).length > 0) this.providerCalls?.report(tool, listOf(calls).length);
   }
 
-  #take(index: number, part: JsonObject): ToolCall[] {
-    if (isMap(part.functionCall)) return this.#takePiece(index, part, part.functionCall);
+  #readPart(index: number, part: JsonObject): ToolCall[] {
+    if (isMap(part.functionCall)) return this.#readFragment(index, part, part.functionCall);
     if (part.text !== '' || part.thoughtSignature) this.parts.push(part);
-    if (isMap(part.executableCode)) this.providerCalls?.see(['code_execution']);
+    if (isMap(part.executableCode)) this.providerCalls?.record(['code_execution']);
     for (const field of Object.keys(part))
-      if (field.endsWith('Call') && runnerOfPart(field) === undefined) this.providerCalls?.seeUnknown(field);
+      if (field.endsWith('Call') && runnerOfPart(field) === undefined)
+        this.providerCalls?.recordUnknown(field);
     return [];
   }
 
@@ -51,7 +52,7 @@ export class ContentReader extends CallReader {
    * A fragment continues the open calls whose id and name are compatible with it. Otherwise, a named fragment starts a
    * new call.
    */
-  #takePiece(index: number, piece: JsonObject, { id, name, args, willContinue }: JsonObject): ToolCall[] {
+  #readFragment(index: number, piece: JsonObject, { id, name, args, willContinue }: JsonObject): ToolCall[] {
     const fits = (known: JsonObject): boolean =>
       (!id || id === known.id) && (!name || (name === known.name && (Boolean(id) || !args)));
     const calls = this.unfinished(index).filter(({ part }) => fits(mapOf(part.functionCall)));

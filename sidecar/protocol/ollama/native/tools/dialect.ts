@@ -18,7 +18,7 @@ export const tools: ToolDialect = {
   namesEvents: false,
   hasJsonLines: true,
   createReader: () => new NativeChatReader(),
-  createRewriter: (answerId) => new NativeChatRewriter(answerId),
+  createRewriter: (responseId) => new NativeChatRewriter(responseId),
   toResult: (call, content) => ({
     role: 'tool',
     tool_name: mapOf(call.function).name,

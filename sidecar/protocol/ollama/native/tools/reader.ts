@@ -4,7 +4,7 @@ import { type JsonObject, mapOf, mapsOf } from '../../../json/json.ts';
 import { addMessage, thinkingLengthsOf } from '../../../openai/chat/tools/deltas.ts';
 import { hasSilentTokens } from '../../../openai/chat/tools/logprobs.ts';
 import { CallReader, toToolCall, type UnfinishedCall } from '../../../tool-calls/call-reader.ts';
-import type { ModelAnswer, ToolCall } from '../../../tool-calls/tool-dialect.ts';
+import type { ModelResponse, ToolCall } from '../../../tool-calls/tool-dialect.ts';
 
 /** The parts of the assembled response are the message without its calls, and then each call. */
 export class NativeChatReader extends CallReader {
@@ -15,9 +15,9 @@ export class NativeChatReader extends CallReader {
     return this.#awaitsCall;
   }
 
-  override get answer(): ModelAnswer {
+  override get response(): ModelResponse {
     const parts = [this.#message, ...this.parts];
-    return { ...super.answer, parts, thinkingLengths: thinkingLengthsOf(this.#message) };
+    return { ...super.response, parts, thinkingLengths: thinkingLengthsOf(this.#message) };
   }
 
   read({ message, logprobs, done, done_reason: reason = 'stop' }: JsonObject): ToolCall[] {

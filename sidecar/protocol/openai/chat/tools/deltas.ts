@@ -18,7 +18,7 @@ export const THINKING_FIELDS = [
   'thinking_blocks',
 ];
 
-/** Returns the length of each thinking field in a message. See `ModelAnswer.thinkingLengths`. */
+/** Returns the length of each thinking field in a message. See `ModelResponse.thinkingLengths`. */
 export function thinkingLengthsOf(message: JsonObject): Record<string, number> {
   return Object.fromEntries(
     THINKING_FIELDS.map((field) => [field, (textOf(message[field]) || listOf(message[field])).length]),

@@ -15,8 +15,8 @@ export const tools: ToolDialect = {
   keepAlive: ': keep-alive\n\n',
   namesEvents: false,
   createReader: (providerCalls) => new ChatReader(providerCalls),
-  createRewriter: (answerId, callsBefore, lengths) =>
-    new ChatRewriter(answerId, callsBefore, lengths?.reasoning_details),
+  createRewriter: (responseId, callsBefore, lengths) =>
+    new ChatRewriter(responseId, callsBefore, lengths?.reasoning_details),
   wantsJson: (request) => textOf(mapOf(request.get('response_format')).type).startsWith('json'),
   filterOffers,
 };

@@ -1,7 +1,7 @@
 // Restores withheld calls and their error results in the messages of a chat request.
 
 import { isMap, type JsonObject, listOf, mapOf, mapsOf, textOf } from '../../../json/json.ts';
-import { restoreAnswers, withResults } from '../../../tool-calls/restored-answers.ts';
+import { restoreResponses, withResults } from '../../../tool-calls/restored-answers.ts';
 import { type RestoredTurn, restoreTurns } from '../../../tool-calls/restored-messages.ts';
 import type { ToolHistory, WithheldCall, WithheldCalls } from '../../../tool-calls/tool-dialect.ts';
 import { joinedItems } from './deltas.ts';
@@ -40,15 +40,15 @@ export const history: ToolHistory = {
       withResults(turn, owed, ({ role }) => role === 'tool'),
     );
   },
-  askAgain(request, { parts }, results) {
+  toFollowUp(request, { parts }, results) {
     const [message = {}, ...calls] = parts;
-    const answer = {
+    const response = {
       ...message,
       annotations: undefined,
       content: message.content || null,
       ...toCallFields(calls),
     };
-    request.set('messages', [...listOf(request.get('messages')), answer, ...results]);
+    request.set('messages', [...listOf(request.get('messages')), response, ...results]);
     // A forced tool choice would make the model call the same tool again.
     const choice = mapOf(request.get('tool_choice'));
     const allowed = isMap(choice.allowed_tools) && {
@@ -68,23 +68,26 @@ function restoreMessage(message: JsonObject, withheld: WithheldCalls): RestoredT
     ...mapsOf(tool_calls),
     ...(isMap(function_call) ? [{ type: LEGACY, function: function_call }] : []),
   ];
-  const answers = restoreAnswers(given, withheld, FORMS);
-  if (answers === undefined) return [{ messages: [message] }];
+  const responses = restoreResponses(given, withheld, FORMS);
+  if (responses === undefined) return [{ messages: [message] }];
   const rest = { ...message };
-  return answers.map(({ parts, owed }, at) => {
+  return responses.map(({ parts, owed }, at) => {
     const own = parts.filter((part) => !FORMS.isCall(part));
     const text = own.map(({ text }) => textOf(text)).join('') || null;
-    const answer = {
-      ...(at < answers.length - 1 ? takeShare(rest, owed.at(-1)?.thinkingLengths) : rest),
+    const response = {
+      ...(at < responses.length - 1 ? removeFirstThinking(rest, owed.at(-1)?.thinkingLengths) : rest),
       content: Array.isArray(content) && own.length > 0 ? own : text,
       ...toCallFields(parts.filter(FORMS.isCall)),
     };
-    return { messages: [answer], owed };
+    return { messages: [response], owed };
   });
 }
 
 /** Removes the first response's thinking from a merged message. The cache marker stays with the remainder. */
-function takeShare(rest: Record<string, unknown>, lengths: WithheldCall['thinkingLengths'] = {}): JsonObject {
+function removeFirstThinking(
+  rest: Record<string, unknown>,
+  lengths: WithheldCall['thinkingLengths'] = {},
+): JsonObject {
   const share: Record<string, unknown> = { ...rest, cache_control: undefined };
   for (const [field, length] of Object.entries(lengths)) {
     const all = textOf(rest[field]) || joinedItems(listOf(rest[field]));

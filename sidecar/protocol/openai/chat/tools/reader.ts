@@ -12,7 +12,7 @@ import {
   toArguments,
 } from '../../../json/json.ts';
 import { CallReader, toToolCall, type UnfinishedCall } from '../../../tool-calls/call-reader.ts';
-import { MAX_CALLS, type ModelAnswer, type ToolCall, toStray } from '../../../tool-calls/tool-dialect.ts';
+import { MAX_CALLS, type ModelResponse, type ToolCall, toStray } from '../../../tool-calls/tool-dialect.ts';
 import { CALL_FIELDS, merge, thinkingLengthsOf } from './deltas.ts';
 import { hasSilentTokens } from './logprobs.ts';
 import { runnerOfCall } from './tool-types.ts';
@@ -20,7 +20,7 @@ import { runnerOfCall } from './tool-types.ts';
 /** The internal type of a `function_call`, the predecessor of `tool_calls`. */
 export const LEGACY = 'function_call';
 
-const WHOLE: ReadonlySet<unknown> = new Set(['tool_calls', 'function_call', 'stop']);
+const COMPLETE_FINISH_REASONS: ReadonlySet<unknown> = new Set(['tool_calls', 'function_call', 'stop']);
 
 /**
  * Reads the tool calls of a chat completion. The assembled parts are the message without its calls, followed by each
@@ -43,8 +43,8 @@ export class ChatReader extends CallReader {
     return super.isInCall || this.#awaitsCall;
   }
 
-  override get answer(): ModelAnswer {
-    const canContinue = !this.#hasChoices && WHOLE.has(this.#finishReason);
+  override get response(): ModelResponse {
+    const canContinue = !this.#hasChoices && COMPLETE_FINISH_REASONS.has(this.#finishReason);
     const parts = [this.#message, ...this.parts.filter((call) => !isStray(call))];
     return { id: this.id, parts, canContinue, thinkingLengths: thinkingLengthsOf(this.#message) };
   }
@@ -88,7 +88,7 @@ export class ChatReader extends CallReader {
 
   #addToCall(choice: number, key: unknown, delta: JsonObject): void {
     let call = this.#openCallOf(choice, key, delta);
-    if (isUnknownCall(delta)) this.providerCalls?.seeUnknown(textOf(delta.type));
+    if (isUnknownCall(delta)) this.providerCalls?.recordUnknown(textOf(delta.type));
     else if (call === undefined && isBlank(delta)) return;
     if (call === undefined || beginsAnother(call.part, delta)) {
       call = this.open(choice, {}, [], key);

@@ -2,7 +2,7 @@
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import { type JsonObject, textOf, toArguments } from '../../../json/json.ts';
-import { type ToolCall, UnreadableAnswer } from '../../../tool-calls/tool-dialect.ts';
+import { type ToolCall, UnreadableResponse } from '../../../tool-calls/tool-dialect.ts';
 import { isCall } from '../tool-types.ts';
 
 type CallItem = {
@@ -100,7 +100,7 @@ const MAX_PROGRAM_LENGTH = 1_000_000;
 export function toCall(part: JsonObject, index: number): ToolCall {
   const program = part.type === 'custom_tool_call' && part.name === 'exec' ? textOf(part.input) : '';
   if (program.length > MAX_PROGRAM_LENGTH)
-    throw new UnreadableAnswer(`a program has more than ${MAX_PROGRAM_LENGTH} characters`);
+    throw new UnreadableResponse(`a program has more than ${MAX_PROGRAM_LENGTH} characters`);
   const call = { part, index, names: namesOf(part), args: argumentsOf(part) };
   return formOf(part).lacksErrorResult ? { ...call, lacksErrorResult: true } : call;
 }

@@ -18,7 +18,7 @@ export const tools: ToolDialect = {
   keepAlive: 'event: keepalive\ndata: {"type":"keepalive"}\n\n',
   namesEvents: true,
   createReader: (providerCalls) => new ResponseReader(providerCalls),
-  createRewriter: (answerId) => new ResponseRewriter(answerId),
+  createRewriter: (responseId) => new ResponseRewriter(responseId),
   wantsJson: (request) => textOf(mapOf(mapOf(request.get('text')).format).type).startsWith('json'),
   filterOffers,
 };

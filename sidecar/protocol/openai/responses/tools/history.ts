@@ -3,7 +3,7 @@
 import { isMap, type JsonObject, listOf, mapOf, mapsOf, textOf } from '../../../json/json.ts';
 import { hasNotice, NOTICE_MARKER, splitAtNotices } from '../../../tool-calls/notice.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
-import { type Piece, toAnswers } from '../../../tool-calls/restored-answers.ts';
+import { type Piece, toResponses } from '../../../tool-calls/restored-answers.ts';
 import type { ToolHistory, WithheldCalls } from '../../../tool-calls/tool-dialect.ts';
 import { isCall } from '../tool-types.ts';
 import { toResult, toStored } from './call-items.ts';
@@ -22,18 +22,18 @@ export const history: ToolHistory = {
     const pieces: Piece[] = [];
     for (const item of given) {
       if (isOfAgent(item)) {
-        addAnswers(input, pieces.splice(0));
+        addResponses(input, pieces.splice(0));
         input.push(item);
       } else pieces.push(...restoreItem(item, withheld));
     }
-    addAnswers(input, pieces);
+    addResponses(input, pieces);
     request.set('input', input);
   },
   resume(request, { answerId, results }) {
     if (request.get('previous_response_id')) request.set('previous_response_id', answerId);
     if (results.length > 0) request.set('input', [...results, ...inputOf(request)]);
   },
-  askAgain(request, { parts }, results) {
+  toFollowUp(request, { parts }, results) {
     // A forced tool choice would make the model call the same tool again.
     const choice = mapOf(request.get('tool_choice'));
     if (request.get('tool_choice') !== 'auto')
@@ -57,8 +57,8 @@ function signatureOf(item: JsonObject): string {
   return isReasoning(item) ? textOf(item.id) : '';
 }
 
-function addAnswers(input: JsonObject[], pieces: readonly Piece[]): void {
-  for (const { parts, owed } of toAnswers(pieces, { isCall, signatureOf })) {
+function addResponses(input: JsonObject[], pieces: readonly Piece[]): void {
+  for (const { parts, owed } of toResponses(pieces, { isCall, signatureOf })) {
     const restored = new Set(owed.map(({ part }) => part));
     for (const part of parts)
       if (isNotice(part)) addForgotten(input, part);
@@ -71,10 +71,13 @@ function restoreItem(item: JsonObject, withheld: WithheldCalls): Piece[] {
   const id = textOf(item.id);
   const isOurs = id.startsWith(NOTICE_ITEM);
   const text = assistantTextOf(item);
-  const referred = isOurs && text === '' && withheld.ofNotice(id.slice(NOTICE_ITEM.length));
-  const pieces = referred ? [referred] : splitAtNotices(text, (notice) => withheld.ofNotice(notice));
+  const referred = isOurs && text === '' && withheld.findByNotice(id.slice(NOTICE_ITEM.length));
+  const pieces = referred ? [referred] : splitAtNotices(text, (notice) => withheld.findByNotice(notice));
   if (pieces === undefined)
-    return [{ part: item }, ...withheld.behind(signatureOf(item)).map((call) => ({ part: call.part, call }))];
+    return [
+      { part: item },
+      ...withheld.findAfterThinking(signatureOf(item)).map((call) => ({ part: call.part, call })),
+    ];
   return pieces.map((piece, at) => {
     if (typeof piece !== 'string') return { part: piece.part, call: piece };
     // If a client has merged messages, the id belongs to the first one.

@@ -27,7 +27,7 @@ export class ResponseReader extends CallReader {
     const { type, item, output_index: index } = event;
     if (!isMap(item))
       return event.response || event.output ? this.#readResponse(event) : this.#readPiece(event);
-    if (type === 'response.output_item.done') return this.#take(item, index, [event]);
+    if (type === 'response.output_item.done') return this.#readItem(item, index, [event]);
     if (!isCall(item)) return [];
     const begun = this.#begunAs(item, index);
     const call = begun && !isCall(begun.part) ? begun : this.open(index, item);
@@ -43,7 +43,7 @@ export class ResponseReader extends CallReader {
   override end(): ToolCall[] {
     return this.unfinished().flatMap(({ part, index, pieces }): ToolCall[] =>
       isCall(part) && !this.#closedIds.has(part.call_id ?? part.id)
-        ? this.#take(part, index, []).map((call) => ({ ...call, args: undefined }))
+        ? this.#readItem(part, index, []).map((call) => ({ ...call, args: undefined }))
         : [{ ...toStray(part, numberOf(index)), pieces }],
     );
   }
@@ -98,7 +98,7 @@ export class ResponseReader extends CallReader {
     const isOpen = (item: JsonObject, index: number): boolean =>
       isRunning(response) && this.#begunAs(item, index) !== undefined;
     return output.flatMap((item, index) =>
-      repeated[index] || isOpen(item, index) ? [] : this.#take(item, index, []),
+      repeated[index] || isOpen(item, index) ? [] : this.#readItem(item, index, []),
     );
   }
 
@@ -115,15 +115,15 @@ export class ResponseReader extends CallReader {
     return { ...this.close(call), index: numberOf(index) };
   }
 
-  #take(item: JsonObject, index: unknown, last: readonly JsonObject[]): ToolCall[] {
-    if (isUnknownCall(item)) this.providerCalls?.seeUnknown(textOf(item.type));
+  #readItem(item: JsonObject, index: unknown, last: readonly JsonObject[]): ToolCall[] {
+    if (isUnknownCall(item)) this.providerCalls?.recordUnknown(textOf(item.type));
     if (isCall(item)) return [this.#close(item, index, last)];
     this.parts.push(item);
     const type = textOf(item.type);
-    if (type === 'mcp_call') this.providerCalls?.see(namesOfRemoteTool(item.name, item.server_label));
-    else if (isHosted(item)) this.providerCalls?.see(['code_execution', 'shell']);
+    if (type === 'mcp_call') this.providerCalls?.record(namesOfRemoteTool(item.name, item.server_label));
+    else if (isHosted(item)) this.providerCalls?.record(['code_execution', 'shell']);
     else if (type.endsWith('_call'))
-      this.providerCalls?.see(namesOfProviderTool(type.slice(0, -'_call'.length)));
+      this.providerCalls?.record(namesOfProviderTool(type.slice(0, -'_call'.length)));
     return [];
   }
 }

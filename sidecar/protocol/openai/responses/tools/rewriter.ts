@@ -79,7 +79,7 @@ export class ResponseRewriter extends CallRewriter {
   }
 
   #replace(index: number, notice: ToolNotice | undefined): JsonObject[] {
-    const numbers = this.numbers.ofNotice(index, notice !== undefined);
+    const numbers = this.numbers.forNotice(index, notice !== undefined);
     return notice === undefined ? [] : numbers.flatMap((number) => toEvents(number, notice));
   }
 

@@ -22,7 +22,7 @@ export const history: ToolHistory = {
   }),
   toStored: (call, { parts }) => (parts.some(anySignatureOf) ? call : { ...call, input: {} }),
   restore: (request, withheld) => restoreMessages(request, withheld, FORMS),
-  askAgain(request, { parts }, results) {
+  toFollowUp(request, { parts }, results) {
     // A forced tool choice would make the model call the same tool again.
     const { type } = mapOf(request.get('toolChoice'));
     if (type === 'tool' || type === 'required') request.set('toolChoice', { type: 'auto' });

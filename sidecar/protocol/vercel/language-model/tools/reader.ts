@@ -34,7 +34,7 @@ export class PartReader extends CallReader {
     const { type } = part;
     const [, textType] = TEXT_EVENT.exec(textOf(type)) ?? [];
     if (textOf(type).startsWith('tool-') && runnerOfPart(type) === undefined)
-      this.providerCalls?.seeUnknown(textOf(type));
+      this.providerCalls?.recordUnknown(textOf(type));
     if (type === 'tool-call') return this.#readCall(part);
     if (textType !== undefined) this.#addText(textType, part);
     else if (type === 'tool-input-start' && !part.providerExecuted)
@@ -63,7 +63,7 @@ export class PartReader extends CallReader {
     this.parts.push(call.part);
     const closed = this.close(call);
     if (!providerExecuted) return [closed];
-    this.providerCalls?.see(namesOfProviderTool(textOf(toolName)));
+    this.providerCalls?.record(namesOfProviderTool(textOf(toolName)));
     return [];
   }
 
