@@ -1,6 +1,6 @@
 // The settings of a control plane replica, except those of etcd.
 
-import { BUDGET_SHARES } from '../core/lease/owner/hourly-use.ts';
+import { BUDGET_SHARES } from '../core/lease/owner/hourly-usage.ts';
 import { NOTICE_SETTINGS } from '../lib/notices/notice-settings.ts';
 import { PRICE_SETTINGS } from '../lib/prices/price-settings.ts';
 import { hostPort, oneOf, paths, string } from '../lib/runtime/setting-parsers.ts';

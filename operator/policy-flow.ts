@@ -16,7 +16,7 @@ import type { PublishedPolicies } from './registry/registry-reader.ts';
 import type { ControlReplicaOptions } from './replica-options.ts';
 import type { ReplicaState } from './replica-state.ts';
 import type { OwnedShards } from './shards/owned-shards.ts';
-import type { SidecarServer } from './sidecars/sidecar-hub.ts';
+import type { SidecarServer } from './sidecars/sidecar-server.ts';
 
 /** The parts of a replica that receive policies. */
 export type PolicyReceivers = {

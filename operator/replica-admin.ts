@@ -9,7 +9,7 @@ import type { ApprovalKeeper } from '../lib/admin/approval-keeper.ts';
 import type { BudgetRegister } from './budgets/budget-register.ts';
 import type { SharedJobs } from './late/shared-jobs.ts';
 import type { ControlReplicaOptions } from './replica-options.ts';
-import { readSavedUsage } from './shards/use-table.ts';
+import { readSavedUsage } from './shards/usage-table.ts';
 import type { ReplicaStops } from './stops/replica-stops.ts';
 
 type Stores = {

@@ -1,6 +1,6 @@
 // The options that a control plane replica and its parts share.
 
-import type { BudgetShares } from '../core/lease/owner/hourly-use.ts';
+import type { BudgetShares } from '../core/lease/owner/hourly-usage.ts';
 import type { ToCommand } from '../core/notices/notice.ts';
 import type { BudgetLoss } from '../core/notices/write-off-notices.ts';
 import type { PolicySource } from '../core/policy/policy-source.ts';

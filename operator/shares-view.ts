@@ -3,6 +3,7 @@
 import type { SidecarAtOwner } from '../core/lease/owner/shard-owner.ts';
 import type { LeasedShare } from '../core/lease/owner/shard-shares.ts';
 import type { LimitRule } from '../core/policy/plan.ts';
+import { toKeyByPart } from '../core/view/limit-status.ts';
 import {
   type LimitsSource,
   type LimitView,
@@ -10,7 +11,6 @@ import {
   toAllLimits,
   toView,
 } from '../core/view/limit-view.ts';
-import { toKeyByPart } from '../core/view/standing.ts';
 import type { LedgerState } from './shards/owned-shard.ts';
 
 /** The unit and the window or period, which distinguish the rates of one limit. */

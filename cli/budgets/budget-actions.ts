@@ -12,7 +12,7 @@ import {
 import { isWriteOff } from '../../core/budgets/write-off.ts';
 import { KEY_PARTS } from '../../core/call/call.ts';
 import { isCustomPart } from '../../core/call/custom-parts.ts';
-import type { BucketName } from '../../core/key/durable-use.ts';
+import type { BucketName } from '../../core/key/durable-usage.ts';
 import { MAX_REASON_LENGTH } from '../../core/policy/stop-rule.ts';
 import { parseAmount } from '../../core/policy/value/amount.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';

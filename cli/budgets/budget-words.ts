@@ -10,7 +10,7 @@ import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { toSearchWords } from '../../core/budgets/budget-search.ts';
 import { giveBackId, type HistoryRecord, isWriteOff, toGiveBackWords } from '../../core/budgets/write-off.ts';
 import { toTimestamp } from '../../core/common/timestamp.ts';
-import type { BucketName } from '../../core/key/durable-use.ts';
+import type { BucketName } from '../../core/key/durable-usage.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 

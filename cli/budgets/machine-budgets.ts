@@ -15,7 +15,7 @@ import { type Admin, ROUTES } from '../../lib/admin/admin.ts';
 import { sendAction } from '../../lib/admin/client.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { appendBudgetHistory, readBudgetHistory } from '../../sidecar/state/budget-history.ts';
-import { changeSavedUsage, isRunning, listUsage } from '../../sidecar/state/use-list.ts';
+import { changeSavedUsage, isRunning, listUsage } from '../../sidecar/state/usage-list.ts';
 import type { Terminal } from '../command/command.ts';
 import { userStateFolder } from '../command/state-folder.ts';
 import { postConfirmed } from '../confirm/confirmed-action.ts';

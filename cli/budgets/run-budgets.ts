@@ -5,8 +5,8 @@ import { hostname } from 'node:os';
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { valuesOf } from '../../core/budgets/budget-search.ts';
 import { attempt } from '../../core/common/attempt.ts';
-import type { BucketName, UsageRecord } from '../../core/key/durable-use.ts';
-import { deleteSavedUsage } from '../../sidecar/state/use-list.ts';
+import type { BucketName, UsageRecord } from '../../core/key/durable-usage.ts';
+import { deleteSavedUsage } from '../../sidecar/state/usage-list.ts';
 
 /** The pod name of a run without --pod: see `podName` and `createUniquePodName`. */
 const RUN_NAME = /^(.*):pid-([1-9]\d{0,9})(-[0-9a-f]{8})?$/;

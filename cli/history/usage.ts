@@ -3,14 +3,14 @@
 import { isDone } from '../../core/budgets/budget-action.ts';
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { isNamed } from '../../core/budgets/budget-search.ts';
-import type { UsageRecord } from '../../core/key/durable-use.ts';
+import type { UsageRecord } from '../../core/key/durable-usage.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import { string, url } from '../../lib/runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../lib/runtime/settings.ts';
 import { listCorrections, listOpenJobs } from '../../sidecar/late/sqlite-late-store.ts';
 import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
-import { isRunning, listUsage } from '../../sidecar/state/use-list.ts';
+import { isRunning, listUsage } from '../../sidecar/state/usage-list.ts';
 import { createActionId, describeAmbiguity } from '../budgets/budget-actions.ts';
 import { describeFailure } from '../budgets/budget-words.ts';
 import { actOnFolder } from '../budgets/machine-budgets.ts';

@@ -2,7 +2,7 @@
 
 import type { Admin } from '../../lib/admin/admin.ts';
 import { adminClient } from '../../lib/admin/client.ts';
-import { filteredAdmin } from '../../lib/admin/shown-admin.ts';
+import { filteredAdmin } from '../../lib/admin/filtered-admin.ts';
 import type { Kubectl } from './kubectl.ts';
 import { withReadyOperator } from './ready-operator.ts';
 import { requestClient } from './request-client.ts';

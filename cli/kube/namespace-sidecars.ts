@@ -6,7 +6,7 @@ import { Problem } from '../../lib/runtime/problem.ts';
 import { byWorkload, governedPods } from '../doctor/components.ts';
 import type { PodResource } from '../doctor/resources.ts';
 import { fetchTopView } from '../top/top.ts';
-import { UsageRates } from '../top/use-rates.ts';
+import { UsageRates } from '../top/usage-rates.ts';
 import type { Kubectl } from './kubectl.ts';
 import { type NamespaceView, type SidecarView, toNamespaceView } from './namespace-view.ts';
 import { PortForward } from './port-forward.ts';

@@ -4,7 +4,7 @@ import type { KeyView } from '../../core/view/limit-view.ts';
 import type { AgentView, TopView } from '../../sidecar/observe/views/top-view.ts';
 import { PLAIN } from '../command/output-style.ts';
 import { topPage } from '../top/top-page.ts';
-import type { AgentRate } from '../top/use-rates.ts';
+import type { AgentRate } from '../top/usage-rates.ts';
 
 /** The view of one sidecar, with the rates of its agents. */
 export type SidecarView = Pick<TopView, 'flyball' | 'revision' | 'limits' | 'omittedKeys'> & {

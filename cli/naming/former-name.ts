@@ -8,7 +8,7 @@ import { namesAgent, stopsAgent } from '../../core/policy/named-agent.ts';
 import { activeAt, parseActions, type StopAction } from '../../core/stops/stop-action.ts';
 import { getView } from '../../lib/admin/view-client.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
-import { listAgentUsage } from '../../sidecar/state/agent-use.ts';
+import { listAgentUsage } from '../../sidecar/state/agent-usage.ts';
 import { replay, StopFile } from '../../sidecar/steps/stops/stop-file.ts';
 import { toShellWord } from '../command/shell-word.ts';
 import { NO_STATE, userStateFolder } from '../command/state-folder.ts';

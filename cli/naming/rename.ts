@@ -3,7 +3,7 @@
 import { NAME } from '../../lib/runtime/name-parsers.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { string } from '../../lib/runtime/setting-parsers.ts';
-import { copyAgentUsage } from '../../sidecar/state/agent-use.ts';
+import { copyAgentUsage } from '../../sidecar/state/agent-usage.ts';
 import { type Command, EXIT } from '../command/command.ts';
 import { reportingProblems } from '../command/problem-command.ts';
 import { checkHasState, userStateFolder } from '../command/state-folder.ts';

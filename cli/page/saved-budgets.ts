@@ -3,12 +3,12 @@
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { policyLabel } from '../../core/denial/denial.ts';
 import { OTHERS } from '../../core/history/hour-sum.ts';
-import type { UsageRecord } from '../../core/key/durable-use.ts';
+import type { UsageRecord } from '../../core/key/durable-usage.ts';
 import type { PageLimit, PageLimits } from '../../core/page/page-source.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { MAX_KEYS } from '../../core/view/limit-view.ts';
 import { toProblem } from '../../lib/runtime/problem.ts';
-import { isRunning, readSavedUsage } from '../../sidecar/state/use-list.ts';
+import { isRunning, readSavedUsage } from '../../sidecar/state/usage-list.ts';
 import { belongsToEndedRun } from '../budgets/run-budgets.ts';
 
 /** Reads the budgets for the current periods. On failure, returns no budgets and sets `problem` to the reason. */

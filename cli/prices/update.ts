@@ -1,8 +1,8 @@
 // `flyball prices update [FILE|URL]`: saves new list prices to the state folder.
 
 import type { PriceChange } from '../../core/prices/list/draft.ts';
+import { type FetchedPrices, fetchPrices } from '../../lib/prices/fetch-prices.ts';
 import { PRICE_SETTINGS, PUBLISHED_PRICES_URL } from '../../lib/prices/price-settings.ts';
-import { type FetchedPrices, fetchPrices } from '../../lib/prices/take-prices.ts';
 import { egressFromEnv } from '../../lib/runtime/outbound/egress.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import { FullDisk, isOutOfSpace } from '../../lib/state-file/full-disk.ts';

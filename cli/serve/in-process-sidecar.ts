@@ -8,7 +8,7 @@ import { namesAgent } from '../../core/policy/named-agent.ts';
 import { ruleLabel } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import type { PolicySource } from '../../core/policy/policy-source.ts';
-import type { LimitStatus } from '../../core/view/standing.ts';
+import type { LimitStatus } from '../../core/view/limit-status.ts';
 import { createLog, type LogLevel } from '../../lib/runtime/log.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import { Problem } from '../../lib/runtime/problem.ts';

@@ -3,7 +3,7 @@
 import { countedTokens } from '../../core/call/counted-tokens.ts';
 import { CallJoin } from '../../core/suggest/call-join.ts';
 import type { ObservedCall, ObservedUsage } from '../../core/suggest/observed-call.ts';
-import { UsageProfile } from '../../core/suggest/use-profile.ts';
+import { UsageProfile } from '../../core/suggest/usage-profile.ts';
 import type { DecisionLine, LogLine, SettleLine } from '../../sidecar/observe/records/log-line.ts';
 
 /** The result of reading an entire log. */

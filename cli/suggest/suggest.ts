@@ -8,7 +8,7 @@ import type { Policy } from '../../core/policy/policy.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { GUESS_FIX } from '../../core/prices/guess-words.ts';
 import { type SuggestedLimit, suggestLimits, unitsLeftOut } from '../../core/suggest/suggestion.ts';
-import type { ProfileCounts, UsageDistribution, UsageProfile } from '../../core/suggest/use-profile.ts';
+import type { ProfileCounts, UsageDistribution, UsageProfile } from '../../core/suggest/usage-profile.ts';
 import { boolean, type SettingParser } from '../../lib/runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../lib/runtime/settings.ts';
 import { mergeLogFiles } from '../../sidecar/observe/records/log-merge.ts';

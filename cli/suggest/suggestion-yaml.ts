@@ -5,7 +5,7 @@ import type { Unit } from '../../core/call/unit.ts';
 import type { KeyKind } from '../../core/suggest/observed-call.ts';
 import { roundUp, writeAmount } from '../../core/suggest/readable-amount.ts';
 import type { SuggestedLimit, SuggestedRate } from '../../core/suggest/suggestion.ts';
-import type { UsageDistribution } from '../../core/suggest/use-profile.ts';
+import type { UsageDistribution } from '../../core/suggest/usage-profile.ts';
 import { KUBECTL_SCHEMA } from '../policy/kubectl-schema.ts';
 
 /** With fewer windows than this, the 99th percentile equals the maximum. */

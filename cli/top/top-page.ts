@@ -10,7 +10,7 @@ import type { AgentView, TopView } from '../../sidecar/observe/views/top-view.ts
 import { PLAIN } from '../command/output-style.ts';
 import { type TableShape, tableLines } from '../terminal/table.ts';
 import { spendText } from '../terminal/usage-table.ts';
-import type { AgentRate } from './use-rates.ts';
+import type { AgentRate } from './usage-rates.ts';
 
 const AGENTS: TableShape = {
   head: ['agent', 'calls/s', 'open', 'held now', 'denied', 'tokens/min', 'USD'],

@@ -16,7 +16,7 @@ import { enterAlternateScreen } from '../terminal/screen.ts';
 import { controlPlanePage } from './control-plane-page.ts';
 import { fetchControlPlane } from './control-plane-view.ts';
 import { topPage } from './top-page.ts';
-import { UsageRates } from './use-rates.ts';
+import { UsageRates } from './usage-rates.ts';
 
 /** Timeout of the query for today's spend. The page waits for that query, and omits the line if it fails. */
 const TODAY_TIMEOUT_MS = 5_000;

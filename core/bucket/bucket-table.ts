@@ -19,7 +19,7 @@
 import { BUDGET_WINDOW_MS, type BucketIndex, type BucketShape, type WindowKind } from './bucket-shape.ts';
 import { Budget } from './budget.ts';
 import type { Chunk, ChunkAccount } from './chunk.ts';
-import { ForgivenUsage } from './forgiven-use.ts';
+import { ForgivenUsage } from './forgiven-usage.ts';
 import { EXACT_PRODUCT } from './refill.ts';
 import { RefundHistory } from './refund-history.ts';
 import { SessionSet } from './session-set.ts';

@@ -12,7 +12,7 @@ import { type BucketTable, FIELDS } from './bucket-table.ts';
 import { expectReset, setExtras, setIdleEnd } from './budget-rows.ts';
 import { setAccounts, setChunk } from './chunk-rows.ts';
 import { returnLeased, shapeOf } from './lease-rows.ts';
-import { regained, type SavedUsage } from './saved-use.ts';
+import { regained, type SavedUsage } from './saved-usage.ts';
 
 const { LEVEL, WINDOW, FRACTION } = FIELDS;
 

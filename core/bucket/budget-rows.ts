@@ -18,7 +18,7 @@ import { type BucketTable, FIELDS } from './bucket-table.ts';
 import { Budget } from './budget.ts';
 import { withholdUndrawn } from './chunk-rows.ts';
 import type { Extras } from './extras.ts';
-import type { IdleEnd } from './saved-use.ts';
+import type { IdleEnd } from './saved-usage.ts';
 import { JUMP_MS } from './wall-clock.ts';
 
 const { LEVEL, UPDATED_AT, CAPACITY, FRESH_MARK } = FIELDS;

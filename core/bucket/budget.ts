@@ -6,7 +6,7 @@
 import { type Calendar, leastPeriodsSince, periodAt } from '../common/calendar.ts';
 import { type BudgetPeriod, followClock, type SetBack } from './budget-period.ts';
 import type { Extras } from './extras.ts';
-import type { IdleEnd, SavedUsage } from './saved-use.ts';
+import type { IdleEnd, SavedUsage } from './saved-usage.ts';
 import type { BucketRow, SideBucket } from './side-bucket.ts';
 import type { WallClock } from './wall-clock.ts';
 

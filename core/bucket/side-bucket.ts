@@ -3,7 +3,7 @@
 //   advances.
 // - Reservations are numbered in ascending order. That number is a reservation's "mark".
 
-import type { SavedUsage } from './saved-use.ts';
+import type { SavedUsage } from './saved-usage.ts';
 
 /** The view of a bucket's row that is passed to its SideBucket. */
 export type BucketRow = {

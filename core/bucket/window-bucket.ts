@@ -2,7 +2,7 @@
 // Invariant: each used unit is released after one window, even if its charge is so far recorded only in the row.
 
 import type { WindowKind } from './bucket-shape.ts';
-import { hasExpired, isOutdated, type SavedUsage } from './saved-use.ts';
+import { hasExpired, isOutdated, type SavedUsage } from './saved-usage.ts';
 import type { BucketRow, SideBucket } from './side-bucket.ts';
 import { type Release, roomAtMs, type WindowRoom } from './window-room.ts';
 

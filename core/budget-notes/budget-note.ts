@@ -8,7 +8,7 @@ import { LEARNED, TYPICAL } from '../call/cost.ts';
 import type { Chain } from '../chain/chain.ts';
 import { type CappedCall, largestCap, lowerOutput } from '../decide/output-cap.ts';
 import type { LimitRule } from '../policy/plan.ts';
-import type { Balance } from '../view/standing.ts';
+import type { Balance } from '../view/limit-status.ts';
 
 /** The final response is never capped below this many tokens. */
 const MIN_LAST_TOKENS = 1_024;

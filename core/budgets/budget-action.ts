@@ -1,7 +1,7 @@
 // Manual actions on one key of a budget: add, reset and undo. Actions and results are persisted and sent over the wire.
 
 import { isMap, isNonNegativeInteger } from '../common/plain-value.ts';
-import type { BucketName } from '../key/durable-use.ts';
+import type { BucketName } from '../key/durable-usage.ts';
 import { parseBucketName } from './budget-name.ts';
 
 /** The format of an action's id. */

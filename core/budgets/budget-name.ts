@@ -4,7 +4,7 @@ import type { Call } from '../call/call.ts';
 import { UNITS, type Unit } from '../call/unit.ts';
 import { isMap } from '../common/plain-value.ts';
 import { limitLabel, policyLabel } from '../denial/denial.ts';
-import type { BucketName } from '../key/durable-use.ts';
+import type { BucketName } from '../key/durable-usage.ts';
 import { keyOf } from '../key/key.ts';
 import { toBucketName } from '../key/key-name.ts';
 import type { LimitRule } from '../policy/plan.ts';

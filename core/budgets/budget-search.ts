@@ -2,7 +2,7 @@
 
 import { KEY_PARTS } from '../call/call.ts';
 import { isCustomPart } from '../call/custom-parts.ts';
-import type { BucketName } from '../key/durable-use.ts';
+import type { BucketName } from '../key/durable-usage.ts';
 import { quoted } from '../stops/target-words.ts';
 import { partsOfRule } from './budget-name.ts';
 

@@ -1,7 +1,7 @@
 // A correction: the difference between what a finished call was charged and what it turned out to cost.
 
 import { isMap, isNonNegativeInteger } from '../common/plain-value.ts';
-import type { BucketName } from '../key/durable-use.ts';
+import type { BucketName } from '../key/durable-usage.ts';
 import { parseBucketName } from './budget-name.ts';
 
 export type Correction = {

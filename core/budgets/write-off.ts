@@ -1,7 +1,7 @@
 // A write-off: units of a budget that count as spent as a precaution, although no call is known to have used them.
 
 import { isMap, isNonNegativeInteger } from '../common/plain-value.ts';
-import type { BucketName } from '../key/durable-use.ts';
+import type { BucketName } from '../key/durable-usage.ts';
 import { toAmountOf } from '../policy/value/amount.ts';
 import {
   type BudgetDone,

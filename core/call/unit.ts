@@ -7,7 +7,7 @@
 //    (core/denial/denial.ts), REASON_RULES* (core/denial/deny-class.ts) and BLOCKING (core/page/causes.ts).
 // 4. Charge it, or it always costs 0. The estimate: core/call/cost.ts. The actual usage: `actualOf`
 //    (core/decide/settlement.ts). If gRPC callers state it: proto/flyball/v1/call.proto, and
-//    call-request.ts and reported-use.ts in sidecar/front-ends/grpc/.
+//    call-request.ts and reported-usage.ts in sidecar/front-ends/grpc/.
 // 5. If it is counted in fractions (USD is, in millionths): STEPS_PER_NUMBER (core/policy/value/amount.ts) and
 //    `toWords` (core/denial/amount.ts).
 // 6. Add it to the sets that fit. Only model calls cost it: METERED_UNITS here, and check `countsOutput`

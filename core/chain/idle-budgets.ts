@@ -8,9 +8,9 @@ import type { BucketIndex } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
 import { isSpending } from '../bucket/bucket-usage.ts';
 import { idleEndOf, restartBudget, setIdleEnd } from '../bucket/budget-rows.ts';
-import type { IdleEnd } from '../bucket/saved-use.ts';
+import type { IdleEnd } from '../bucket/saved-usage.ts';
 import { isMap } from '../common/plain-value.ts';
-import type { DurableUsage } from '../key/durable-use.ts';
+import type { DurableUsage } from '../key/durable-usage.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import type { Chain } from './chain.ts';
 

@@ -5,7 +5,7 @@ import type { BucketTable } from '../bucket/bucket-table.ts';
 import type { DecideRequest } from '../chain/decide-request.ts';
 import type { KeyTable } from '../key/key-table.ts';
 import type { LimitRule } from '../policy/plan.ts';
-import type { LimitStatusReader } from '../view/standing.ts';
+import type { LimitStatusReader } from '../view/limit-status.ts';
 
 /** The tables in which a decider keeps its limits. */
 export type LimitTables = {

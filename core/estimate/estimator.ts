@@ -1,7 +1,7 @@
 // Estimates the cost of model calls, and learns from their actual cost.
 //
 // Input is a weighted sum of the body's features, learned per model family (input-model.ts). Output
-// (answer-lengths.ts), the cached fraction of input, and input that the body only references are learned per agent and
+// (response-lengths.ts), the cached fraction of input, and input that the body only references are learned per agent and
 // model (pair-history.ts). Only `learn` stores state, so an invented model name uses no memory until an upstream has
 // served it.
 
@@ -10,11 +10,11 @@ import { type CountedTokens, type InputTokens, totalInputTokens } from '../call/
 import type { TokenEstimate } from '../call/token-estimate.ts';
 import type { Usage } from '../call/usage.ts';
 import { BoundedMap } from '../common/bounded-map.ts';
-import { type LearnedLengths, ResponseLengths } from './answer-lengths.ts';
 import type { InputFeatures } from './features.ts';
 import { InputModel } from './input-model.ts';
 import { modelFamily } from './model-family.ts';
 import { COLD_UNSEEN_TOKENS, PairHistory } from './pair-history.ts';
+import { type LearnedLengths, ResponseLengths } from './response-lengths.ts';
 import { createFeatureVector, readFeatures } from './token-weights.ts';
 
 /** Maximum number of model families that learn separately; all further ones share one input model. */

@@ -2,8 +2,8 @@
 
 import { countedTokens, totalInputTokens } from '../call/counted-tokens.ts';
 import type { Usage } from '../call/usage.ts';
-import { ResponseLengths } from './answer-lengths.ts';
 import { QuantileSketch } from './quantile-sketch.ts';
+import { ResponseLengths } from './response-lengths.ts';
 
 /** The sketch for output tokens + 1: from 1 to 2^20, in steps of 19 %. It takes 650 bytes per agent and model. */
 const OUTPUT_SHAPE = { lowest: 1, octaves: 20, bucketsPerOctave: 4, memory: 200 };

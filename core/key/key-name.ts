@@ -1,7 +1,7 @@
 // Converts between the buckets of a key table and their saved names, so that the next run finds the same buckets.
 
 import type { LimitRule } from '../policy/plan.ts';
-import type { BucketName } from './durable-use.ts';
+import type { BucketName } from './durable-usage.ts';
 import type { OwnKey, Sharer, Trust } from './key.ts';
 
 /** Identifies a bucket within one rule. */

@@ -10,10 +10,10 @@ import { allocateBucket, isForgettable, reshapeBucket } from '../bucket/bucket-l
 import { type BucketIndex, type BucketShape, isSameShape } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
 import { resumeUsage, usageOf, usedSince } from '../bucket/bucket-usage.ts';
-import { regained, type SavedUsage } from '../bucket/saved-use.ts';
+import { regained, type SavedUsage } from '../bucket/saved-usage.ts';
 import type { Call } from '../call/call.ts';
 import type { LimitRule } from '../policy/plan.ts';
-import { type BucketName, isRemembered, type UsageRecord } from './durable-use.ts';
+import { type BucketName, isRemembered, type UsageRecord } from './durable-usage.ts';
 import { type Key, keyOf, TRUSTS, type Trust, toWholeKey } from './key.ts';
 import { type BucketAddress, fromBucketName, toBucketName } from './key-name.ts';
 import { type KeyEntry, KeyPool } from './key-pool.ts';

@@ -7,7 +7,7 @@ import { type CostVector, METERED_UNITS, UNIT_INDEX, WITH_CACHE_READS } from '..
 import type { Usage } from '../call/usage.ts';
 import type { ModelGroup } from '../decide/model-groups.ts';
 import { actualOf } from '../decide/settlement.ts';
-import { isDurable } from '../key/durable-use.ts';
+import { isDurable } from '../key/durable-usage.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import type { LateCharge } from './late-job.ts';
 

@@ -13,7 +13,7 @@ import { toAmount } from '../call/cost.ts';
 import type { ModelUsage } from '../call/other-models.ts';
 import type { CostVector } from '../call/unit.ts';
 import { actualOfGroup, type ModelGroup } from '../decide/model-groups.ts';
-import type { BucketName } from '../key/durable-use.ts';
+import type { BucketName } from '../key/durable-usage.ts';
 
 /** The version of stored jobs, notes and corrections. */
 export const LATE_FORMAT = 1;

@@ -2,8 +2,8 @@
 
 import { largestOf } from '../key/overrides.ts';
 import type { LimitRule } from '../policy/plan.ts';
+import type { KeyStatus } from '../view/limit-status.ts';
 import type { LimitsSource } from '../view/limit-view.ts';
-import type { KeyStatus } from '../view/standing.ts';
 
 /** Keys per step. A step blocks calls for about 1 ms per 1,000 keys. */
 export const KEYS_OF_STEP = 2_000;

@@ -6,7 +6,7 @@ import type { CallKind } from '../call/call.ts';
 import { METERED_UNITS, UNITS, type Unit } from '../call/unit.ts';
 import { KEY_KINDS, type KeyKind } from './observed-call.ts';
 import { roundUp } from './readable-amount.ts';
-import type { UsageDistribution, UsageProfile, WindowMs } from './use-profile.ts';
+import type { UsageDistribution, UsageProfile, WindowMs } from './usage-profile.ts';
 
 /** One rate, in the smallest steps of its unit. */
 export type SuggestedRate = {

@@ -5,7 +5,7 @@ import type { Call } from '../call/call.ts';
 import { policyLabel } from '../denial/denial.ts';
 import { type LimitRule, policyOf } from '../policy/plan.ts';
 import { toAmountOf } from '../policy/value/amount.ts';
-import { type KeyStatus, type LimitStatus, toKeyByPart } from './standing.ts';
+import { type KeyStatus, type LimitStatus, toKeyByPart } from './limit-status.ts';
 
 /** One limit for one key. Amounts in the unit, as in a policy; dollars as decimal strings. */
 export type LimitView = {

@@ -2,7 +2,7 @@
 
 import { largestOf } from '../../core/key/overrides.ts';
 import { isEnforcedBudget } from '../../core/notices/budget-keys.ts';
-import { type RuleUsage, readRuleUsage } from '../../core/notices/budget-use.ts';
+import { type RuleUsage, readRuleUsage } from '../../core/notices/budget-usage.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { LimitsSource } from '../../core/view/limit-view.ts';
 import { inSteps } from '../runtime/in-steps.ts';

@@ -4,8 +4,8 @@ import type { PriceChange } from '../../core/prices/list/draft.ts';
 import type { Clock } from '../runtime/clock.ts';
 import type { Log } from '../runtime/log.ts';
 import type { Egress } from '../runtime/outbound/egress.ts';
+import { fetchPrices, nameOfSource } from './fetch-prices.ts';
 import { type PriceUpdate, unlessOutdated } from './price-update.ts';
-import { fetchPrices, nameOfSource } from './take-prices.ts';
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;

@@ -1,7 +1,7 @@
 // Converts the messages between a cluster and its hub. Field names match those in chunk-messages.ts.
 
 import { parseBucketName } from '../../core/budgets/budget-name.ts';
-import type { BucketName } from '../../core/key/durable-use.ts';
+import type { BucketName } from '../../core/key/durable-usage.ts';
 import {
   type ChunkReply,
   type Draw,

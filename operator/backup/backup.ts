@@ -7,8 +7,8 @@ import { BOOKS } from '../approvals/etcd-approval-store.ts';
 import { OUTAGES_PREFIX } from '../clusters/outage-exchange.ts';
 import { CLUSTER_PREFIX, readCluster } from '../membership/cluster-layout.ts';
 import { HEAD_KEY, readHead } from '../registry/registry-layout.ts';
-import { SHARE_RECORDS_PREFIX } from '../shards/held-shares-table.ts';
 import { AWAITED_PREFIX } from '../shards/shard-draws.ts';
+import { SHARE_RECORDS_PREFIX } from '../shards/share-record-table.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import { KEY_PREFIX, type Store, type StoreEntry } from '../store/store.ts';
 

@@ -23,7 +23,7 @@ import { parseDocuments } from '../registry/policy-document.ts';
 import { toNewest } from '../registry/publication.ts';
 import { type AuditEntry, revisionAfter } from '../registry/registry-layout.ts';
 import { RegistryReader, type RegistryReading } from '../registry/registry-reader.ts';
-import { UsageTable } from '../shards/use-table.ts';
+import { UsageTable } from '../shards/usage-table.ts';
 import { toRecoveryStart } from '../stops/stop-layout.ts';
 import { isAsRead, KEY_PREFIX, type Reading, type Store, type StoreChange } from '../store/store.ts';
 import { toWriteParts } from '../store/write-parts.ts';

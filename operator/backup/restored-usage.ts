@@ -5,7 +5,7 @@
 import { Budget } from '../../core/bucket/budget.ts';
 import { WallClock } from '../../core/bucket/wall-clock.ts';
 import { periodAt } from '../../core/common/calendar.ts';
-import type { UsageRecord } from '../../core/key/durable-use.ts';
+import type { UsageRecord } from '../../core/key/durable-usage.ts';
 import { fromBucketName, toBucketName } from '../../core/key/key-name.ts';
 import { ruleAtAddress, unexpiredAt } from '../../core/key/overrides.ts';
 import { SLACK } from '../../core/lease/protocol/safety.ts';

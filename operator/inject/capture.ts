@@ -89,7 +89,9 @@ export function nativeVariables(
   if (javaProblem !== undefined)
     return {
       variables,
-      warnings: [`in the container ${container.name} calls from Java are not captured, because ${javaProblem}`],
+      warnings: [
+        `in the container ${container.name} calls from Java are not captured, because ${javaProblem}`,
+      ],
     };
   const options = `${namedVariables(container).JDK_JAVA_OPTIONS ?? ''} ${javaOptions(POD_HOOK_FOLDER, CAPTURE_PORT)}`;
   return { variables: variables.set('JDK_JAVA_OPTIONS', options.trim()), warnings: [] };

@@ -3,12 +3,12 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { type BudgetAction, type BudgetResult, isDone } from '../../core/budgets/budget-action.ts';
-import type { DueUsage } from '../../core/key/durable-use.ts';
+import type { DueUsage } from '../../core/key/durable-usage.ts';
 import type { Trust } from '../../core/key/key.ts';
-import type { SidecarDeath } from '../../core/lease/owner/held-share.ts';
-import type { BudgetShares } from '../../core/lease/owner/hourly-use.ts';
+import type { BudgetShares } from '../../core/lease/owner/hourly-usage.ts';
 import { ShardOwner, type SidecarAtOwner } from '../../core/lease/owner/shard-owner.ts';
 import type { LeasedShare } from '../../core/lease/owner/shard-shares.ts';
+import type { SidecarDeath } from '../../core/lease/owner/share-record.ts';
 import type { OwnerStart } from '../../core/lease/owner/takeover.ts';
 import { OWNER_TUNING } from '../../core/lease/owner/tuning.ts';
 import type { Awaited, ClusterSpend, Draw, DrawReply } from '../../core/lease/protocol/chunk-messages.ts';
@@ -16,7 +16,7 @@ import type { OwnerReply, SidecarReport } from '../../core/lease/protocol/reserv
 import { GRANT_MEMORY_MS } from '../../core/lease/protocol/safety.ts';
 import type { BudgetLoss } from '../../core/notices/write-off-notices.ts';
 import type { LimitRule, PolicySet } from '../../core/policy/plan.ts';
-import type { KeyStatus } from '../../core/view/standing.ts';
+import type { KeyStatus } from '../../core/view/limit-status.ts';
 import { type Clock, readClock } from '../../lib/runtime/clock.ts';
 import { warnOfFutureUsage } from '../../lib/runtime/clock-watch.ts';
 import type { Log } from '../../lib/runtime/log.ts';
@@ -27,7 +27,7 @@ import type { Store } from '../store/store.ts';
 import { readCorrections } from './correction-queue.ts';
 import { type HubPlace, ShardDraws } from './shard-draws.ts';
 import { type BookEntries, type ExactState, ShardStore } from './shard-store.ts';
-import type { Ownership } from './use-table.ts';
+import type { Ownership } from './usage-table.ts';
 import type { WriteOffRecorder } from './write-off-recorder.ts';
 
 export type OwnedShardOptions = Ownership & {

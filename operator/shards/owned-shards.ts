@@ -1,16 +1,16 @@
 // The shards that this replica owns.
 
 import type { Trust } from '../../core/key/key.ts';
-import type { SidecarDeath } from '../../core/lease/owner/held-share.ts';
 import type { SidecarAtOwner } from '../../core/lease/owner/shard-owner.ts';
 import { planShard } from '../../core/lease/owner/shard-rules.ts';
 import type { LeasedShare } from '../../core/lease/owner/shard-shares.ts';
+import type { SidecarDeath } from '../../core/lease/owner/share-record.ts';
 import type { SidecarReport } from '../../core/lease/protocol/reserve-messages.ts';
 import { shardOf } from '../../core/lease/protocol/shard.ts';
 import { type LimitRule, toRules } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
+import type { KeyStatus } from '../../core/view/limit-status.ts';
 import type { LimitsSource } from '../../core/view/limit-view.ts';
-import type { KeyStatus } from '../../core/view/standing.ts';
 import { type LedgerState, OwnedShard, type OwnedShardOptions } from './owned-shard.ts';
 import type { ExactState } from './shard-store.ts';
 

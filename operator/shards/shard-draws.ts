@@ -12,7 +12,7 @@ import type { HubLink } from '../clusters/hub-link.ts';
 import { claimKey } from '../membership/cluster-layout.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import { KEY_PREFIX, type Store } from '../store/store.ts';
-import type { Ownership } from './use-table.ts';
+import type { Ownership } from './usage-table.ts';
 
 export const AWAITED_PREFIX = `${KEY_PREFIX}v1/clusters/awaited/`;
 

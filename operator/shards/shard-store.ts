@@ -2,13 +2,13 @@
 // sidecars. Invariant: a write-off is saved with the usage that includes it. If the owner stops before that, the next
 // owner detects the loss again.
 
-import type { DueUsage, UsageRecord } from '../../core/key/durable-use.ts';
-import type { ShareRecord } from '../../core/lease/owner/held-share.ts';
+import type { DueUsage, UsageRecord } from '../../core/key/durable-usage.ts';
+import type { ShareRecord } from '../../core/lease/owner/share-record.ts';
 import type { OwnerStart } from '../../core/lease/owner/takeover.ts';
 import type { BudgetLoss } from '../../core/notices/write-off-notices.ts';
 import { KEY_PREFIX, type Store, type StoreChange } from '../store/store.ts';
-import { ShareRecordTable } from './held-shares-table.ts';
-import { type Ownership, type SavedShard, UsageTable } from './use-table.ts';
+import { ShareRecordTable } from './share-record-table.ts';
+import { type Ownership, type SavedShard, UsageTable } from './usage-table.ts';
 
 export const WRITE_OFFS_PREFIX = `${KEY_PREFIX}v1/budgets/write-offs/`;
 

@@ -13,7 +13,7 @@ import { addService } from '../../lib/wire/service-definition.ts';
 import { ControlService } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import { type DrawServer, serveDraw } from '../clusters/draw-server.ts';
 import type { SidecarAccess } from './sidecar-access.ts';
-import type { SidecarServer } from './sidecar-hub.ts';
+import type { SidecarServer } from './sidecar-server.ts';
 import type { ConnectCall } from './sidecar-stream.ts';
 
 /** The maximum number of connections. Each sidecar takes a file descriptor and tens of kilobytes. */

@@ -27,9 +27,9 @@ import {
 } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import type { LateStoreReply, LateStoreRequest } from '../../proto/gen/flyball/v1/late_store_pb.ts';
 import type { TaskStoreReply, TaskStoreRequest } from '../../proto/gen/flyball/v1/task_store_pb.ts';
+import type { RoundRobinQueue, Worker } from './round-robin-queue.ts';
 import type { VerifiedIdentity } from './sidecar-access.ts';
 import { checkCalls, readHello, type SidecarIdentity } from './sidecar-hello.ts';
-import type { RoundRobinQueue, Worker } from './turn-queue.ts';
 
 /** The stream as grpc-js serves it. */
 export type ConnectCall = ServerDuplexStream<Received<typeof ConnectRequestSchema>, ConnectResponse>;

@@ -19,10 +19,10 @@ import {
 } from '../transport/http1/dispatcher.ts';
 import { fieldValue, withoutFields } from '../transport/http1/fields.ts';
 import type { Upstream } from '../upstream/upstream.ts';
-import { type A2aUpdate, isActive, isTerminal, UpdateReader } from './answer.ts';
 import type { Delegations, OpenDelegation } from './delegations.ts';
 import { RemoteAgent, type RemoteTasks } from './remote-task.ts';
 import { type A2aRequest, ENDPOINTS, toEndpoint } from './request.ts';
+import { type A2aUpdate, isActive, isTerminal, UpdateReader } from './response.ts';
 
 const NOT_STORED =
   'The control plane cannot store who pays for this message, and the called agent must not spend without that.';

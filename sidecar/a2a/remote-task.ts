@@ -19,8 +19,8 @@ import type { OpenTask, Tasks } from '../tasks/tasks.ts';
 import { NO_BYTES } from '../transport/http1/body-piece.ts';
 import type { Dispatcher, OutgoingRequest } from '../transport/http1/dispatcher.ts';
 import { withoutFields } from '../transport/http1/fields.ts';
-import { type A2aUpdate, isTerminal, type RemoteState, UpdateReader } from './answer.ts';
 import type { A2aRequest } from './request.ts';
+import { type A2aUpdate, isTerminal, type RemoteState, UpdateReader } from './response.ts';
 
 /** The call that sent the message. */
 export type RemoteCall = Pick<TaskPlan, 'caller' | 'upstream' | 'tool'> & {

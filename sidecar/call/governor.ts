@@ -1,7 +1,7 @@
 // Enforces a sidecar's limits: `decide` reserves a call's cost under them, or holds or denies it, and `settle` ends it.
 //
 // The governor wraps core/decide/decider.ts with a clock, timers and I/O. Holds and reserve requests are in
-// waiting-calls.ts, persistence in use-persistence.ts. Stops and all other rules are steps before it: see admission.ts.
+// waiting-calls.ts, persistence in usage-persistence.ts. Stops and all other rules are steps before it: see admission.ts.
 
 import { AdaptiveLimits, STEP_MS } from '../../core/adaptive/adaptive-limits.ts';
 import { type BudgetAction, type BudgetResult, isDone } from '../../core/budgets/budget-action.ts';
@@ -27,7 +27,7 @@ import { CountedCalls } from './counted-calls.ts';
 import { DeciderClock } from './decider-clock.ts';
 import { LimitViews } from './limit-views.ts';
 import type { SharedLimits } from './shared-limits.ts';
-import { initialStateOf, UsagePersistence, type UsageStorage } from './use-persistence.ts';
+import { initialStateOf, UsagePersistence, type UsageStorage } from './usage-persistence.ts';
 import { toTerms, type WaitingCall } from './waiting-call.ts';
 import { type Hold, WaitingCalls } from './waiting-calls.ts';
 

@@ -10,7 +10,7 @@ import type { OpenJob } from '../../core/late/open-job.ts';
 import type { Selectable } from '../../core/policy/plan.ts';
 import type { PolicyLoad } from '../../core/policy/policy-source.ts';
 import type { StopAction } from '../../core/stops/stop-action.ts';
-import type { Warning } from '../../core/view/standing.ts';
+import type { Warning } from '../../core/view/limit-status.ts';
 import type { Log, LogLevel } from '../../lib/runtime/log.ts';
 import type { Confirmation } from '../identity/confirmation.ts';
 import type { Workload } from '../identity/identity.ts';

@@ -4,9 +4,9 @@ import type { Call } from '../../core/call/call.ts';
 import type { Chain } from '../../core/chain/chain.ts';
 import type { Decider, DeciderCounts } from '../../core/decide/decider.ts';
 import { policyLabel } from '../../core/denial/denial.ts';
-import type { BucketName } from '../../core/key/durable-use.ts';
+import type { BucketName } from '../../core/key/durable-usage.ts';
 import { type LimitRule, policyOf } from '../../core/policy/plan.ts';
-import type { Balance, LimitStatus, LimitStatusReader, Warning } from '../../core/view/standing.ts';
+import type { Balance, LimitStatus, LimitStatusReader, Warning } from '../../core/view/limit-status.ts';
 import type { ClockedDecider, DeciderClock } from './decider-clock.ts';
 
 export class LimitViews {

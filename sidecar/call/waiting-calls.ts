@@ -15,7 +15,7 @@ import type { Clock } from '../../lib/runtime/clock.ts';
 import type { Timer, Timers } from '../../lib/runtime/timers.ts';
 import type { ClockedDecider, DeciderClock } from './decider-clock.ts';
 import type { SharedGrant, SharedLimits } from './shared-limits.ts';
-import type { UsagePersistence } from './use-persistence.ts';
+import type { UsagePersistence } from './usage-persistence.ts';
 import type { Waited } from './waited.ts';
 import { WaitingCall } from './waiting-call.ts';
 

@@ -27,7 +27,7 @@ import { formatJob, parseJob } from '../../core/late/parse-job.ts';
 import { type Clock, createClock } from '../../lib/runtime/clock.ts';
 import { makeFolderSync } from '../../lib/runtime/make-folder.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
-import { LOCK_WAIT_MS } from '../state/use-database.ts';
+import { LOCK_WAIT_MS } from '../state/usage-database.ts';
 
 const SCHEMA = `
   PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL;

@@ -15,7 +15,7 @@
 // 4. Add prices: list the provider in `LISTS` in scripts/catalogs/renew_prices.py, run `make prices`, and set `sellerAt`.
 // 5. Add these, and then run `make generate`:
 //    - its error format, to `renderDialects` in scripts/reference/errors.ts
-//    - its rate limit headers, if it has its own, to sidecar/steps/adaptive/target-answer.ts
+//    - its rate limit headers, if it has its own, to sidecar/steps/adaptive/target-response.ts
 //    - its routes, to scripts/sdk-routes.ts
 // 6. Test it as test/sidecar/protocol/new-provider.test.ts does.
 

@@ -4,7 +4,7 @@ import type { HistoryReader } from '../../core/history/usage-history.ts';
 import type { OpenJob } from '../../core/late/open-job.ts';
 import { type Admin, type AdminAction, adminRoutes } from '../../lib/admin/admin.ts';
 import type { ApprovalKeeper } from '../../lib/admin/approval-keeper.ts';
-import type { SidecarAdminRoutes } from '../front-ends/http/person-routes.ts';
+import type { SidecarAdminRoutes } from '../front-ends/http/admin-routes.ts';
 import type { Confirmation } from '../identity/confirmation.ts';
 import type { OwnBudgets } from '../state/own-budgets.ts';
 import type { StopSources } from '../steps/stops/stop-sources.ts';

@@ -8,7 +8,7 @@ import type { AgentRoster } from '../identity/agent-roster.ts';
 import type { UserTokens } from '../identity/user-tokens.ts';
 import type { UsageTotals } from '../observe/records/usage-totals.ts';
 import type { BudgetFolder } from '../state/persistent-usage.ts';
-import type { StoredKey } from '../upstream/held-keys.ts';
+import type { StoredKey } from '../upstream/stored-keys.ts';
 
 /** Everything that a sidecar needs besides its settings. */
 export type SidecarParts = HostProgram & {

@@ -3,7 +3,7 @@
 
 import { resolve } from 'node:path';
 import { Estimator } from '../../core/estimate/estimator.ts';
-import type { UsageRecord } from '../../core/key/durable-use.ts';
+import type { UsageRecord } from '../../core/key/durable-usage.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import { warnOfFutureUsage } from '../../lib/runtime/clock-watch.ts';
@@ -15,9 +15,9 @@ import type { OnEvent } from '../call/host-program.ts';
 import type { Metrics } from '../call/metrics.ts';
 import { readLearned, writeLearned } from './learned-file.ts';
 import { SharedBudgets } from './shared-budgets.ts';
-import { DELETE, openUsageDatabase, toRecord, toRow, toStateProblem, UPSERT } from './use-database.ts';
-import { type SaverObserver, UsageSaver } from './use-saver.ts';
-import type { UsageStore } from './use-store.ts';
+import { DELETE, openUsageDatabase, toRecord, toRow, toStateProblem, UPSERT } from './usage-database.ts';
+import { type SaverObserver, UsageSaver } from './usage-saver.ts';
+import type { UsageStore } from './usage-store.ts';
 
 /** The folder of the budgets that all runs of this user share. It is untouched unless a policy has a budget. */
 export type BudgetFolder = {

@@ -1,11 +1,11 @@
 // Budgets shared by all runs of one user. The folder is not accessed until a policy has a budget.
 
-import type { DueUsage, FindUsage, UsageRecord } from '../../core/key/durable-use.ts';
+import type { DueUsage, FindUsage, UsageRecord } from '../../core/key/durable-usage.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import { FullDisk } from '../../lib/state-file/full-disk.ts';
-import type { SharedSpending } from '../call/use-persistence.ts';
-import { peekBudgets, SharedUsageStore } from './shared-use-store.ts';
-import type { SaverObserver } from './use-saver.ts';
+import type { SharedSpending } from '../call/usage-persistence.ts';
+import { peekBudgets, SharedUsageStore } from './shared-usage-store.ts';
+import type { SaverObserver } from './usage-saver.ts';
 
 /** Stores a governor's budget spending in a shared folder. */
 export class SharedBudgets implements SharedSpending {

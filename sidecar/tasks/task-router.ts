@@ -13,7 +13,7 @@ import type { Messages } from '../transport/http1/request-handler.ts';
 import type { OwnTarget, UpstreamTarget } from '../upstream/target.ts';
 import { MAX_RESULT_BYTES } from './buffered-response.ts';
 import { httpTasks } from './http/protocol.ts';
-import { toProblemResponse } from './http/task-answers.ts';
+import { toProblemResponse } from './http/task-responses.ts';
 import { handleTaskRoute } from './http/task-routes.ts';
 import type { OpenedTasks } from './open-tasks.ts';
 import { taskCallerOf } from './task-caller.ts';

@@ -18,10 +18,10 @@ import type {
 } from '../transport/http1/dispatcher.ts';
 import { CatalogUpstreams } from './catalog-upstreams.ts';
 import { dispatchWithFallback } from './fallback.ts';
-import { type StoredKey, StoredKeys } from './held-keys.ts';
 import { KeyedDispatcher } from './keyed-dispatcher.ts';
 import { PodCas } from './pod-cas.ts';
 import { ProviderKey } from './provider-key.ts';
+import { type StoredKey, StoredKeys } from './stored-keys.ts';
 import { createUpstream, type Upstream, type UpstreamOptions } from './upstream.ts';
 
 /** The upstreams by name. `close` closes their connections. */

@@ -1,7 +1,7 @@
 // A real sidecar in front of a mock provider, both in this process and on free ports.
 
 import type { PolicyLoad, PolicySource } from '../../core/policy/policy-source.ts';
-import type { Warning } from '../../core/view/standing.ts';
+import type { Warning } from '../../core/view/limit-status.ts';
 import { createProvider, type Provider, type ProviderOptions } from '../../examples/provider/provider.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import type { Workload } from '../../sidecar/identity/identity.ts';

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { BudgetResult } from '../../core/budgets/budget-action.ts';
-import type { UsageRecord } from '../../core/key/durable-use.ts';
+import type { UsageRecord } from '../../core/key/durable-usage.ts';
 import { createClock } from '../../lib/runtime/clock.ts';
 import { entriesOf, readAuditLog, verifyAuditLog } from '../../operator/registry/audit-log.ts';
 import { openSqliteUsageStore } from '../../sidecar/state/persistent-usage.ts';

@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import { type BudgetChange, type BudgetFailure, isDone } from '../../core/budgets/budget-action.ts';
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
-import type { BucketName } from '../../core/key/durable-use.ts';
+import type { BucketName } from '../../core/key/durable-usage.ts';
 import { describeKey } from '../../core/page/activity.ts';
 import type { ActionReply } from '../../core/page/page-api.ts';
 import { describeAmount } from '../../core/page/sentences.ts';
@@ -11,7 +11,7 @@ import type { ShownLimit } from '../../core/page/shown-limits.ts';
 import { namespaceOfPolicy } from '../../core/page/viewer-context.ts';
 import { checkRight } from '../../lib/admin/rights.ts';
 import { Problem, type ProblemCode } from '../../lib/runtime/problem.ts';
-import type { ActionContext } from './acting.ts';
+import type { ActionContext } from './action-context.ts';
 import { toUndoToken } from './undo-token.ts';
 
 const FAILURES: Readonly<Record<BudgetFailure, readonly [ProblemCode, string]>> = {

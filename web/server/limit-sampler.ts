@@ -3,7 +3,7 @@
 
 import { walkBudgets } from '../../core/notices/budget-keys.ts';
 import type { PageLimits } from '../../core/page/page-source.ts';
-import { SAMPLE_MS, UsageTrend } from '../../core/page/use-trend.ts';
+import { SAMPLE_MS, UsageTrend } from '../../core/page/usage-trend.ts';
 import { type LimitsSource, MostUsedKeys } from '../../core/view/limit-view.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import { inSteps } from '../../lib/runtime/in-steps.ts';

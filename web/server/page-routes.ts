@@ -8,8 +8,7 @@ import type { ViewerContext } from '../../core/page/viewer-context.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import type { PageAccess } from './access.ts';
-import type { ActionContext } from './acting.ts';
-import { submitVerdict, undoVerdicts } from './answer-actions.ts';
+import type { ActionContext } from './action-context.ts';
 import { AsyncCache } from './async-cache.ts';
 import { allowMore, revertTopUps } from './budget-actions.ts';
 import {
@@ -28,6 +27,7 @@ import type { PageSource } from './page-source.ts';
 import { cachedFor, keyOfContext, PageViews } from './page-views.ts';
 import { resume, stop, undoStop } from './stop-actions.ts';
 import { parseUndoToken } from './undo-token.ts';
+import { submitVerdict, undoVerdicts } from './verdict-actions.ts';
 
 const MAX_CACHED_BYTES = 4 * 1_024 * 1_024;
 

@@ -8,7 +8,7 @@ import type { Stop } from '../../core/policy/stop-rule.ts';
 import { activeAt, type StopAction } from '../../core/stops/stop-action.ts';
 import { authorizeStop, checkRight } from '../../lib/admin/rights.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
-import { type ActionContext, toConflict } from './acting.ts';
+import { type ActionContext, toConflict } from './action-context.ts';
 import { toUndoToken, type UndoToken } from './undo-token.ts';
 
 /** Creates a stop. Fails with a conflict if one with the same target is active. */

@@ -4,7 +4,7 @@
 import { ACTION_ID } from '../../core/budgets/budget-action.ts';
 import { parseBucketName } from '../../core/budgets/budget-name.ts';
 import { isMap } from '../../core/common/plain-value.ts';
-import type { BucketName } from '../../core/key/durable-use.ts';
+import type { BucketName } from '../../core/key/durable-usage.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 
 export type UndoToken =

@@ -9,7 +9,7 @@ import type { PriceBook } from '../../../core/prices/list/price-book.ts';
 import { activeAt } from '../../../core/stops/stop-action.ts';
 import { toProblem } from '../../../lib/runtime/problem.ts';
 import { agentLabels } from '../../../sidecar/settings/agent-labels.ts';
-import { listUsage } from '../../../sidecar/state/use-list.ts';
+import { listUsage } from '../../../sidecar/state/usage-list.ts';
 import { replay, StopFile } from '../../../sidecar/steps/stops/stop-file.ts';
 import { toShellWord } from '../../command/shell-word.ts';
 import { NO_STATE, userStateFolder } from '../../command/state-folder.ts';

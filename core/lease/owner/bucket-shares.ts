@@ -22,8 +22,7 @@ import { type AllowanceInUse, AllowancesInUse, NO_ALLOWANCES_IN_USE } from './al
 import { FadingSum } from './fading-sum.ts';
 import { type FreeUnits, NO_EXTERNAL_UNITS } from './free-units.ts';
 import { Headroom } from './headroom.ts';
-import { isResumed, type SidecarDeath } from './held-share.ts';
-import { HourlyUsage } from './hourly-use.ts';
+import { HourlyUsage } from './hourly-usage.ts';
 import { Inheritance } from './inheritance.ts';
 import {
   type BucketOutlook,
@@ -36,6 +35,7 @@ import type { LimitShares } from './limit-shares.ts';
 import { OldLeases } from './old-leases.ts';
 import { Overlap } from './overlap.ts';
 import { toMark, unsettledOf } from './share-mark.ts';
+import { isResumed, type SidecarDeath } from './share-record.ts';
 
 /** The portion of the bucket that one sidecar may use without the owner, and its demand. */
 export type Holding = { readonly part: BucketPart; readonly demandMilliPerS: number };

@@ -7,10 +7,10 @@
 
 import type { BucketIndex } from '../../bucket/bucket-shape.ts';
 import { chargeAtOf } from '../../chain/chain.ts';
-import type { BucketName, DurableUsage, UsageRecord } from '../../key/durable-use.ts';
+import type { BucketName, DurableUsage, UsageRecord } from '../../key/durable-usage.ts';
 import type { LimitRule, PolicySet } from '../../policy/plan.ts';
 import { type ChunkReport, type Draw, type DrawReply, MAX_CHUNKS } from '../protocol/chunk-messages.ts';
-import { type ChunkContext, LeasedChunk } from './held-chunk.ts';
+import { type ChunkContext, LeasedChunk } from './leased-chunk.ts';
 import type { OwnerContext } from './owner-context.ts';
 import type { CallAtOwner } from './shard-shares.ts';
 

@@ -24,7 +24,7 @@ import { shapeOf } from '../../bucket/lease-rows.ts';
 import { periodAt } from '../../common/calendar.ts';
 import type { Decider } from '../../decide/decider.ts';
 import type { LimitTables } from '../../decide/shared-buckets.ts';
-import type { BucketName, DurableUsage } from '../../key/durable-use.ts';
+import type { BucketName, DurableUsage } from '../../key/durable-usage.ts';
 import { fromBucketName } from '../../key/key-name.ts';
 import { overrideOf } from '../../key/overrides.ts';
 import type { LimitRule } from '../../policy/plan.ts';

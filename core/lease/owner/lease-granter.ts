@@ -11,7 +11,7 @@ import { leasable, refilledIn, type SharedLimit } from '../protocol/shared-limit
 import type { AllowanceTable } from './allowance-table.ts';
 import { FadingSum } from './fading-sum.ts';
 import type { FreeUnits } from './free-units.ts';
-import type { HourlyUsage } from './hourly-use.ts';
+import type { HourlyUsage } from './hourly-usage.ts';
 import type { LimitShares } from './limit-shares.ts';
 import type { Overlap } from './overlap.ts';
 import { Parties, type RecentUnits } from './parties.ts';

@@ -13,7 +13,7 @@ import type { Chain } from '../../chain/chain.ts';
 import { RESERVATION_DEADLINE_MS } from '../../chain/engine.ts';
 import type { Decider } from '../../decide/decider.ts';
 import type { FinalDecision } from '../../decide/decision.ts';
-import type { DueUsage } from '../../key/durable-use.ts';
+import type { DueUsage } from '../../key/durable-usage.ts';
 import { GRANT_MEMORY_MS } from '../protocol/safety.ts';
 import { toSharedDenial } from '../protocol/shared-denial.ts';
 import type { OwnerContext } from './owner-context.ts';

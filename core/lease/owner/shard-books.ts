@@ -11,12 +11,12 @@ import { returnLeased } from '../../bucket/lease-rows.ts';
 import type { BudgetFigures } from '../../budgets/budget-action.ts';
 import type { Decider } from '../../decide/decider.ts';
 import type { DeciderTables } from '../../decide/owner-buckets.ts';
-import type { BucketName, DurableUsage, UsageRecord } from '../../key/durable-use.ts';
+import type { BucketName, DurableUsage, UsageRecord } from '../../key/durable-usage.ts';
 import type { SavedBooks, ShareMark } from '../../key/saved-books.ts';
 import { REPORT_TIMEOUT_MS, RESTORE_MARGIN_MS } from '../protocol/safety.ts';
 import type { ShareReport } from '../protocol/share-messages.ts';
-import type { ShareRecord } from './held-share.ts';
 import { Reconciliation, type Remainder } from './reconciliation.ts';
+import type { ShareRecord } from './share-record.ts';
 import type { OwnerStart, Takeover } from './takeover.ts';
 
 /** Units that count as spent as a precaution. The `occasion` identifies the loss among those of its key. */

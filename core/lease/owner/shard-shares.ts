@@ -8,7 +8,7 @@ import { bucketOfCall } from '../../budgets/budget-name.ts';
 import type { Call } from '../../call/call.ts';
 import { chargeAtOf } from '../../chain/chain.ts';
 import type { OwnerBuckets } from '../../decide/owner-buckets.ts';
-import type { BucketName } from '../../key/durable-use.ts';
+import type { BucketName } from '../../key/durable-usage.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import type { LeaseReport } from '../protocol/old-lease-messages.ts';
 import type { ReserveRequest } from '../protocol/reserve-messages.ts';
@@ -30,9 +30,9 @@ import { toFullCall } from '../protocol/shared-call.ts';
 import { isLeasable } from '../protocol/shared-limit.ts';
 import { BucketShares, type Holding } from './bucket-shares.ts';
 import { FreeUnits, NO_EXTERNAL_UNITS } from './free-units.ts';
-import type { ShareRecord, SidecarDeath } from './held-share.ts';
 import { LimitShares } from './limit-shares.ts';
 import type { OwnerContext } from './owner-context.ts';
+import type { ShareRecord, SidecarDeath } from './share-record.ts';
 
 /** One sidecar's share of one bucket, for views. `silentMs` is the time since the sidecar was last seen. */
 export type LeasedShare = Holding & {

@@ -15,7 +15,7 @@
 
 import type { BucketIndex } from '../../bucket/bucket-shape.ts';
 import type { DeciderTables } from '../../decide/owner-buckets.ts';
-import type { BucketName } from '../../key/durable-use.ts';
+import type { BucketName } from '../../key/durable-usage.ts';
 import { MAX_SLOTS, type SlotReply, type SlotReport } from '../protocol/share-messages.ts';
 import { hasLeasableSlots } from '../protocol/shared-limit.ts';
 import type { OwnerContext } from './owner-context.ts';

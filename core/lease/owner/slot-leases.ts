@@ -6,14 +6,14 @@ import type { BucketIndex } from '../../bucket/bucket-shape.ts';
 import { bucketOfCall } from '../../budgets/budget-name.ts';
 import { chargeAtOf } from '../../chain/chain.ts';
 import type { OwnerBuckets } from '../../decide/owner-buckets.ts';
-import type { BucketName } from '../../key/durable-use.ts';
+import type { BucketName } from '../../key/durable-usage.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import { REPORT_BOUNDS } from '../protocol/reserve-messages.ts';
 import type { SlotReply, SlotReport } from '../protocol/share-messages.ts';
 import { toFullCall } from '../protocol/shared-call.ts';
-import type { ShareRecord } from './held-share.ts';
 import type { OwnerContext } from './owner-context.ts';
 import type { CallAtOwner } from './shard-shares.ts';
+import type { ShareRecord } from './share-record.ts';
 import { leasedOf, runningOf, type SlotAccount, SlotBucket } from './slot-bucket.ts';
 
 /** The shares of one sidecar, and the replies that are due to it. */

@@ -2,13 +2,13 @@
 // Invariant: no new call is granted until those grants have expired. A rate whose usage is unknown then starts empty.
 
 import { RESERVATION_DEADLINE_MS } from '../../chain/engine.ts';
-import { SLOW_MS, type UsageRecord } from '../../key/durable-use.ts';
+import { SLOW_MS, type UsageRecord } from '../../key/durable-usage.ts';
 import type { InheritedState, KeyBounds } from '../../key/key-table.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import type { ChunkRole } from '../protocol/chunk-messages.ts';
 import { atOwnerMs, GRANT_MEMORY_MS, REPORT_TIMEOUT_MS } from '../protocol/safety.ts';
-import type { ShareRecord } from './held-share.ts';
-import type { BudgetShares } from './hourly-use.ts';
+import type { BudgetShares } from './hourly-usage.ts';
+import type { ShareRecord } from './share-record.ts';
 import type { OwnerTuning } from './tuning.ts';
 
 /** The initial state of a shard owner. */

@@ -4,7 +4,7 @@
 // are harmless.
 
 import type { Chunk, ChunkAccount } from '../../bucket/chunk.ts';
-import type { BucketName } from '../../key/durable-use.ts';
+import type { BucketName } from '../../key/durable-usage.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import type { ShareReply } from './share-messages.ts';
 

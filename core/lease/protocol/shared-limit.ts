@@ -1,7 +1,7 @@
 // Which limits can be leased as shares, and how much of them.
 // Invariant: owner and sidecar derive the same parameters, from the rule alone.
 
-import { SLOW_MS } from '../../key/durable-use.ts';
+import { SLOW_MS } from '../../key/durable-usage.ts';
 import { largestOf, variantsOf } from '../../key/overrides.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import type { FailureMode } from '../../policy/policy.ts';

@@ -26,7 +26,7 @@ import { endShare, expectUnits, setShare } from '../../bucket/lease-rows.ts';
 import type { LimitTables } from '../../decide/shared-buckets.ts';
 import type { KeyTable } from '../../key/key-table.ts';
 import type { LimitRule } from '../../policy/plan.ts';
-import type { LimitStatusReader } from '../../view/standing.ts';
+import type { LimitStatusReader } from '../../view/limit-status.ts';
 import { SLACK, UNREPORTED_FRACTION } from '../protocol/safety.ts';
 import type { BucketOfCall, ShareReply, ShareReport } from '../protocol/share-messages.ts';
 import { toFullCall } from '../protocol/shared-call.ts';

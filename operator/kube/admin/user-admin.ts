@@ -14,8 +14,8 @@ import { type NamespaceScope, reaches } from '../../../core/page/viewer-context.
 import { MAX_REASON_LENGTH } from '../../../core/policy/stop-rule.ts';
 import { partsOf } from '../../../core/stops/target-words.ts';
 import type { ReplicaAdmin } from '../../../lib/admin/admin.ts';
+import { filteredAdmin } from '../../../lib/admin/filtered-admin.ts';
 import { authorizeStop, checkRight } from '../../../lib/admin/rights.ts';
-import { filteredAdmin } from '../../../lib/admin/shown-admin.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import { toPrintable } from '../../../lib/runtime/printable.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';

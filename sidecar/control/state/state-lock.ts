@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import type { DatabaseSync } from 'node:sqlite';
 import { makeFolderSync } from '../../../lib/runtime/make-folder.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
-import { LOCK_WAIT_MS, toStateProblem } from '../../state/use-database.ts';
+import { LOCK_WAIT_MS, toStateProblem } from '../../state/usage-database.ts';
 
 /**
  * Locks the folder and returns a function that unlocks it. An unwritable folder is not locked, because nothing is saved

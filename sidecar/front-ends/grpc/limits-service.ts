@@ -39,10 +39,10 @@ import { agentProblemOf, type ReadCall, readCall, readQuery, unreadCall } from '
 import type { Connections } from './connections.ts';
 import { type FieldProblem, FieldProblems } from './field-problems.ts';
 import { type GrpcDenial, toGrpcDenial, toGrpcError } from './grpc-denial.ts';
-import { checkUsage, type ReportedOutcome, toReportedUsage } from './reported-use.ts';
+import { toLimitStatusMessage } from './limit-status-message.ts';
+import { checkUsage, type ReportedOutcome, toReportedUsage } from './reported-usage.ts';
 import { MAX_OPEN, MAX_OPEN_PER_CONNECTION, MAX_TTL_MS } from './reservation-registry.ts';
 import { type ReserveContext, repeatableOf, reserveCall } from './reserve-call.ts';
-import { toLimitStatusMessage } from './standing-message.ts';
 import type { Watchers } from './watchers.ts';
 
 /** The dependencies of the service. */

@@ -5,7 +5,7 @@
 import { randomFillSync } from 'node:crypto';
 import { fromBase32, PAIRS } from '../../../core/common/base32.ts';
 import { Ending } from '../../../proto/gen/flyball/v1/limits_service_pb.ts';
-import { asReserved, type ReportedUsage } from './reported-use.ts';
+import { asReserved, type ReportedUsage } from './reported-usage.ts';
 import type { GrpcConnection, Reservation } from './reservation.ts';
 
 /** Maximum open reservations, in total and per connection. A call claims capacity before it is decided. */

@@ -13,9 +13,9 @@ import type { RecordedDenial } from '../../call/deny.ts';
 import type { RequestedCall } from './call-request.ts';
 import type { GrpcContext } from './grpc-context.ts';
 import { toGrpcDenial } from './grpc-denial.ts';
+import { toLimitStatusMessage } from './limit-status-message.ts';
 import type { GrpcConnection } from './reservation.ts';
 import type { ReservationRegistry } from './reservation-registry.ts';
-import { toLimitStatusMessage } from './standing-message.ts';
 
 /** The dependencies of a Reserve RPC. */
 export type ReserveContext = GrpcContext & AdmissionContext & { readonly reservations: ReservationRegistry };

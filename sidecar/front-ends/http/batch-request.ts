@@ -23,7 +23,7 @@ import type { BatchRoute } from '../../protocol/batch/batch-route.ts';
 import { type JsonObject, mapsOf, textOf } from '../../protocol/json/json.ts';
 import { openaiBatches } from '../../protocol/openai/batches.ts';
 import type { BatchApiName, UsageReader } from '../../protocol/protocol.ts';
-import { readerFor } from '../../protocol/read-answer/encoded-reader.ts';
+import { readerFor } from '../../protocol/read-response/encoded-reader.ts';
 import { EditedResponse } from '../../protocol/response/edited-response.ts';
 import { batchStep } from '../../steps/batches.ts';
 import { fieldValue } from '../../transport/http1/fields.ts';

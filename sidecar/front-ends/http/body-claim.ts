@@ -9,7 +9,7 @@ import { subjectOf } from '../../../core/call/subject.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import { stopping } from '../../call/denials.ts';
 import { maxDecodedBytes } from '../../protocol/content-encoding.ts';
-import { COPIES, type ResponseMemory } from '../../protocol/response/answer-room.ts';
+import { COPIES, type ResponseMemory } from '../../protocol/response/response-memory.ts';
 import { fieldValue, sizeOf } from '../../transport/http1/fields.ts';
 import { type BodyGate, READ_AHEAD_BYTES } from '../../transport/http1/incoming-body.ts';
 import type { Messages } from '../../transport/http1/request-handler.ts';

@@ -3,7 +3,7 @@
 // sends for subscriptions.
 
 import { isAdded } from '../../../core/adaptive/added-rules.ts';
-import type { LimitStatus } from '../../../core/view/standing.ts';
+import type { LimitStatus } from '../../../core/view/limit-status.ts';
 
 /** The usage percentages at which the client shows a notice. The highest one reached applies. */
 const THRESHOLDS = [75, 95] as const;

@@ -9,7 +9,7 @@ import { sendResponse } from '../../protocol/response/send-response.ts';
 import { readServedHeaders, type ServedByHeaders } from '../../protocol/served-usage.ts';
 import { isStreamType } from '../../protocol/stream-type.ts';
 import { whenRead } from '../../protocol/when-read.ts';
-import { WatchedResponse } from '../../steps/adaptive/watched-answer.ts';
+import { WatchedResponse } from '../../steps/adaptive/watched-response.ts';
 import type { OutgoingRequest, ResponseHandler, Transfer } from '../../transport/http1/dispatcher.ts';
 import type { Fields } from '../../transport/http1/fields.ts';
 import type { ResponseHead } from '../../transport/http1/head.ts';

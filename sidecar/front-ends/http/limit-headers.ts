@@ -9,7 +9,7 @@ import {
 } from '../../../core/denial/rate-limit-fields.ts';
 import { limitName } from '../../../core/denial/violation.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
-import type { LimitStatus } from '../../../core/view/standing.ts';
+import type { LimitStatus } from '../../../core/view/limit-status.ts';
 
 /** Maximum number of limits listed in one response, tightest first. */
 const MAX_LIMITS = 4;

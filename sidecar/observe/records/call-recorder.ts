@@ -12,7 +12,7 @@ import { modelName } from '../../../core/estimate/model-family.ts';
 import { keyValueOf } from '../../../core/key/member-rules.ts';
 import { policyOf } from '../../../core/policy/plan.ts';
 import type { Priorities } from '../../../core/policy/priority.ts';
-import type { LimitStatus, Warning } from '../../../core/view/standing.ts';
+import type { LimitStatus, Warning } from '../../../core/view/limit-status.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import { OTHER } from '../../../lib/runtime/metric-definition.ts';
 import type { CounterSeries } from '../../../lib/runtime/telemetry.ts';

@@ -9,8 +9,8 @@ import { keyValueOf, memberRulesOf } from '../../../core/key/member-rules.ts';
 import { ruleFor } from '../../../core/key/overrides.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { matchesAgent } from '../../../core/policy/value/glob.ts';
+import type { KeyStatus, LimitStatus } from '../../../core/view/limit-status.ts';
 import { type LimitsSource, type LimitView, toView } from '../../../core/view/limit-view.ts';
-import type { KeyStatus, LimitStatus } from '../../../core/view/standing.ts';
 import { agentOf, cleanId, userOf, type Workload } from '../../identity/identity.ts';
 
 export type LimitsView = {

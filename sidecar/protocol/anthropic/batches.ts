@@ -9,8 +9,8 @@ import { mapOf, textOf } from '../json/json.ts';
 import { consumeValue, readFields, readFieldsInSteps } from '../json/json-fields.ts';
 import { JsonKeyTable } from '../json/json-keys.ts';
 import { JsonScan } from '../json/json-scan.ts';
-import { JsonResponseReader } from '../read-answer/answer-reader.ts';
-import { shapeOf } from '../read-answer/answer-shape.ts';
+import { JsonResponseReader } from '../read-response/json-response-reader.ts';
+import { shapeOf } from '../read-response/response-shape.ts';
 import { MESSAGE_RESPONSE, messages } from './messages/endpoint.ts';
 import { MessageUsage } from './messages/message-usage.ts';
 

@@ -3,7 +3,7 @@
 import type { Usage } from '../../../core/call/usage.ts';
 import type { Steps } from '../../../lib/runtime/slices.ts';
 import type { JsonObject } from '../json/json.ts';
-import type { JsonResponseReader } from '../read-answer/answer-reader.ts';
+import type { JsonResponseReader } from '../read-response/json-response-reader.ts';
 import type { InputEstimator, InputSummary } from './batch-input.ts';
 
 /** A batch as the provider reports it. */

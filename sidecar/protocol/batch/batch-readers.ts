@@ -5,7 +5,7 @@ import type { Usage } from '../../../core/call/usage.ts';
 import { NO_BYTES } from '../../transport/http1/body-piece.ts';
 import { type JsonObject, mapOf, parseJson } from '../json/json.ts';
 import type { UsageReader } from '../protocol.ts';
-import type { JsonResponseReader } from '../read-answer/answer-reader.ts';
+import type { JsonResponseReader } from '../read-response/json-response-reader.ts';
 import type { BatchApi } from './batch-api.ts';
 
 const NEWLINE = 0x0a;

@@ -4,7 +4,7 @@ import { MEDIA, type MediaTokens, type Medium, type Usage } from '../../../core/
 import { readFieldsIfObject } from '../json/json-fields.ts';
 import { JsonKeyTable } from '../json/json-keys.ts';
 import type { JsonScan } from '../json/json-scan.ts';
-import { MAX_WORD_BYTES } from '../read-answer/answer-shape.ts';
+import { MAX_WORD_BYTES } from '../read-response/response-shape.ts';
 import { readTokens } from '../token-count.ts';
 
 const OPEN_ARRAY = 0x5b;

@@ -6,7 +6,7 @@ import { NO_TOKENS } from '../../../core/prices/quote.ts';
 import { readFieldsIfObject } from '../json/json-fields.ts';
 import { JsonKeyTable } from '../json/json-keys.ts';
 import type { JsonScan } from '../json/json-scan.ts';
-import { MAX_USAGE_BYTES, MAX_WORD_BYTES } from '../read-answer/answer-shape.ts';
+import { MAX_USAGE_BYTES, MAX_WORD_BYTES } from '../read-response/response-shape.ts';
 import { toTier } from '../tier.ts';
 import { readTokens } from '../token-count.ts';
 import { laterUsage, type UsageCollector } from '../usage-collector.ts';

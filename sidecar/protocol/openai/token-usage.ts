@@ -5,7 +5,7 @@ import type { MediaTokens, Medium, Usage } from '../../../core/call/usage.ts';
 import { readFieldsIfObject } from '../json/json-fields.ts';
 import { JsonKeyTable } from '../json/json-keys.ts';
 import type { JsonScan } from '../json/json-scan.ts';
-import { MAX_WORD_BYTES } from '../read-answer/answer-shape.ts';
+import { MAX_WORD_BYTES } from '../read-response/response-shape.ts';
 import { readTokens } from '../token-count.ts';
 import { laterUsage, type UsageCollector } from '../usage-collector.ts';
 import { COST_FIELDS, ReportedCost } from './reported-cost.ts';

@@ -5,7 +5,7 @@ import type { ResponseHead } from '../../transport/http1/head.ts';
 import type { ResponseWriter } from '../../transport/http1/request-handler.ts';
 import { toCoding } from '../content-encoding.ts';
 import { BETWEEN_EVENTS, eventEnds, tailAfter } from '../event-ends.ts';
-import { COPIES, type ResponseMemory } from './answer-room.ts';
+import { COPIES, type ResponseMemory } from './response-memory.ts';
 
 type Editing = {
   readonly edit: MessageEdit;

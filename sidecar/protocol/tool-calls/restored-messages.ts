@@ -3,7 +3,7 @@
 import { isMap, type JsonObject, listOf, mapsOf, textOf } from '../json/json.ts';
 import { hasNotice } from './notice.ts';
 import type { RequestDocument } from './request-document.ts';
-import { type PartForms, restoreResponses, withResults } from './restored-answers.ts';
+import { type PartForms, restoreResponses, withResults } from './restored-responses.ts';
 import type { WithheldCall, WithheldCalls } from './tool-dialect.ts';
 
 /** Consecutive messages of one role, and those of their calls for which the agent has no result. */

@@ -5,7 +5,7 @@ import type { Usage } from '../../../core/call/usage.ts';
 import { readFieldsIfObject } from '../json/json-fields.ts';
 import { JsonKeyTable } from '../json/json-keys.ts';
 import type { JsonScan } from '../json/json-scan.ts';
-import { MAX_WORD_BYTES, shapeOf } from '../read-answer/answer-shape.ts';
+import { MAX_WORD_BYTES, shapeOf } from '../read-response/response-shape.ts';
 import { readTokens } from '../token-count.ts';
 import type { UsageCollector } from '../usage-collector.ts';
 

@@ -30,7 +30,7 @@ import type { Governor } from '../../call/governor.ts';
 import { findPlaces, type NotePlace, type TurnPlaces } from '../../protocol/turns/note-places.ts';
 import type { Fields } from '../../transport/http1/fields.ts';
 import type { RecordStore } from '../model-tools/record-store.ts';
-import { findNotes, replaceNote, type SavedNote } from './kept-notes.ts';
+import { findNotes, replaceNote, type SavedNote } from './saved-notes.ts';
 import { type SentPlace, SentPlaces } from './sent-places.ts';
 
 /**

@@ -2,7 +2,7 @@
 // those requests had at that position, so a fork or retry must not change it.
 
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
-import type { SavedNote } from './kept-notes.ts';
+import type { SavedNote } from './saved-notes.ts';
 
 export type SentPlace = Pick<SavedNote, 'digest' | 'needsTurnEnd'>;
 

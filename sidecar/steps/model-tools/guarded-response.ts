@@ -2,14 +2,14 @@
 // provider into one. A response that cannot be parsed is blocked, unless no tool rule is enforced.
 
 import { type Coding, decodeResponse, toCoding } from '../../protocol/content-encoding.ts';
-import { COPIES, type ResponseMemory } from '../../protocol/response/answer-room.ts';
+import { COPIES, type ResponseMemory } from '../../protocol/response/response-memory.ts';
 import { type ToolDialect, UnreadableResponse } from '../../protocol/tool-calls/tool-dialect.ts';
 import { NO_BYTES } from '../../transport/http1/body-piece.ts';
 import { type Fields, fieldValue, NO_FIELDS, withoutFields } from '../../transport/http1/fields.ts';
 import { READ_AHEAD_BYTES } from '../../transport/http1/incoming-body.ts';
 import { latin1Of } from '../../transport/http1/latin1.ts';
 import type { ResponseWriter } from '../../transport/http1/request-handler.ts';
-import { ResponseFilter, type ToolJudge } from './answer-filter.ts';
+import { ResponseFilter, type ToolJudge } from './response-filter.ts';
 
 /** While output is buffered, the client gets a keep-alive after this many seconds without data. */
 const KEEP_ALIVE_SECONDS = 5;

@@ -25,7 +25,7 @@ import type { Metrics } from '../../call/metrics.ts';
 import type { HoldCause } from '../../call/waited.ts';
 import { toPlainName } from '../../protocol/tool-calls/notice.ts';
 import type { Fields } from '../../transport/http1/fields.ts';
-import { retryAfterMs } from '../adaptive/target-answer.ts';
+import { retryAfterMs } from '../adaptive/target-response.ts';
 import type { StopSources } from '../stops/stop-sources.ts';
 
 export type WatchParts = {

@@ -19,7 +19,7 @@ import {
 } from '../task-protocol.ts';
 import type { TaskOutcome, TaskRequest } from '../task-request.ts';
 import { parsePrefer } from './prefer.ts';
-import { toPollHeaders, toProblemResponse, toView, type ViewContext } from './task-answers.ts';
+import { toPollHeaders, toProblemResponse, toView, type ViewContext } from './task-responses.ts';
 
 const TOO_LARGE = `the request body of a task must be at most ${MAX_REQUEST_BYTES} bytes; send a smaller body, or omit the Prefer header`;
 

@@ -8,7 +8,7 @@ import { fieldValue } from '../../transport/http1/fields.ts';
 import type { Messages } from '../../transport/http1/request-handler.ts';
 import { TaskProblem } from '../task-problem.ts';
 import { parsePrefer } from './prefer.ts';
-import { TASKS_PATH, type TaskView, toPollHeaders, toView, type ViewContext } from './task-answers.ts';
+import { TASKS_PATH, type TaskView, toPollHeaders, toView, type ViewContext } from './task-responses.ts';
 
 type Route = (context: ViewContext, messages: Messages, key: TaskKey) => Promise<void>;
 

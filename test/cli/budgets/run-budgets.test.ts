@@ -7,9 +7,9 @@ import {
   createUniquePodName,
   forgetRunBudgets,
 } from '../../../cli/budgets/run-budgets.ts';
-import type { UsageRecord } from '../../../core/key/durable-use.ts';
-import { toRow, UPSERT } from '../../../sidecar/state/use-database.ts';
-import { inTransaction, listUsage } from '../../../sidecar/state/use-list.ts';
+import type { UsageRecord } from '../../../core/key/durable-usage.ts';
+import { toRow, UPSERT } from '../../../sidecar/state/usage-database.ts';
+import { inTransaction, listUsage } from '../../../sidecar/state/usage-list.ts';
 import { createFolder } from '../../folder.ts';
 
 const DAY_MS = 86_400_000;

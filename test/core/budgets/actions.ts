@@ -1,7 +1,7 @@
 // Budget action fixtures.
 
 import type { BudgetAction, BudgetChange } from '../../../core/budgets/budget-action.ts';
-import type { BucketName } from '../../../core/key/durable-use.ts';
+import type { BucketName } from '../../../core/key/durable-usage.ts';
 
 let acts = 0;
 

@@ -10,7 +10,7 @@ import type { Calendar } from '../../../core/common/calendar.ts';
 import { Decider } from '../../../core/decide/decider.ts';
 import type { Decision } from '../../../core/decide/decision.ts';
 import { toMessage } from '../../../core/denial/message.ts';
-import type { UsageRecord } from '../../../core/key/durable-use.ts';
+import type { UsageRecord } from '../../../core/key/durable-usage.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { createChoices } from '../../../scripts/corpus/random.ts';
 import { budgetAct } from '../budgets/actions.ts';

@@ -2,9 +2,9 @@
 
 import { BUDGET_WINDOW_MS, type BucketShape } from '../../../core/bucket/bucket-shape.ts';
 import { Decider } from '../../../core/decide/decider.ts';
-import type { BucketName, DueUsage, UsageRecord } from '../../../core/key/durable-use.ts';
+import type { BucketName, DueUsage, UsageRecord } from '../../../core/key/durable-usage.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
-import type { LimitStatus } from '../../../core/view/standing.ts';
+import type { LimitStatus } from '../../../core/view/limit-status.ts';
 import { amounts, costOf, createCall, createRule } from '../sample-rules.ts';
 
 export const HOUR_MS = 3_600_000;

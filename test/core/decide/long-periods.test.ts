@@ -7,7 +7,7 @@ import { bucketOfCall } from '../../../core/budgets/budget-name.ts';
 import type { Calendar } from '../../../core/common/calendar.ts';
 import { Decider } from '../../../core/decide/decider.ts';
 import type { Decision } from '../../../core/decide/decision.ts';
-import type { UsageRecord } from '../../../core/key/durable-use.ts';
+import type { UsageRecord } from '../../../core/key/durable-usage.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { budgetAct } from '../budgets/actions.ts';
 import { amounts, costOf, createCall, createRule } from '../sample-rules.ts';

@@ -6,7 +6,7 @@ import { Decider } from '../../../core/decide/decider.ts';
 import { keyOf } from '../../../core/key/key.ts';
 import type { InheritedState } from '../../../core/key/key-table.ts';
 import { toSharedCall } from '../../../core/lease/protocol/shared-call.ts';
-import { readRuleUsage } from '../../../core/notices/budget-use.ts';
+import { readRuleUsage } from '../../../core/notices/budget-usage.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { type LimitsSource, toAllLimits } from '../../../core/view/limit-view.ts';
 import { amounts, createCall, createRule, withOverrides } from '../sample-rules.ts';

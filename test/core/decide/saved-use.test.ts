@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Decider } from '../../../core/decide/decider.ts';
-import { type DueUsage, saveStepOf, type UsageRecord } from '../../../core/key/durable-use.ts';
+import { type DueUsage, saveStepOf, type UsageRecord } from '../../../core/key/durable-usage.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { costOf, createCall, createRule } from '../sample-rules.ts';
 import { BOUNDS, budgetOf, CrashingProcess, Disk, HOUR_MS, ruleOf } from './crashing-process.ts';

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import type { Call } from '../../../core/call/call.ts';
 import { createRequestCost } from '../../../core/call/cost.ts';
 import { Decider } from '../../../core/decide/decider.ts';
-import type { UsageRecord } from '../../../core/key/durable-use.ts';
+import type { UsageRecord } from '../../../core/key/durable-usage.ts';
 import { planShard } from '../../../core/lease/owner/shard-rules.ts';
 import { shardOf } from '../../../core/lease/protocol/shard.ts';
 import type { PolicySet } from '../../../core/policy/plan.ts';

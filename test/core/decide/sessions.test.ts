@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { DecideRequest } from '../../../core/chain/decide-request.ts';
 import { Decider } from '../../../core/decide/decider.ts';
-import { isDurable } from '../../../core/key/durable-use.ts';
+import { isDurable } from '../../../core/key/durable-usage.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { ruleOf } from '../policy/planned-rules.ts';
 import { amounts, costOf, createCall, createRule } from '../sample-rules.ts';

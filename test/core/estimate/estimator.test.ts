@@ -2,7 +2,6 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { TokenEstimate } from '../../../core/call/token-estimate.ts';
 import type { Usage } from '../../../core/call/usage.ts';
-import { MAX_RESPONSE_TOKENS } from '../../../core/estimate/answer-lengths.ts';
 import {
   type EstimateInput,
   Estimator,
@@ -13,6 +12,7 @@ import {
 import type { InputFeatures } from '../../../core/estimate/features.ts';
 import { MOST_RATIO } from '../../../core/estimate/input-model.ts';
 import { COLD_UNSEEN_TOKENS } from '../../../core/estimate/pair-history.ts';
+import { MAX_RESPONSE_TOKENS } from '../../../core/estimate/response-lengths.ts';
 import { WEIGHT_RULES } from '../../../core/estimate/token-weights.ts';
 import { toCall, toUsage } from './recorded-corpus.ts';
 

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { BucketTable } from '../../../core/bucket/bucket-table.ts';
 import { KEY_PARTS } from '../../../core/call/call.ts';
-import { DurableUsage, type UsageRecord } from '../../../core/key/durable-use.ts';
+import { DurableUsage, type UsageRecord } from '../../../core/key/durable-usage.ts';
 import { KeyTable } from '../../../core/key/key-table.ts';
 import { createCall, createRule } from '../sample-rules.ts';
 

@@ -10,7 +10,7 @@
 import { bucketOfCall } from '../../../core/budgets/budget-name.ts';
 import type { Call } from '../../../core/call/call.ts';
 import { periodAt } from '../../../core/common/calendar.ts';
-import type { BucketName } from '../../../core/key/durable-use.ts';
+import type { BucketName } from '../../../core/key/durable-usage.ts';
 import type { BucketShares } from '../../../core/lease/owner/bucket-shares.ts';
 import type { ShardOwner } from '../../../core/lease/owner/shard-owner.ts';
 import { HALF_OF_RATE } from '../../../core/lease/protocol/safety.ts';

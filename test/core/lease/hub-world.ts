@@ -1,6 +1,6 @@
 // Clusters and their hub in virtual time. Each cluster is a `SharedWorld`: a real owner with real sidecars.
 
-import type { UsageRecord } from '../../../core/key/durable-use.ts';
+import type { UsageRecord } from '../../../core/key/durable-usage.ts';
 import { ShardOwner } from '../../../core/lease/owner/shard-owner.ts';
 import type { Awaited, ClusterSpend, Draw, DrawReply } from '../../../core/lease/protocol/chunk-messages.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';

@@ -1,7 +1,7 @@
 // One sidecar and the successive owners of one shard. The test scripts message loss and crashes.
 
 import type { Unit } from '../../../core/call/unit.ts';
-import type { UsageRecord } from '../../../core/key/durable-use.ts';
+import type { UsageRecord } from '../../../core/key/durable-usage.ts';
 import { ShardOwner } from '../../../core/lease/owner/shard-owner.ts';
 import type { Draw, DrawReply } from '../../../core/lease/protocol/chunk-messages.ts';
 import type { ReserveReply } from '../../../core/lease/protocol/reserve-messages.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { BudgetShares } from '../../../core/lease/owner/hourly-use.ts';
+import type { BudgetShares } from '../../../core/lease/owner/hourly-usage.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import {
   createBudget,

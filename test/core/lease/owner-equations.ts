@@ -120,6 +120,6 @@ function assertChunks(buckets: BucketTable): void {
   for (const [slot, chunk] of buckets.chunks)
     if (buckets.drawn.has(slot)) {
       const all = buckets.levelOf(slot) + buckets.missingOf(slot);
-      assertEqual('held-chunk.ts: free + used = leasedTotal - returned', all, runningUnits(slot, chunk));
+      assertEqual('leased-chunk.ts: free + used = leasedTotal - returned', all, runningUnits(slot, chunk));
     }
 }

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { BUDGET_WINDOW_MS } from '../../../core/bucket/bucket-shape.ts';
-import { saveStepOf } from '../../../core/key/durable-use.ts';
+import { saveStepOf } from '../../../core/key/durable-usage.ts';
 import { createRule } from '../sample-rules.ts';
 import { type MeteredCall, ReserveWorld, type WorldOptions } from './reserve-world.ts';
 

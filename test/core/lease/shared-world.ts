@@ -4,10 +4,10 @@
 import type { BudgetAction, BudgetResult } from '../../../core/budgets/budget-action.ts';
 import { type Call, UNKNOWN } from '../../../core/call/call.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
-import type { BucketName, DueUsage, UsageRecord } from '../../../core/key/durable-use.ts';
-import { isSlotShare, type ShareRecord, type SidecarDeath } from '../../../core/lease/owner/held-share.ts';
+import type { BucketName, DueUsage, UsageRecord } from '../../../core/key/durable-usage.ts';
 import type { KeyLoss } from '../../../core/lease/owner/shard-books.ts';
 import { ShardOwner } from '../../../core/lease/owner/shard-owner.ts';
+import { isSlotShare, type ShareRecord, type SidecarDeath } from '../../../core/lease/owner/share-record.ts';
 import type { OwnerStart } from '../../../core/lease/owner/takeover.ts';
 import type { OwnerTuning } from '../../../core/lease/owner/tuning.ts';
 import type { OwnerReply } from '../../../core/lease/protocol/reserve-messages.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { ObservedCall, ObservedUsage } from '../../../core/suggest/observed-call.ts';
 import { type SuggestedLimit, type SuggestOptions, suggestLimits } from '../../../core/suggest/suggestion.ts';
-import { UsageProfile } from '../../../core/suggest/use-profile.ts';
+import { UsageProfile } from '../../../core/suggest/usage-profile.ts';
 import { observed } from './observed.ts';
 
 const MINUTE_MS = 60_000;

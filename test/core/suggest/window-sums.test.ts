@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { UNIT_INDEX } from '../../../core/call/unit.ts';
-import { WindowSums, type WindowUsage } from '../../../core/suggest/use-profile.ts';
+import { WindowSums, type WindowUsage } from '../../../core/suggest/usage-profile.ts';
 import { amounts } from '../sample-rules.ts';
 
 type Shown = readonly [key: string, requests: number, atOnce: number];

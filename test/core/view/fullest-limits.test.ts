@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import type { LimitRule } from '../../../core/policy/plan.ts';
+import type { KeyStatus } from '../../../core/view/limit-status.ts';
 import { toFullestLimits } from '../../../core/view/limit-view.ts';
-import type { KeyStatus } from '../../../core/view/standing.ts';
 import { createRule } from '../sample-rules.ts';
 
 const shape = { capacity: 100, limit: 100, windowMs: 60_000 };

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { WarningBands } from '../../../core/view/standing.ts';
+import { WarningBands } from '../../../core/view/limit-status.ts';
 
 describe('WarningBands', () => {
   it.each([

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { HOUR_MS } from '../../../core/history/hour-sum.ts';
-import type { UsageRecord } from '../../../core/key/durable-use.ts';
+import type { UsageRecord } from '../../../core/key/durable-usage.ts';
 import { shardOf } from '../../../core/lease/protocol/shard.ts';
 import { createClock } from '../../../lib/runtime/clock.ts';
 import { type Backup, formatBackup, parseBackup, takeBackup } from '../../../operator/backup/backup.ts';
@@ -19,7 +19,7 @@ import { entriesOf, readAuditLog, verifyAuditLog } from '../../../operator/regis
 import { readDocuments } from '../../../operator/registry/policy-document.ts';
 import { Registry } from '../../../operator/registry/registry.ts';
 import { auditKey } from '../../../operator/registry/registry-layout.ts';
-import { readSavedUsage, UsageTable } from '../../../operator/shards/use-table.ts';
+import { readSavedUsage, UsageTable } from '../../../operator/shards/usage-table.ts';
 import { toOwnersMessage } from '../../../operator/sidecars/owners-message.ts';
 import { KEY_PREFIX, type Store } from '../../../operator/store/store.ts';
 import { EVER, START_MS, sumOf } from '../history/sample-sums.ts';

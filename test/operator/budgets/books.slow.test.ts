@@ -5,7 +5,7 @@ import { createClock } from '../../../lib/runtime/clock.ts';
 import { takeBackup } from '../../../operator/backup/backup.ts';
 import { restore } from '../../../operator/backup/restore.ts';
 import { memberKey } from '../../../operator/membership/cluster-layout.ts';
-import { readSavedUsage } from '../../../operator/shards/use-table.ts';
+import { readSavedUsage } from '../../../operator/shards/usage-table.ts';
 import type { Store } from '../../../operator/store/store.ts';
 import { call, startControlled } from '../../sidecar/control/controlled.ts';
 import { type Governed, policyOf } from '../../sidecar/governed.ts';

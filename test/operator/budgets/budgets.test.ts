@@ -7,7 +7,7 @@ import {
   type BudgetResult,
   isDone,
 } from '../../../core/budgets/budget-action.ts';
-import type { BucketName } from '../../../core/key/durable-use.ts';
+import type { BucketName } from '../../../core/key/durable-usage.ts';
 import { budgetAct } from '../../core/budgets/actions.ts';
 import { call, startControlled } from '../../sidecar/control/controlled.ts';
 import { type Governed, policyOf } from '../../sidecar/governed.ts';

@@ -7,7 +7,7 @@ import { createClock } from '../../../lib/runtime/clock.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
 import { memberKey } from '../../../operator/membership/cluster-layout.ts';
 import { CORRECTIONS_PREFIX } from '../../../operator/shards/correction-queue.ts';
-import { readSavedUsage } from '../../../operator/shards/use-table.ts';
+import { readSavedUsage } from '../../../operator/shards/usage-table.ts';
 import type { Store } from '../../../operator/store/store.ts';
 import { startControlled } from '../../sidecar/control/controlled.ts';
 import { policyOf } from '../../sidecar/governed.ts';

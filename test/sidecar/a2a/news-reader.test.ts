@@ -1,7 +1,7 @@
 // Tests extracting task updates from messages that are too long to be searched in place.
 
 import { describe, expect, it } from 'vitest';
-import { type A2aUpdate, UpdateReader } from '../../../sidecar/a2a/answer.ts';
+import { type A2aUpdate, UpdateReader } from '../../../sidecar/a2a/response.ts';
 import { MAX_RESULT_BYTES } from '../../../sidecar/tasks/buffered-response.ts';
 
 const PIECE_BYTES = 10_000;

@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { CLEAN_ID } from '../../../core/call/call.ts';
-import { type A2aUpdate, readUpdate, UpdateReader } from '../../../sidecar/a2a/answer.ts';
 import { routeCard } from '../../../sidecar/a2a/card.ts';
 import { parseDelegation } from '../../../sidecar/a2a/delegations.ts';
 import { readRestRequest, readRpcRequest, toA2aDenialResponse } from '../../../sidecar/a2a/request.ts';
+import { type A2aUpdate, readUpdate, UpdateReader } from '../../../sidecar/a2a/response.ts';
 import { malformed } from '../../../sidecar/call/denials.ts';
 import { readJson } from '../../../sidecar/protocol/http/json-body.ts';
 

@@ -10,7 +10,7 @@ import {
   RestTransportFactory,
 } from '@a2a-js/sdk/client';
 import { onTestFinished } from 'vitest';
-import type { TaskView } from '../../../sidecar/tasks/http/task-answers.ts';
+import type { TaskView } from '../../../sidecar/tasks/http/task-responses.ts';
 import { type Governed, type GovernedOptions, startGoverned } from '../governed.ts';
 
 export type Binding = 'JSONRPC' | 'HTTP+JSON';

@@ -2,7 +2,7 @@
 
 import { expect, it, onTestFinished } from 'vitest';
 import { createClock } from '../../../lib/runtime/clock.ts';
-import { SHARE_RECORDS_PREFIX } from '../../../operator/shards/held-shares-table.ts';
+import { SHARE_RECORDS_PREFIX } from '../../../operator/shards/share-record-table.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
 import { createMemoryStore } from '../../operator/store/memory-store.ts';
 import { askChat, chatBody } from '../front-ends/http/chat.ts';

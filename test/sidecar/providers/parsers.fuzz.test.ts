@@ -9,7 +9,7 @@ import { embeddings } from '../../../sidecar/protocol/openai/embeddings/endpoint
 import type { Endpoint, UsageReader } from '../../../sidecar/protocol/protocol.ts';
 import { UnreadableResponse } from '../../../sidecar/protocol/tool-calls/tool-dialect.ts';
 import { predictEmbeddings } from '../../../sidecar/protocol/vertex/embeddings/endpoint.ts';
-import { IncomingResponse } from '../../../sidecar/steps/model-tools/incoming-answer.ts';
+import { IncomingResponse } from '../../../sidecar/steps/model-tools/incoming-response.ts';
 import { damaged } from '../../damaged-text.ts';
 import { cutsOf } from '../protocol/cuts.ts';
 

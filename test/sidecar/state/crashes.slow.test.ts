@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { saveStepOf } from '../../../core/key/durable-use.ts';
+import { saveStepOf } from '../../../core/key/durable-usage.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 import { type SidecarProcess, startSidecarProcess } from '../sidecar-process.ts';
 import { CALL_POINTS, type Crash, WRITE_POINTS } from './crash-points.ts';

@@ -1,7 +1,7 @@
 // An in-memory usage store, used as the reference in contract tests.
 
-import type { BucketName, UsageRecord } from '../../../core/key/durable-use.ts';
-import type { UsageStore } from '../../../sidecar/state/use-store.ts';
+import type { BucketName, UsageRecord } from '../../../core/key/durable-usage.ts';
+import type { UsageStore } from '../../../sidecar/state/usage-store.ts';
 
 function nameOf({ ruleId, kind, key }: BucketName): string {
   return JSON.stringify([ruleId, kind, key]);

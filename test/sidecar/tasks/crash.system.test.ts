@@ -5,7 +5,7 @@ import { TASK_WRITES, type TaskWrite } from '../../../core/tasks/task.ts';
 import { createClock } from '../../../lib/runtime/clock.ts';
 import { Secret } from '../../../lib/runtime/secret.ts';
 import { createEtcdStore } from '../../../operator/store/etcd-store.ts';
-import type { TaskView } from '../../../sidecar/tasks/http/task-answers.ts';
+import type { TaskView } from '../../../sidecar/tasks/http/task-responses.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
 import { type Etcd, startEtcd } from '../../operator/store/etcd.ts';
 import { until } from '../until.ts';

@@ -4,7 +4,7 @@ import { createServer, type IncomingHttpHeaders, type RequestListener, type Serv
 import { text } from 'node:stream/consumers';
 import { onTestFinished } from 'vitest';
 import { listen } from '../../../lib/runtime/listen.ts';
-import type { TaskView } from '../../../sidecar/tasks/http/task-answers.ts';
+import type { TaskView } from '../../../sidecar/tasks/http/task-responses.ts';
 import { createFolder } from '../../folder.ts';
 import { type GovernedOptions, policyOf, startGoverned } from '../governed.ts';
 import { until } from '../until.ts';

@@ -4,7 +4,7 @@ import type { Approval } from '../../../core/approvals/approval.ts';
 import type { Unit } from '../../../core/call/unit.ts';
 import { hashString } from '../../../core/common/hash-string.ts';
 import { HOUR_MS, type HourSum, NO_AMOUNTS } from '../../../core/history/hour-sum.ts';
-import type { BucketName } from '../../../core/key/durable-use.ts';
+import type { BucketName } from '../../../core/key/durable-usage.ts';
 import type { AgentActivity, LimitedDecision } from '../../../core/page/agent-activity.ts';
 import type { PageState, PolicyEdit } from '../../../core/page/page-source.ts';
 import { toQuarantineAction } from '../../../core/runaways/quarantine.ts';

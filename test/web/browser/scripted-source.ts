@@ -6,7 +6,7 @@ import { toExtraAmount } from '../../../core/approvals/budget-question.ts';
 import type { BudgetAction, BudgetRecord, BudgetResult } from '../../../core/budgets/budget-action.ts';
 import { type BudgetSearch, type FoundBudgets, findBudgets } from '../../../core/budgets/budget-search.ts';
 import type { HistoryReader } from '../../../core/history/usage-history.ts';
-import type { BucketName } from '../../../core/key/durable-use.ts';
+import type { BucketName } from '../../../core/key/durable-usage.ts';
 import type { ActionHistory, PageLimit, PageState } from '../../../core/page/page-source.ts';
 import { toAmountOf } from '../../../core/policy/value/amount.ts';
 import { activeAt, applyAction, hasEffect, type StopAction } from '../../../core/stops/stop-action.ts';

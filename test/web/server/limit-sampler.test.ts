@@ -3,10 +3,10 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { Decider } from '../../../core/decide/decider.ts';
-import type { UsageRecord } from '../../../core/key/durable-use.ts';
+import type { UsageRecord } from '../../../core/key/durable-usage.ts';
 import { KEYS_OF_STEP } from '../../../core/notices/budget-keys.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
-import type { KeyStatus } from '../../../core/view/standing.ts';
+import type { KeyStatus } from '../../../core/view/limit-status.ts';
 import { LimitSampler } from '../../../web/server/limit-sampler.ts';
 import { allowedOf, createDecider, tokenRequest } from '../../core/decide/obedient-callers.ts';
 import { planned } from '../../core/decide/planned-sessions.ts';

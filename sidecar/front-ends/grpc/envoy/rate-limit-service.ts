@@ -12,7 +12,7 @@ import { NO_HOLD } from '../../../../core/chain/hold-policy.ts';
 import type { Denial } from '../../../../core/denial/denial.ts';
 import { countedViolations, limitName } from '../../../../core/denial/violation.ts';
 import { RecentTable } from '../../../../core/runaways/recent-table.ts';
-import type { LimitStatus } from '../../../../core/view/standing.ts';
+import type { LimitStatus } from '../../../../core/view/limit-status.ts';
 import type { Handlers, Received } from '../../../../lib/wire/service-definition.ts';
 import {
   RateLimitResponse_Code as Code,

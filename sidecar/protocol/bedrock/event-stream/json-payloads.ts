@@ -2,9 +2,9 @@
 
 import type { Usage } from '../../../../core/call/usage.ts';
 import { JsonScan } from '../../json/json-scan.ts';
-import { JsonResponseReader } from '../../read-answer/answer-reader.ts';
-import { type ResponseShape, readResponseFields, type Words } from '../../read-answer/answer-shape.ts';
-import { OutputMeter } from '../../read-answer/output-meter.ts';
+import { JsonResponseReader } from '../../read-response/json-response-reader.ts';
+import { OutputMeter } from '../../read-response/output-meter.ts';
+import { type ResponseShape, readResponseFields, type Words } from '../../read-response/response-shape.ts';
 import { type Served, servedUsage } from '../../served-usage.ts';
 import type { UsageCollector } from '../../usage-collector.ts';
 

@@ -8,14 +8,14 @@ import { MessageUsage } from '../../anthropic/messages/message-usage.ts';
 import type { JsonScan } from '../../json/json-scan.ts';
 import { KeySearch } from '../../json/key-search.ts';
 import type { ResponseHeadInfo, ResponseOptions, UsageReader } from '../../protocol.ts';
-import { JsonResponseReader } from '../../read-answer/answer-reader.ts';
-import { shapeOf } from '../../read-answer/answer-shape.ts';
-import { readerFor } from '../../read-answer/encoded-reader.ts';
+import { readerFor } from '../../read-response/encoded-reader.ts';
+import { JsonResponseReader } from '../../read-response/json-response-reader.ts';
+import { shapeOf } from '../../read-response/response-shape.ts';
 import type { ReportPart, UsageCollector } from '../../usage-collector.ts';
-import { isInFrames } from '../event-stream/answer-form.ts';
 import { CHUNK, createChunkDecoder, decodeChunk } from '../event-stream/chunk.ts';
 import { FrameReader, type PayloadReader } from '../event-stream/frame-reader.ts';
 import { JsonPayloads } from '../event-stream/json-payloads.ts';
+import { isInFrames } from '../event-stream/response-form.ts';
 import { BedrockUsage, toUsage } from '../token-usage.ts';
 
 const METRICS = 'amazon-bedrock-invocationMetrics';

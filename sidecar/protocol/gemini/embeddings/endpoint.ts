@@ -1,10 +1,10 @@
 // The `Endpoint`s for embedContent and batchEmbedContents.
 
 import type { Endpoint, ResponseHeadInfo, ResponseOptions, UsageReader } from '../../protocol.ts';
-import { JsonResponseReader } from '../../read-answer/answer-reader.ts';
-import { shapeOf } from '../../read-answer/answer-shape.ts';
-import { readerFor } from '../../read-answer/encoded-reader.ts';
 import { jsonParsers } from '../../read-request/request-reader.ts';
+import { readerFor } from '../../read-response/encoded-reader.ts';
+import { JsonResponseReader } from '../../read-response/json-response-reader.ts';
+import { shapeOf } from '../../read-response/response-shape.ts';
 import { TokenUsage } from '../token-usage.ts';
 import { parseBatchInSteps, parseInSteps } from './request.ts';
 

@@ -3,11 +3,11 @@
 import { isMap, type JsonObject, mapOf, mapsOf, textOf } from '../../json/json.ts';
 import { KeySearch } from '../../json/key-search.ts';
 import type { Endpoint, ResponseHeadInfo, ResponseOptions, UsageReader } from '../../protocol.ts';
-import { JsonResponseReader } from '../../read-answer/answer-reader.ts';
-import { shapeOf } from '../../read-answer/answer-shape.ts';
-import { createEitherReader } from '../../read-answer/either-reader.ts';
-import { StreamReader, type StreamShape } from '../../read-answer/stream-reader.ts';
 import { jsonParsers } from '../../read-request/request-reader.ts';
+import { createEitherReader } from '../../read-response/either-reader.ts';
+import { JsonResponseReader } from '../../read-response/json-response-reader.ts';
+import { shapeOf } from '../../read-response/response-shape.ts';
+import { StreamReader, type StreamShape } from '../../read-response/stream-reader.ts';
 import type { ConversationPiece, TurnDialect } from '../../turns/turn-dialect.ts';
 import { TokenUsage } from '../token-usage.ts';
 import { parseInSteps } from './request.ts';

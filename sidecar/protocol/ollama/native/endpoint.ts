@@ -1,7 +1,7 @@
 import { turns } from '../../openai/chat/turns.ts';
 import type { Endpoint } from '../../protocol.ts';
-import { readerFor } from '../../read-answer/encoded-reader.ts';
 import { jsonParsers } from '../../read-request/request-reader.ts';
+import { readerFor } from '../../read-response/encoded-reader.ts';
 import { parseInSteps } from './request.ts';
 import { tools } from './tools/dialect.ts';
 import { LinesReader } from './usage.ts';

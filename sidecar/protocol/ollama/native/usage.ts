@@ -5,7 +5,7 @@ import type { Usage } from '../../../../core/call/usage.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
 import { isEscaped, MALFORMED, stringEnd } from '../../json/json-tokens.ts';
 import type { ResponseEnding, UsageReader } from '../../protocol.ts';
-import { ChunkSpan } from '../../read-answer/chunk-span.ts';
+import { ChunkSpan } from '../../read-response/chunk-span.ts';
 
 const QUOTE = 0x22;
 const COMMA = 0x2c;

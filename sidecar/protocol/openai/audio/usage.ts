@@ -8,10 +8,10 @@ import type { JsonScan } from '../../json/json-scan.ts';
 import { KeySearch } from '../../json/key-search.ts';
 import { NO_REPORT } from '../../media/media-endpoint.ts';
 import type { ResponseHeadInfo, UsageReader } from '../../protocol.ts';
-import { JsonResponseReader } from '../../read-answer/answer-reader.ts';
-import { shapeOf } from '../../read-answer/answer-shape.ts';
-import { readerFor } from '../../read-answer/encoded-reader.ts';
-import { StreamReader, type StreamShape } from '../../read-answer/stream-reader.ts';
+import { readerFor } from '../../read-response/encoded-reader.ts';
+import { JsonResponseReader } from '../../read-response/json-response-reader.ts';
+import { shapeOf } from '../../read-response/response-shape.ts';
+import { StreamReader, type StreamShape } from '../../read-response/stream-reader.ts';
 import { LastUsage, readTokenUsage } from '../token-usage.ts';
 
 const RESPONSE_SHAPE = shapeOf({ text: 'result', usage: 'usage', error: 'error' });

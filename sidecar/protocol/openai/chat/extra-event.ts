@@ -5,9 +5,9 @@ import { JsonKeyTable } from '../../json/json-keys.ts';
 import { JsonScan } from '../../json/json-scan.ts';
 import { spaceEnd } from '../../json/json-tokens.ts';
 import { KeySearch } from '../../json/key-search.ts';
-import { ChunkSpan } from '../../read-answer/chunk-span.ts';
-import { MAX_EVENT_BYTES, type SseEvents } from '../../read-answer/sse-events.ts';
-import type { EventFilter } from '../../read-answer/stream-reader.ts';
+import { ChunkSpan } from '../../read-response/chunk-span.ts';
+import { MAX_EVENT_BYTES, type SseEvents } from '../../read-response/sse-events.ts';
+import type { EventFilter } from '../../read-response/stream-reader.ts';
 
 const LOWER_N = 0x6e;
 

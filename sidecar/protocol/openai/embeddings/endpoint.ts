@@ -14,12 +14,12 @@ import type {
   ResponseOptions,
   UsageReader,
 } from '../../protocol.ts';
-import { JsonResponseReader } from '../../read-answer/answer-reader.ts';
-import { shapeOf } from '../../read-answer/answer-shape.ts';
-import { readerFor } from '../../read-answer/encoded-reader.ts';
 import { InputMeter } from '../../read-request/input-meter.ts';
 import { readId, readModel } from '../../read-request/request-fields.ts';
 import { jsonParsers, parseBody, type RequestReader } from '../../read-request/request-reader.ts';
+import { readerFor } from '../../read-response/encoded-reader.ts';
+import { JsonResponseReader } from '../../read-response/json-response-reader.ts';
+import { shapeOf } from '../../read-response/response-shape.ts';
 import { readTokens } from '../../token-count.ts';
 import { COST_FIELDS, ReportedCost } from '../reported-cost.ts';
 import { LastUsage, readInputMedia } from '../token-usage.ts';

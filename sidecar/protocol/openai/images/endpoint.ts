@@ -9,11 +9,11 @@ import { KeySearch } from '../../json/key-search.ts';
 import { type MediaRequest, mediaEndpoint } from '../../media/media-endpoint.ts';
 import { countOf, type MediaFields, wordOf } from '../../media/media-fields.ts';
 import type { ResponseHeadInfo, ResponseOptions, UsageReader } from '../../protocol.ts';
-import { JsonResponseReader } from '../../read-answer/answer-reader.ts';
-import { shapeOf } from '../../read-answer/answer-shape.ts';
-import { createEitherReader } from '../../read-answer/either-reader.ts';
-import { StreamReader, type StreamShape } from '../../read-answer/stream-reader.ts';
 import { OtherModelReader } from '../../read-request/other-models.ts';
+import { createEitherReader } from '../../read-response/either-reader.ts';
+import { JsonResponseReader } from '../../read-response/json-response-reader.ts';
+import { shapeOf } from '../../read-response/response-shape.ts';
+import { StreamReader, type StreamShape } from '../../read-response/stream-reader.ts';
 import type { ReportPart, UsageCollector } from '../../usage-collector.ts';
 import { MODEL, readImageUsage, readSvgUsage } from './image-usage.ts';
 

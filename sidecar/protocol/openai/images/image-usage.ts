@@ -4,7 +4,7 @@ import type { Usage } from '../../../../core/call/usage.ts';
 import { readFieldsIfObject } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
 import type { JsonScan } from '../../json/json-scan.ts';
-import { MAX_WORD_BYTES } from '../../read-answer/answer-shape.ts';
+import { MAX_WORD_BYTES } from '../../read-response/response-shape.ts';
 import { readTokenUsage } from '../token-usage.ts';
 
 /** Like `readTokenUsage`. If the report has no details of its output, all output counts as image tokens. */

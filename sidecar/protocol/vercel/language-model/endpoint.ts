@@ -8,10 +8,10 @@ import type {
   RouteHeaders,
   UsageReader,
 } from '../../protocol.ts';
-import { JsonResponseReader } from '../../read-answer/answer-reader.ts';
-import { shapeOf } from '../../read-answer/answer-shape.ts';
-import { createEitherReader } from '../../read-answer/either-reader.ts';
-import { StreamReader, type StreamShape } from '../../read-answer/stream-reader.ts';
+import { createEitherReader } from '../../read-response/either-reader.ts';
+import { JsonResponseReader } from '../../read-response/json-response-reader.ts';
+import { shapeOf } from '../../read-response/response-shape.ts';
+import { StreamReader, type StreamShape } from '../../read-response/stream-reader.ts';
 import { parsersForModel } from '../header-model.ts';
 import { LANGUAGE_MODEL_HEADER, STREAM_HEADER } from '../headers.ts';
 import { GatewayUsage, METADATA } from '../usage.ts';

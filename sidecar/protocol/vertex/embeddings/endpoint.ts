@@ -8,10 +8,10 @@ import { readFieldsIfObject } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
 import type { JsonScan } from '../../json/json-scan.ts';
 import type { Endpoint, ResponseHeadInfo, ResponseOptions, UsageReader } from '../../protocol.ts';
-import { JsonResponseReader } from '../../read-answer/answer-reader.ts';
-import { shapeOf } from '../../read-answer/answer-shape.ts';
-import { readerFor } from '../../read-answer/encoded-reader.ts';
 import { jsonParsers } from '../../read-request/request-reader.ts';
+import { readerFor } from '../../read-response/encoded-reader.ts';
+import { JsonResponseReader } from '../../read-response/json-response-reader.ts';
+import { shapeOf } from '../../read-response/response-shape.ts';
 import { readTokens } from '../../token-count.ts';
 import type { UsageCollector } from '../../usage-collector.ts';
 

@@ -5,7 +5,7 @@ import { globSync, readFileSync } from 'node:fs';
 import { createServer, type RequestListener } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { fetchPrices } from '../../../../lib/prices/take-prices.ts';
+import { fetchPrices } from '../../../../lib/prices/fetch-prices.ts';
 import { Collector } from '../../../../lib/runtime/otlp/collector.ts';
 import { collect, type OutboundRequest, sendRequest } from '../../../../lib/runtime/outbound/client.ts';
 import { type Egress, proxyFromEnv } from '../../../../lib/runtime/outbound/egress.ts';

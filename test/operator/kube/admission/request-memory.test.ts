@@ -14,7 +14,9 @@ function bodyOf(bytes: number): PassThrough {
 it('aborts incomplete bodies, oldest first, before they use too much memory', async () => {
   const room = new RequestMemory();
   const stalled = Array.from({ length: 6 }, () => bodyOf(3 * MIB));
-  const cut = stalled.map((request) => expect(room.withBody(request, read)).rejects.toThrow('body was truncated'));
+  const cut = stalled.map((request) =>
+    expect(room.withBody(request, read)).rejects.toThrow('body was truncated'),
+  );
   // Only two of the bodies fit in memory.
   await Promise.all(cut.slice(0, 4));
   expect(stalled.map(({ destroyed }) => destroyed)).toEqual([true, true, true, true, false, false]);

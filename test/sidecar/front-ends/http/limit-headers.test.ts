@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { LimitStatus } from '../../../../core/view/standing.ts';
+import type { LimitStatus } from '../../../../core/view/limit-status.ts';
 import { appendLimitHeaders } from '../../../../sidecar/front-ends/http/limit-headers.ts';
 import { createRule } from '../../../core/sample-rules.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import type { KeyStatus } from '../../../../core/view/limit-status.ts';
 import { toAllLimits } from '../../../../core/view/limit-view.ts';
-import type { KeyStatus } from '../../../../core/view/standing.ts';
 import { toAgentViews } from '../../../../sidecar/observe/views/top-view.ts';
 import { createRule } from '../../../core/sample-rules.ts';
 

@@ -1,7 +1,7 @@
 import { gzipSync } from 'node:zlib';
 import { expect, it } from 'vitest';
 import { tools } from '../../../../sidecar/protocol/anthropic/messages/tools/dialect.ts';
-import { COPIES } from '../../../../sidecar/protocol/response/answer-room.ts';
+import { COPIES } from '../../../../sidecar/protocol/response/response-memory.ts';
 import { GuardedResponse } from '../../../../sidecar/steps/model-tools/guarded-response.ts';
 import { recordWrites } from './recorded-response.ts';
 

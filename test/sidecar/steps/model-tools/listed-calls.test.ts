@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { tools } from '../../../../sidecar/protocol/openai/responses/tools/dialect.ts';
-import { IncomingResponse } from '../../../../sidecar/steps/model-tools/incoming-answer.ts';
+import { IncomingResponse } from '../../../../sidecar/steps/model-tools/incoming-response.ts';
 import { openGuarded } from './recorded-response.ts';
 
 const READ = { id: 'fc_1', type: 'function_call', call_id: 'c1', name: 'read', arguments: '{"a":"¶"}' };

@@ -1,8 +1,8 @@
 // A guarded response that has received its headers and records its writes.
 
 import type { ToolCall, ToolDialect } from '../../../../sidecar/protocol/tool-calls/tool-dialect.ts';
-import type { ToolJudge, Withholding } from '../../../../sidecar/steps/model-tools/answer-filter.ts';
 import { GuardedResponse } from '../../../../sidecar/steps/model-tools/guarded-response.ts';
+import type { ToolJudge, Withholding } from '../../../../sidecar/steps/model-tools/response-filter.ts';
 import type { ResponseWriter } from '../../../../sidecar/transport/http1/request-handler.ts';
 
 export function recordWrites() {

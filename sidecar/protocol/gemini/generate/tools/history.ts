@@ -2,8 +2,8 @@
 
 import { isMap, type JsonObject, listOf, mapOf, mapsOf, textOf } from '../../../json/json.ts';
 import { hasNotice } from '../../../tool-calls/notice.ts';
-import { restoreResponses, withResults } from '../../../tool-calls/restored-answers.ts';
 import { type RestoredTurn, restoreTurns } from '../../../tool-calls/restored-messages.ts';
+import { restoreResponses, withResults } from '../../../tool-calls/restored-responses.ts';
 import type { ToolHistory, WithheldCall, WithheldCalls } from '../../../tool-calls/tool-dialect.ts';
 import { callingOf, setCalling } from './offers.ts';
 import { fieldOf } from './spelling.ts';

@@ -1,8 +1,8 @@
 // Restores withheld calls and their error results in the messages of a chat request.
 
 import { isMap, type JsonObject, listOf, mapOf, mapsOf, textOf } from '../../../json/json.ts';
-import { restoreResponses, withResults } from '../../../tool-calls/restored-answers.ts';
 import { type RestoredTurn, restoreTurns } from '../../../tool-calls/restored-messages.ts';
+import { restoreResponses, withResults } from '../../../tool-calls/restored-responses.ts';
 import type { ToolHistory, WithheldCall, WithheldCalls } from '../../../tool-calls/tool-dialect.ts';
 import { joinedItems } from './deltas.ts';
 import { LEGACY } from './reader.ts';

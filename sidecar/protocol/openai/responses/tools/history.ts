@@ -3,7 +3,7 @@
 import { isMap, type JsonObject, listOf, mapOf, mapsOf, textOf } from '../../../json/json.ts';
 import { hasNotice, NOTICE_MARKER, splitAtNotices } from '../../../tool-calls/notice.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
-import { type Piece, toResponses } from '../../../tool-calls/restored-answers.ts';
+import { type Piece, toResponses } from '../../../tool-calls/restored-responses.ts';
 import type { ToolHistory, WithheldCalls } from '../../../tool-calls/tool-dialect.ts';
 import { isCall } from '../tool-types.ts';
 import { toResult, toStored } from './call-items.ts';

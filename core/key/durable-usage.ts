@@ -1,0 +1,433 @@
+// Tracks the usage of budgets and slow-refilling buckets, which must persist across restarts because they would
+// otherwise start full.
+//
+// Usage is saved ahead in steps, as in the hi/lo algorithm. Before a call is sent, the saved usage covers its charge
+// plus half a step, so most calls need no write. After a crash the saved usage counts as spent. No spending is ever
+// lost, and a crash costs at most one step: 1/64 of the limit, and for a budget no more than its usage in the last few
+// minutes.
+
+import type { BucketIndex, BucketShape } from '../bucket/bucket-shape.ts';
+import type { BucketTable } from '../bucket/bucket-table.ts';
+import { chargeExternalUsage, isStale, resumeUsage, usageOf, usedSince } from '../bucket/bucket-usage.ts';
+import { extrasOf, restartBudget, wasSetBack } from '../bucket/budget-rows.ts';
+import { shapeOf } from '../bucket/lease-rows.ts';
+import type { SavedUsage } from '../bucket/saved-usage.ts';
+import { RecentUsage } from './recent-usage.ts';
+import type { SavedBooks } from './saved-books.ts';
+
+/**
+ * Identifies a bucket of a rule: a key's own bucket, an overflow bucket, or the catch-all bucket that is used when no
+ * more overflow buckets can be created.
+ */
+export type BucketName = {
+  readonly ruleId: string;
+  readonly kind: 'key' | 'overflow' | 'last-resort';
+  /** The key, in the format of key-name.ts. */
+  readonly key: readonly string[];
+  /** For a client-supplied key, the identity whose key quota it counts against; '' for other keys. */
+  readonly payer: string;
+};
+
+/** The persisted usage of one bucket. */
+export type UsageRecord = BucketName &
+  SavedUsage & {
+    /**
+     * For a budget shared by several processes: units that this process's open calls may refund; undefined if none is
+     * open.
+     */
+    readonly held?: number | undefined;
+    /** For a budget: the breakdown of `used`. Earlier versions did not save it. */
+    readonly books?: SavedBooks | undefined;
+  };
+
+/** The saved state of a budget that several processes share. */
+export type SharedUsage = {
+  /** The usage of all processes together; undefined if none is saved. */
+  readonly saved: SavedUsage | undefined;
+  /** Units that the open calls of other processes may refund; undefined if none is open. */
+  readonly held: number | undefined;
+  /** True if the record of this process's open calls still exists. A reset deletes it. */
+  readonly hasOwn: boolean;
+};
+
+/** The dependencies for saving budgets that several processes share. */
+export type Sharing = {
+  /** Units that this process's open calls may refund; undefined if none is open. */
+  refundableOf(row: BucketIndex): number | undefined;
+};
+
+/** A bucket is persisted if it takes longer than this to refill completely. */
+export const SLOW_MS = 60_000;
+
+/** The save-ahead step is at most the bucket's capacity divided by this number. */
+const SAVE_STEPS = 64;
+
+/**
+ * The changes that must be written atomically before a charged call is sent. Delete `forgotten` first, then write
+ * `records`.
+ */
+export type DueUsage = {
+  readonly forgotten: readonly BucketName[];
+  readonly records: readonly UsageRecord[];
+  /** The bucket of each record, in the same order. */
+  readonly rows: readonly BucketIndex[];
+  /** The write covers every charge made while `DurableUsage.version` was lower. */
+  readonly version: number;
+};
+
+type TrackedBucket = {
+  readonly name: BucketName;
+  /** True if the bucket began with saved usage. */
+  isResumed: boolean;
+  /** The saved usage, if any. */
+  saved: SavedUsage | undefined;
+  /** The saved amount that this process's open calls may refund. */
+  held: number | undefined;
+  /** The version at the last `rewrite`, until a later write has succeeded. */
+  rewriteAt?: number | undefined;
+  /** The lowest usage sent in any write since the last confirmed one. Any of those writes may have replaced `saved`. */
+  lowestSent?: SavedUsage | undefined;
+};
+
+/** Reads a budget's current saved state. Returns undefined if the read fails. */
+export type FindUsage = (name: BucketName) => SharedUsage | undefined;
+
+/**
+ * True if the usage of such buckets must persist across restarts. Active sessions are not saved, so none is active
+ * after a restart.
+ */
+export function isDurable({ capacity, limit, windowMs, calendar, side }: BucketShape): boolean {
+  if (side === 'Sessions') return false;
+  return calendar !== undefined || (limit > 0 && capacity * windowMs > SLOW_MS * limit);
+}
+
+/**
+ * True if a successor process can recover the bucket's usage: either it is persisted, or the bucket never refills and
+ * its consumers report their usage.
+ */
+export function isRemembered(shape: BucketShape): boolean {
+  return isDurable(shape) || shape.windowMs === 0 || shape.side === 'Sessions';
+}
+
+/** The maximum by which saved usage exceeds actual usage, and therefore the most that a crash can cost. */
+export function saveStepOf(capacity: number): number {
+  return Math.ceil(capacity / SAVE_STEPS);
+}
+
+/**
+ * Tracks each bucket's saved usage to determine which writes are due. If processes share the storage, only budgets are
+ * saved, with their exact usage: units saved ahead by one process would be unavailable to the others.
+ */
+export class DurableUsage {
+  readonly #buckets: BucketTable;
+  readonly #sharing: Sharing | undefined;
+  readonly #names = new Map<BucketIndex, BucketName>();
+  readonly #tracked = new Map<BucketIndex, TrackedBucket>();
+  readonly #touched = new Set<BucketIndex>();
+  /** New budgets whose saved usage has not been read yet. Other processes may have spent from them. */
+  readonly #unknown = new Set<BucketIndex>();
+  /** Set while this process has the lock on the shared storage. */
+  #locked: { readonly find: FindUsage; readonly nowMs: number } | undefined;
+  #forgotten: BucketName[] = [];
+  readonly #recent = new RecentUsage();
+  #version = 0;
+  #savedVersion = 0;
+
+  constructor(buckets: BucketTable, sharing?: Sharing) {
+    this.#buckets = buckets;
+    this.#sharing = sharing;
+  }
+
+  /** Tracks a new bucket, which may have been used before. `saved` is its saved usage. */
+  track(row: BucketIndex, name: BucketName, saved: SavedUsage | undefined): void {
+    this.#names.set(row, name);
+    const isShared = this.#sharing !== undefined;
+    if (isShared ? !this.#buckets.isBudget(row) : !isDurable(shapeOf(this.#buckets, row))) return;
+    this.#tracked.set(row, { name, isResumed: saved !== undefined, saved, held: undefined });
+    if (saved === undefined || this.#isMoved(row, saved)) this.#touched.add(row);
+    if (!isShared) return;
+    this.#unknown.add(row);
+    if (this.#locked !== undefined) this.#adopt(row, this.#locked.find, this.#locked.nowMs);
+  }
+
+  /**
+   * Call when the bucket's limit has changed. The bucket may now need persisting, and its saved usage may no longer
+   * cover its actual usage. A bucket that no longer needs persisting stays tracked until it is full.
+   */
+  reshaped(row: BucketIndex): void {
+    const name = this.#names.get(row);
+    if (name === undefined) return;
+    if (!this.#tracked.has(row)) this.track(row, name, undefined);
+    this.touch([row]);
+  }
+
+  /** True while this budget has a refund that is not yet visible to other processes. */
+  isPinned(row: BucketIndex): boolean {
+    return this.#sharing !== undefined && this.#touched.has(row);
+  }
+
+  /**
+   * Call when the bucket is evicted. It was full, so its record can be deleted. A shared record stays, because another
+   * process may use the budget before the deletion is written.
+   */
+  forget(row: BucketIndex): void {
+    this.#names.delete(row);
+    const tracked = this.#tracked.get(row);
+    if (tracked === undefined) return;
+    this.#tracked.delete(row);
+    this.#touched.delete(row);
+    this.#unknown.delete(row);
+    this.#recent.forget(row);
+    if (tracked.saved !== undefined && this.#sharing === undefined) this.#forgotten.push(tracked.name);
+  }
+
+  /** Marks these buckets as charged or refunded. */
+  touch(rows: ArrayLike<BucketIndex>): void {
+    if (this.#tracked.size === 0) return;
+    for (let i = 0; i < rows.length; i++) {
+      const row = rows[i] as BucketIndex;
+      if (this.#tracked.has(row)) this.#touched.add(row);
+    }
+  }
+
+  /**
+   * Forces a rewrite of this bucket's record after its accounting has changed, even if the record still covers the
+   * usage.
+   */
+  rewrite(row: BucketIndex): void {
+    const tracked = this.#tracked.get(row);
+    if (tracked === undefined) return;
+    tracked.rewriteAt = this.#version;
+    this.#touched.add(row);
+  }
+
+  /** Counts units of a budget that calls have used. A refund is negative. */
+  countUsage(row: BucketIndex, units: number): void {
+    if (this.#sharing === undefined && units !== 0) this.#recent.add(row, units);
+  }
+
+  /** Reduces the save-ahead margin of budgets whose usage has slowed. Call it every few seconds. */
+  sweep(nowMs: number): void {
+    this.touch(this.#recent.advance(nowMs));
+  }
+
+  /**
+   * Loads saved usage through `find`: for all budgets if `isAll`, otherwise for new ones. Budgets created before the
+   * next `due` are loaded too. True if a budget has changed.
+   */
+  adopt(find: FindUsage, isAll: boolean, nowMs: number): boolean {
+    let isChanged = false;
+    for (const row of isAll ? this.#tracked.keys() : this.#unknown)
+      isChanged = this.#adopt(row, find, nowMs) || isChanged;
+    this.#locked = { find, nowMs };
+    return isChanged;
+  }
+
+  /** A counter that each `due` increments. See `isUnsaved`. */
+  get version(): number {
+    return this.#version;
+  }
+
+  /**
+   * True if any of these buckets had unsaved usage at the last `due`. If `version` is given, only charges made before
+   * that version count, because a busy bucket may be charged again during every write.
+   */
+  isUnsaved(rows: Iterable<BucketIndex>, version = Number.POSITIVE_INFINITY): boolean {
+    if (version < this.#savedVersion) return false;
+    for (const row of rows) if (this.#touched.has(row)) return true;
+    return false;
+  }
+
+  /** True if a budget among these buckets has unsaved usage. */
+  isBudgetUnsaved(rows: Int32Array): boolean {
+    return rows.some((row) => this.#touched.has(row) && this.#buckets.isBudget(row));
+  }
+
+  /** The bucket's currently saved usage. */
+  savedOf(row: BucketIndex): SavedUsage | undefined {
+    return this.#tracked.get(row)?.saved;
+  }
+
+  /** True if the bucket began with usage that was saved earlier, or by another process. */
+  isResumed(row: BucketIndex): boolean {
+    return this.#tracked.get(row)?.isResumed === true;
+  }
+
+  /** Whether all changes to this bucket by other processes have been loaded. */
+  isUpToDate(row: BucketIndex): boolean {
+    return (
+      this.#sharing === undefined || this.#locked !== undefined || this.#tracked.get(row)?.saved === undefined
+    );
+  }
+
+  /** True if this budget's top-ups differ from the saved ones. */
+  hasUnsavedExtras(row: BucketIndex): boolean {
+    const extras = extrasOf(this.#buckets, row);
+    return extras !== undefined && extras !== this.#tracked.get(row)?.saved?.extras;
+  }
+
+  /** True if this budget's chunk, or its accounts of chunks, differ from the saved ones. */
+  hasUnsavedChunks(row: BucketIndex): boolean {
+    const saved = this.#tracked.get(row)?.saved;
+    return (
+      saved?.chunk !== this.#buckets.chunks.get(row) || saved?.accounts !== this.#buckets.accounts.get(row)
+    );
+  }
+
+  /** Returns the name of an existing bucket. */
+  nameOf(row: BucketIndex): BucketName {
+    return this.#names.get(row) as BucketName; // The cast is safe because every bucket is passed to `track`.
+  }
+
+  /** Returns the usage that must be saved, or undefined if there is none. It remains due until `written` is called. */
+  due(nowMs: number): DueUsage | undefined {
+    this.#locked = undefined;
+    for (const row of this.#touched) if (!this.#isDue(row, nowMs)) this.#touched.delete(row);
+    if (this.#touched.size + this.#forgotten.length === 0) return undefined;
+    const rows = [...this.#touched].filter((row) => !this.#unknown.has(row));
+    // A copy, because buckets that are evicted during the write must stay due.
+    const forgotten = [...this.#forgotten];
+    const records = rows.map((row) => this.#ahead(row, nowMs));
+    return { forgotten, records, rows, version: ++this.#version };
+  }
+
+  /** Returns the exact usage, without the save-ahead margin, and the records to delete. Used on graceful shutdown. */
+  exact(nowMs: number): DueUsage {
+    const forgotten = [...this.#forgotten];
+    const records: UsageRecord[] = [];
+    const rows: BucketIndex[] = [];
+    for (const [row, { name, saved }] of this.#tracked) {
+      const usage = this.#usageOf(row, nowMs);
+      if (usage.used > 0 || (usage.extras ?? usage.setBack ?? usage.chunk ?? usage.accounts) !== undefined) {
+        records.push({ ...name, ...usage });
+        rows.push(row);
+      } else if (saved !== undefined) forgotten.push(name);
+    }
+    return { forgotten, records, rows, version: ++this.#version };
+  }
+
+  /** The exact usage of fast-refilling buckets, which are not persisted. */
+  exactOfFast(nowMs: number): UsageRecord[] {
+    const fast = [...this.#names].filter(
+      ([row]) => !this.#tracked.has(row) && !isRemembered(shapeOf(this.#buckets, row)),
+    );
+    return fast
+      .map(([row, name]) => ({ ...name, ...this.#usageOf(row, nowMs) }))
+      .filter(({ used }) => used > 0);
+  }
+
+  /** Call this when an asynchronous write starts. From then on, the write may lower the stored usage at any time. */
+  writing({ records, rows }: DueUsage): void {
+    rows.forEach((row, at) => {
+      const [tracked, record] = [this.#tracked.get(row), records[at] as UsageRecord];
+      if (tracked !== undefined && record.used <= (tracked.lowestSent ?? record).used)
+        tracked.lowestSent = record;
+    });
+  }
+
+  /** Records that this usage was saved. */
+  written({ forgotten, records, rows, version }: DueUsage): void {
+    this.#savedVersion = version;
+    this.#forgotten = this.#forgotten.slice(forgotten.length);
+    rows.forEach((row, at) => {
+      const tracked = this.#tracked.get(row);
+      if (tracked === undefined) return;
+      // The bucket may have been charged or refunded since, so `due` checks it again.
+      this.#touched.add(row);
+      tracked.lowestSent = undefined;
+      tracked.saved = records[at];
+      tracked.held = records[at]?.held;
+      if ((tracked.rewriteAt ?? version) < version) tracked.rewriteAt = undefined;
+    });
+  }
+
+  #adopt(row: BucketIndex, find: FindUsage, nowMs: number): boolean {
+    // The cast is safe because only tracked buckets are adopted.
+    const tracked = this.#tracked.get(row) as TrackedBucket;
+    const found = find(tracked.name);
+    if (found === undefined) return false;
+    const { saved, held, hasOwn } = found;
+    const isNew = this.#unknown.delete(row);
+    if (isNew && saved !== undefined) tracked.isResumed = true;
+    const isReset = tracked.held !== undefined && !hasOwn;
+    if (isReset) {
+      restartBudget(this.#buckets, row, nowMs);
+      tracked.saved = undefined;
+      tracked.held = undefined;
+    }
+    // A call that was charged before the saved usage was loaded may still be refunded.
+    if (saved !== undefined && (isReset || (isNew && !this.#buckets.isOpen(row)))) {
+      resumeUsage(this.#buckets, row, saved, nowMs);
+      tracked.saved = saved;
+    }
+    const isOther = chargeExternalUsage(this.#buckets, row, { before: tracked.saved, saved, held }, nowMs);
+    tracked.saved = saved;
+    if (saved !== undefined && this.#isMoved(row, saved)) this.#touched.add(row);
+    return isOther || isReset || isNew;
+  }
+
+  #isDue(row: BucketIndex, nowMs: number): boolean {
+    if (this.hasUnsavedExtras(row) || this.hasUnsavedChunks(row)) return true;
+    const { used, idleEnd } = this.#usageOf(row, nowMs);
+    // The cast is safe because only tracked buckets are touched.
+    const tracked = this.#tracked.get(row) as TrackedBucket;
+    const { saved, held, rewriteAt } = tracked;
+    if (
+      saved !== undefined &&
+      (rewriteAt !== undefined || saved.idleEnd?.atMs !== idleEnd?.atMs || this.#isMoved(row, saved))
+    )
+      return true;
+    if (this.#sharing === undefined) return !this.#isCovered(row, tracked, used, nowMs);
+    const savedNow = saved === undefined ? 0 : usedSince(this.#buckets, row, saved, nowMs);
+    return used !== savedNow || (this.#sharing.refundableOf(row) === undefined) !== (held === undefined);
+  }
+
+  /** True if every value that the storage may contain is at least `used`, and the saved usage is not too far ahead. */
+  #isCovered(row: BucketIndex, { saved, lowestSent }: TrackedBucket, used: number, nowMs: number): boolean {
+    if (saved === undefined || isStale(this.#buckets, row, saved, nowMs)) return used <= 0;
+    if (lowestSent !== undefined && used > usedSince(this.#buckets, row, lowestSent, nowMs)) return false;
+    const savedNow = usedSince(this.#buckets, row, saved, nowMs);
+    return used <= savedNow && savedNow - used <= this.#mostAhead(row);
+  }
+
+  /**
+   * The maximum save-ahead margin. It limits a cluster's loss in a crash to a fraction of its unused chunk. The hub
+   * needs no margin, because it writes on every lease anyway.
+   */
+  #mostAhead(row: BucketIndex): number {
+    const buckets = this.#buckets;
+    if (buckets.accounts.get(row) !== undefined) return 0;
+    const step = saveStepOf(
+      buckets.drawn.has(row) ? Math.max(0, buckets.levelOf(row)) : buckets.limitOf(row),
+    );
+    // Only budgets need the tighter bound, because a rate recovers from a crash by refilling.
+    return buckets.isBudget(row) ? Math.min(step, this.#recent.unitsOf(row)) : step;
+  }
+
+  /**
+   * True if the clock was set back and the budget's period end differs from the saved one. The new end must be saved
+   * even without a call. Otherwise each later process would move it into its own period, and the budget would never
+   * reset.
+   */
+  #isMoved(row: BucketIndex, saved: SavedUsage): boolean {
+    return wasSetBack(this.#buckets, row) && saved.periodEndMs !== this.#buckets.periodEndMs(row);
+  }
+
+  /** The usage plus half a step, so that neither the next charge nor the next refund needs a write. */
+  #ahead(row: BucketIndex, nowMs: number): UsageRecord {
+    // The cast is safe because only tracked buckets are touched.
+    const tracked = this.#tracked.get(row) as TrackedBucket;
+    const usage = this.#usageOf(row, nowMs);
+    if (this.#sharing !== undefined)
+      return { ...tracked.name, ...usage, held: this.#sharing.refundableOf(row) };
+    const capacity = this.#buckets.limitOf(row);
+    const most = Math.max(usage.used, Math.max(capacity, usage.mostAllowed) + (usage.extras?.units ?? 0));
+    const ahead = Math.ceil(this.#mostAhead(row) / 2);
+    return { ...tracked.name, ...usage, used: Math.min(usage.used + ahead, most) };
+  }
+
+  #usageOf(row: BucketIndex, nowMs: number): SavedUsage {
+    this.#buckets.refill(row, nowMs);
+    return usageOf(this.#buckets, row, nowMs);
+  }
+}

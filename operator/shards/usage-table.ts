@@ -1,0 +1,179 @@
+// Saves the usage of one shard's budgets and slow buckets in etcd, below /flyball/v1/use/SHARD/. Only the owner writes
+// there: its claim fences every write.
+
+import { createHash } from 'node:crypto';
+import { isSetBack } from '../../core/bucket/budget-period.ts';
+import { isChunk, isChunkAccounts } from '../../core/bucket/chunk.ts';
+import { isExtras } from '../../core/budgets/change-extras.ts';
+import { isIdleEnd } from '../../core/chain/idle-budgets.ts';
+import type { BucketName, DueUsage, UsageRecord } from '../../core/key/durable-usage.ts';
+import { isSavedBooks } from '../../core/key/saved-books.ts';
+import type { OwnerStart } from '../../core/lease/owner/takeover.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { claimKey } from '../membership/cluster-layout.ts';
+import { parseJsonMap } from '../store/json-map.ts';
+import { OrderedWriter } from '../store/ordered-writer.ts';
+import {
+  KEY_PREFIX,
+  MAX_WRITE_BYTES,
+  type Store,
+  type StoreChange,
+  type StoreEntry,
+} from '../store/store.ts';
+
+/** Identifies one ownership epoch of a shard. */
+export type Ownership = { readonly shard: number; readonly epoch: number };
+
+/** The persisted state that a new owner loads. */
+export type SavedShard = Pick<OwnerStart, 'saved' | 'isFirst' | 'handedOver'>;
+
+/**
+ * The maximum number of changes that an owner saves on release: about seventy writes. The shard is not served
+ * meanwhile.
+ */
+const MAX_LAST_CHANGES = 8_192;
+
+/** The size limit of a handover, which leaves room in the write for its keys and fencing conditions. */
+const MAX_HANDOVER_BYTES = MAX_WRITE_BYTES - 4_096;
+
+/**
+ * Reads the saved usage of a shard without owning it.
+ *
+ * @throws The same errors as `UsageTable.load`.
+ */
+export async function readSavedUsage(store: Store, shard: number): Promise<UsageRecord[]> {
+  return (await store.read(`${prefixOf(shard)}buckets/`)).entries.map(readRecord);
+}
+
+function prefixOf(shard: number): string {
+  return `${KEY_PREFIX}v1/use/${String(shard).padStart(2, '0')}/`;
+}
+
+/** Reads and writes a shard's saved usage during one ownership epoch. */
+export class UsageTable {
+  readonly #store: Store;
+  readonly #prefix: string;
+  readonly #handoverKey: string;
+  readonly #writer: OrderedWriter;
+
+  constructor(store: Store, { shard, epoch }: Ownership) {
+    this.#store = store;
+    this.#prefix = prefixOf(shard);
+    this.#handoverKey = `${this.#prefix}handover`;
+    const claim = { kind: 'unchanged', key: claimKey(shard), modRevision: epoch } as const;
+    this.#writer = new OrderedWriter(store, this.#prefix, [claim]);
+  }
+
+  /**
+   * Loads what earlier owners saved, and whether this is the first owner. Call it before the first grant. Handed-over
+   * usage is treated as occurring at `wallMs`, because clock skew between two machines can exceed the refill time of
+   * such buckets.
+   *
+   * @throws Problem (INVALID) for an entry that no owner wrote.
+   */
+  async load(wallMs: number): Promise<SavedShard> {
+    const entries = this.#writer.resume(await this.#store.read(this.#prefix));
+    const handover = entries.find(({ key }) => key === this.#handoverKey);
+    const saved = entries.filter((entry) => entry !== handover).map(readRecord);
+    if (handover === undefined) return { saved, isFirst: await this.#writer.begin() };
+    const lines = handover.value === '' ? [] : handover.value.split('\n');
+    const handedOver = lines.map((value) => ({ ...readRecord({ ...handover, value }), wallMs }));
+    // Delete the handover before using it, so that no later owner can use it again.
+    await this.#writer.write([{ kind: 'delete', key: this.#handoverKey }]);
+    return { saved, isFirst: false, handedOver };
+  }
+
+  /**
+   * Saves the exact usage at the end of an ownership, limits with few keys first. If there are too many keys, the rest
+   * keep the usage that was saved ahead, and it resolves to false.
+   *
+   * @throws The same errors as `save`.
+   */
+  async saveLast(
+    { forgotten, records }: Pick<DueUsage, 'forgotten' | 'records'>,
+    others: readonly StoreChange[] = [],
+  ): Promise<boolean> {
+    const keys = new Map<string, number>();
+    for (const { ruleId } of [...records, ...forgotten]) keys.set(ruleId, (keys.get(ruleId) ?? 0) + 1);
+    const keysOf = ({ ruleId }: BucketName): number => keys.get(ruleId) ?? 0;
+    // Put records first: a bucket that was forgotten and then used again must be saved, not just deleted.
+    const all = [...records, ...forgotten].sort((a, b) => keysOf(a) - keysOf(b));
+    const first = new Set(all.slice(0, MAX_LAST_CHANGES));
+    const isFirst = (name: BucketName): boolean => first.has(name);
+    await this.save({ forgotten: forgotten.filter(isFirst), records: records.filter(isFirst) }, others);
+    return all.length <= MAX_LAST_CHANGES;
+  }
+
+  /**
+   * Passes the usage of buckets that are not otherwise saved to the next owner. If it does not fit one write, nothing
+   * is passed and those buckets start empty. This is an owner's last write.
+   *
+   * @throws The same errors as `save`.
+   */
+  async handOver(records: readonly UsageRecord[]): Promise<void> {
+    const value = records.map(writeRecord).join('\n');
+    if (Buffer.byteLength(value) > MAX_HANDOVER_BYTES) return;
+    await this.#writer.write([{ kind: 'put', key: this.#handoverKey, value }]);
+  }
+
+  /**
+   * Saves pending usage. Must not be called concurrently. A partial save never understates usage. `others` are written
+   * first, in the same transaction if they fit.
+   *
+   * @throws Problem (CONFLICT) if another replica owns the shard, or the store's error.
+   */
+  save(
+    { forgotten, records }: Pick<DueUsage, 'forgotten' | 'records'>,
+    others: readonly StoreChange[] = [],
+  ): Promise<void> {
+    const changes = new Map(others.map((change) => [change.key, change]));
+    for (const name of forgotten) {
+      const key = this.#keyOf(name);
+      changes.set(key, { kind: 'delete', key });
+    }
+    for (const record of records) {
+      const key = this.#keyOf(record);
+      changes.set(key, { kind: 'put', key, value: writeRecord(record) });
+    }
+    return this.#writer.write(changes.values());
+  }
+
+  #keyOf({ ruleId, kind, key, payer }: BucketName): string {
+    const name = createHash('sha256').update(JSON.stringify([ruleId, kind, key, payer]));
+    return `${this.#prefix}buckets/${name.digest('base64url')}`;
+  }
+}
+
+/** Serializes a record. A budget that never resets ends at Infinity, which JSON cannot represent. */
+function writeRecord({ periodEndMs, ...record }: UsageRecord): string {
+  return JSON.stringify(Number.isFinite(periodEndMs) ? { ...record, periodEndMs } : record);
+}
+
+const KINDS: readonly unknown[] = ['key', 'overflow', 'last-resort'] satisfies BucketName['kind'][];
+
+const OPTIONAL = {
+  extras: isExtras,
+  idleEnd: isIdleEnd,
+  setBack: isSetBack,
+  chunk: isChunk,
+  accounts: isChunkAccounts,
+};
+
+function readRecord({ key, value }: StoreEntry): UsageRecord {
+  const data = parseJsonMap(value);
+  const { ruleId, kind, payer, used, wallMs, mostAllowed, periodEndMs = Number.POSITIVE_INFINITY } = data;
+  const isRecord =
+    [ruleId, payer].every((text) => typeof text === 'string') &&
+    KINDS.includes(kind) &&
+    Object.entries(OPTIONAL).every(([field, isValid]) => data[field] === undefined || isValid(data[field])) &&
+    Array.isArray(data.key) &&
+    data.key.every((part) => typeof part === 'string') &&
+    [used, wallMs, mostAllowed, periodEndMs].every((number) => typeof number === 'number' && number >= 0);
+  // `books` contains values reported by sidecars, so it may be invalid. The usage is still correct without it.
+  const books = isSavedBooks(data.books) ? data.books : undefined;
+  if (isRecord) return { ...data, periodEndMs, books } as UsageRecord; // The cast is safe: each field was checked above.
+  throw new Problem(
+    'INVALID',
+    `${key} in etcd has a value that flyball did not write: restore the value, or delete the key to discard its usage`,
+  );
+}

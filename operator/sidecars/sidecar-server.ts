@@ -1,0 +1,443 @@
+// All sidecars that are connected to this replica. Sends them policies, labels, stops and owners, and routes
+// their reports.
+
+import type { SidecarDeath } from '../../core/lease/owner/share-record.ts';
+import type { OwnerReply, SidecarReport } from '../../core/lease/protocol/reserve-messages.ts';
+import type { RunawayReport } from '../../core/notices/runaway-notices.ts';
+import type { Quarantine } from '../../core/runaways/quarantine.ts';
+import type { StopList } from '../../core/stops/stop-list.ts';
+import type { ApprovalService } from '../../lib/admin/approval-keeper.ts';
+import { compressPrices, type PriceUpdate } from '../../lib/prices/price-update.ts';
+import type { Log } from '../../lib/runtime/log.ts';
+import { toPrintable } from '../../lib/runtime/printable.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import type { AppliedLabels } from '../../lib/wire/pod-labels.ts';
+import type { PodTraffic } from '../../lib/wire/pod-traffic.ts';
+import { toReplyMessage } from '../../lib/wire/reply-message.ts';
+import type { ApprovalReply, ApprovalRequest } from '../../proto/gen/flyball/v1/approval_pb.ts';
+import type { ConnectResponse } from '../../proto/gen/flyball/v1/control_service_pb.ts';
+import type { LateStoreReply, LateStoreRequest } from '../../proto/gen/flyball/v1/late_store_pb.ts';
+import type { TaskStoreReply, TaskStoreRequest } from '../../proto/gen/flyball/v1/task_store_pb.ts';
+import { handleApprovalRequest } from '../approvals/approval-requests.ts';
+import { serveLateRequest } from '../late/late-requests.ts';
+import type { SharedJobs } from '../late/shared-jobs.ts';
+import type { Cluster } from '../membership/cluster-layout.ts';
+import type { ControlMetrics } from '../metrics.ts';
+import type { ReplicaNotices } from '../notices/replica-notices.ts';
+import type { PublishedPolicies } from '../registry/registry-reader.ts';
+import type { QuarantineRecorder } from '../stops/quarantine-recorder.ts';
+import type { ReplicaStops } from '../stops/replica-stops.ts';
+import type { SharedTasks } from '../tasks/shared-tasks.ts';
+import { handleTaskRequest } from '../tasks/task-requests.ts';
+import { LabelPush, type LabelSource } from './label-push.ts';
+import { toOwnersMessage } from './owners-message.ts';
+import { PolicyPush } from './policy-push.ts';
+import { REMEMBERED_MS } from './register-layout.ts';
+import { RoundRobinQueue } from './round-robin-queue.ts';
+import type { VerifiedIdentity } from './sidecar-access.ts';
+import type { SidecarIdentity } from './sidecar-hello.ts';
+import type { SidecarRegister } from './sidecar-register.ts';
+import {
+  type ConnectCall,
+  SidecarStream,
+  type SidecarStreamListener,
+  toResponse,
+  toSharedResponse,
+  type UsageOrActivity,
+} from './sidecar-stream.ts';
+import { StopPush } from './stop-push.ts';
+
+/** Receives the usage and activity that sidecars report. */
+export interface UsageReceiver {
+  /** How often each sidecar should report. */
+  readonly reportEveryMs: number;
+  handleReport(stream: SidecarStream, sidecar: SidecarIdentity, message: UsageOrActivity): void;
+  ended(stream: SidecarStream, sidecar: SidecarIdentity): void;
+}
+
+export type SidecarServerOptions = {
+  /** Name of this replica. */
+  readonly replica: string;
+  readonly log: Log;
+  readonly metrics: ControlMetrics;
+  readonly register: SidecarRegister;
+  readonly tasks: SharedTasks;
+  readonly jobs: SharedJobs;
+  readonly approvals: ApprovalService;
+  readonly notices: Pick<ReplicaNotices, 'runaway'>;
+  readonly stops: Pick<ReplicaStops, 'acceptReport'>;
+  readonly quarantines: Pick<QuarantineRecorder, 'record'>;
+  readonly page: UsageReceiver;
+  /** The source of pod labels; undefined outside Kubernetes. */
+  readonly podLabels: LabelSource | undefined;
+  /** Passes a report to its shard. Returns false if this replica does not own the shard. */
+  handleReport(sidecar: string, report: SidecarReport): boolean;
+  /**
+   * Called when the sidecar acknowledges the shard owners at this revision. It has sent reserve requests only to the
+   * shards in `asked`.
+   */
+  ownersAcknowledged(sidecar: string, revision: number, requestedShards: ReadonlySet<number>): void;
+  /** Called when the sidecar is known to be dead. */
+  removeSidecar(sidecar: string, death: SidecarDeath): void;
+};
+
+/** Debounce interval for messages about owners. */
+const OWNERS_GAP_MS = 50;
+
+/**
+ * The maximum number of streams per sidecar. When it reconnects, the replica may not know yet that its old stream is
+ * broken.
+ */
+const MAX_STREAMS = 2;
+
+/**
+ * The maximum number of instances with one name. A sidecar that keeps sending new instance ids must not fill the
+ * register.
+ */
+const MAX_NAMESAKES = 32;
+
+/** The maximum stored length of a sidecar's policy error. It goes into the store, which all replicas read. */
+const MAX_PROBLEM = 256;
+
+/** The maximum number of warnings about sidecars that are remembered, so that each is logged once. */
+const MAX_COMPLAINTS = 1_000;
+
+/** One connected sidecar. It may briefly have two streams. */
+type ConnectedSidecar = {
+  readonly sidecar: SidecarIdentity;
+  readonly streams: Set<SidecarStream>;
+  /** The stream of its last report, on which replies are sent. */
+  replyStream: SidecarStream;
+  /** Whether the sidecar has announced its shutdown and holds no leases. */
+  isLeaving: boolean;
+};
+
+/** Tracks the connected sidecars, and handles the events of their streams. */
+export class SidecarServer implements SidecarStreamListener {
+  /** Where users lift a quarantine. Set before any sidecar connects. */
+  resumeAt = { healthPort: 0, isOnCluster: false };
+  /** See `Welcome.sidecar_settings` in the protobuf definition. */
+  sidecarSettings = '';
+  readonly #options: SidecarServerOptions;
+  readonly #workQueue = new RoundRobinQueue();
+  readonly #push = new PolicyPush();
+  readonly #labels: LabelPush;
+  /** The connected sidecars, by instance id. */
+  readonly #connected = new Map<string, ConnectedSidecar>();
+  readonly #complaints = new Set<string>();
+  #policies: PublishedPolicies | undefined;
+  readonly #stops = new StopPush();
+  /** `Hello.stops` of the streams that have not been sent a `Welcome` yet. */
+  readonly #reportedStops = new WeakMap<SidecarStream, string>();
+  #prices: { readonly digest: string; readonly message: ConnectResponse } | undefined;
+  /** The digest of the prices that each stream's sidecar has. */
+  readonly #pricesSent = new WeakMap<SidecarStream, string>();
+  #cluster: Cluster | undefined;
+  #owners: ConnectResponse | undefined;
+  #ownersTimer: NodeJS.Timeout | undefined;
+
+  constructor(options: SidecarServerOptions) {
+    this.#options = options;
+    this.#labels = new LabelPush(options.podLabels);
+  }
+
+  /** Starts to serve a stream. Its sidecar may use only the identity `verified`. */
+  connect(call: ConnectCall, verified: VerifiedIdentity | 'anybody'): void {
+    new SidecarStream(call, verified, this.#workQueue, this);
+  }
+
+  /** Sends the active policies to all sidecars. */
+  setPolicies(policies: PublishedPolicies): void {
+    const isFirst = this.#policies === undefined;
+    this.#policies = policies;
+    this.#push.set(policies);
+    if (isFirst) this.#welcomeAll();
+  }
+
+  /** Sends the active stops to all sidecars. */
+  setStops(list: StopList): void {
+    const isFirst = !this.#stops.isKnown;
+    this.#stops.set(list);
+    if (isFirst) this.#welcomeAll();
+  }
+
+  /** Sends new list prices to all sidecars. */
+  setPrices(update: PriceUpdate): void {
+    const message = toSharedResponse({ case: 'prices', value: { compressed: compressPrices(update) } });
+    this.#prices = { digest: update.digest, message };
+    for (const stream of this.#streams()) this.#sendPrices(stream);
+  }
+
+  /** Sends the shard owners to all sidecars. */
+  setOwners(cluster: Cluster): void {
+    this.#cluster = cluster;
+    // Debounce, because dozens of shards change owners at a time.
+    this.#ownersTimer ??= setTimeout(() => {
+      this.#ownersTimer = undefined;
+      this.#owners = toSharedResponse({ case: 'owners', value: toOwnersMessage(this.#cluster ?? cluster) });
+      for (const stream of this.#streams()) this.#sendOwners(stream);
+    }, OWNERS_GAP_MS);
+  }
+
+  /**
+   * Sends a reply. It is dropped if the sidecar is disconnected or is not reading its stream; the sidecar then resends
+   * its report.
+   */
+  send(sidecar: string, reply: OwnerReply): void {
+    const replyStream = this.#connected.get(sidecar)?.replyStream;
+    if (replyStream?.isFull !== false) return;
+    const value = toReplyMessage({ ...reply, epoch: reply.epoch + this.#offset });
+    replyStream.send(toResponse({ case: 'reply', value }));
+  }
+
+  /** Resumes reading the streams of a sidecar, once it is registered. */
+  resume(sidecar: string): void {
+    for (const stream of this.#connected.get(sidecar)?.streams ?? []) stream.resume();
+  }
+
+  /** Ends all streams. The sidecars continue with the other replicas. */
+  close(): void {
+    clearTimeout(this.#ownersTimer);
+    for (const stream of this.#streams()) stream.end('the replica is shutting down');
+  }
+
+  greeted(stream: SidecarStream, sidecar: SidecarIdentity, stops: string): void {
+    const { register } = this.#options;
+    const { instance } = sidecar;
+    if (register.isInstanceIdInUse(sidecar))
+      throw new Problem('FORBIDDEN', 'hello.instance belongs to a sidecar with a different name');
+    for (const dead of register.replacedBy(sidecar)) this.markDead(dead);
+    this.#makeRoomFor(sidecar);
+    const streams = this.#connected.get(instance)?.streams ?? new Set();
+    this.#connected.set(instance, {
+      sidecar,
+      streams: streams.add(stream),
+      replyStream: stream,
+      isLeaving: false,
+    });
+    // End the oldest streams, because an unread stream delays the policies for other sidecars.
+    for (const old of [...streams].slice(0, -MAX_STREAMS))
+      old.end('superseded by newer streams from the same sidecar');
+    if (register.namesakesOf(sidecar).some((other) => this.#connected.has(other)))
+      this.#logNamesakes(sidecar);
+    this.#reportedStops.set(stream, stops);
+    this.#welcome(stream, sidecar);
+    register.add(sidecar);
+  }
+
+  applied({ instance }: SidecarIdentity, revision: number, problem: string): void {
+    this.#options.register.applied(instance, revision, toPrintable(problem, MAX_PROBLEM));
+  }
+
+  reported(stream: SidecarStream, { instance }: SidecarIdentity, report: SidecarReport): void {
+    const connected = this.#connected.get(instance);
+    if (connected === undefined) return;
+    connected.replyStream = stream;
+    connected.isLeaving ||= report.leaving;
+    const isTaken = this.#options.handleReport(instance, { ...report, epoch: report.epoch - this.#offset });
+    this.#options.metrics.reports.at({ outcome: isTaken ? 'taken' : 'not-owned' }).add(1);
+    if (!isTaken) this.#sendOwners(stream);
+  }
+
+  ownersAcknowledged(
+    { instance }: SidecarIdentity,
+    revision: number,
+    requestedShards: ReadonlySet<number>,
+  ): void {
+    this.#options.ownersAcknowledged(instance, revision - this.#offset, requestedShards);
+  }
+
+  handleTask(sidecar: SidecarIdentity, request: TaskStoreRequest): Promise<TaskStoreReply> {
+    return handleTaskRequest(this.#options.tasks, sidecar, request);
+  }
+
+  handleLateJob({ namespace }: SidecarIdentity, request: LateStoreRequest): Promise<LateStoreReply> {
+    return serveLateRequest(this.#options.jobs, namespace, request);
+  }
+
+  handleApproval({ namespace }: SidecarIdentity, request: ApprovalRequest): Promise<ApprovalReply> {
+    return handleApprovalRequest(this.#options.approvals, namespace, request);
+  }
+
+  runaway({ namespace }: SidecarIdentity, report: RunawayReport): void {
+    this.#options.notices.runaway(namespace, report);
+  }
+
+  quarantine({ namespace }: SidecarIdentity, quarantine: Quarantine): void {
+    void this.#options.quarantines.record(namespace, quarantine);
+  }
+
+  usageReported(stream: SidecarStream, sidecar: SidecarIdentity, message: UsageOrActivity): void {
+    this.#options.page.handleReport(stream, sidecar, message);
+  }
+
+  trafficSeen({ instance }: SidecarIdentity, traffic: PodTraffic): void {
+    this.#options.register.setTraffic(instance, traffic);
+  }
+
+  labelsApplied({ instance }: SidecarIdentity, labels: AppliedLabels): void {
+    this.#options.register.setLabels(instance, labels);
+  }
+
+  drained(stream: SidecarStream): void {
+    this.#labels.send(stream);
+    this.#stops.catchUp(stream);
+    this.#sendPrices(stream);
+    this.#sendOwners(stream);
+  }
+
+  ended(stream: SidecarStream, sidecar: SidecarIdentity | undefined, problem: Problem | undefined): void {
+    this.#push.remove(stream);
+    this.#labels.remove(stream);
+    this.#stops.remove(stream);
+    if (sidecar !== undefined) this.#options.page.ended(stream, sidecar);
+    if (problem !== undefined) this.#complain(sidecar, problem);
+    const connected = this.#connected.get(sidecar?.instance ?? '');
+    if (sidecar === undefined || connected === undefined) return;
+    connected.streams.delete(stream);
+    if (connected.streams.size > 0) return;
+    const { register } = this.#options;
+    const { instance } = sidecar;
+    this.#connected.delete(instance);
+    if (connected.isLeaving) this.markDead(instance, 'permanent');
+    else register.left(instance);
+  }
+
+  /** Removes a sidecar that is dead or has shut down, and ends any stream that still uses its instance id. */
+  markDead(instance: string, death: SidecarDeath = 'process'): void {
+    const connected = this.#connected.get(instance);
+    this.#connected.delete(instance);
+    for (const stream of connected?.streams ?? []) stream.end();
+    this.#options.removeSidecar(instance, death);
+    this.#options.register.remove(instance);
+  }
+
+  /** See `Cluster.offset`. */
+  get #offset(): number {
+    return this.#cluster?.offset ?? 0;
+  }
+
+  /**
+   * Evicts the oldest instances of the same name, so that earlier runs do not lock out a crash-looping sidecar for a
+   * day. Throws a Problem (EXHAUSTED) if all of them are recent.
+   */
+  #makeRoomFor(sidecar: SidecarIdentity): void {
+    const { register } = this.#options;
+    const namesakes = register
+      .namesakesOf(sidecar)
+      .toSorted((a, b) => register.missingMs(a) - register.missingMs(b));
+    for (const oldest of namesakes.slice(MAX_NAMESAKES - 1)) {
+      if (register.missingMs(oldest) <= REMEMBERED_MS)
+        throw new Problem(
+          'EXHAUSTED',
+          `${MAX_NAMESAKES} other sidecars used this name recently: give each sidecar a unique name`,
+        );
+      this.markDead(oldest);
+    }
+  }
+
+  /** Logs each duplicate name once. */
+  #logNamesakes({ namespace, name }: SidecarIdentity): void {
+    const complaint = `${namespace}/${name}`;
+    if (this.#isNew(complaint))
+      this.#options.log.warn(
+        'two sidecars have the same name: outside Kubernetes, give each a unique name with --pod',
+        {
+          name: complaint,
+        },
+      );
+  }
+
+  /** Returns true the first time it is called with this warning. */
+  #isNew(complaint: string): boolean {
+    if (this.#complaints.has(complaint)) return false;
+    if (this.#complaints.size === MAX_COMPLAINTS) this.#complaints.clear();
+    this.#complaints.add(complaint);
+    return true;
+  }
+
+  *#streams(): Iterable<SidecarStream> {
+    for (const { streams } of this.#connected.values()) yield* streams;
+  }
+
+  #welcomeAll(): void {
+    for (const { sidecar, streams } of this.#connected.values())
+      for (const stream of streams) this.#welcome(stream, sidecar);
+  }
+
+  /**
+   * Sends the `Welcome` once both policies and stops are known. With policies alone, a new sidecar would allow calls
+   * that are stopped.
+   */
+  #welcome(stream: SidecarStream, sidecar: SidecarIdentity): void {
+    if (this.#policies === undefined || !this.#stops.isKnown) return;
+    const { lineage, revision } = this.#policies;
+    stream.send(
+      toResponse({
+        case: 'welcome',
+        value: {
+          replica: this.#options.replica,
+          lineage,
+          storesTasks: true,
+          storesOpenJobs: true,
+          sidecarSettings: this.sidecarSettings,
+          keepsApprovals: true,
+          reportEveryMs: this.#options.page.reportEveryMs,
+          ...this.resumeAt,
+        },
+      }),
+    );
+    this.#stops.add(stream, this.#recoverStops(stream, sidecar));
+    this.#labels.add(stream, sidecar);
+    this.#pricesSent.set(stream, sidecar.pricesDigest ?? '');
+    this.#sendPrices(stream);
+    this.#push.add(stream, sidecar.lineage === lineage && sidecar.revision === revision);
+    this.#sendOwners(stream);
+  }
+
+  /**
+   * Sends the shard owners, unless the stream's write buffer is full. Each message lists all owners, so none needs to
+   * be queued.
+   */
+  #sendOwners(stream: SidecarStream): void {
+    const isWelcome = this.#policies !== undefined && this.#stops.isKnown;
+    if (isWelcome && this.#owners !== undefined && !stream.isFull) stream.send(this.#owners);
+  }
+
+  /**
+   * Sends the newest prices, unless the stream has not been sent a `Welcome` yet. If its write buffer is full, they are
+   * sent when it drains.
+   */
+  #sendPrices(stream: SidecarStream): void {
+    const sent = this.#pricesSent.get(stream);
+    if (this.#prices === undefined || sent === undefined || sent === this.#prices.digest || stream.isFull)
+      return;
+    this.#pricesSent.set(stream, this.#prices.digest);
+    stream.send(this.#prices.message);
+  }
+
+  /**
+   * Recovers lost stops from the sidecar's list. Resolves to the lowest revision of the stop list that the stream may
+   * receive; returns undefined if it may receive any.
+   */
+  #recoverStops(stream: SidecarStream, sidecar: SidecarIdentity): Promise<number> | undefined {
+    const name = `${sidecar.namespace}/${sidecar.name}`;
+    const verdict = this.#options.stops.acceptReport(this.#reportedStops.get(stream) ?? '', name);
+    this.#reportedStops.delete(stream);
+    if (verdict.kind === 'unverified' && this.#isNew(`${name} stops`))
+      this.#options.log.warn(
+        'a sidecar has stops that are not in the restored data and cannot be verified: reissue every stop that is newer than the backup',
+        { name },
+      );
+    return verdict.kind === 'recovering' ? verdict.revision : undefined;
+  }
+
+  #complain(sidecar: SidecarIdentity | undefined, problem: Problem): void {
+    const { log, metrics } = this.#options;
+    metrics.protocolErrors.at({}).add(1);
+    const name = sidecar === undefined ? '' : `${sidecar.namespace}/${sidecar.name}`;
+    if (!this.#isNew(`${name} ${problem.message}`)) return;
+    const level = problem.code === 'INTERNAL' ? 'error' : 'warn';
+    log[level]('a sidecar violated the protocol: closed its stream', { name, error: problem });
+  }
+}

@@ -1,0 +1,69 @@
+// Reports the progress of one forwarded request's response to the adaptive limits that watch its calls.
+
+import type { WatchedCall } from '../../../core/adaptive/watched-call.ts';
+import { hashString } from '../../../core/common/hash-string.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import type { AllowedCall } from '../../call/allowed-call.ts';
+import type { UsageReader } from '../../protocol/protocol.ts';
+import type { OutgoingRequest } from '../../transport/http1/dispatcher.ts';
+import { type Fields, fieldValue } from '../../transport/http1/fields.ts';
+import { toTargetResponse } from './target-response.ts';
+
+/** The headers in which providers and most tools expect an API key. */
+const KEY_HEADERS = ['authorization', 'x-api-key', 'api-key', 'x-goog-api-key'];
+
+type MaybeWatched = { readonly allowed: Pick<AllowedCall, 'watched'> };
+
+export class WatchedResponse {
+  readonly #calls: readonly WatchedCall[];
+  readonly #clock: Clock;
+  readonly #isModelStream: boolean;
+
+  /**
+   * Starts observing a request's response; call it when the request is sent. Returns undefined if no adaptive limit
+   * observes any of its calls.
+   */
+  static of(
+    calls: readonly MaybeWatched[],
+    clock: Clock,
+    isModelStream: boolean,
+  ): WatchedResponse | undefined {
+    if (!calls.some(isWatched)) return undefined;
+    const watched = calls.flatMap(({ allowed }) => allowed.watched ?? []);
+    return new WatchedResponse(watched, clock, isModelStream);
+  }
+
+  private constructor(calls: readonly WatchedCall[], clock: Clock, isModelStream: boolean) {
+    this.#calls = calls;
+    this.#clock = clock;
+    this.#isModelStream = isModelStream;
+    if (isModelStream) for (const call of calls) call.time();
+  }
+
+  head(request: Pick<OutgoingRequest, 'method' | 'fields'>, status: number, fields: Fields): void {
+    const response = toTargetResponse(status, fields, this.#clock.wallMs());
+    const key = hashString(KEY_HEADERS.map((name) => fieldValue(request.fields, name)).join('\n'));
+    for (const call of this.#calls) call.recordResponse(response, key, this.#clock.nowMs());
+    // A client that only listens, as MCP clients do, may get no event for hours.
+    if (request.method === 'GET' && fieldValue(fields, 'content-type')?.startsWith('text/event-stream'))
+      for (const call of this.#calls) call.served(this.#clock.nowMs());
+  }
+
+  /**
+   * Call this after the reader has consumed new bytes. A model's first events do not count as progress, because they
+   * precede any output.
+   */
+  data(reader: UsageReader | undefined): void {
+    if (this.#isModelStream && reader?.outputBytes === 0) return;
+    for (const call of this.#calls) call.served(this.#clock.nowMs());
+  }
+
+  /** Call this when the whole response is read. A model may report overload inside a stream. */
+  end(reader: UsageReader | undefined): void {
+    if (this.#isModelStream && reader?.ending === 'failed') for (const call of this.#calls) call.fail();
+  }
+}
+
+function isWatched({ allowed }: MaybeWatched): boolean {
+  return allowed.watched !== undefined;
+}

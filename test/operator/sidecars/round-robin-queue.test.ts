@@ -1,0 +1,31 @@
+import { expect, it } from 'vitest';
+import { RoundRobinQueue } from '../../../operator/sidecars/round-robin-queue.ts';
+import { until } from '../../sidecar/until.ts';
+
+it('a lightly loaded worker waits for only one item from each other worker', async () => {
+  const queue = new RoundRobinQueue();
+  const done: string[] = [];
+  const workerOf = (name: string, pieces: number) => ({
+    work: () => {
+      done.push(name);
+      pieces -= 1;
+      return pieces > 0;
+    },
+  });
+  queue.add(workerOf('much', 1_000));
+  queue.add(workerOf('more', 1_000));
+  queue.add(workerOf('little', 1));
+  await until(
+    () => done.length,
+    (count) => count === 2_001,
+  );
+  expect(done.slice(0, 5)).toEqual(['much', 'more', 'little', 'much', 'more']);
+});
+
+it('yields to the event loop while work is pending', async () => {
+  const queue = new RoundRobinQueue();
+  let isOver = false;
+  queue.add({ work: () => !isOver });
+  await new Promise((resolve) => setTimeout(resolve, 1));
+  isOver = true;
+});

@@ -1,0 +1,90 @@
+// Approves or denies requests from the web UI, individually or for an entire row. The first verdict wins. Failures
+// reject with a Problem.
+
+import type { Approval } from '../../core/approvals/approval.ts';
+import type { VerdictOutcome } from '../../core/approvals/approval-list.ts';
+import { toExtraAmount } from '../../core/approvals/budget-question.ts';
+import { requestsOf } from '../../core/page/blocked.ts';
+import { namespaceOfRequest } from '../../core/page/causes.ts';
+import type { ActionReply, VerdictRequest } from '../../core/page/page-api.ts';
+import { describeAmount } from '../../core/page/sentences.ts';
+import { reaches } from '../../core/page/viewer-context.ts';
+import { toAmountOf } from '../../core/policy/value/amount.ts';
+import { checkRight } from '../../lib/admin/rights.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { type ActionContext, toConflict } from './action-context.ts';
+import { revertTopUps } from './budget-actions.ts';
+import { toUndoToken } from './undo-token.ts';
+
+/** Approves or denies requests. An `amount` for several requests is divided equally among them. */
+export async function submitVerdict(
+  acting: ActionContext,
+  id: string,
+  { allow, amount }: VerdictRequest,
+): Promise<ActionReply> {
+  const { source, by } = acting;
+  const open = findRequests(acting, id, (await source.state()).approvals).filter(
+    ({ state }) => state === 'open',
+  );
+  if (open.length === 0)
+    throw toAlreadyDecided(acting, findRequests(acting, id, (await source.acts()).answers).at(-1));
+  for (const request of open) checkRight(acting.context.acts, namespaceOfRequest(request));
+  const outcomes: VerdictOutcome[] = [];
+  for (const { id, budget } of open) {
+    const each = amount && String(toAmountOf(budget?.unit ?? 'Requests', Math.floor(amount / open.length)));
+    outcomes.push(await source.answer({ id, isYes: allow, by, amount: each || undefined }, true));
+  }
+  return toReply(acting, outcomes, allow);
+}
+
+function toReply(acting: ActionContext, outcomes: readonly VerdictOutcome[], allow: boolean): ActionReply {
+  const done = outcomes.flatMap((each) => (each.outcome === 'done' ? [each.approval] : []));
+  const [first] = done;
+  if (first === undefined) throw toFailure(acting, outcomes[0]);
+  const others =
+    done.length < outcomes.length
+      ? ` ${outcomes.length - done.length} could no longer be approved or denied.`
+      : '';
+  const recipient = done.length === 1 ? first.agent : `${done.length} requests`;
+  // No undo: a denied request cannot be reopened, and an approved tool call starts immediately.
+  if (!allow || first.budget === undefined)
+    return {
+      message: `${allow ? 'Allowed the tool call for' : 'Denied'} ${recipient}.${others}`,
+      undo: null,
+    };
+  const sum = done.reduce((all, { budget }) => all + (budget?.amount ?? 0), 0);
+  return {
+    message: `Allowed ${describeAmount(first.budget.unit, sum)} more for ${recipient}.${others}`,
+    undo: toUndoToken({ of: 'answers', ids: done.map((each) => each.id) }),
+  };
+}
+
+/** Reverts the unspent part of the top-ups granted by these approvals. */
+export async function undoVerdicts(acting: ActionContext, ids: readonly string[]): Promise<ActionReply> {
+  const wanted = new Set(ids);
+  const gifts = (await acting.source.acts()).answers
+    .filter(({ id, namespace }) => wanted.has(id) && reaches(acting.context.reads, namespace))
+    .flatMap((each) => toExtraAmount(each) ?? []);
+  return revertTopUps(acting, gifts);
+}
+
+function findRequests({ context }: ActionContext, id: string, all: readonly Approval[]): Approval[] {
+  return requestsOf(id, all, context).filter(({ namespace }) => reaches(context.shown, namespace));
+}
+
+function toFailure(acting: ActionContext, outcome: VerdictOutcome | undefined): Problem {
+  if (outcome?.outcome === 'invalid') return new Problem('INVALID', `"amount" ${outcome.problem}.`);
+  if (outcome?.outcome === 'failed')
+    return new Problem('UNAVAILABLE', `The verdict was recorded, but ${outcome.problem}.`);
+  return toAlreadyDecided(acting, outcome && 'approval' in outcome ? outcome.approval : undefined);
+}
+
+function toAlreadyDecided(acting: ActionContext, first: Approval | undefined): Problem {
+  if (first === undefined) return new Problem('NOT_FOUND', 'Approval request not found: it may have ended.');
+  return toConflict(
+    acting,
+    first.by,
+    first.state === 'denied' ? 'denied it' : 'allowed it',
+    first.answeredMs,
+  );
+}
