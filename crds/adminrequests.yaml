@@ -18,7 +18,7 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: One command of kubectl flyball, and its reply. Internal; deleted after about a minute.
+          description: A kubectl flyball command and its reply. Internal; deleted after about a minute.
           required:
             - spec
           properties:
@@ -33,14 +33,14 @@ spec:
                   maxLength: 8192
                 namespace:
                   type: string
-                  description: The namespace that the request is about.
+                  description: The namespace that the request applies to.
                   maxLength: 256
             status:
               type: object
               properties:
                 reply:
                   type: string
-                  description: JSON, in gzip and Base64.
+                  description: JSON, gzip-compressed and Base64-encoded.
                 code:
                   type: string
                   description: Why the request failed.

@@ -65,7 +65,7 @@ spec:
             metadata:
               type: object
             spec:
-              description: What is limited, and how.
+              description: The limits and rules of the policy.
               type: object
               properties:
                 selector:
@@ -84,7 +84,7 @@ spec:
                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$
                         maxLength: 63
                     matchExpressions:
-                      description: "Further requirements on labels, which must all be met too. Default: []."
+                      description: "Additional label requirements, all of which must be met. Default: []."
                       type: array
                       minItems: 0
                       maxItems: 32
@@ -92,7 +92,7 @@ spec:
                         type: object
                         x-kubernetes-validations:
                           - rule: (self.?values.orValue([]).size() > 0) == (self.operator in ['In', 'NotIn'])
-                            message: values go with operators In and NotIn, which need one
+                            message: values must be non-empty with operator In or NotIn, and empty otherwise
                         required:
                           - key
                           - operator
@@ -140,17 +140,17 @@ spec:
                 failureMode:
                   description: "What happens to calls under a shared limit while its owner, a control replica, is unavailable. Closed:
                     each sidecar uses its fallback allowance of a rate and its share of a budget or a concurrency limit,
-                    and denies calls under other limits. Share: the same, but if little was used, a sidecar may go into
-                    debt for one call. Open: each sidecar enforces the whole limit by itself, so N sidecars together may
-                    use N times the limit. Budgets and restrictedTools are always Closed. Default: Share."
+                    and denies calls under other limits. Share: like Closed, but if usage was low, a sidecar may go into
+                    debt for one call. Open: each sidecar enforces the full limit independently, so N sidecars together
+                    may use N times the limit. Budgets and restrictedTools are always Closed. Default: Share."
                   type: string
                   enum:
                     - Closed
                     - Share
                     - Open
                 limits:
-                  description: "The limits. A call must fit into every limit that matches it. A policy needs at least one of: limits,
-                    rules on tools, stops."
+                  description: The limits to enforce. A call must fit within every limit that matches it. A policy requires at least one
+                    limit, tool rule or stop.
                   type: array
                   minItems: 1
                   maxItems: 32
@@ -161,7 +161,7 @@ spec:
                     type: object
                     x-kubernetes-validations:
                       - rule: has(self.max) == (self.unit == 'Concurrency')
-                        message: max goes with unit Concurrency, and with no other
+                        message: max is required with unit Concurrency, and may not be set with any other unit
                     required:
                       - name
                       - unit
@@ -254,7 +254,7 @@ spec:
                             maxProperties: 8
                             x-kubernetes-validations:
                               - rule: self.all(key, key.matches(r'^((label|claim):[A-Za-z0-9][\w./:-]{0,62}|tag:[a-z0-9][a-z0-9-]{0,62})$'))
-                                message: each key must be label:NAME, claim:NAME or tag:NAME (a tag in lower case), such as label:team
+                                message: each key must be label:NAME, claim:NAME or tag:NAME (tag names must be lower case), such as label:team
                             additionalProperties:
                               type: array
                               minItems: 1
@@ -312,8 +312,8 @@ spec:
                         minLength: 1
                         maxLength: 128
                       rates:
-                        description: Token buckets; a call must fit into all of them. Give exactly one of `rates`, `budget` and `max`. Unit
-                          Sessions takes one rate.
+                        description: Token buckets; a call must fit within all of them. Specify exactly one of `rates`, `budget` and `max`. Unit
+                          Sessions allows only one rate.
                         type: array
                         minItems: 1
                         maxItems: 4
@@ -342,7 +342,7 @@ spec:
                             burst:
                               description: "Size of the bucket: the largest amount that is allowed at once. At least half a second of the rate. With
                                 `strict`: the largest call that must fit, from a fifth of `limit` to less than `limit`.
-                                Default: `limit`; with `strict` a fifth of it."
+                                Default: `limit`, or a fifth of `limit` with `strict`."
                               x-kubernetes-int-or-string: true
                               pattern: ^[0-9]{1,12}([kMG]|\.[0-9]{1,6})?$
                               minLength: 1
@@ -395,16 +395,16 @@ spec:
                             minLength: 1
                             maxLength: 64
                           resetAfterIdle:
-                            description: "Forgets a key, such as a session, after this time without an allowed or denied call under this limit. If
-                              the key returns, its usage starts at 0. From 1m to 744h; only with period Total. Default:
-                              never."
+                            description: "Expires a key, such as a session, after this time without an allowed or denied call under this limit. If
+                              the key is used again, its usage starts at 0. From 1m to 744h; only with period Total.
+                              Default: never."
                             type: string
                             pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                             minLength: 1
                             maxLength: 28
                           pace:
-                            description: 'Spreads the budget over its period, so that it is not spent in the first hours. Not with period Total.
-                              Example: "Budgets that last" in docs/reference/policy.md.'
+                            description: 'Spreads the budget over its period, so that it is not spent in the first hours. Cannot be combined with
+                              period Total. Example: "Budgets that last" in docs/reference/policy.md.'
                             type: object
                             required:
                               - headStartPercent
@@ -417,31 +417,31 @@ spec:
                                 maximum: 99
                           tellModelAtPercent:
                             description: "Once this percentage is spent, or only about three more calls would fit, Flyball adds a note to the input
-                              of each conversation: how much is left, and to finish or save the work. Its tokens are
-                              paid for. With `reserve: Strict`, earlier calls get an output cap of at most half of what
-                              is left, which can cut off a response. Only with units USD, Requests and those of tokens.
-                              Default: the model is not told."
+                              of each conversation. The note gives the remaining budget and instructs the model to
+                              finish or save its work. Its tokens are billed. With `reserve: Strict`, earlier calls get
+                              an output cap of at most half of the remaining budget, which can truncate a response. Only
+                              with unit USD, Requests or a token unit. Default: no note is added."
                             type: integer
                             minimum: 1
                             maximum: 99
                           scope:
-                            description: "Who shares the budget. AllClusters: all clusters that draw from one hub. The hub's `limit` and `overrides`
-                              then count, and a cluster without a hub denies the calls. Not with `pace`,
-                              `resetAfterIdle` or action Ask. In mode Shadow and in a standalone process it is an
-                              ordinary budget. Default: `Cluster`."
+                            description: "Which clusters share the budget. AllClusters: all clusters that are connected to the same hub. The hub's
+                              `limit` and `overrides` then apply, and a cluster without a hub denies the calls. Cannot
+                              be combined with `pace`, `resetAfterIdle` or action Ask. In mode Shadow and in a
+                              standalone process it is an ordinary budget. Default: `Cluster`."
                             type: string
                             enum:
                               - Cluster
                               - AllClusters
                       max:
-                        description: Maximum number of concurrent calls, instead of `rates`. Only with unit Concurrency, which takes neither
+                        description: Maximum number of concurrent calls, instead of `rates`. Only with unit Concurrency, which supports neither
                           `rates` nor `budget`.
                         type: integer
                         minimum: 0
                         maximum: 1000000
                       overrides:
-                        description: Other amounts for some keys. The first unexpired entry that matches applies. Only with `budget`, `max` or a
-                          single rate. See "Overrides" in docs/reference/policy.md.
+                        description: Different amounts for specific keys. The first unexpired entry that matches applies. Only with `budget`,
+                          `max` or a single rate. See "Overrides" in docs/reference/policy.md.
                         type: array
                         minItems: 1
                         maxItems: 32
@@ -460,7 +460,7 @@ spec:
                                 - rule: self.all(key,
                                     key.matches(r'^(tenant|agent|user|session|tool|model|upstream|pod)$|^((label|claim):[A-Za-z0-9][\w./:-]{0,62}|tag:[a-z0-9][a-z0-9-]{0,62})$'))
                                   message: each key must be one of tenant, agent, user, session, tool, model, upstream, pod, label:NAME, claim:NAME or
-                                    tag:NAME (a tag in lower case), such as label:team
+                                    tag:NAME (tag names must be lower case), such as label:team
                               additionalProperties:
                                 type: string
                                 pattern: ^[^\s()[\]{}|^$\\]+$
@@ -476,14 +476,14 @@ spec:
                               minimum: 0
                               maximum: 9007199254740991
                             until:
-                              description: "When the entry expires, in RFC 3339, by the clock of each process, also while it is disconnected. Default:
-                                no end."
+                              description: "When the entry expires, in RFC 3339 format. Each process uses its local clock, even while it is
+                                disconnected. Default: never expires."
                               type: string
                               pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}([.][0-9]{1,9})?(Z|[+-][0-9]{2}:[0-9]{2})$
                               minLength: 1
                               maxLength: 35
                       cacheReads:
-                        description: "Whether to count input tokens that the provider read from its prompt cache. Ignore leaves them out, as
+                        description: "Whether to count input tokens that the provider read from its prompt cache. Ignore excludes them, as
                           Anthropic's limits do. Count includes them, as OpenAI's limits do. Tokens written to a cache
                           always count. Only with units InputTokens and TotalTokens; with unit USD, each kind of token
                           has its own price. Default: `Ignore`."
@@ -493,8 +493,8 @@ spec:
                           - Count
                       reserve:
                         description: "How much a call reserves while it runs. Strict: its maximum cost. If that does not fit, the call's cap on
-                          output tokens is lowered to what is available. Learned: what the call has used so far, plus
-                          twice what similar calls go on to use. With Learned, the last calls of a budget may exceed it.
+                          output tokens is lowered to the available amount. Learned: its usage so far, plus twice the
+                          remaining usage of similar calls. With Learned, the last calls under a budget may exceed it.
                           Default: `Learned`."
                         type: string
                         enum:
@@ -533,15 +533,15 @@ spec:
                               minLength: 1
                               maxLength: 128
                       onLimit:
-                        description: What happens to a call that does not fit now.
+                        description: What happens to a call that would exceed the limit.
                         type: object
                         x-kubernetes-validations:
                           - rule: "!has(self.maxWait) || self.?action.orValue('Hold') == 'Hold'"
-                            message: maxWait goes with action Hold
+                            message: maxWait may only be set with action Hold
                         properties:
                           action:
-                            description: 'Hold queues the call, in fair order and for at most `maxWait`. Deny denies it at once. Ask, only for a
-                              `budget`, holds the call until a person allows more: see "Approvals" in
+                            description: 'Hold queues the call, in fair order and for at most `maxWait`. Deny denies it immediately. Ask, only for a
+                              `budget`, holds the call until a person approves a top-up: see "Approvals" in
                               docs/reference/policy.md. Default: Hold.'
                             type: string
                             enum:
@@ -574,7 +574,7 @@ spec:
                           - Enforce
                           - Shadow
                 restrictedTools:
-                  description: "Tools that are denied, wherever they run. A bare `*` leaves out tools inside the agent unless
+                  description: "Tools that are denied, wherever they run. A bare `*` excludes tools inside the agent unless
                     `governAgentTools` is All. Names are case-insensitive. An MCP tool matches with and without
                     `mcp__SERVER__`. An HTTP call matches by any path segment after `/upstream/NAME`. Default: []."
                   type: array
@@ -587,8 +587,8 @@ spec:
                     minLength: 1
                     maxLength: 128
                 restrictedCalls:
-                  description: 'Tools that are denied under a condition, such as one on their arguments. One rule that matches is enough.
-                    Example: "Tools" in docs/reference/policy.md.'
+                  description: 'Tools that are denied conditionally, for example based on their arguments. A call is denied if any rule
+                    matches. Example: "Tools" in docs/reference/policy.md.'
                   type: array
                   minItems: 1
                   maxItems: 32
@@ -617,8 +617,8 @@ spec:
                         minLength: 1
                         maxLength: 1024
                 requireApproval:
-                  description: 'Tool calls that wait until a person approves them, one by one. One rule that matches is enough. Restricted
-                    tools and calls stay denied. Example: "Approvals" in docs/reference/policy.md.'
+                  description: 'Tool calls that wait until a person approves each one. A call requires approval if any rule matches.
+                    Restricted tools and calls are still denied. Example: "Approvals" in docs/reference/policy.md.'
                   type: array
                   minItems: 1
                   maxItems: 32
@@ -690,14 +690,14 @@ spec:
                     - All
                 hideRestrictedTools:
                   description: "Removes the tools that this policy denies by name, or by `allowedTools`, from the `tools` of model
-                    requests. The model then does not try to call them. Tools that are denied only under a condition
-                    stay. When the list changes, prompts miss the provider's cache once. Calls of these tools are denied
+                    requests, so that the model does not try to call them. Conditionally denied tools are not removed.
+                    When the list changes, prompts miss the provider's cache once. Calls to these tools are denied
                     whether or not they are hidden. Default: false."
                   type: boolean
                 stops:
                   description: 'Denies calls of the selected agents regardless of limits, and ends their calls in flight through the
-                    sidecar. One entry that matches is enough. Remove the entry to resume, and write `[]` if none is
-                    left. Entries are invalid in mode Shadow. Example: "Stops" in docs/reference/policy.md.'
+                    sidecar. A call is stopped if any entry matches. Remove the entry to resume, and use `[]` if no
+                    entries remain. Entries are invalid in mode Shadow. Example: "Stops" in docs/reference/policy.md.'
                   type: array
                   minItems: 0
                   maxItems: 32
@@ -731,12 +731,12 @@ spec:
                         minLength: 1
                         maxLength: 128
                       allCalls:
-                        description: Write true to stop all calls of the agents that this policy selects. A stop has either this field, or one
+                        description: Set to true to stop all calls of the agents that this policy selects. A stop has either this field, or one
                           or more of `agent`, `user`, `session` and `tool`, which must all match.
                         type: boolean
                       until:
-                        description: "When the stop expires, in RFC 3339, by the clock of each sidecar. An expired entry has no effect and may
-                          stay in the policy. Default: no end."
+                        description: "When the stop expires, in RFC 3339 format. Each sidecar uses its local clock. An expired entry has no
+                          effect and may remain in the policy. Default: never expires."
                         type: string
                         pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}([.][0-9]{1,9})?(Z|[+-][0-9]{2}:[0-9]{2})$
                         minLength: 1
@@ -800,7 +800,7 @@ spec:
                               - objective
                             properties:
                               objective:
-                                description: Percentage of failed calls that is still acceptable.
+                                description: Maximum acceptable percentage of failed calls.
                                 type: integer
                                 minimum: 1
                                 maximum: 100
@@ -810,14 +810,14 @@ spec:
                       minimum: 1
                       maximum: 100
                     mode:
-                      description: "Shadow leaves the limits as written, and reports how far they would have shrunk. Default: the policy's
+                      description: "Shadow leaves the limits unchanged, and reports how far they would have shrunk. Default: the policy's
                         `mode`."
                       type: string
                       enum:
                         - Enforce
                         - Shadow
                 longRunning:
-                  description: "Tools whose calls may be answered with a task (202 and an address to poll, see
+                  description: "Tools whose calls may return a task (status 202 and a URL to poll, see
                     docs/guides/your-own-code.md#run-a-long-tool-as-a-task). Only for callers that request it with
                     `Prefer: respond-async` or MCP tasks; other callers wait for the result. Has no effect in mode
                     Shadow."
@@ -840,7 +840,7 @@ spec:
                           minLength: 1
                           maxLength: 128
                       after:
-                        description: "A call that still runs after this time is answered with a task, from 0s (at once) to 1h. The caller's
+                        description: "A call that is still running after this time returns a task, from 0s (immediately) to 1h. The caller's
                           `Prefer: wait=N` overrides it. If several rules match a tool, the shortest time applies.
                           Default: 30s."
                         type: string
@@ -866,19 +866,20 @@ spec:
                       minimum: 0
                       maximum: 32
                     maxAge:
-                      description: Denies new calls of a session this long after its first call, pauses included; from 1s to 744h. Running
-                        calls are not ended.
+                      description: Denies new calls in a session this long after its first call, including idle time; from 1s to 744h. Running
+                        calls are not interrupted.
                       type: string
                       pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                       minLength: 1
                       maxLength: 28
                 anomaly:
-                  description: 'What to do about agents that run away: see "Runaways" in docs/reference/policy.md.'
+                  description: 'How to handle runaway agents: see "Runaways" in docs/reference/policy.md.'
                   type: object
                   properties:
                     action:
-                      description: "Alert notifies people. Throttle also slows the agent down, and Quarantine also stops it. `Off` means
-                        `None`, and so does `false`, to which kubectl converts an unquoted `Off`. Default: None."
+                      description: "Alert sends a notification. Throttle also slows the agent down, and Quarantine also stops it. `Off` means
+                        `None`, and so does `false`, because kubectl converts an unquoted `Off` to `false`. Default:
+                        None."
                       x-kubernetes-preserve-unknown-fields: true
                       enum:
                         - None
@@ -897,7 +898,7 @@ spec:
                   type: integer
                   format: int64
                   minimum: -1
-                  description: The metadata.generation that this status is about; -1 until an operator has seen the policy.
+                  description: The metadata.generation that this status is based on; -1 until an operator has observed the policy.
                 revision:
                   type: integer
                   format: int64
@@ -925,10 +926,10 @@ spec:
                 lastConfirmedTime:
                   type: string
                   format: date-time
-                  description: When an operator last found the condition Enforced to be correct. It ages while no operator runs.
+                  description: The last time an operator confirmed the Enforced condition. Not updated while no operator is running.
                 fullestLimit:
                   type: object
-                  description: The shared limit with the highest use, at lastConfirmedTime. Absent if that is not known.
+                  description: The shared limit with the highest usage at lastConfirmedTime. Absent if usage is unknown.
                   properties:
                     name:
                       type: string
@@ -937,11 +938,11 @@ spec:
                       type: integer
                       format: int64
                       minimum: 0
-                      description: The use of its fullest key. For a rate, the percentage of its burst.
+                      description: The usage of the most heavily used key, in percent. For a rate, this is a percentage of its burst.
                 conditions:
                   type: array
-                  description: Accepted, Published, Enforced, and Ready, which summarizes those three. Warning exists while a name matches
-                    nothing or an entry has expired.
+                  description: Accepted, Published, Enforced, and Ready, which summarizes those three. A Warning condition is present
+                    while a name in the policy matches nothing or an entry has expired.
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type
@@ -956,7 +957,7 @@ spec:
                     properties:
                       type:
                         type: string
-                        description: What the condition is about.
+                        description: The type of the condition.
                         maxLength: 316
                         pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
                       status:
@@ -970,18 +971,18 @@ spec:
                         type: integer
                         format: int64
                         minimum: 0
-                        description: The metadata.generation that the condition is about.
+                        description: The metadata.generation that the condition is based on.
                       lastTransitionTime:
                         type: string
                         format: date-time
                         description: When the status last changed.
                       reason:
                         type: string
-                        description: The cause of the status, as one word for programs.
+                        description: A machine-readable, one-word reason for the status.
                         minLength: 1
                         maxLength: 1024
                         pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
                       message:
                         type: string
                         maxLength: 32768
-                        description: The cause of the status, as a sentence for people.
+                        description: A human-readable explanation of the status.

@@ -30,15 +30,15 @@ export type ApprovalRequest = Message<"flyball.v1.ApprovalRequest"> & {
   number: number;
 
   /**
-   * The question as JSON: core/approvals/parse-approval.ts. Opens an approval request unless one exists. If empty,
-   * releases the approval that `claim` consumed.
+   * The details of the approval request as JSON; see core/approvals/parse-approval.ts. Opens an approval request unless
+   * one exists. If empty, releases the approval that `claim` consumed.
    *
    * @generated from field: string question = 2;
    */
   question: string;
 
   /**
-   * A random id, at most 64 characters. The approval of a tool call goes only to the first claim.
+   * A random id, at most 64 characters. Only the first claim can consume the approval of a tool call.
    *
    * @generated from field: string claim = 3;
    */

@@ -41,8 +41,8 @@ export type Call = Message<"flyball.v1.Call"> & {
   kind: CallKind;
 
   /**
-   * The calling agent; by default the one that the sidecar was started for. Letters, digits, `.`, `_` and `-`, at most
-   * 63. A name that this sidecar does not govern gets UNAUTHENTICATED.
+   * The calling agent; by default the one that the sidecar was started for. At most 63 letters, digits, `.`, `_` or
+   * `-`. A name that this sidecar does not govern gets UNAUTHENTICATED.
    *
    * @generated from field: string agent = 2;
    */
@@ -99,7 +99,7 @@ export type Call = Message<"flyball.v1.Call"> & {
   maxOutputTokens?: bigint | undefined;
 
   /**
-   * Milliseconds of compute that the call will take; for a tool, by default what its earlier calls took.
+   * Milliseconds of compute that the call will take; for a tool, by default estimated from its earlier calls.
    *
    * @generated from field: optional int64 compute_ms = 10;
    */
@@ -125,8 +125,8 @@ export type Call = Message<"flyball.v1.Call"> & {
    * recorded. If a limit's expression reads a missing argument, the limit applies. At most 512 values, in a message of
    * at most 16 KiB.
    *
-   * Send the arguments unchanged. A call that a model asked for counts twice if it has only some of them. With no
-   * arguments it counts once, but a restriction on arguments denies it.
+   * Send the arguments unchanged. A tool call that a model requested is counted twice if only some of its arguments are
+   * sent. With no arguments it counts once, but a restriction on arguments denies it.
    *
    * @generated from field: google.protobuf.Struct args = 13;
    */

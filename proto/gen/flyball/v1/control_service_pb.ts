@@ -149,7 +149,8 @@ export const ConnectRequestSchema: GenMessage<ConnectRequest> = /*@__PURE__*/
   messageDesc(file_flyball_v1_control_service, 0);
 
 /**
- * A full snapshot of what a sidecar sees of its pod's traffic. It gets no reply. Times are in milliseconds since 1970.
+ * A full snapshot of the pod traffic that a sidecar has observed. No reply is sent. Times are in milliseconds since
+ * 1970.
  *
  * @generated from message flyball.v1.PodTraffic
  */
@@ -219,7 +220,7 @@ export const SightingSchema: GenMessage<Sighting> = /*@__PURE__*/
   messageDesc(file_flyball_v1_control_service, 2);
 
 /**
- * Reports a runaway in the sidecar's namespace, so that the control plane can send a notice. It gets no reply.
+ * Reports a runaway in the sidecar's namespace, so that the control plane can send a notice. No reply is sent.
  *
  * @generated from message flyball.v1.Runaway
  */
@@ -261,8 +262,8 @@ export const RunawaySchema: GenMessage<Runaway> = /*@__PURE__*/
  */
 export type UsageReport = Message<"flyball.v1.UsageReport"> & {
   /**
-   * Ascending from 1. A report is resent unchanged, to any replica, until it is stored; it counts once. The next report
-   * is sent only after that, or at shutdown.
+   * Sequence number, starting at 1. A report is resent unchanged, to any replica, until it is stored; it counts once.
+   * The next report is sent only after that, or at shutdown.
    *
    * @generated from field: int64 seq = 1;
    */
@@ -270,9 +271,10 @@ export type UsageReport = Message<"flyball.v1.UsageReport"> & {
 
   /**
    * JSON, at most 1,000 rows in 256 KiB: [[hour since 1970, agent, user, session, tool, model, upstream, calls, held, denied, tool calls
-   * in responses, input tokens, output tokens, millionths of a dollar, those of them at a guessed price, labels, claims,
-   * tags, input tokens read from a cache, input tokens for which that is unknown, millionths of a dollar lost to cache
-   * misses], ...]. The rows of earlier sidecars end after the dollars, the guessed dollars or the tags.
+   * in responses, input tokens, output tokens, millionths of a dollar, the portion of that cost at a guessed price,
+   * labels, claims, tags, input tokens read from a cache, input tokens for which that is unknown, millionths of a
+   * dollar lost to cache misses], ...]. The rows of earlier sidecars end after the dollars, the guessed dollars or the
+   * tags.
    *
    * @generated from field: string sums = 2;
    */
@@ -321,8 +323,8 @@ export const UsageStoredSchema: GenMessage<UsageStored> = /*@__PURE__*/
  */
 export type Activity = Message<"flyball.v1.Activity"> & {
   /**
-   * JSON, at most 1,000 agents in 256 KiB: `agent`, `lastAllowedMs`, `openCalls`, `heldCalls`, and as `decisions` the last calls that
-   * were denied or held, without any of their content.
+   * JSON, at most 1,000 agents in 256 KiB: `agent`, `lastAllowedMs`, `openCalls`, `heldCalls`, and `decisions` (the
+   * most recent denied or held calls, without their content).
    *
    * @generated from field: string agents = 1;
    */
@@ -337,20 +339,20 @@ export const ActivitySchema: GenMessage<Activity> = /*@__PURE__*/
   messageDesc(file_flyball_v1_control_service, 6);
 
 /**
- * Requests a stop of ten minutes in the sidecar's namespace. The only reply is an updated `stops`.
+ * Requests a ten-minute stop in the sidecar's namespace. The only reply is an updated `stops`.
  *
  * @generated from message flyball.v1.Quarantine
  */
 export type Quarantine = Message<"flyball.v1.Quarantine"> & {
   /**
-   * The id of the runaway: 8 hexadecimal digits in lower case.
+   * The id of the runaway: 8 lowercase hexadecimal digits.
    *
    * @generated from field: string runaway = 1;
    */
   runaway: string;
 
   /**
-   * Name of the policy that has the action; at most 253 characters.
+   * Name of the policy that specifies the action; at most 253 characters.
    *
    * @generated from field: string policy = 2;
    */
@@ -425,7 +427,7 @@ export type ConnectResponse = Message<"flyball.v1.ConnectResponse"> & {
   } | {
     /**
      * Sent after `welcome` and before `policies`, and after each stop or resume. While `Hello.stops` is being
-     * recovered, it may come after `policies`.
+     * recovered, it may arrive after `policies`.
      *
      * @generated from field: flyball.v1.Stops stops = 6;
      */
@@ -441,7 +443,7 @@ export type ConnectResponse = Message<"flyball.v1.ConnectResponse"> & {
     case: "approvalReply";
   } | {
     /**
-     * Sent once a `usage` is stored. A report that the replica has no capacity for gets no reply.
+     * Sent once a `usage` is stored. No reply is sent if the replica has no capacity for the report.
      *
      * @generated from field: flyball.v1.UsageStored usage_stored = 120;
      */
@@ -449,7 +451,7 @@ export type ConnectResponse = Message<"flyball.v1.ConnectResponse"> & {
     case: "usageStored";
   } | {
     /**
-     * Sent after `welcome` and before `policies` unless the sidecar has them, and whenever they have changed.
+     * Sent after `welcome` and before `policies` unless the sidecar already has these prices, and whenever they change.
      *
      * @generated from field: flyball.v1.ListPrices prices = 180;
      */
@@ -457,8 +459,8 @@ export type ConnectResponse = Message<"flyball.v1.ConnectResponse"> & {
     case: "prices";
   } | {
     /**
-     * Sent to a sidecar in a pod that `follows_labels`: after `welcome`, and whenever they may have changed. The first
-     * comes before `policies`, unless the replica does not know the pod yet.
+     * Sent to a sidecar in a pod that `follows_labels`: after `welcome`, and whenever its labels may have changed. The
+     * first message is sent before `policies`, unless the replica does not know the pod yet.
      *
      * @generated from field: flyball.v1.Labels labels = 240;
      */
@@ -553,7 +555,7 @@ export type LabelsApplied = Message<"flyball.v1.LabelsApplied"> & {
   digest: string;
 
   /**
-   * When they became active, in milliseconds since 1970. Increases with every change; the newest report wins.
+   * When the labels became active, in milliseconds since 1970. Increases with every change; the newest report wins.
    *
    * @generated from field: int64 changed_at_ms = 2;
    */
@@ -646,8 +648,8 @@ export type Hello = Message<"flyball.v1.Hello"> & {
   revision: bigint;
 
   /**
-   * Identifies the machine or pod on which this sidecar's name is exclusive. It proves that every earlier sidecar with
-   * the same name and place is dead, and its open calls end. Empty if unknown.
+   * Identifies the machine or pod on which this sidecar's name is exclusive. Any earlier sidecar with the same name and
+   * place must have exited, so its open calls are ended. Empty if unknown.
    *
    * @generated from field: string place = 8;
    */
@@ -684,7 +686,7 @@ export const HelloSchema: GenMessage<Hello> = /*@__PURE__*/
   messageDesc(file_flyball_v1_control_service, 13);
 
 /**
- * The replica accepts the sidecar.
+ * Confirms that the replica has accepted the sidecar.
  *
  * @generated from message flyball.v1.Welcome
  */
@@ -728,7 +730,7 @@ export type Welcome = Message<"flyball.v1.Welcome"> & {
   keepsApprovals: boolean;
 
   /**
-   * The port at which programs on the replica's machine can stop and resume. Earlier versions send 0.
+   * The port on which programs on the replica's machine can send stop and resume commands. Earlier versions send 0.
    *
    * @generated from field: uint32 health_port = 110;
    */
@@ -770,7 +772,7 @@ export const WelcomeSchema: GenMessage<Welcome> = /*@__PURE__*/
  */
 export type Policies = Message<"flyball.v1.Policies"> & {
   /**
-   * Ascending. A sidecar never goes back to a lower one.
+   * Increases monotonically. A sidecar never reverts to a lower revision.
    *
    * @generated from field: int64 revision = 1;
    */
@@ -805,7 +807,7 @@ export const PoliciesSchema: GenMessage<Policies> = /*@__PURE__*/
  */
 export type Stops = Message<"flyball.v1.Stops"> & {
   /**
-   * JSON: `revision`, which increases, `stops`, and optionally `signatures`. A sidecar never goes back to a lower
+   * JSON: `revision`, which increases, `stops`, and optionally `signatures`. A sidecar never reverts to a lower
    * revision.
    *
    * @generated from field: string list = 1;
@@ -855,7 +857,7 @@ export const PoliciesAppliedSchema: GenMessage<PoliciesApplied> = /*@__PURE__*/
  */
 export type Owners = Message<"flyball.v1.Owners"> & {
   /**
-   * Ascending; an older snapshot that arrives late is ignored.
+   * Increases monotonically; an older snapshot that arrives late is ignored.
    *
    * @generated from field: int64 revision = 1;
    */
@@ -869,7 +871,7 @@ export type Owners = Message<"flyball.v1.Owners"> & {
   replicas: Replica[];
 
   /**
-   * Shards that are owned. The others have no owner at the moment.
+   * The shards that currently have an owner.
    *
    * @generated from field: repeated flyball.v1.Ownership shards = 3;
    */
@@ -884,7 +886,7 @@ export const OwnersSchema: GenMessage<Owners> = /*@__PURE__*/
   messageDesc(file_flyball_v1_control_service, 18);
 
 /**
- * Acknowledges Owners. It lets a new owner know which sidecars hold nothing from an earlier owner.
+ * Acknowledges Owners. A new owner uses it to determine which sidecars have no leases from an earlier owner.
  *
  * @generated from message flyball.v1.OwnersTaken
  */
@@ -897,7 +899,7 @@ export type OwnersTaken = Message<"flyball.v1.OwnersTaken"> & {
   revision: bigint;
 
   /**
-   * Shards that the sidecar reports to. It has never requested anything from the others.
+   * Shards that the sidecar reports to. The sidecar has never requested anything from other shards.
    *
    * @generated from field: repeated uint32 asked = 2;
    */
@@ -912,7 +914,7 @@ export const OwnersTakenSchema: GenMessage<OwnersTaken> = /*@__PURE__*/
   messageDesc(file_flyball_v1_control_service, 19);
 
 /**
- * One control replica.
+ * One control plane replica.
  *
  * @generated from message flyball.v1.Replica
  */
@@ -925,7 +927,7 @@ export type Replica = Message<"flyball.v1.Replica"> & {
   name: string;
 
   /**
-   * Where sidecars reach it, HOST:PORT.
+   * The address that sidecars connect to, as HOST:PORT.
    *
    * @generated from field: string address = 2;
    */
@@ -940,13 +942,13 @@ export const ReplicaSchema: GenMessage<Replica> = /*@__PURE__*/
   messageDesc(file_flyball_v1_control_service, 20);
 
 /**
- * One shard that is owned.
+ * A shard and its owner.
  *
  * @generated from message flyball.v1.Ownership
  */
 export type Ownership = Message<"flyball.v1.Ownership"> & {
   /**
-   * 0 to 63.
+   * The shard number, from 0 to 63.
    *
    * @generated from field: uint32 shard = 1;
    */
@@ -982,7 +984,7 @@ export const OwnershipSchema: GenMessage<Ownership> = /*@__PURE__*/
  */
 export type ShardReport = Message<"flyball.v1.ShardReport"> & {
   /**
-   * 0 to 63.
+   * The shard number, from 0 to 63.
    *
    * @generated from field: uint32 shard = 1;
    */
@@ -996,14 +998,14 @@ export type ShardReport = Message<"flyball.v1.ShardReport"> & {
   epoch: bigint;
 
   /**
-   * The owner's number for this sidecar.
+   * The session number that the owner assigned to this sidecar.
    *
    * @generated from field: uint32 session = 3;
    */
   session: number;
 
   /**
-   * Ascending over all reports of this sidecar to this shard.
+   * Sequence number; increases with each report from this sidecar to this shard.
    *
    * @generated from field: int64 seq = 4;
    */
@@ -1067,8 +1069,8 @@ export type ShardReport = Message<"flyball.v1.ShardReport"> & {
   revision: bigint;
 
   /**
-   * True if this owner has acknowledged every call that was already running when the sidecar adopted it, and so knows
-   * all slots that the sidecar uses.
+   * True if this owner has acknowledged every call that was already running when the sidecar switched to this owner,
+   * and so knows all slots that the sidecar uses.
    *
    * @generated from field: bool told_running = 13;
    */
@@ -1142,8 +1144,8 @@ export type EqualPartReport = Message<"flyball.v1.EqualPartReport"> & {
   session: bigint;
 
   /**
-   * The last reply of this session that the sidecar applied; 0 for none. Also 0 until the owner knows all that the
-   * sidecar spent while disconnected.
+   * The last reply of this session that the sidecar applied; 0 for none. Also 0 until the owner has recorded everything
+   * that the sidecar spent while disconnected.
    *
    * @generated from field: int64 acked = 3;
    */
@@ -1221,7 +1223,7 @@ export type ShareReport = Message<"flyball.v1.ShareReport"> & {
   acked: bigint;
 
   /**
-   * As in the last reply.
+   * Echoes the value from the last reply.
    *
    * @generated from field: int64 leased_total = 5;
    */
@@ -1249,14 +1251,14 @@ export type ShareReport = Message<"flyball.v1.ShareReport"> & {
   refunded: bigint;
 
   /**
-   * Milliseconds since the sidecar allowed the oldest call whose refund the owner may not know yet.
+   * Milliseconds since the sidecar allowed the oldest call whose refund the owner may not have recorded yet.
    *
    * @generated from field: int64 refund_age_ms = 9;
    */
   refundAgeMs: bigint;
 
   /**
-   * As in the last reply.
+   * Echoes the value from the last reply.
    *
    * @generated from field: double part = 10;
    */
@@ -1298,7 +1300,7 @@ export type ShareReport = Message<"flyball.v1.ShareReport"> & {
   periodEndMs: bigint;
 
   /**
-   * Ascending over the reports of this share.
+   * Sequence number; increases with each report of this share.
    *
    * @generated from field: int64 seq = 17;
    */
@@ -1312,14 +1314,14 @@ export type ShareReport = Message<"flyball.v1.ShareReport"> & {
   refilled: bigint;
 
   /**
-   * How much of `refilled` an owner already knows.
+   * How much of `refilled` an owner has already recorded.
    *
    * @generated from field: int64 refilled_known = 19;
    */
   refilledKnown: bigint;
 
   /**
-   * Leased units that the sidecar has spent and that no owner knows about yet.
+   * Leased units that the sidecar has spent and that no owner has recorded yet.
    *
    * @generated from field: int64 spent_unknown = 20;
    */
@@ -1362,7 +1364,7 @@ export const ShareReportSchema: GenMessage<ShareReport> = /*@__PURE__*/
  */
 export type Ask = Message<"flyball.v1.Ask"> & {
   /**
-   * Ascending over all reserve requests of a sidecar to this shard, from 1. A retry has the same id.
+   * Starts at 1, and increases with each reserve request from a sidecar to this shard. A retry has the same id.
    *
    * @generated from field: int64 id = 1;
    */
@@ -1490,8 +1492,8 @@ export type Ask = Message<"flyball.v1.Ask"> & {
   callerHash: number;
 
   /**
-   * True if the call is already running, granted by an earlier owner, and costs only what it still occupies. It is
-   * granted regardless of what is left, before other calls are decided.
+   * True if the call is already running, granted by an earlier owner, and is charged only for the capacity that it
+   * still occupies. It is granted regardless of the remaining capacity, before other calls are decided.
    *
    * @generated from field: bool running = 18;
    */
@@ -1528,7 +1530,7 @@ export type Ask = Message<"flyball.v1.Ask"> & {
   sums: number[];
 
   /**
-   * The values of the custom parts in `per` of these rules, such as "label:team".
+   * The values of the custom key parts in these rules' `per`, such as "label:team".
    *
    * @generated from field: map<string, string> keys = 250;
    */
@@ -1647,7 +1649,7 @@ export type AskTopUp = Message<"flyball.v1.AskTopUp"> & {
   usedSoFar: number[];
 
   /**
-   * Its new reservation under limits with `reserve: Learned`, by unit. If absent, the same as `used_so_far`.
+   * The call's new reservation under limits with `reserve: Learned`, by unit. If absent, the same as `used_so_far`.
    *
    * @generated from field: repeated double held = 3;
    */
@@ -1725,7 +1727,7 @@ export const HeldLeaseSchema: GenMessage<HeldLease> = /*@__PURE__*/
   messageDesc(file_flyball_v1_control_service, 30);
 
 /**
- * The status of a bucket at a sidecar that has a lease of it, or has enough calls to need one. Only sidecars of earlier
+ * The status of a bucket at a sidecar that has a lease on it, or has enough calls to need one. Only sidecars of earlier
  * versions send this.
  *
  * @generated from message flyball.v1.LeaseReport
@@ -1781,7 +1783,7 @@ export type LeaseReport = Message<"flyball.v1.LeaseReport"> & {
   callSize: bigint;
 
   /**
-   * Units that the sidecar's own bucket holds. Only for display and headers, like `elsewhere`.
+   * Units in the sidecar's local bucket. Only for display and headers, like `elsewhere`.
    *
    * @generated from field: int64 level = 8;
    */
@@ -1802,7 +1804,7 @@ export const LeaseReportSchema: GenMessage<LeaseReport> = /*@__PURE__*/
  */
 export type ShardReply = Message<"flyball.v1.ShardReply"> & {
   /**
-   * 0 to 63.
+   * The shard number, from 0 to 63.
    *
    * @generated from field: uint32 shard = 1;
    */
@@ -1816,7 +1818,7 @@ export type ShardReply = Message<"flyball.v1.ShardReply"> & {
   epoch: bigint;
 
   /**
-   * The owner's number for this sidecar.
+   * The session number that the owner assigned to this sidecar.
    *
    * @generated from field: uint32 session = 3;
    */
@@ -1898,7 +1900,8 @@ export type ShardReply = Message<"flyball.v1.ShardReply"> & {
 
   /**
    * Shares of concurrency limits that were reported, or have changed. They use only `bucket`, `number`, `as_of`,
-   * `leased_total`, `share` and `elsewhere`. Number 0: the owner does not count the share, so no call may start on it.
+   * `leased_total`, `share` and `elsewhere`. A `number` of 0 means that the owner does not count the share, so no call
+   * may start on it.
    *
    * @generated from field: repeated flyball.v1.Share slot_shares = 13;
    */
@@ -1934,7 +1937,7 @@ export type EqualPart = Message<"flyball.v1.EqualPart"> & {
   session: bigint;
 
   /**
-   * Ascending.
+   * Sequence number of the reply.
    *
    * @generated from field: int64 number = 3;
    */
@@ -1997,7 +2000,7 @@ export type Share = Message<"flyball.v1.Share"> & {
   session: bigint;
 
   /**
-   * Ascending.
+   * Sequence number of the reply.
    *
    * @generated from field: int64 number = 3;
    */
@@ -2019,7 +2022,7 @@ export type Share = Message<"flyball.v1.Share"> & {
   part: number;
 
   /**
-   * Units that the sidecar should hold; it returns any excess.
+   * The target size of the sidecar's share, in units; it returns any excess.
    *
    * @generated from field: int64 share = 6;
    */
@@ -2048,7 +2051,7 @@ export type Share = Message<"flyball.v1.Share"> & {
 
   /**
    * The sidecar denies calls of at least this many units for `deny_ms`, because the owner has no units for them until
-   * then. 0: it denies none.
+   * then. 0 means that no calls are denied.
    *
    * @generated from field: int64 denied_units = 10;
    */
@@ -2078,7 +2081,7 @@ export type Share = Message<"flyball.v1.Share"> & {
 
   /**
    * Set if many sidecars compete for too few units. For this many milliseconds the sidecar requests no more, and
-   * decides calls by its share alone. 0: it may request more.
+   * decides calls by its share alone. 0 means that it may request more.
    *
    * @generated from field: int64 turn_ms = 14;
    */
@@ -2156,7 +2159,7 @@ export type AskAnswer = Message<"flyball.v1.AskAnswer"> & {
   outputCap?: number | undefined;
 
   /**
-   * For a denial: several keys share the bucket of the first limit, because the owner has no room to count them
+   * For a denial: several keys share the bucket of the first limit, because the owner has no capacity to track them
    * separately.
    *
    * @generated from field: bool overflow = 9;
@@ -2242,7 +2245,7 @@ export type LimitLeft = Message<"flyball.v1.LimitLeft"> & {
   rule: string;
 
   /**
-   * Units left.
+   * Remaining units.
    *
    * @generated from field: double remaining = 2;
    */
@@ -2263,7 +2266,7 @@ export type LimitLeft = Message<"flyball.v1.LimitLeft"> & {
   ahead: number;
 
   /**
-   * In a denial: the units that earlier calls used beyond what was left.
+   * In a denial: the units that earlier calls used beyond the remaining capacity.
    *
    * @generated from field: double debt = 5;
    */
@@ -2299,8 +2302,8 @@ export const LimitLeftSchema: GenMessage<LimitLeft> = /*@__PURE__*/
   messageDesc(file_flyball_v1_control_service, 37);
 
 /**
- * A portion of a bucket, leased for a fixed time after the answered report was sent. Only replicas of earlier versions
- * send this.
+ * A portion of a bucket, leased for a fixed time after the corresponding report was sent. Only replicas of earlier
+ * versions send this.
  *
  * @generated from message flyball.v1.Lease
  */
@@ -2313,7 +2316,7 @@ export type Lease = Message<"flyball.v1.Lease"> & {
   bucket: bigint;
 
   /**
-   * Ascending. A repeated number renews the lease with the same `part` and `floor`.
+   * Sequence number of the lease. A repeated number renews the lease with the same `part` and `floor`.
    *
    * @generated from field: int64 lease_seq = 2;
    */
@@ -2356,20 +2359,20 @@ export const LeaseSchema: GenMessage<Lease> = /*@__PURE__*/
   messageDesc(file_flyball_v1_control_service, 38);
 
 /**
- * The chunks that a cluster holds in one shard.
+ * Reports the budget chunks that a cluster has leased in one shard.
  *
  * @generated from message flyball.v1.DrawRequest
  */
 export type DrawRequest = Message<"flyball.v1.DrawRequest"> & {
   /**
-   * From 0 to 63.
+   * The shard number, from 0 to 63.
    *
    * @generated from field: uint32 shard = 1;
    */
   shard: number;
 
   /**
-   * As in the last response; empty before the first.
+   * Echoes the value from the last response; empty in the first request.
    *
    * @generated from field: string session = 2;
    */
@@ -2404,7 +2407,7 @@ export const DrawRequestSchema: GenMessage<DrawRequest> = /*@__PURE__*/
  */
 export type DrawResponse = Message<"flyball.v1.DrawResponse"> & {
   /**
-   * When it changes, the cluster lists all its chunks again.
+   * Identifies the session. When it changes, the cluster lists all its chunks again.
    *
    * @generated from field: string session = 1;
    */
@@ -2460,7 +2463,7 @@ export type ChunkName = Message<"flyball.v1.ChunkName"> & {
   key: string[];
 
   /**
-   * Whose key quota a client-supplied key counts against.
+   * The party whose key quota a client-supplied key counts against.
    *
    * @generated from field: string payer = 4;
    */
@@ -2488,7 +2491,7 @@ export type ChunkReport = Message<"flyball.v1.ChunkReport"> & {
   name?: ChunkName | undefined;
 
   /**
-   * New for each chunk. What the hub leased to an earlier holder counts as spent.
+   * Identifies the lease holder; unique for each chunk. Units that the hub leased to an earlier holder count as spent.
    *
    * @generated from field: string holder = 2;
    */
@@ -2502,7 +2505,7 @@ export type ChunkReport = Message<"flyball.v1.ChunkReport"> & {
   periodEndMs: number;
 
   /**
-   * As in the last reply.
+   * Echoes the value from the last reply.
    *
    * @generated from field: double leased_total = 4;
    */
@@ -2516,7 +2519,7 @@ export type ChunkReport = Message<"flyball.v1.ChunkReport"> & {
   returned: number;
 
   /**
-   * As in the last reply.
+   * Echoes the value from the last reply.
    *
    * @generated from field: double most = 6;
    */
@@ -2537,7 +2540,7 @@ export type ChunkReport = Message<"flyball.v1.ChunkReport"> & {
   debt: number;
 
   /**
-   * Units that the cluster wants to hold.
+   * The chunk size that the cluster requests, in units.
    *
    * @generated from field: double wanted = 9;
    */
@@ -2565,14 +2568,14 @@ export const ChunkReportSchema: GenMessage<ChunkReport> = /*@__PURE__*/
  */
 export type ChunkAnswer = Message<"flyball.v1.ChunkAnswer"> & {
   /**
-   * As in the report.
+   * Echoes the value from the report.
    *
    * @generated from field: flyball.v1.ChunkName name = 1;
    */
   name?: ChunkName | undefined;
 
   /**
-   * As in the report.
+   * Echoes the value from the report.
    *
    * @generated from field: string holder = 2;
    */
@@ -2600,7 +2603,7 @@ export type ChunkAnswer = Message<"flyball.v1.ChunkAnswer"> & {
   returned: number;
 
   /**
-   * The cluster's largest chunk in this period. Its sidecars hold at most that.
+   * The cluster's largest chunk in this period. The shares of its sidecars total at most this amount.
    *
    * @generated from field: double most = 6;
    */
@@ -2614,14 +2617,14 @@ export type ChunkAnswer = Message<"flyball.v1.ChunkAnswer"> & {
   leasedBefore: number;
 
   /**
-   * Units that the cluster should hold.
+   * The target size of the cluster's chunk, in units.
    *
    * @generated from field: double share = 8;
    */
   share: number;
 
   /**
-   * Units that are free, or held by other connected clusters.
+   * Units that are free, or leased to other connected clusters.
    *
    * @generated from field: double elsewhere = 9;
    */
@@ -2650,23 +2653,23 @@ export const ChunkAnswerSchema: GenMessage<ChunkAnswer> = /*@__PURE__*/
   messageDesc(file_flyball_v1_control_service, 43);
 
 /**
- * The service of one control replica.
+ * The service that each control plane replica provides to sidecars.
  *
  * Shared limits are divided into 64 shards, and each shard has one owner among the replicas. A sidecar keeps one stream to
- * each replica. Every replica sends the same policies, and the owner of each shard.
+ * each replica. Every replica sends the same policies and the same list of shard owners.
  *
  * @generated from service flyball.v1.ControlService
  */
 export const ControlService: GenService<{
   /**
-   * The stream of one sidecar. The sidecar begins with `hello`. The replica responds with `welcome`, and with
-   * `policies` unless the sidecar has the newest. After that, any other message may come at any time, in any order.
+   * Opens a sidecar's stream. The sidecar sends `hello` first. The replica responds with `welcome`, and with
+   * `policies` unless the sidecar is up to date. After that, any other message may arrive at any time, in any order.
    *
    * Reports and replies are numbered. A message that is lost with a stream is sent again on the next stream. A message
    * that arrives twice or late counts once.
    *
    * - UNAUTHENTICATED: there is no valid token or certificate.
-   * - PERMISSION_DENIED: the certificate names another sidecar than `hello`, or a report is about another sidecar.
+   * - PERMISSION_DENIED: the certificate names a different sidecar from `hello`, or a report is about another sidecar.
    * - INVALID_ARGUMENT: the first message is not `hello`, or a message is invalid. The status names the field.
    *
    * A protocol violation affects only that sidecar. It gets an error, and the violation is counted and logged once.

@@ -58,7 +58,7 @@ export type LimitStanding = Message<"flyball.v1.LimitStanding"> & {
   windowSeconds: bigint;
 
   /**
-   * Size of the bucket: the most that fits at once.
+   * Size of the bucket: the most units that can be allowed at once.
    *
    * @generated from field: int64 burst = 6;
    */
@@ -72,7 +72,7 @@ export type LimitStanding = Message<"flyball.v1.LimitStanding"> & {
   remaining: bigint;
 
   /**
-   * Whole percent of the bucket that is used; above 100 with debt.
+   * Percentage of the bucket that is used, as an integer; above 100 if there is debt.
    *
    * @generated from field: uint32 used_percent = 8;
    */
@@ -101,7 +101,7 @@ export type LimitStanding = Message<"flyball.v1.LimitStanding"> & {
   shadow: boolean;
 
   /**
-   * The fields of the key (`per`) and their values. Only in responses of Watch.
+   * The fields of the key (`per`) and their values. Set only in Watch responses.
    *
    * @generated from field: map<string, string> key = 12;
    */

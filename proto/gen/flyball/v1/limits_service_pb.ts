@@ -35,8 +35,8 @@ export type ReserveRequest = Message<"flyball.v1.ReserveRequest"> & {
   call?: Call | undefined;
 
   /**
-   * Milliseconds until the reservation ends unless it is settled or renewed, at most 86,400,000 (24 hours). Absent: it is
-   * bound to the connection.
+   * Milliseconds until the reservation ends unless it is settled or renewed, at most 86,400,000 (24 hours). If absent,
+   * the reservation is bound to the connection.
    *
    * @generated from field: optional uint32 ttl_ms = 2;
    */
@@ -68,7 +68,7 @@ export const ReserveRequestSchema: GenMessage<ReserveRequest> = /*@__PURE__*/
   messageDesc(file_flyball_v1_limits_service, 0);
 
 /**
- * The call may run.
+ * Returned when the call is allowed.
  *
  * @generated from message flyball.v1.ReserveResponse
  */
@@ -271,7 +271,7 @@ export type CheckResponse = Message<"flyball.v1.CheckResponse"> & {
   limits: LimitStanding[];
 
   /**
-   * Revision of the policies that would decide; 0 before the first.
+   * Revision of the policies that would decide; 0 if no policies have been loaded yet.
    *
    * @generated from field: int64 revision = 5;
    */
@@ -356,7 +356,7 @@ export const WatchResponseSchema: GenMessage<WatchResponse> = /*@__PURE__*/
  */
 export const Outcome = {
   /**
-   * As OUTCOME_COMPLETE.
+   * Treated as OUTCOME_COMPLETE.
    *
    * @generated from enum value: OUTCOME_UNSPECIFIED = 0;
    */
@@ -412,7 +412,7 @@ export const Ending = {
   UNSPECIFIED: 0,
 
   /**
-   * By Settle.
+   * Ended by Settle.
    *
    * @generated from enum value: ENDING_SETTLED = 1;
    */
@@ -502,9 +502,9 @@ export const VerdictSchema: GenEnum<Verdict> = /*@__PURE__*/
   enumDesc(file_flyball_v1_limits_service, 2);
 
 /**
- * The limits of one sidecar.
+ * Enforces the limits of one sidecar.
  *
- *     r = Reserve(call)          before the work: charges the limits and takes a slot
+ *     r = Reserve(call)          before the work: charges the limits and acquires a slot
  *     ... the work ...
  *     Settle(r.reservation_id)   after it: refunds unused units and frees the slot
  *
@@ -513,7 +513,7 @@ export const VerdictSchema: GenEnum<Verdict> = /*@__PURE__*/
  * - INVALID_ARGUMENT: BadRequest names each invalid field and the fix. Nothing was charged.
  * - UNAUTHENTICATED: this sidecar does not govern the agent.
  * - RESOURCE_EXHAUSTED, OUT_OF_RANGE, PERMISSION_DENIED, UNAVAILABLE: the call was denied. ErrorInfo has the reason
- *   (domain `flyball.dev`), RetryInfo the wait if waiting helps, QuotaFailure the limits, and Backpressure everything.
+ *   (domain `flyball.dev`), RetryInfo the wait if waiting helps, QuotaFailure the limits, and Backpressure all details.
  *   `grpc-retry-pushback-ms` is a whole number of milliseconds, or -1. -1 means: do not retry, because waiting does not
  *   help or would pass the deadline.
  *

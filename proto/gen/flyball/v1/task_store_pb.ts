@@ -34,7 +34,7 @@ export type TaskStoreRequest = Message<"flyball.v1.TaskStoreRequest"> & {
    */
   operation: {
     /**
-     * Reads a task. The reply has it in `tasks`, which is empty if there is none.
+     * Reads a task. The reply returns it in `tasks`, which is empty if there is none.
      *
      * @generated from field: flyball.v1.TaskKey get = 2;
      */
@@ -42,7 +42,7 @@ export type TaskStoreRequest = Message<"flyball.v1.TaskStoreRequest"> & {
     case: "get";
   } | {
     /**
-     * Reads the body of a task's result. The reply has it in `body`.
+     * Reads the body of a task's result. The reply returns it in `body`.
      *
      * @generated from field: flyball.v1.TaskKey body = 3;
      */
@@ -50,7 +50,7 @@ export type TaskStoreRequest = Message<"flyball.v1.TaskStoreRequest"> & {
     case: "body";
   } | {
     /**
-     * Lists the newest tasks of this caller (see TaskKey). The reply has them in `tasks`.
+     * Lists the newest tasks of this caller (see TaskKey). The reply returns them in `tasks`.
      *
      * @generated from field: string list = 4;
      */
@@ -58,7 +58,7 @@ export type TaskStoreRequest = Message<"flyball.v1.TaskStoreRequest"> & {
     case: "list";
   } | {
     /**
-     * Lists the tasks whose webhook is due. The reply has them in `tasks`.
+     * Lists the tasks whose webhook is due. The reply returns them in `tasks`.
      *
      * @generated from field: flyball.v1.DueTasks due = 5;
      */
@@ -66,7 +66,7 @@ export type TaskStoreRequest = Message<"flyball.v1.TaskStoreRequest"> & {
     case: "due";
   } | {
     /**
-     * Writes a task. The reply has `revision`.
+     * Writes a task. The reply sets `revision`.
      *
      * @generated from field: flyball.v1.PutTask put = 6;
      */
@@ -74,7 +74,7 @@ export type TaskStoreRequest = Message<"flyball.v1.TaskStoreRequest"> & {
     case: "put";
   } | {
     /**
-     * Deletes a task. The reply has `revision`.
+     * Deletes a task. The reply sets `revision`.
      *
      * @generated from field: flyball.v1.RemoveTask remove = 7;
      */
@@ -125,7 +125,7 @@ export type TaskStoreReply = Message<"flyball.v1.TaskStoreReply"> & {
   revision: bigint;
 
   /**
-   * Why the request failed; empty if it did not.
+   * Why the request failed; empty on success.
    *
    * @generated from field: string problem = 5;
    */

@@ -42,7 +42,7 @@ export type RateLimitRequest = Message<"envoy.service.ratelimit.v3.RateLimitRequ
   descriptors: RateLimitDescriptor[];
 
   /**
-   * For descriptors without hits of their own. 0 means 1.
+   * The hit count for descriptors that do not set their own. 0 is treated as 1.
    *
    * @generated from field: uint32 hits_addend = 3;
    */
@@ -84,7 +84,7 @@ export const RateLimitDescriptorSchema: GenMessage<RateLimitDescriptor> = /*@__P
   messageDesc(file_envoy_service_ratelimit_v3_rls, 1);
 
 /**
- * Stands for both a descriptor's entry and a header.
+ * Represents both a descriptor's entry and a header.
  *
  * @generated from message envoy.service.ratelimit.v3.KeyValue
  */
