@@ -33,12 +33,12 @@ it.each([
   const { calls, list } = createKeys(() => tokens);
   let reads = 0;
   for (const { chain } of calls) {
-    const { rows: slots } = chain;
+    const { rows } = chain;
     const get = () => {
       reads += 1;
-      return slots;
+      return rows;
     };
-    Object.defineProperty(chain, 'slots', { get });
+    Object.defineProperty(chain, 'rows', { get });
   }
   expect(list()).toHaveLength(KEYS);
   expect(reads / calls.length).toBeGreaterThanOrEqual(1);
