@@ -187,7 +187,7 @@ function ruleNotes({ counts, sums }: Replay, policies: readonly Policy[]): strin
       NO_LABELS,
       1,
     ),
-  ).readsToolCallsInAnswers;
+  ).readsToolCallsInResponses;
   const notes: readonly (readonly [applies: boolean, note: string])[] = [
     [
       limits.some(({ bound }) => bound.kind === 'budget'),

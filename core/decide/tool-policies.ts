@@ -28,11 +28,11 @@ type ToolGlobs = {
 /** The tool rules of one policy set. Immutable. */
 export class ToolPolicies {
   /** Whether any rule, enforced or Shadow, can apply to a tool call in a model's response. */
-  readonly readsToolCallsInAnswers: boolean;
+  readonly readsToolCallsInResponses: boolean;
   /** The first policy that has such a rule, enforced ones first. */
   readonly toolCallPolicy: PolicyName | undefined;
-  /** Like `readsToolCallsInAnswers`, for enforced rules only. */
-  readonly enforcesToolCallsInAnswers: boolean;
+  /** Like `readsToolCallsInResponses`, for enforced rules only. */
+  readonly enforcesToolCallsInResponses: boolean;
   /** Whether any rule, enforced or Shadow, distinguishes tools from each other or from other calls. */
   readonly hasToolRules: boolean;
   /** Like `hasToolRules`, for enforced rules only. */
@@ -54,8 +54,8 @@ export class ToolPolicies {
     ];
     const firstEnforced = onToolCalls.find(({ shadow }) => !shadow);
     const first = firstEnforced ?? onToolCalls[0];
-    this.readsToolCallsInAnswers = first !== undefined;
-    this.enforcesToolCallsInAnswers = firstEnforced !== undefined;
+    this.readsToolCallsInResponses = first !== undefined;
+    this.enforcesToolCallsInResponses = firstEnforced !== undefined;
     this.toolCallPolicy = first && policyOf(first);
     const enforced = tools.filter(({ shadow }) => !shadow);
     this.#unconditional = enforced.flatMap(restrictionsOf).filter(({ condition }) => condition === undefined);

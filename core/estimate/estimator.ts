@@ -57,7 +57,7 @@ export type EstimateInput = {
    * response.
    */
   readonly conversation?: string | undefined;
-  readonly previousAnswer?: string | undefined;
+  readonly previousResponseId?: string | undefined;
   /** The body's features. Undefined if it was too large to scan, in which case all of `bodyBytes` counts as code. */
   readonly features: InputFeatures | undefined;
   readonly bodyBytes: number;
@@ -254,7 +254,7 @@ export class Estimator {
     const references = call.features?.references ?? 0;
     if (references === 0) return 0;
     const usual = pair?.unseen(share) ?? COLD_UNSEEN_TOKENS;
-    const kept = this.#conversations.tokensOf(call.conversation ?? call.previousAnswer);
+    const kept = this.#conversations.tokensOf(call.conversation ?? call.previousResponseId);
     if (kept === undefined) return usual;
     const unseen = Math.max(0, kept - shown * repeatedShare(call));
     return references === 1 ? unseen : Math.max(unseen, usual);

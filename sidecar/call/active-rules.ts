@@ -126,12 +126,12 @@ export class ActiveRules {
 
   /** Whether any rule, enforced or Shadow, or a stop can apply to a tool call in a model's response. */
   get readsToolCallsInResponses(): boolean {
-    return this.#policies.toolPolicies.readsToolCallsInAnswers || this.#judgesTools();
+    return this.#policies.toolPolicies.readsToolCallsInResponses || this.#judgesTools();
   }
 
-  /** Like `readsToolCallsInAnswers`, without Shadow rules. */
+  /** Like `readsToolCallsInResponses`, without Shadow rules. */
   get enforcesToolCallsInResponses(): boolean {
-    return this.#policies.toolPolicies.enforcesToolCallsInAnswers || this.#judgesTools();
+    return this.#policies.toolPolicies.enforcesToolCallsInResponses || this.#judgesTools();
   }
 
   /** Whether any rule, enforced or Shadow, or a stop distinguishes tools from each other or from other calls. */

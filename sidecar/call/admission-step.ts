@@ -194,7 +194,7 @@ export interface EditableModelCall {
    */
   keepNotes(notes: readonly PlacedNote[]): void;
   /** The id of the response, stored at the provider, that the call continues. */
-  readonly previousAnswer?: string | undefined;
+  readonly previousResponseId?: string | undefined;
   /** The model's price at this upstream, if it has one. */
   priceOf(model: string): Price | undefined;
   /** Returns a variant of the call that uses `model` instead of `from`, or undefined if the model cannot be changed. */

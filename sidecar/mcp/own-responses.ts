@@ -8,7 +8,7 @@ import type { Denial } from '../../core/denial/denial.ts';
 import { toMessage } from '../../core/denial/message.ts';
 import { toToolResultText } from '../../core/denial/tool-result.ts';
 import { malformed } from '../call/denials.ts';
-import { toDenialResponse as toHttpAnswer } from '../protocol/http/denial-response.ts';
+import { toDenialResponse as toHttpResponse } from '../protocol/http/denial-response.ts';
 import { applySplices, type Splice } from '../protocol/json/body-splice.ts';
 import { parseJson } from '../protocol/json/json.ts';
 import { JsonKeyTable } from '../protocol/json/json-keys.ts';
@@ -54,7 +54,7 @@ export function toMcpDenialResponse(
   denial: Denial,
   context: DenialContext,
 ): HttpResponse {
-  const plain = toHttpAnswer(denial, context);
+  const plain = toHttpResponse(denial, context);
   const requests = messages.filter(({ id }) => id !== undefined);
   if (requests.length === 0) return plain;
   const isMismatch = denial === HEADERS_DIFFER;

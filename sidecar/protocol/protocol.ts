@@ -88,7 +88,7 @@ export type CallFacts = {
   /** The id of the conversation that the provider stores and adds this call to. */
   readonly conversation?: string | undefined;
   /** The id of the earlier response, stored at the provider, that this call continues. */
-  readonly previousAnswer?: string | undefined;
+  readonly previousResponseId?: string | undefined;
   /** Explicit cap on output tokens, times the number of choices; undefined when the caller set none. */
   readonly maxOutputTokens: number | undefined;
   /** The requested service tier, by its name in the price list; absent for the standard tier. */

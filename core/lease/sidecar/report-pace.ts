@@ -18,10 +18,10 @@ export class ReportPace {
   /** The earliest time for the next report. */
   get quietUntilMs(): number {
     const { atMs, isAwaited } = this.#last;
-    const { usualAnswerMs, pausePerLateness, maxPauseMs } = this.#tuning;
+    const { usualReplyMs, pausePerLateness, maxPauseMs } = this.#tuning;
     // Without the first term, each call under a hot limit would send its own report.
     const pauseMs = Math.max(
-      isAwaited ? usualAnswerMs : 0,
+      isAwaited ? usualReplyMs : 0,
       Math.min(pausePerLateness * this.#lateMs, maxPauseMs),
     );
     return pauseMs === 0 ? Number.NEGATIVE_INFINITY : atMs + pauseMs;
@@ -35,7 +35,8 @@ export class ReportPace {
     this.#last = { seq, atMs: nowMs, isAwaited };
     const [oldest] = this.#sent;
     if (oldest !== undefined) this.#lateMs = Math.max(this.#lateMs, this.#latenessOf(oldest, nowMs));
-    if (isAwaited && this.#sent.length < this.#tuning.maxUnanswered) this.#sent.push({ seq, atMs: nowMs });
+    if (isAwaited && this.#sent.length < this.#tuning.maxPendingReports)
+      this.#sent.push({ seq, atMs: nowMs });
   }
 
   /** Records that the owner has read all reports up to this one. */
@@ -70,6 +71,6 @@ export class ReportPace {
   }
 
   #latenessOf({ atMs }: { readonly atMs: number }, nowMs: number): number {
-    return Math.max(0, nowMs - atMs - this.#tuning.usualAnswerMs);
+    return Math.max(0, nowMs - atMs - this.#tuning.usualReplyMs);
   }
 }

@@ -97,9 +97,9 @@ export class ShareTotals {
     return { settled: charged - open - this.inherited, open: open + this.inherited };
   }
 
-  /** Records that this report is sent. Beyond `maxUnanswered`, it replaces the previous one. */
-  sent(report: ShareReport, maxUnanswered: number): void {
-    const dropped = this.#sent.length < maxUnanswered ? undefined : this.#sent.pop();
+  /** Records that this report is sent. Beyond `maxPendingReports`, it replaces the previous one. */
+  sent(report: ShareReport, maxPendingReports: number): void {
+    const dropped = this.#sent.length < maxPendingReports ? undefined : this.#sent.pop();
     this.#sent.push({
       report,
       refundSinceMs: Math.min(this.#refundSinceMs, dropped?.refundSinceMs ?? NEVER),

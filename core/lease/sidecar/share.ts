@@ -235,10 +235,10 @@ export class Share {
     if (this.#short > 0 && mayReturn && this.byUse.acked > 0)
       this.#giveBack(Math.max(0, this.levelAt(nowMs) - this.#short), nowMs);
     this.#short = 0;
-    this.#round.consume(this.#context.tuning.roundAnswerMs, nowMs);
+    this.#round.consume(this.#context.tuning.roundReplyMs, nowMs);
     const report = this.#toReport(nowMs);
     this.byUse.reported(nowMs);
-    this.totals.sent(report, this.#context.tuning.maxUnanswered);
+    this.totals.sent(report, this.#context.tuning.maxPendingReports);
     return report;
   }
 
@@ -441,7 +441,7 @@ export class Share {
     if (this.#fallback !== undefined) return !this.#limit.isBudget && this.#fillsAtMs(units, nowMs) === NEVER;
     if (nowMs < this.#denied.untilMs && units >= this.#denied.units) return true;
     if (this.#round.isAhead(nowMs)) return !this.#round.reservesAhead(units);
-    this.#round.consume(this.#context.tuning.roundAnswerMs, nowMs);
+    this.#round.consume(this.#context.tuning.roundReplyMs, nowMs);
     this.#short += units;
     this.#hurry();
     return false;

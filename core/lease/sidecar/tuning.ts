@@ -9,7 +9,7 @@ export const SIDECAR_TUNING = {
   /** The retry interval for requests, completions and closed shares, and for allowances whose reply has expired. */
   retryMs: 1_000,
   /** Maximum number of unanswered reports that are tracked separately. */
-  maxUnanswered: 16,
+  maxPendingReports: 16,
 
   // ---- Reserve requests ----
   /**
@@ -27,12 +27,12 @@ export const SIDECAR_TUNING = {
 
   // ---- Pacing ----
   /** The next report waits this long for a reply to the last one, and batches changes. A slower reply counts as late. */
-  usualAnswerMs: 100,
+  usualReplyMs: 100,
   /** The pause between two reports is this multiple of the owner's reply delay, capped below GRANT_MS. */
   pausePerLateness: 4,
   maxPauseMs: 900,
   /** After the sidecar uses its round, other calls wait at most this long for the reply. */
-  roundAnswerMs: 2_000,
+  roundReplyMs: 2_000,
 
   // ---- Allowances ----
   /** A reply is renewed this many times during its validity. */

@@ -79,8 +79,8 @@ export class EditableCall implements EditableModelCall {
     this.notes = { ...this.notes, kept: notes };
   }
 
-  get previousAnswer(): string | undefined {
-    return this.#parsed.facts.calls[0]?.previousAnswer;
+  get previousResponseId(): string | undefined {
+    return this.#parsed.facts.calls[0]?.previousResponseId;
   }
 
   priceOf(model: string): Price | undefined {

@@ -36,7 +36,7 @@ export function createModelMeter(
   const isLowering = strictCaps === 'lower';
   return {
     open: (call, request, agent) => {
-      const { model, features, maxOutputTokens, tier, isUnbounded, conversation, previousAnswer } = call;
+      const { model, features, maxOutputTokens, tier, isUnbounded, conversation, previousResponseId } = call;
       const { body, stream, background, isRegional, output } = request;
       const pricing = new CallPricing(prices, call, request);
       const listed = pricing.priceOf(undefined, tier);
@@ -45,7 +45,7 @@ export function createModelMeter(
         agent,
         model,
         conversation,
-        previousAnswer,
+        previousResponseId,
         features,
         bodyBytes: body?.length ?? 0,
         maxOutputTokens,

@@ -121,7 +121,7 @@ export class ModelTurn implements ResponseGuard {
     this.#followUpsLeft = isBackground ? 0 : MAX_FOLLOW_UPS;
     this.#isPolled = isBackground;
     const prepared = this.#toBody(body, () =>
-      this.#restore(body, facts.previousAnswer ?? facts.conversation),
+      this.#restore(body, facts.previousResponseId ?? facts.conversation),
     );
     // Drop the parsed document, which would otherwise stay in memory alongside the body.
     if (prepared === body) this.#document = undefined;

@@ -33,9 +33,9 @@ export function cacheMisses(watch: RunawayWatch, clock: Clock): AdmissionStep {
   };
 }
 
-function linkOf({ turn, previousAnswer }: EditableModelCall): TurnLink | undefined {
-  if (turn?.link === undefined || previousAnswer === undefined) return turn?.link;
-  return { ...turn.link, previous: hashString(previousAnswer) };
+function linkOf({ turn, previousResponseId }: EditableModelCall): TurnLink | undefined {
+  if (turn?.link === undefined || previousResponseId === undefined) return turn?.link;
+  return { ...turn.link, previous: hashString(previousResponseId) };
 }
 
 /**

@@ -401,13 +401,13 @@ describe('input that a request only references', () => {
     const unseen = (call: Partial<EstimateInput>): number =>
       estimator.expectedInput({ ...POINTING, ...call }) - estimator.expectedInput(CALL);
     estimator.learn(CALL, { ...usage(1_000), id: 'short' });
-    estimator.learn({ ...POINTING, previousAnswer: 'old' }, { ...usage(90_000), id: 'long' });
+    estimator.learn({ ...POINTING, previousResponseId: 'old' }, { ...usage(90_000), id: 'long' });
     estimator.learn({ ...POINTING, conversation: 'kept' }, { ...usage(7_000), id: 'its answer' });
-    expect(unseen({ previousAnswer: 'short' })).toBe(1_010);
-    expect(unseen({ previousAnswer: 'long' })).toBe(90_010);
+    expect(unseen({ previousResponseId: 'short' })).toBe(1_010);
+    expect(unseen({ previousResponseId: 'long' })).toBe(90_010);
     expect(unseen({ conversation: 'kept' })).toBe(7_010);
     for (const other of ['its answer', 'made up'])
-      expect(unseen({ previousAnswer: other })).toBe(unseen({ previousAnswer: undefined }));
+      expect(unseen({ previousResponseId: other })).toBe(unseen({ previousResponseId: undefined }));
   });
 
   test('excludes instructions and tools, which every call in a conversation repeats', () => {
@@ -416,7 +416,7 @@ describe('input that a request only references', () => {
     const first = estimator.expectedInput(toCall(repeated));
     estimator.learn(toCall(repeated), { ...usage(first), id: 'first' });
     const next = { ...repeated, references: 1, repeatedBytes: 36_000 };
-    const expected = estimator.expectedInput({ ...toCall(next), previousAnswer: 'first' });
+    const expected = estimator.expectedInput({ ...toCall(next), previousResponseId: 'first' });
     expect(expected / first).toBeGreaterThan(1);
     expect(expected / first).toBeLessThan(1.15);
   });
@@ -425,7 +425,7 @@ describe('input that a request only references', () => {
     const estimator = new Estimator();
     const parts = [usage(23_000), usage(180_000)];
     estimator.learn(POINTING, { ...usage(203_000), id: 'compacted', parts });
-    const known = estimator.expectedInput({ ...POINTING, previousAnswer: 'compacted' });
+    const known = estimator.expectedInput({ ...POINTING, previousResponseId: 'compacted' });
     expect(known - estimator.expectedInput(CALL)).toBe(23_010);
   });
 
@@ -434,7 +434,7 @@ describe('input that a request only references', () => {
     estimator.learn(CALL, { ...usage(1_000), id: 'short' });
     learnTimes(estimator, 30, POINTING, usage(51_000));
     const searching = toCall({ ...PROSE, references: 2 });
-    expect(estimator.expectedInput({ ...searching, previousAnswer: 'short' })).toBeGreaterThan(45_000);
+    expect(estimator.expectedInput({ ...searching, previousResponseId: 'short' })).toBeGreaterThan(45_000);
   });
 
   test('is learned per pair and does not affect text estimates', () => {

@@ -15,7 +15,7 @@ function holds(spec: object): boolean {
   const allows = allowsUnder(spec);
   expect(allows(arriving('Bash'))).toBe(false);
   const isDenied = !allows(fromModel('Bash'));
-  expect(new ToolPolicies(planOf(spec)).readsToolCallsInAnswers).toBe(isDenied);
+  expect(new ToolPolicies(planOf(spec)).readsToolCallsInResponses).toBe(isDenied);
   return isDenied;
 }
 

@@ -3,7 +3,7 @@
 import type { ProblemReply } from '../../../core/page/page-api.ts';
 
 const TIMEOUT_MS = 30_000;
-const NO_ANSWER = 'Flyball is not responding. Check that it is still running.';
+const NO_RESPONSE = 'Flyball is not responding. Check that it is still running.';
 
 /** `status` is 0 if no response was received. `detail` is a sentence for the user. */
 export type FetchFailure = { readonly kind: 'failed' } & ProblemReply;
@@ -58,7 +58,7 @@ async function request<Value>(
       return { kind: 'failed', status: response.status, detail: detailOf(text, response.status) };
     return { kind: 'value', value: JSON.parse(text || 'null'), etag: response.headers.get('etag') ?? '' };
   } catch {
-    return { kind: 'failed', status: 0, detail: NO_ANSWER };
+    return { kind: 'failed', status: 0, detail: NO_RESPONSE };
   }
 }
 

@@ -70,7 +70,7 @@ class MessagesRequest implements RequestReader<Field> {
   private isUnbounded = false;
   /** Whether the request lists fallbacks, which models without fallback support reject. */
   private listsFallbacks = false;
-  private previousAnswer: string | undefined = undefined;
+  private previousResponseId: string | undefined = undefined;
   private speed: string | undefined = undefined;
   private userId: UserId = { user: undefined, session: undefined };
 
@@ -120,8 +120,8 @@ class MessagesRequest implements RequestReader<Field> {
         break;
       case 'thread':
         return readObjectInSteps(scan, THREAD_FIELDS, () => {
-          this.previousAnswer = readId(scan);
-          if (this.previousAnswer !== undefined) input.noteReference();
+          this.previousResponseId = readId(scan);
+          if (this.previousResponseId !== undefined) input.noteReference();
         });
       case 'fallbacks':
         return this.readFallbacks();
@@ -145,7 +145,7 @@ class MessagesRequest implements RequestReader<Field> {
       tier: this.speed,
       user: this.userId.user,
       session: this.userId.session,
-      previousAnswer: this.previousAnswer,
+      previousResponseId: this.previousResponseId,
       features: this.input.features(),
     });
     const facts = {

@@ -62,7 +62,7 @@ class InteractionRequest implements RequestReader<Field> {
   private stream = false;
   private tier: string | undefined = undefined;
   private cap: number | undefined;
-  private previousAnswer: string | undefined = undefined;
+  private previousResponseId: string | undefined = undefined;
   private runsTools = false;
   private runsOn = false;
 
@@ -99,8 +99,8 @@ class InteractionRequest implements RequestReader<Field> {
         this.tier = readText(scan);
         break;
       case 'previous_interaction_id':
-        this.previousAnswer = readId(scan);
-        if (this.previousAnswer !== undefined) input.noteReference();
+        this.previousResponseId = readId(scan);
+        if (this.previousResponseId !== undefined) input.noteReference();
         break;
       case 'cached_content':
       case 'continuation_token':
@@ -120,7 +120,7 @@ class InteractionRequest implements RequestReader<Field> {
       tier: this.tier,
       user: undefined,
       session: undefined,
-      previousAnswer: this.previousAnswer,
+      previousResponseId: this.previousResponseId,
       features,
       isUnbounded: this.runsTools,
       whyUnbounded: this.cap === undefined ? NO_CAP : undefined,

@@ -68,7 +68,7 @@ class ResponsesRequest implements RequestReader<Field> {
   private background = false;
   private readonly cap: OutputFields;
   private conversation: string | undefined = undefined;
-  private previousAnswer: string | undefined = undefined;
+  private previousResponseId: string | undefined = undefined;
   private tier: string | undefined = undefined;
   private hasStoredPrompt = false;
   private runsTools = false;
@@ -116,8 +116,8 @@ class ResponsesRequest implements RequestReader<Field> {
       case 'conversation':
         return this.readConversation();
       case 'previous_response_id':
-        this.previousAnswer = readId(scan);
-        if (this.previousAnswer !== undefined) input.noteReference();
+        this.previousResponseId = readId(scan);
+        if (this.previousResponseId !== undefined) input.noteReference();
         break;
       case 'prompt':
         return this.readPrompt();
@@ -152,7 +152,7 @@ class ResponsesRequest implements RequestReader<Field> {
       user: this.caller.user,
       session: this.caller.session ?? this.conversation,
       conversation: this.conversation,
-      previousAnswer: this.previousAnswer,
+      previousResponseId: this.previousResponseId,
       features: this.input.features(),
     });
     return {
