@@ -168,7 +168,7 @@ describe('an enforcing namespace', () => {
     [
       'rejects a container that is only named like the sidecar',
       podOf({ name: 'flyball' }),
-      'accepts only pods with the sidecar',
+      'accepts only pods with the Flyball sidecar',
     ],
     [
       'rejects a sidecar with another image',

@@ -173,7 +173,7 @@ it('redirects a command in a joined run only if it has an API key, since the sid
   expect(changed(OWN, joinedProviders(OWN))).toEqual({ AWS_ENDPOINT_URL_BEDROCK_RUNTIME: `${BASE}/bedrock` });
   expect(changed({ ...AT, ...KEYS }, joinedProviders({ ...AT, ...KEYS }))).toEqual({});
   expect(describeUnclearProviders({ ...AT, ...KEYS }, undefined, 'joined')).toContain(
-    `flyball serve ${FLAG}`,
+    `flyball serve with ${FLAG}`,
   );
 });
 
