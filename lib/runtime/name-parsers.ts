@@ -94,7 +94,7 @@ export function parseUpstreamUrl(
 ): { kind: 'valid'; url: URL } | { kind: 'invalid'; problem: string } {
   const url = URL.parse(text);
   if (url === null)
-    return { kind: 'invalid', problem: 'is not a URL; expected for example https://tools.example.com/api' };
+    return { kind: 'invalid', problem: 'must be a URL, such as https://tools.example.com/api' };
   if (url.protocol !== 'http:' && url.protocol !== 'https:')
     return { kind: 'invalid', problem: 'must begin with http:// or https://' };
   if (url.username !== '' || url.password !== '')

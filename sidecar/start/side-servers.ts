@@ -128,7 +128,7 @@ export async function serveHealth(
       ...(control?.checks ?? []),
     ],
     scrape: () => telemetry.scrape(),
-    onError: (error) => parts.log.warn('health server', { error }),
+    onError: (error) => parts.log.warn('health server failed', { error }),
   });
   lifecycle.onStop('health server', () => health.close(CLOSE_GRACE_MS), CLOSE_GRACE_MS);
   return health.port;
