@@ -5,8 +5,8 @@ import type { OutputChunk, Plugin } from 'rolldown';
 
 const SIDECAR_FILE = 'sidecar.cjs';
 
-/** Matches rolldown's import of another file of the bundle. */
-const IMPORT = /^const (require_(\w+)) = require\("\.\/(\2\.cjs)"\);$/gm;
+/** The other two files that every sidecar loads, without `.cjs`. */
+const IMPORTED_FILES = ['command', 'policy'];
 
 /** Node defines these globals with a getter, which would run at every use. */
 const GLOBALS = ' const { Buffer, process } = globalThis;';
@@ -18,9 +18,14 @@ export const LOCAL_IMPORTS: Plugin = {
     const sidecar = bundle[SIDECAR_FILE];
     if (sidecar?.type !== 'chunk') throw new Error(`${SIDECAR_FILE} not found in the bundle`);
     let code = sidecar.code.replace('"use strict";', (directive) => directive + GLOBALS);
-    for (const [statement, variable = '', prefix, file = ''] of sidecar.code.matchAll(IMPORT)) {
+    for (const prefix of IMPORTED_FILES) {
+      const [variable, file] = [`require_${prefix}`, `${prefix}.cjs`];
+      const statement = `const ${variable} = require("./${file}");`;
       const imported = bundle[file];
-      if (imported?.type !== 'chunk' || !hasFinalExports(imported)) continue;
+      if (imported?.type !== 'chunk' || !hasFinalExports(imported) || !code.includes(statement))
+        throw new Error(
+          `failed to bind the imports from ${file}: it must be imported once, and export only constants`,
+        );
       const names = new Set<string>();
       code = code.replace(new RegExp(`\\b${variable}\\.([\\w$]+)`, 'g'), (_use, name: string) => {
         names.add(name);

@@ -13,7 +13,7 @@ const SLOW = 'The upstream did not accept a connection in time (--connect-timeou
 const UNTRUSTED =
   "The upstream's certificate is not trusted: specify the CA that signed it with --upstream-ca or, in a pod, with the annotation flyball.dev/upstream-ca.";
 const NO_TLS =
-  'The upstream does not support a compatible TLS version: its address may need to begin with http://.';
+  'The TLS handshake with the upstream failed: if it serves plain HTTP, its address must begin with http://.';
 const PROXY = 'The proxy failed to connect to the upstream: check HTTPS_PROXY, HTTP_PROXY and NO_PROXY.';
 const PROXY_LOGIN =
   'The proxy to the upstream requires a user name and password (407): set HTTPS_PROXY or HTTP_PROXY to http://USER:PASSWORD@HOST:PORT.';
@@ -68,7 +68,7 @@ function describeUnreachable(code: string, message: string): string {
   const [, status] = /^Proxy .*\((4\d\d)\)/.exec(message) ?? [];
   if (status !== undefined)
     return `The proxy in HTTPS_PROXY or HTTP_PROXY denied the connection to the upstream (${status}): ask its administrator to allow that host, or add the host to NO_PROXY.`;
-  return message.startsWith('Proxy ') ? PROXY : 'Failed to connect to the upstream.';
+  return message.startsWith('Proxy ') ? PROXY : 'No connection to the upstream could be made.';
 }
 
 function causeOf(error: unknown, wasSent: boolean): Cause {
@@ -81,7 +81,7 @@ function causeOf(error: unknown, wasSent: boolean): Cause {
   // undici has no error code for a proxy's response, only this message.
   if (/^Proxy .*\(407\)/.test(message)) return { reason: 'UPSTREAM_UNREACHABLE', detail: PROXY_LOGIN };
   if (code === 'RESPONSE_TIMEOUT' || code === 'UND_ERR_HEADERS_TIMEOUT' || code === 'UND_ERR_BODY_TIMEOUT')
-    return { reason: 'UPSTREAM_TIMEOUT', detail: 'The upstream did not respond in time.' };
+    return { reason: 'UPSTREAM_TIMEOUT', detail: 'The upstream did not answer in time.' };
   if (!wasSent) return { reason: 'UPSTREAM_UNREACHABLE', detail: describeUnreachable(code, message) };
   const broken = BROKEN[code.startsWith('HPE_') ? 'MALFORMED_RESPONSE' : code];
   return {

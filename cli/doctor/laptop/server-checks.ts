@@ -66,7 +66,7 @@ async function findPortsInUse(laptop: Laptop, ofDefaults: boolean): Promise<Chec
     if (owner === undefined || each.port !== port) {
       found.push({
         where,
-        problem: `the port is already in use, so ${effect}`,
+        problem: `the port is unavailable, so ${effect}`,
         fix: `choose another port with ${each.flag}`,
       });
       continue;

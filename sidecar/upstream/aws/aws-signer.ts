@@ -54,7 +54,7 @@ const PROBLEMS = {
   noKeys:
     "The sidecar has no AWS credentials to sign the call: provide the agent's credentials (environment variables, a profile or the pod's role), or use a Bedrock API key.",
   foreign:
-    "The call is signed with AWS credentials that differ from the sidecar's, as happens with a role or SSO: to sign such calls with the sidecar's credentials, set --aws-signing any (in a pod, the annotation flyball.dev/aws-signing).",
+    "The call's AWS credentials differ from the sidecar's, as with a role or SSO: to sign it as the sidecar, set --aws-signing any (in a pod, the annotation flyball.dev/aws-signing).",
   wrong: 'The request signature is incorrect or older than 15 minutes: check the secret key and the clock.',
 } as const;
 

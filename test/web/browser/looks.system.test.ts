@@ -77,7 +77,7 @@ describe('no axe violations or horizontal scrolling', () => {
     await page.keyboard.press('Escape');
 
     for (const [view, text] of [
-      ['Limits', 'Revision 14'],
+      ['Limits', 'revision 14'],
       [
         'Activity',
         /Denied calls .* code-review The call would have exceeded .* 3 times recently .* stopped code-review/,
