@@ -8,8 +8,8 @@ import type { EtcdAddress } from './store/etcd-client.ts';
 type CertificateName = (typeof CONTROL_METRICS.certificateRemaining.labels.certificate)[number];
 
 /**
- * Functions that return the current certificates in PEM. No series is exported for a function that throws or returns
- * undefined.
+ * Functions that return the current certificates in PEM. If a function throws or returns undefined, its metric series
+ * is not exported.
  */
 export type CertificateSources = {
   readonly [Name in CertificateName]?: () => string | Buffer | undefined;
@@ -54,8 +54,8 @@ export function observeCertificates(
 }
 
 /**
- * Returns the validity period of a PEM file. A chain uses its earliest expiry. A CA bundle uses its latest, because it
- * keeps the old CA during a rotation.
+ * Returns the validity period of a PEM file. For a chain, the earliest expiry counts. For a CA bundle, the latest
+ * counts, because the bundle keeps the old CA during a rotation.
  */
 function validityOf(name: CertificateName, pem: string): Validity | undefined {
   const all = (pem.match(PEM) ?? [])

@@ -77,7 +77,10 @@ export class ControlReplica implements ClaimUser {
   #sweeper: NodeJS.Timeout | undefined;
   /** The health of the store at the last sweep. */
   #storeKind: StoreHealth['kind'] = 'well';
-  /** Replicas that have left but still have sidecar entries in the store, with the time when that was first seen. */
+  /**
+   * Replicas that have left but still have sidecar entries in the store. Each maps to the time when its departure was
+   * first noticed.
+   */
   #departed: ReadonlyMap<string, number> = new Map();
   /** Sidecar instances that a user or a replica has declared dead. */
   #forgotten: readonly string[] = [];
@@ -341,12 +344,12 @@ export class ControlReplica implements ClaimUser {
       );
     }
     this.#register.sweep((sidecar) => this.#shards.removeSidecar(sidecar, 'permanent'));
-    // Check again, because sidecars that were registered at a replica that was down appear later.
+    // Check again, because sidecars can appear later if their replica was down.
     this.#dropForgotten();
     try {
       await this.#reconciler.reconcile();
-      // Only the publisher deletes the sidecar registers of departed replicas, and only after it has saved the sidecars
-      // that it adopted from them.
+      // Only the publisher deletes the sidecar registers of departed replicas. It must first have saved the sidecars
+      // that it adopted from those registers.
       if (!this.policyFlow.publisher.isActive || !this.#register.hasSavedMissing) return;
       const isMember = (name: string): boolean => this.#isMember(name);
       this.#departed = await sweepRegisters(store, isMember, this.#departed, clock.nowMs());

@@ -37,7 +37,7 @@ export type ControlView = {
   }[];
   /** The sidecars that are connected to this replica. */
   readonly sidecars: readonly Omit<RegisteredSidecar, HiddenField>[];
-  /** Each NAMESPACE/NAME that several connected sidecars share. */
+  /** The names (NAMESPACE/NAME) that are used by more than one connected sidecar. */
   readonly namesakes: readonly string[];
   /** Sidecars that disconnected without announcing a shutdown. */
   readonly missing: readonly Omit<MissingSidecar, HiddenField>[];

@@ -34,7 +34,7 @@ export class PolicyFlow {
   readonly #receivers: PolicyReceivers;
   readonly #registry: Registry;
   readonly #lastGood = new LastGoodPolicies();
-  /** The warnings of the active revision, which were logged. */
+  /** The warnings that were already logged for the active revision. */
   #warnings: ReadonlySet<string> = new Set();
   /** Large policy sets are parsed incrementally, so that shard owners stay responsive. Superseded loads are skipped. */
   readonly #loads = new StepQueue();
@@ -101,7 +101,7 @@ export class PolicyFlow {
   /** 3. Owners: the shards of this replica enforce the shared limits of the new revision. */
   #applyToOwners(load: PolicyLoad, revision: number): void {
     const { log } = this.#options;
-    // The flow continues in either case: sidecars of a newer version may understand these policies.
+    // Continue even if this replica cannot read the policies, because sidecars of a newer version may understand them.
     const [unread] = load.kind === 'broken' ? load.problems : (load.unread ?? []);
     const problem = unread === undefined ? '' : `${unread.where}: ${describeProblem(unread)}`;
     if (load.kind === 'broken') {

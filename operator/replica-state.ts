@@ -23,7 +23,7 @@ export type ReplicaState = {
   readonly registry: RegistryState | undefined;
   readonly source: SourceState;
   readonly cluster: Cluster | undefined;
-  /** Shards that the replica has acquired and is not known to have lost: see `savedShards`. */
+  /** The shards that the replica has acquired and, as far as it knows, still owns. See `savedShards`. */
   readonly shards: ReadonlyMap<number, ShardState>;
   /** The connected sidecars. */
   readonly sidecars: readonly RegisteredSidecar[];

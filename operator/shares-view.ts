@@ -32,7 +32,10 @@ export type ShareView = {
   readonly silentMs: number;
 };
 
-/** The share that one sidecar has leased of one limit and key. It allows that many calls without a reserve request. */
+/**
+ * One sidecar's leased share of a limit, for one key. Within this share, the sidecar allows calls without a reserve
+ * request.
+ */
 export type LeaseView = {
   readonly sidecar: string;
   readonly policy: string;

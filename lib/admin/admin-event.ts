@@ -1,4 +1,5 @@
-// An event for a stop, approval request or budget. One replica reports each event after it is applied.
+// An event about a stop, an approval request or a budget. Each event is reported by one replica, after the change has
+// been applied.
 
 import type { Approval } from '../../core/approvals/approval.ts';
 import type { BudgetAction } from '../../core/budgets/budget-action.ts';

@@ -46,15 +46,18 @@ import { type AgentRecord, parseAgentRecords } from './agent-record.ts';
  */
 export interface Admin {
   /**
-   * Lists the stops that have not been lifted, which may include expired ones. A sidecar lists only the stops that
-   * require a call to its `resume`.
+   * Lists the stops that have not been lifted, including any that have expired. A sidecar lists a stop only if it must
+   * be lifted by calling the sidecar's `resume`.
    */
   stops(): Promise<readonly StopAction[]>;
   /** Lists every stop and resume. */
   stopHistory(): Promise<readonly StopAction[]>;
   /** Applies and stores a stop or a resume. */
   stop(action: StopAction): Promise<StopResult>;
-  /** Lifts a stop at a sidecar that does not accept a resume from the stop file alone. Stores nothing. */
+  /**
+   * Lifts a stop in a running sidecar, without storing the resume. Needed when the sidecar does not trust a resume that
+   * appears only in the stop file.
+   */
   resume(action: StopAction): Promise<StopResult>;
   /** The approval requests that can still be approved or denied. */
   approvals(): Promise<readonly Approval[]>;
@@ -75,15 +78,17 @@ export interface Admin {
   changeBudget(action: BudgetAction): Promise<BudgetResult>;
   /** Unordered rows of the usage history. */
   usage(query: HistoryQuery): Promise<readonly HistoryRow[]>;
-  /** The background responses and batches whose usage no process has seen yet. They are not in `usage`. */
+  /**
+   * Lists the background responses and batches for which no process has seen usage yet. `usage` does not include them.
+   */
   openJobs(): Promise<readonly OpenJob[]>;
   /** Lists the agents in one or all namespaces. Only replicas implement this, and only an operator includes pods. */
   agents(namespace: string | undefined): Promise<readonly AgentRecord[]>;
 }
 
 /**
- * The result of a stop or resume. `unchanged`: a resume found no stop with its target. `full`: there are too many other
- * stops. `unsaved`: etcd was full, so only one replica has the stop.
+ * The result of a stop or resume. `unchanged` means that no stop matched the target of the resume. `full` means that
+ * there are too many other stops. `unsaved` means that etcd was full, so only one replica has the stop.
  */
 export type StopResult = { readonly outcome: 'done' | 'unchanged' | 'full'; readonly unsaved?: true };
 
@@ -103,7 +108,9 @@ type Route<Input, Output> = {
   readonly paths: readonly string[];
   /** The subject used in error messages, such as `stops`. */
   readonly topic: string;
-  /** Whether the client must leave response strings unsanitized, because it sends them back. */
+  /**
+   * If true, the client does not sanitize the strings in the response, because it must later send them back unchanged.
+   */
   readonly isRaw?: true;
   /** The path with its query. */
   toPath(input: Input): string;
@@ -201,7 +208,10 @@ export const ACTIONS = Object.keys(ROUTES) as readonly AdminAction[];
 
 type Handlers = { readonly [Action in AdminAction]?: (input: InputOf<Action>) => Promise<OutputOf<Action>> };
 
-/** The routes of the actions that `admin` has, except the `omitted` ones. Its methods are called without `this`. */
+/**
+ * Returns a route for each action that `admin` implements, except those in `omitted`. The methods of `admin` are called
+ * without `this`.
+ */
 export function adminRoutes(admin: Handlers, omitted: readonly AdminAction[] = []): PrivateRoutes {
   const served = (method: 'GET' | 'POST') =>
     ACTIONS.filter((action) => ROUTES[action].method === method && !omitted.includes(action)).flatMap(
@@ -246,7 +256,7 @@ function getWithoutInput(
   };
 }
 
-/** The request of a route whose input is JSON in one parameter: `PATH?NAME=JSON`. */
+/** Defines the request for a route that passes its input as JSON in one query parameter: `PATH?NAME=JSON`. */
 function jsonInQuery<Input>(
   path: string,
   name: string,

@@ -13,7 +13,10 @@ export type AgentRecord = {
   readonly podsWithoutSidecar: readonly string[];
   /** The agent's pods, running or terminated, that no policy selects. */
   readonly podsWithoutPolicy: readonly string[];
-  /** The active policies that select any of its pods, as `policyLabel` writes them. Unknown once all pods are deleted. */
+  /**
+   * The active policies that select any of the agent's pods, formatted by `policyLabel`. They cannot be determined once
+   * all pods are deleted.
+   */
   readonly policies: readonly string[];
   /**
    * The time of the agent's last call, allowed or denied, in RFC 3339. Null if there was none in the last RECORD_DAYS.
@@ -23,7 +26,7 @@ export type AgentRecord = {
   readonly isLastCallExact: boolean;
 };
 
-/** The number of days after its last call for which an agent without pods is still listed. */
+/** An agent without pods stays listed for this many days after its last call. */
 export const RECORD_DAYS = 7;
 
 export function parseAgentRecords(body: unknown): AgentRecord[] {

@@ -58,8 +58,8 @@ export type KeeperParts = AdminListener & {
 };
 
 /**
- * Returns a digest shared by all requests that one verdict covers. It includes everything shown to the approver, so an
- * approval cannot apply to anything else.
+ * Returns a digest that identifies the subject of a request. One verdict covers all requests with the same digest. The
+ * digest includes everything shown to the approver, so an approval cannot apply to anything else.
  */
 export function subjectOf({ budget, namespace, agent, user, what, digest, shown }: Question): string {
   return digestOf([
@@ -128,8 +128,8 @@ export class ApprovalKeeper implements ApprovalService {
     if (result.outcome !== 'done') return result;
     onVerdict(result.approval);
     this.#parts.onAdminEvent?.({ kind: 'approval', approval: result.approval });
-    // Add the amount only after the verdict is stored, so that a denial cannot race with it. If adding fails, the calls
-    // open a new request.
+    // Add the amount only after the verdict is stored, so that a denial cannot race with the top-up. If the top-up
+    // fails, the waiting calls open a new request.
     const extra = toExtraAmount(result.approval);
     const added = extra && (await budgets.act(extra));
     if (added === undefined || isDone(added)) return result;

@@ -51,7 +51,7 @@ export function adminClient(control: URL, usageTimeoutMs = USAGE_TIMEOUT_MS): Ad
   };
 }
 
-/** Sends the request of an action to a replica or a sidecar, without a confirmation code. Never rejects. */
+/** Sends an admin action to a replica or a sidecar, without a confirmation code. Never rejects. */
 export function sendAction<Action extends AdminAction>(
   base: URL,
   action: Action,

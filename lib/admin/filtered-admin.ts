@@ -38,8 +38,8 @@ export function filteredAdmin<Whole extends ReplicaAdmin>(admin: Whole, context:
 }
 
 /**
- * Whether a multi-namespace stop applies to a visible namespace and names no agent, user or key, which could belong to
- * another tenant.
+ * Whether a multi-namespace stop may be shown to this user. It must apply to a visible namespace. It must not name an
+ * agent, user or key, because that name could belong to another tenant.
  */
 function isGeneral({ target }: StopAction, { shown }: Visibility): boolean {
   const { namespace = '*', agent, user, session, key, runaway } = target;

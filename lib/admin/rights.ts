@@ -30,8 +30,8 @@ export function checkRight(acts: NamespaceScope, namespace: string | undefined):
 }
 
 /**
- * Returns a stop or resume with `rights` set to its author's actual permissions, ignoring any claimed value. `stops`
- * are the stored ones.
+ * Authorizes a stop or resume. Returns it with `rights` set to the author's actual permissions, ignoring any claimed
+ * value. `stops` lists the stops that are already stored.
  *
  * @throws Problem (FORBIDDEN) if the author lacks permission, or (EXHAUSTED) if there are too many stops.
  */
@@ -66,8 +66,8 @@ function checkRoom(active: readonly StopAction[], stop: StopAction): void {
 }
 
 /**
- * Checks that the action does not lift or replace a stop that needs cluster-wide permissions. A store repeats the check
- * on the exact list that it replaces, because such a stop may have been added since the first check.
+ * Checks that the action does not lift or replace a stop that needs cluster-wide permissions. Such a stop may be added
+ * after the first check, so the store checks again against the list that it is about to overwrite.
  *
  * @throws Problem (FORBIDDEN) if the check fails.
  */

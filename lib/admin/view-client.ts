@@ -20,7 +20,7 @@ export type ViewResponse =
   | { readonly kind: 'answered'; readonly body: unknown }
   /** The server responded with a status other than 200. */
   | { readonly kind: 'rejected'; readonly status: number }
-  /** There was no readable response. `isLate`: the request timed out. */
+  /** There was no readable response. `isLate` is set if the request timed out. */
   | { readonly kind: 'unavailable'; readonly isLate?: true };
 
 type SendOptions = {

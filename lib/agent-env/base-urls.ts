@@ -7,12 +7,15 @@ import type { UpstreamUrl } from '../runtime/name-parsers.ts';
 export type ProviderAddress = {
   /** The name in paths, policies and records. */
   readonly name: string;
-  /** The base URL that calls are forwarded to, unless the environment sets another one. Absent if it has none. */
+  /**
+   * The base URL that calls are forwarded to, unless the environment sets another one. Absent if the provider has no
+   * default URL.
+   */
   readonly url?: URL;
   /**
-   * Makes the provider optional: its base URL is overridden only if the agent uses the provider and the original
-   * upstream is known for certain. An agent counts as using the provider if it sets a base URL variable, one of these
-   * variables, or all variables in one of these lists.
+   * Makes the provider optional. Its base URL is then overridden only if the agent uses the provider and the original
+   * upstream is known for certain. An agent counts as using the provider if it sets a base URL variable or matches an
+   * entry here. An entry is either one variable, or a list of variables that must all be set.
    */
   readonly usedIfSet?: readonly (string | readonly string[])[];
   /**
@@ -28,25 +31,25 @@ export type ProviderAddress = {
     toUrl(env: Variables): URL | undefined;
   };
   /**
-   * Whether clients may sign their calls, which the sidecar may be unable to re-sign. If so, the provider is overridden
+   * Whether clients may sign their requests. The sidecar cannot always re-sign them, so such a provider is overridden
    * only if the user configures it or `findAwsDoubt` finds no risk. Requires `usedIfSet`.
    */
   readonly isSigned?: boolean;
   /** Variables that SDKs read a base URL from, in order of precedence. */
   readonly baseUrlVariables: readonly string[];
-  /** Set if SDKs disagree about how much of the path a base URL has. `isVersionInBaseUrl` is then false. */
+  /** Set if SDKs disagree on whether the base URL includes the API version. `isVersionInBaseUrl` is then false. */
   readonly looseUrls?: LooseUrls;
   /** The variable that SDKs read the key from. Absent if the provider accepts only short-lived tokens. */
   readonly keyVariable?: string | undefined;
   /** Matches the provider's server image. Containers with that image are not modified. */
   readonly serverImage?: RegExp;
-  /** The prefix of its paths, such as `/v1`. */
+  /** The version prefix of the provider's API paths, such as `/v1`. */
   readonly version: string;
   /** Whether base URLs end in the version. Otherwise SDKs append it. */
   readonly isVersionInBaseUrl: boolean;
   /**
-   * If true, an upstream at this host counts as the provider under any name. Otherwise it must have the provider's
-   * name.
+   * If true, any upstream at the provider's host is treated as this provider, whatever its name. Otherwise the upstream
+   * must have the provider's name.
    */
   readonly isKnownByHost?: boolean;
   /**
@@ -63,9 +66,9 @@ export type BaseUrlMode = (typeof BASE_URL_MODES)[number];
 
 /** Describes a provider whose base URLs may or may not include the API version. */
 export type LooseUrls = {
-  /** The paths that start at the root of the API. Any other path is appended to the base URL. */
+  /** Matches the paths that are relative to the root of the API. Any other path is appended to the base URL. */
   readonly rootPaths: RegExp;
-  /** The suffix to append to the address for each variable that the user has not set. */
+  /** Maps a variable to the suffix that is appended to the address when the user has not set that variable. */
   readonly endings?: Readonly<Record<string, string>>;
   /** Expands a non-URL value to a URL. Returns undefined for a listen address. */
   complete?(value: string): string | undefined;
@@ -87,8 +90,8 @@ export type NamedUpstreams = ReadonlyMap<string, UpstreamUrl>;
 const LOOPBACK = ['127.0.0.1', 'localhost', '::1'];
 
 /**
- * Maps each provider to the name of the address that an agent's calls go to. Providers that are not listed are not
- * overridden.
+ * Maps each provider to the name of the sidecar address that receives the agent's calls. Providers that are not listed
+ * are not overridden.
  */
 export type ChosenAddresses = Readonly<Record<string, string>>;
 
@@ -100,7 +103,7 @@ export function standardProviders<Provider extends ProviderAddress>(
 }
 
 /**
- * Excludes each optional provider whose name the user gave to another service. Such a name keeps its meaning:
+ * Filters out an optional provider if the user has given its name to another service. The user's definition wins:
  * `groq=URL` is a plain HTTP service, and only `groq=groq+URL` is the provider.
  */
 export function providersBeside<Provider extends ProviderAddress>(
@@ -146,12 +149,14 @@ export function isUsed({ baseUrlVariables, usedIfSet = [] }: ProviderAddress, en
   return [...baseUrlVariables, ...usedIfSet].some((names) => [names].flat().every((name) => env[name]));
 }
 
-/** Why an agent might fail, or reach another host, if its calls to a signed provider went through the sidecar. */
+/**
+ * A risk of routing an agent's signed AWS calls through the sidecar: the agent might fail, or reach a different host.
+ */
 export type AwsDoubt = 'endpoint' | 'credentials' | 'certificates';
 
 /**
- * Returns the risk of overriding the provider, or undefined if the variables set the endpoint and provide an API key or
- * credentials that the sidecar can also sign with.
+ * Returns the risk of overriding the provider's base URL, or undefined if it is safe. To be safe, the variables must
+ * set the endpoint. They must also provide either an API key or credentials that the sidecar can sign with.
  */
 export function findAwsDoubt(
   { baseUrlVariables, keyVariable = '' }: ProviderAddress,
@@ -171,7 +176,7 @@ export function isOverriddenUnnamed(provider: ProviderAddress, env: Variables): 
   return provider.isSigned ? findAwsDoubt(provider, env) === undefined : isUsed(provider, env);
 }
 
-/** A base URL without trailing slashes and, if SDKs disagree about it, without the version. */
+/** Strips trailing slashes from a base URL. Also strips the API version if SDKs disagree on whether to include it. */
 export function rootOf({ looseUrls, version }: ProviderAddress, value: string): string {
   const url = (looseUrls?.complete?.(value) ?? value).replace(/\/+$/, '');
   return looseUrls !== undefined && url.endsWith(version) ? url.slice(0, -version.length) : url;
@@ -203,16 +208,16 @@ export function baseUrls(
 const GEMINI_URL = 'GOOGLE_GEMINI_BASE_URL';
 
 /**
- * Whether the variables select Vertex AI. Google's Python SDK then sends Vertex AI calls to the Gemini base URL, which
- * the user has not set.
+ * Whether the variables select Vertex AI and leave the Gemini base URL unset. In Vertex AI mode, Google's Python SDK
+ * sends its calls to the Gemini base URL.
  */
 function selectsVertex(env: Variables): boolean {
   return Boolean(env.GOOGLE_GENAI_USE_VERTEXAI || env.GOOGLE_GENAI_USE_ENTERPRISE) && !env[GEMINI_URL];
 }
 
 /**
- * Whether to override only the variables that the agent sets. An SDK that reads one of the unset variables would have
- * called a different host.
+ * Whether to override only the variables that the agent sets. The others stay unset, because an SDK that reads them
+ * would have called a different host.
  */
 export function hasSeparateVariables({ looseUrls, isSigned }: ProviderAddress): boolean {
   return looseUrls !== undefined || isSigned === true;
@@ -283,8 +288,8 @@ export function suggestProvider(written: string, names: readonly string[]): stri
 }
 
 /**
- * Returns a problem if an upstream points to a provider's host under another name, in which case its tokens would not
- * be counted.
+ * Returns a problem if an upstream points to a provider's host but is not named after that provider. The tokens of such
+ * an upstream would not be counted.
  */
 function disguiseProblem(
   providers: readonly ProviderAddress[],

@@ -3,7 +3,7 @@
 import { bytes, duration, oneOf } from '../runtime/setting-parsers.ts';
 import type { SettingsTable } from '../runtime/settings.ts';
 
-/** What happens to a call whose output cap does not fit a strict limit: the cap is lowered, or the call is denied. */
+/** What to do when a call's output cap exceeds what a strict limit allows: lower the cap, or deny the call. */
 const STRICT_CAPS = ['lower', 'keep'] as const;
 export type StrictCaps = (typeof STRICT_CAPS)[number];
 

@@ -17,7 +17,7 @@ export const ROOT_VARIABLES = [
   'AWS_CA_BUNDLE',
 ] as const;
 
-/** A variable that names a file of certificates. Each has a file of its own in the hook folder. */
+/** An environment variable that names a certificate file. The hook folder has a separate file for each variable. */
 export type TrustVariable = (typeof ROOT_VARIABLES)[number] | 'NODE_EXTRA_CA_CERTS';
 
 /** Matches the hook option from any run, including the format used by version 0.3. */
@@ -29,9 +29,9 @@ const NODE_HOOK = new RegExp(
 /**
  * Returns the option that loads the Node hook from `source`, with the settings in `folder`.
  *
- * It is a `--require`, because any `--import` makes Node load its program as an ES module. Node exits if a required
- * file is missing, so outside a pod `source` is in the installation, which outlasts the run. `folder` is embedded in
- * the path, in a segment that `..` cancels, because some launchers forward NODE_OPTIONS and no other variable.
+ * The option is `--require`, because any `--import` makes Node load its program as an ES module. Node exits if a
+ * required file is missing. Outside a pod, `source` therefore points into the installation, which outlasts the run.
+ * Some launchers forward only NODE_OPTIONS, so `folder` is embedded in the path, as a segment that `..` cancels.
  */
 export function toNodeHook(folder: string, source = folder): string {
   const detour = source === folder ? [] : [HOOK_FOLDER_PREFIX + Buffer.from(folder).toString('hex'), '..'];
@@ -56,15 +56,16 @@ export function hookVariables(
 }
 
 /**
- * Returns the value of JDK_JAVA_OPTIONS for capture mode `all`, because Java reads neither HTTPS_PROXY nor PEM files.
- * Unlike JAVA_TOOL_OPTIONS, that variable is rarely set by an image, and is not read by tools such as javac.
+ * Returns the value of JDK_JAVA_OPTIONS for capture mode `all`. Java needs these options because it reads neither
+ * HTTPS_PROXY nor PEM files. Unlike JAVA_TOOL_OPTIONS, this variable is rarely set by an image, and tools such as javac
+ * do not read it.
  */
 export function javaOptions(folder: string, port: number): string {
   const store = quoted(javaStoreFile(folder));
   return `-Dhttps.proxyHost=127.0.0.1 -Dhttps.proxyPort=${port} -Djavax.net.ssl.trustStore=${store} -Djavax.net.ssl.trustStorePassword=`;
 }
 
-/** Matches an option with which a user gives Java a proxy or a trust store, which `javaOptions` would replace. */
+/** Matches a user's Java option that sets a proxy or a trust store. `javaOptions` would override such an option. */
 export const OWN_JAVA_OPTION = /-D(?:https\.proxyHost|socksProxyHost|javax\.net\.ssl\.trustStore\w*)=/;
 
 /** The path of Java's trust store. */
@@ -82,7 +83,7 @@ export function tunnelVariables(port: number): Record<string, string> {
   return { HTTPS_PROXY: url, https_proxy: url };
 }
 
-/** Returns the trust variables to set for an agent with this environment in capture mode `all`. */
+/** Returns the CA certificate variables that capture mode `all` must set, given the agent's environment. */
 export function trustVariables(env: NodeJS.ProcessEnv): readonly TrustVariable[] {
   // Set the other variables only if the user did. Otherwise they would override a CA configured for pip, boto3 or
   // requests.

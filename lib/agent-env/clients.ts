@@ -1,8 +1,9 @@
-// The agent programs and SDKs that need special handling. Any other client finds its sidecar through the base URL
-// variables, is held as its limits allow, and gets denials in its provider's format.
+// The agent programs and SDKs that need special handling. Any other client gets the default behavior: it finds its
+// sidecar through the base URL variables, its calls are held as its limits allow, and denials use its provider's
+// format.
 //
-// A client with `commands` is a known agent. Agents choose features by their provider's address, so `flyball run` leaves
-// that unchanged, and captures their calls.
+// A client with `commands` is a known agent. Such agents enable features based on their provider's address, so `flyball
+// run` leaves the address unchanged and captures their calls instead.
 
 import { rememberLast } from '../../core/common/remember-last.ts';
 import { DENY_CLASSES, type DenyClass } from '../../core/denial/denial.ts';
@@ -14,7 +15,10 @@ export type Client = {
   readonly commands: readonly string[];
   /** Matches the `User-Agent` of its calls. Omitted if its calls need no special handling. */
   readonly userAgent?: RegExp;
-  /** Identifies a client that sends a library's `User-Agent`, by that header and a snippet of its system prompt. */
+  /**
+   * Identifies a client that sends the `User-Agent` of a library. Both that header and a snippet of the system prompt
+   * must match.
+   */
   readonly instructions?: { readonly userAgent: RegExp; readonly text: Buffer };
   /**
    * The files that the client loads variables from, in dotenv format or under `env` in JSON. A path may start with `~`
@@ -23,11 +27,11 @@ export type Client = {
   readonly envFiles?: readonly string[];
   /** Maps the client's own base URL variables to their providers. */
   readonly baseUrlVariables?: Readonly<Record<string, string>>;
-  /** For each supported cloud, the variable that selects it and its base URL variable. */
+  /** Maps each supported cloud to two variables: one that selects the cloud, and one that sets its base URL. */
   readonly clouds?: Readonly<Record<string, readonly [selector: string, baseUrl: string]>>;
   /**
-   * Instructions for pointing the client to the sidecar if variables do not work. Shown to a user whose command made no
-   * governed call.
+   * Instructions for pointing the client to the sidecar if environment variables do not work. They are shown when a
+   * command made no calls through the sidecar.
    */
   readonly lead?: string;
   /** Maximum hold time for calls that declare no deadline. If omitted, the default applies. */
@@ -39,7 +43,7 @@ export type Client = {
   readonly prefersHold?: true;
   /** A provider that the client also contacts directly for non-model traffic, regardless of its base URL. */
   readonly alsoConnectsTo?: string;
-  /** Overrides for denials whose text the client would otherwise not show. */
+  /** Overrides the format of denials where the client would otherwise hide the message. */
   readonly denials?: Readonly<Partial<Record<DenyClass, DenialForm>>>;
 };
 
@@ -62,9 +66,9 @@ export type DenialForm = {
   readonly omitsRetryAfter?: true;
   /** Additional headers. */
   readonly headers?: Readonly<Record<string, string>>;
-  /** The error field for the time at which the call can be retried, in Unix seconds. */
+  /** The name of the error field that carries the retry time, in Unix seconds. */
   readonly resetField?: string;
-  /** The header whose text the client shows inside its own message. */
+  /** The name of a header that the client displays as part of its error message. */
   readonly textHeader?: string;
 };
 
@@ -98,8 +102,8 @@ const NOT_OF_CREDENTIALS: DenialForm = { statusAtBedrock: 400 };
 const STOPS: DenialForm = { status: 403, type: 'insufficient_quota' };
 
 /**
- * opencode retries five times if the body contains digits such as 429 or 500, which amounts and IDs can. Keep it from
- * sleeping between those retries.
+ * opencode retries five times if the body contains digits such as 429 or 500, and amounts and IDs can contain them.
+ * This header keeps it from sleeping between those retries.
  */
 const STOPS_SOON: DenialForm = { ...STOPS, headers: { 'retry-after-ms': '1' } };
 
@@ -110,9 +114,10 @@ const STOPS_SOON: DenialForm = { ...STOPS, headers: { 'retry-after-ms': '1' } };
 const LONG_WINDOW: DenialForm = { firstWords: 'Usage limit: quota exceeded.' };
 
 /**
- * For `insufficient_quota`, OpenClaw tells the user to top up the provider account. It shows only "API rate limit
- * reached" for messages over 300 characters, including 90 that it adds for Gemini. The same happens for Anthropic with
- * any `Retry-After`, because it appends the header to the JSON before parsing.
+ * For `insufficient_quota`, OpenClaw tells the user to top up the provider account. If a message exceeds 300
+ * characters, it shows only "API rate limit reached". For Gemini, it adds 90 characters that count toward this limit.
+ * It also hides an Anthropic message that has a `Retry-After` header, because it appends the header to the JSON before
+ * parsing.
  */
 const NOT_OF_BILLING: DenialForm = {
   ...LONG_WINDOW,
@@ -157,8 +162,8 @@ export const CODEX = {
 } as const satisfies Client & { readonly key: string };
 
 /**
- * If no sign-in method is configured, a base URL selects one that Gemini CLI does not recognize, and it exits (seen
- * with 0.72).
+ * If no sign-in method is configured, setting a base URL makes Gemini CLI select a method that it does not recognize.
+ * It then exits (seen with 0.72).
  */
 export const GEMINI_CLI = {
   name: 'Gemini CLI',
@@ -323,7 +328,10 @@ export const CLIENTS: readonly Client[] = [
   },
 ];
 
-/** The client that a command word starts, such as `/usr/bin/codex` or `@openai/codex@latest`; undefined if unknown. */
+/**
+ * Returns the client that a command-line word refers to, such as `/usr/bin/codex` or `@openai/codex@latest`. Returns
+ * undefined for an unknown program.
+ */
 export function clientOfWord(word: string): Client | undefined {
   if (/[=:]/.test(word)) return undefined; // Options and URLs are never commands, regardless of their suffix.
   const name = word.replace(/(?<=.)@[^@/]*$/, '');
@@ -333,12 +341,12 @@ export function clientOfWord(word: string): Client | undefined {
 }
 
 /**
- * The hint on how to point a command's agent to the sidecar; undefined if the command line contains no client that
- * needs one.
+ * Returns a hint on how to point the command's agent to the sidecar. Returns undefined if no client on the command line
+ * needs such a hint.
  */
 export function setupHintOf(words: readonly string[]): string | undefined {
   const parts = words.flatMap((word) => word.split(/[\s;&|()'"]+/));
-  // Skip the values of options, because providers have the same names: `--provider gemini`.
+  // Skip option values, because a provider can have the same name as a client, as in `--provider gemini`.
   const programs = parts.filter((_, at) => !/^--\w/.test(parts[at - 1] ?? ''));
   return programs.map(clientOfWord).find((client) => client?.lead !== undefined)?.lead;
 }

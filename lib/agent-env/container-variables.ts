@@ -15,16 +15,16 @@ export const PROXY_VARIABLES = [
 export const AWS_KEY_VARIABLES = ['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY', 'AWS_SESSION_TOKEN'] as const;
 
 /**
- * The sidecar's variable that holds the value of `name` in a container. Containers are numbered from 1. If the value
- * may come from several sources, the first source that sets it wins.
+ * Returns the name of the sidecar variable that mirrors a container's variable `name`. Containers are numbered from 1.
+ * If the value may come from several sources, the first source that sets it wins.
  */
 export function containerVariable(container: number, name: string, source = 1): string {
   return `FLYBALL_${container}_${name}${source === 1 ? '' : `_${source}`}`;
 }
 
 /**
- * The environment of this process, followed by the values of `names` in each container. The index is the container's
- * number.
+ * Returns this process's environment, followed by one environment per container, limited to `names`. The array index is
+ * the container's number.
  */
 export function knownEnvironments(
   env: NodeJS.ProcessEnv,

@@ -26,8 +26,8 @@ export function proxyVariables(proxy: string): Record<string, string> {
 }
 
 /**
- * Adds the hosts that must be reached directly to a NO_PROXY list that has the loopback hosts. `*` is dropped: it is
- * meant for the user's own proxy, and the sidecar honors it when using that proxy.
+ * Adds the hosts that must be reached directly to a NO_PROXY list, which already has the loopback hosts. A `*` entry is
+ * dropped, because it is meant for the user's own proxy. The sidecar still honors `*` when it uses that proxy.
  */
 export function withDirectHosts(list: string, more: readonly string[] = []): string {
   const own = list === '*' ? withLoopback('') : list;

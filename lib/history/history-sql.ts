@@ -30,7 +30,9 @@ function defaultOf(name: string): string {
   return AMOUNTS.some((amount) => amount === name) ? '0.0' : "''";
 }
 
-/** Reads a format that lacks these columns. The primary key may differ, so the migration copies the table. */
+/**
+ * Describes an earlier format that lacks these columns. Its primary key may differ, so the migration copies the table.
+ */
 function lacking(missing: readonly string[]): EarlierFormat {
   const select = `SELECT ${COLUMNS.map((name) => (missing.includes(name) ? `${defaultOf(name)} AS ${name}` : name))}`;
   return {
@@ -55,8 +57,8 @@ export const FORMAT: Omit<SqlFile, 'path' | 'waitMs'> = {
 };
 
 /**
- * The successive downsampling steps applied to a day as it ages or space runs low. Its hours are merged into noon,
- * which falls on the same date in nearly every time zone.
+ * The downsampling steps that are applied to a day, in order, as it ages or space runs low. When a day's hours are
+ * merged, they are stored under noon, which falls on the same date in nearly every time zone.
  */
 export const GRAINS: readonly {
   readonly afterDays: number;
@@ -109,7 +111,7 @@ function toGrouping(table: string, key: readonly string[], select: SqlStep): Sql
   ];
 }
 
-/** Builds a query that returns one row per span, with the sum of the revisions of its hours. */
+/** Builds a query that returns one row per time span. Each row sums the revision numbers of the hours in that span. */
 export function toRevisions(spans: readonly Span[]): SqlStep {
   return {
     sql: `SELECT total(revision) AS revision FROM hour WHERE ${IN_SPAN}`,

@@ -31,8 +31,8 @@ export type SqlFile = {
 };
 
 /**
- * Why a transaction failed without changes. `foreign`: the file belongs to another program. `version`: it has a
- * different format version.
+ * The reason why a transaction failed. A failed transaction changes nothing. `foreign` means that the file belongs to
+ * another program, and `version` that it has a different format version.
  */
 export type SqlFailure =
   | { readonly kind: 'foreign' }
@@ -114,8 +114,8 @@ function serve(openFile: typeof open, runSteps: typeof transact): void {
     database = opened;
     opened.exec(`PRAGMA busy_timeout = ${waitMs}`);
     const result = runSteps(opened, transaction, file);
-    // Restore the lock timeout only after a write: while other processes read the file, reads succeed but writes do
-    // not.
+    // Restore the lock timeout only after a successful write. A successful read proves nothing, because other readers
+    // block only writes.
     if (transaction.isWrite) waitMs = file.waitMs;
     // Close the file after a failure, so that the user can replace a file that this version cannot read.
     if (result.kind !== 'done') close();

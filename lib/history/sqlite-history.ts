@@ -23,10 +23,10 @@ import { type SqlFailure, type SqlRow, type SqlStep, SqlThread } from './sql-thr
 /** The name of the file in a state folder. */
 export const HISTORY_FILE = 'usage.db';
 
-/** The retention period, which keeps all of last year readable until the end of this year. */
+/** The retention period. It is long enough to keep all of last year's usage until the end of this year. */
 const RETENTION_DAYS = 800;
 
-/** A gap of this many days since the previous day may come from a wrong clock. */
+/** If the last recorded day is more than this many days ago, the clock may be wrong, so pruning does not trust it. */
 const JUMP_DAYS = 100;
 
 const MAX_ROWS = 500_000;
@@ -37,8 +37,9 @@ export type OpenHistory = UsageHistory & {
 };
 
 /**
- * Opens the history in this file, or in memory if no file is given. The first use creates the file, readable only by
- * its owner. Old days lose detail (`GRAINS`), and so do other days if there are more than `maxRows` rows.
+ * Opens the history in this file, or in memory if no file is given. The file is created on first access, readable only
+ * by its owner. Old days are downsampled (see `GRAINS`). Newer days are downsampled too if there are more than
+ * `maxRows` rows.
  */
 export function openHistory(file: string | undefined, maxRows = MAX_ROWS): OpenHistory {
   return new SqliteHistory(file, maxRows);
@@ -112,9 +113,9 @@ class SqliteHistory implements OpenHistory {
 }
 
 /**
- * Orders days for downsampling when space is low. "Today" in any time zone falls within the last two days, so those
- * days lose only session detail until all other days have lost agent detail. Claims are always dropped last, so that a
- * flood of client-supplied names cannot erase them.
+ * Orders the downsampling steps for when space is low. The last two days contain "today" in every time zone, so they
+ * lose only session detail until all other days have lost agent detail. Claims are always dropped last, so that a flood
+ * of client-supplied names cannot erase them.
  */
 function inOrderOfLoss(days: readonly Day[], nowMs: number): { day: Day; grain: number }[] {
   const steps = GRAINS.flatMap((_, at) => days.map((day) => ({ day, grain: at + 1 })));
@@ -124,8 +125,8 @@ function inOrderOfLoss(days: readonly Day[], nowMs: number): { day: Day; grain: 
 }
 
 /**
- * Creates the file with mode 0600: it contains user names, and SQLite would make it world-readable. A reader may lack
- * write access.
+ * Creates the file with mode 0600, because it contains user names and SQLite would make it world-readable. A process
+ * that only reads the history may lack the permission to create it.
  */
 async function makeFile(file: string, isNeeded: boolean): Promise<void> {
   try {

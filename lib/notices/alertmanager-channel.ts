@@ -54,7 +54,8 @@ export class AlertmanagerChannel implements Channel {
     const ended = [...this.#ended];
     const notices = [...this.#active, ...this.#ended.values()];
     if (notices.length === 0) return;
-    // Set the due time before sending, so that a change during the request can make the next send due immediately.
+    // Set the next due time before sending. A change that arrives during the request can then reset it, and trigger
+    // another send immediately.
     this.#dueMs = clock.nowMs() + RESEND_MS;
     const alerts = notices.map((notice) => toAlert(notice, this.#parts));
     // Each resend gets a new id, so that a receiver that deduplicates does not drop it.

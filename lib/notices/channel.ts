@@ -8,8 +8,8 @@ export interface Channel {
   /** Accepts the changes and all currently active notices. */
   accept(changes: NoticeChanges, active: readonly Notice[]): void;
   /**
-   * Makes one attempt if one is due. With `isLast`, continues while attempts succeed. Must not be called concurrently.
-   * Never rejects.
+   * Makes one delivery attempt if one is due. With `isLast`, keeps sending until an attempt fails or nothing is left.
+   * Must not be called concurrently. Never rejects.
    */
   send(isLast: boolean): Promise<void>;
 }

@@ -44,7 +44,7 @@ export function observeBudgetUsage(
   budgetUse.observe((set) => {
     for (const { rule, policy, share } of budgets()) set({ policy, limit: rule.limit }, share);
   });
-  // Skip limits of 0: they forbid something and would always be full.
+  // Skip limits of 0, because they act as a ban and would always appear fully used.
   const others = createReading(
     source,
     (rule) => isKept(rule) && !isEnforcedBudget(rule) && largestOf(rule).shape.capacity > 0,
@@ -58,8 +58,8 @@ export function observeBudgetUsage(
 }
 
 /**
- * Returns a function that starts a new reading and returns its result. If the reading takes several steps, the function
- * returns the previous result instead.
+ * Returns a function that reads the current usage. If the read cannot finish in one step, it continues in the
+ * background, and the function returns the previous result.
  */
 function createReading(
   source: LimitsSource,

@@ -30,7 +30,7 @@ export type SenderParts = Pick<ReceiverParts, 'egress' | 'clock' | 'log' | 'metr
     stops(): readonly StopAction[];
   };
 
-/** The last reading of the budgets. `dueMs` is the time of the next reading. */
+/** The result of the last budget check. `dueMs` is the time of the next check. */
 type BudgetReading = {
   readonly notices: readonly Notice[];
   readonly elsewhere: ReadonlySet<string>;
@@ -40,7 +40,7 @@ type BudgetReading = {
 const TICK_MS = 250;
 const POLL_MS = 1_000;
 
-/** The pause after reading budgets, per key. It limits the CPU time that reading takes away from calls. */
+/** The pause between budget checks, per key. It limits the CPU time that these checks take away from calls. */
 const REST_MS = 0.3;
 const MAX_REST_MS = 30_000;
 
@@ -97,7 +97,10 @@ export class NoticeSender {
     this.#writeOffs.add(loss);
   }
 
-  /** Reads and sends what is due. Resolves when the running attempts have ended. Never rejects. */
+  /**
+   * Polls for notices and sends those that are due. Resolves when all running delivery attempts have ended. Never
+   * rejects.
+   */
   async tick(): Promise<void> {
     if (this.#parts.clock.nowMs() >= this.#nextPollMs) await this.#poll();
     for (const channel of this.#channels) {
@@ -145,7 +148,7 @@ export class NoticeSender {
       toBudgetNotices(limits, { ...this.#parts, wallMs: clock.wallMs() }),
     );
     const dueMs = nowMs + Math.min(MAX_REST_MS, REST_MS * keys);
-    // Include both sets: a budget that moved to or from this process during the reading was not read.
+    // Include the sets from before and after the read, because a budget that changed owner during the read was skipped.
     this.#budgets = { notices, elsewhere: new Set([...before, ...elsewhere()]), dueMs };
   }
 

@@ -1,5 +1,5 @@
-// The settings for notices. They are the same for a standalone sidecar and for a replica.
-// They are not policy fields: URLs are secrets, and a policy's author must not choose where a replica connects.
+// The settings for notices, shared by standalone sidecars and replicas. They are not policy fields, because the URLs
+// are secrets and a policy's author must not choose where a replica connects.
 
 import { type SettingParser, secret, string, url } from '../runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../runtime/settings.ts';
@@ -58,7 +58,7 @@ export function hasReceivers({ noticeSlack, noticeAlertmanager }: NoticeSettings
   return noticeSlack !== undefined || noticeAlertmanager !== undefined;
 }
 
-/** The environment without the notice secrets, for a governed command. */
+/** Returns the environment without the notice secrets, to be passed to the agent's command. */
 export function withoutNoticeSecrets(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   const secrets = Object.values(NOTICE_SETTINGS).flatMap(({ env, parser }): string[] =>
     parser.secret ? [env] : [],

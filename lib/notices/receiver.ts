@@ -48,7 +48,7 @@ export class Receiver {
       parts.metrics.notices.at({ receiver: kind, outcome }).add(0);
   }
 
-  /** Whether a send may be attempted, which is false during backoff. */
+  /** Whether a send may be attempted now. False during backoff. */
   get isReady(): boolean {
     return this.#parts.clock.nowMs() >= this.#readyAtMs && !this.#parts.signal.aborted;
   }

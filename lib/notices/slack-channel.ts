@@ -12,7 +12,7 @@ import type { SentNotices } from './sent-notices.ts';
 
 export type SlackParts = Origin & { readonly sent: SentNotices; readonly clock: Clock };
 
-/** Above this number of waiting notices, the oldest is dropped. */
+/** When more than this many notices are queued, the oldest is dropped. */
 export const MAX_WAITING = 1_000;
 
 /** Slack accepts one message per second. */
@@ -51,7 +51,7 @@ export class SlackChannel implements Channel {
     for (const [id, lines] of this.#waiting) {
       if (!this.#receiver.isReady || (!isLast && clock.nowMs() < this.#nextMs)) return;
       const key = digestOf([this.#receiver.digest, id]).slice(0, 32);
-      // If the store is unavailable, wait. A late message is better than one from every process.
+      // If the store is unavailable, wait. A late message is better than a duplicate from every process.
       const claim = await sent.claim(key).catch(() => 'busy');
       if (claim === 'sent') {
         this.#waiting.delete(id);
@@ -91,8 +91,9 @@ function toLines(from: string, notice: Notice, origin: Origin): string[] {
 }
 
 /**
- * Escapes a line so that it has no mentions or hidden links. Slack needs the three entities. Mattermost and Discord
- * interpret `@here` and `[a](b)` in any text, so a zero-width space breaks those up.
+ * Escapes a line so that it cannot contain mentions or hidden links. Slack requires HTML entities for `&`, `<` and `>`.
+ * Mattermost and Discord interpret `@here` and `[a](b)` in any text, so a zero-width space is inserted to break them
+ * up.
  */
 function toText(line: string): string {
   return toPrintable(line, MAX_LINE)

@@ -30,7 +30,7 @@ export function nameOfSource(source: URL | string): string {
 }
 
 /**
- * Reads a URL, or the file with this name. `saved` is the last update, if any.
+ * Fetches prices from a URL or a file. `saved` is the last update, if any.
  *
  * @throws Problem (UNAVAILABLE) if the source cannot be read, or (INVALID) if its content is rejected.
  */
@@ -78,7 +78,8 @@ async function read(
   if (typeof from === 'string')
     return { bytes: await collect(createReadStream(from, { signal }), MAX_PRICE_BYTES), etag: '' };
   const headers = etag === '' ? {} : { 'if-none-match': etag };
-  // The request has no credentials, and a company's mirror may be reachable only through its proxy.
+  // Plain HTTP may use the proxy here, because the request has no credentials and a company's mirror may be reachable
+  // only that way.
   const isProxyOnly = from.protocol === 'http:';
   const response = await sendRequest(egress, from, {
     headers,

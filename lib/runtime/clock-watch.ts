@@ -24,7 +24,8 @@ export function watchClock(clock: Clock, log: Pick<Log, 'info' | 'warn'>): () =>
 }
 
 /**
- * Warns if usage was saved later than `wallMs`, which means that the clock was set back since the previous process ran.
+ * Warns if the saved usage has a timestamp later than `wallMs`. That means that the clock was set back since the
+ * previous process ran.
  */
 export function warnOfFutureUsage(
   saved: readonly { readonly wallMs: number }[],

@@ -18,7 +18,7 @@ export interface Clock {
 /** Both clocks, read at the same moment. */
 export type ClockReading = { readonly nowMs: number; readonly wallMs: number };
 
-/** A larger drift between the two clocks indicates a system suspend. */
+/** If the two clocks drift apart by more than this, the system is assumed to have been suspended. */
 export const SUSPEND_GAP_MS = 1_000;
 
 /** The clock of this process. */
@@ -35,9 +35,9 @@ export function readClock(clock: Clock): ClockReading {
 }
 
 /**
- * Whether the machine slept between two readings: the wall clock went ahead of monotonic time by more than a second. A
- * wall clock that is set forward looks the same and is treated the same, which is safe: things only expire early. A
- * wall clock that is set back does not count as a suspend.
+ * Whether the machine was suspended between two readings. This is assumed if the wall clock advanced over a second more
+ * than the monotonic clock. Setting the wall clock forward looks the same, which is safe because it only makes things
+ * expire early. Setting it back does not count as a suspend.
  */
 export function wasSuspended(earlier: ClockReading, later: ClockReading): boolean {
   const wallGapMs = later.wallMs - earlier.wallMs;

@@ -49,11 +49,14 @@ export interface HealthServer {
 const MAX_CONNECTIONS = 128;
 const MAX_HEADER_BYTES = 8 * 1_024;
 const TIMEOUT_MS = 5_000;
-/** A scrape is cached for this many times its duration, so scraping costs at most a tenth of a core. */
+/**
+ * The result of a scrape is cached for this multiple of the time that it took, so scraping uses at most a tenth of a
+ * core.
+ */
 const REUSE_FACTOR = 10;
 /**
- * The maximum time to cache a scrape. A very slow scrape is not CPU-bound: it was waiting for a busy machine or for the
- * library to load.
+ * The maximum time to cache a scrape. A very slow scrape does not justify longer caching, because it was waiting for a
+ * busy machine or for the library to load rather than using CPU.
  */
 const MAX_REUSE_MS = 1_000;
 

@@ -2,7 +2,7 @@
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
 
-/** Runs the first step synchronously, and each further step in its own turn of the event loop. */
+/** Runs the first step synchronously, and each further step in a separate turn of the event loop. */
 export async function inSteps<Result>(steps: Generator<undefined, Result>): Promise<Result> {
   for (;;) {
     const { done, value } = steps.next();

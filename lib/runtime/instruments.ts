@@ -1,4 +1,4 @@
-// The metrics of a process as one table, and an instrument for each of its rows.
+// Defines the metrics of a process in one table, and creates an instrument for each row.
 
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import type { MetricDefinition } from './metric-definition.ts';
@@ -13,12 +13,12 @@ type InstrumentOf<D extends MetricDefinition> = D['type'] extends 'counter'
     ? Gauge<D['labels']>
     : Histogram<D['labels']>;
 
-/** An instrument for each row of a table, under the name of its row. */
+/** One instrument for each row of a metrics table, keyed by the row's name. */
 export type Instruments<Table extends MetricsTable> = {
   readonly [Name in keyof Table]: InstrumentOf<Table[Name]>;
 };
 
-/** Delay beyond the sampling interval in milliseconds, since the previous reading. */
+/** The event loop delay since the previous reading, in milliseconds. It excludes the sampling interval. */
 type EventLoopDelay = { readonly p50Ms: number; readonly p99Ms: number; readonly maxMs: number };
 
 const RESOLUTION_MS = 20;
@@ -33,7 +33,8 @@ export function createInstruments<Table extends MetricsTable>(
     name,
     create(telemetry, definition),
   ]);
-  // The cast is safe: each row used the constructor for its own type, which Object.fromEntries cannot express.
+  // The cast is safe because each instrument was created with the constructor for its row's type. The type of
+  // Object.fromEntries cannot express that.
   return Object.fromEntries(instruments) as Instruments<Table>;
 }
 
@@ -82,7 +83,7 @@ export function observeProcess(
 
 // Measures event loop delay. Sampling starts at the first reading, so a process that is never scraped runs no timer.
 
-/** A function that returns the delay since its previous call; zeros the first time. */
+/** Returns a function that reports the event loop delay since its previous call. The first call reports zeros. */
 export function createEventLoopDelay(): () => EventLoopDelay {
   let histogram: ReturnType<typeof monitorEventLoopDelay> | undefined;
   const beyondResolution = (nanos: number): number => Math.max(0, nanos / NANOS_PER_MS - RESOLUTION_MS);

@@ -15,7 +15,7 @@ export type LineWriterOptions = {
   readonly flushMs: number;
   /** Maximum bytes queued for a slow disk; further lines are dropped. Default 8 MiB. */
   readonly maxPendingBytes?: number;
-  /** Called for the first write that fails, and again only after one has succeeded. */
+  /** Called when a write fails. It is not called again until a write has succeeded. */
   onFailure?(error: NodeJS.ErrnoException): void;
 };
 
@@ -74,7 +74,7 @@ export function createLineWriter(options: LineWriterOptions): LineWriter {
       if (closed) return false;
       dropped = false;
       stream.write(lines);
-      // The stream's own periodic flush would write empty buffers forever in an idle process.
+      // Use a separate timer, because the stream's periodic flush would write empty buffers forever in an idle process.
       if (options.bufferBytes > 0) timer ??= setTimeout(flush, options.flushMs).unref();
       return !dropped;
     },

@@ -10,8 +10,8 @@ import { type AddressInfo, BoundSocket, isIPv4, type ListenOptions, type Server 
  */
 export async function listen(server: Server, host: string, port: number): Promise<number> {
   try {
-    // Bind the socket directly: given a host, Node compiles its IPv6 regular expression, which permanently uses up to 2
-    // MiB.
+    // Bind the socket directly. If `listen` is given a host, Node compiles its IPv6 regular expression, which
+    // permanently uses up to 2 MiB.
     if (isIPv4(host)) return await listenAt(server, new BoundSocket({ host, port }));
   } catch {
     // A bound socket's error may omit the cause or the port. The fallback below produces the standard error.

@@ -1,5 +1,5 @@
-// The process log. Redaction is by construction: an event contains only a fixed message and the allowlisted fields,
-// regardless of what a caller passes. Every log format is a `LogSink` behind that allowlist.
+// The process log. It cannot leak sensitive data, because an event contains only a fixed message and allowlisted
+// fields, whatever the caller passes. Every log format is a `LogSink` that receives only those fields.
 
 import type { LineWriter } from './line-writer.ts';
 import { toPrintable } from './printable.ts';

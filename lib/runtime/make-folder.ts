@@ -1,5 +1,5 @@
-// Creates a folder and its parents, with owner-only permissions. Node's `recursive` never returns if a file system
-// returns "no such file" below a parent that exists, as /proc does.
+// Creates a folder and its parents, with owner-only permissions. Node's `recursive` option is avoided because it can
+// hang. That happens if a file system reports "no such file" below an existing parent, as /proc does.
 
 import { mkdirSync, statSync } from 'node:fs';
 import { mkdir, stat } from 'node:fs/promises';

@@ -38,7 +38,7 @@ export type HistogramDefinition<L extends MetricLabels = MetricLabels> = Definit
 
 export type MetricDefinition = CounterDefinition | GaugeDefinition | HistogramDefinition;
 
-/** The value of every open label in the overflow series, which collects all series beyond MAX_SERIES. */
+/** The value given to open labels in the overflow series. That series collects all series beyond MAX_SERIES. */
 export const OTHER = 'other';
 
 /** Maximum series per metric. Further label values share the OTHER series. */

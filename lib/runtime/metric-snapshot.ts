@@ -2,7 +2,7 @@
 
 import type { MetricDefinition } from './metric-definition.ts';
 
-/** One histogram with its labels fixed. */
+/** One histogram series, for a fixed set of label values. */
 export class HistogramSeries {
   readonly bounds: Float64Array;
   /** Non-cumulative observation counts per bucket. There is one more bucket than there are bounds. */

@@ -53,7 +53,7 @@ export function pairs(form: string, example: string): SettingParser<ReadonlyMap<
   };
 }
 
-/** The URL of an upstream. `api` is the provider whose API it speaks, if the user wrote `API+URL`. */
+/** The URL of an upstream. If the user wrote `API+URL`, `api` names the provider API that the upstream implements. */
 export type UpstreamUrl = URL & { readonly api?: string };
 
 /** Comma-separated `name=URL` or `name=API+URL` pairs. */

@@ -38,8 +38,8 @@ const NAMES: Readonly<Record<string, string>> = {
 };
 
 /**
- * Yields the suspicious characters in order. Joiners and variation selectors count only after ASCII: emoji and some
- * scripts need them.
+ * Yields the suspicious characters in order. Joiners and variation selectors are suspicious only after an ASCII
+ * character, because emoji and some scripts need them.
  */
 export function* findOddCharacters(text: string): Generator<OddCharacter> {
   // Not a module-level constant, so that an idle sidecar does not load the Unicode tables.

@@ -1,6 +1,6 @@
-// Renders metrics in the Prometheus text format via OpenTelemetry. Only loaded by a scrape. All metrics come from one
-// MetricProducer instead of observable instruments: the reader's results are the same, but the SDK keeps no second copy
-// of every series.
+// Renders metrics in the Prometheus text format via OpenTelemetry. This file is loaded only by a scrape. All metrics
+// come from one MetricProducer. Observable instruments would give the same results, but would make the SDK keep a
+// second copy of every series.
 
 import { setImmediate } from 'node:timers/promises';
 import { PrometheusSerializer } from '@opentelemetry/exporter-prometheus';

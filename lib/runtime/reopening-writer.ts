@@ -1,4 +1,5 @@
-// A line writer whose file can be rotated: renamed by another program, and then opened again by its name.
+// A line writer that supports log rotation. After another program renames the file, the writer can reopen the original
+// path.
 
 import { createLineWriter, type LineWriter, type LineWriterOptions } from './line-writer.ts';
 

@@ -1,5 +1,5 @@
-// Parsers for the types of setting values. Each has a name and a hint, which help, reference and error messages all
-// use. A quantity carries its unit in the text, and in the name of the parsed value.
+// Parsers for setting values. Each parser has a name and a hint, which appear in help, the reference and error
+// messages. A quantity is written with its unit, and the name of the parsed value includes the unit too.
 
 import { isIPv4, isIPv6 } from 'node:net';
 import { Secret } from './secret.ts';
@@ -7,8 +7,8 @@ import { Secret } from './secret.ts';
 type ParsedSetting<T> =
   | { readonly kind: 'valid'; readonly value: T }
   /**
-   * The value is invalid. `problem` is a clause, phrased to follow "the value", that says what is wrong and what to
-   * write instead.
+   * The value is invalid. `problem` says what is wrong and what to write instead. It is phrased to follow the words
+   * "the value".
    */
   | { readonly kind: 'invalid'; readonly problem: string };
 

@@ -5,7 +5,7 @@ import type { SettingRow, SettingsTable } from './settings.ts';
 
 const BOOLEAN_FORM = boolean().form;
 
-/** One flag in `--help`. `facts` has its default and its variable in brackets, or is empty. */
+/** One flag in `--help`. `facts` lists the flag's default and environment variable in brackets, or is empty. */
 type FlagHelp = { readonly typed: string; readonly doc: string; readonly facts: string };
 
 /** The options of `--help`: the rows that have a flag. The default of a secret is not shown. */

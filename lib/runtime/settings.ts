@@ -1,5 +1,5 @@
-// Reads the settings of a process from a table. Help and reference are made from the same rows, so they cannot miss
-// one. A flag overrides an environment variable, which overrides the default.
+// Reads the settings of a process from a table. The help text and the reference are generated from the same table, so
+// they cannot miss a setting. A flag overrides an environment variable, which overrides the default.
 
 import { toPrintable } from './printable.ts';
 import { HIDDEN } from './secret.ts';
@@ -103,7 +103,8 @@ export function readSettings<const Table extends SettingsTable>(
     }
   }
   if (problems.length > 0) return { kind: 'invalid', problems };
-  // The cast is safe: each row stored its parser's value (or undefined, without a default) under its own name.
+  // The cast is safe because each row's parsed value is stored under the row's name. The value is undefined only if the
+  // row has no default.
   return { kind: 'valid', settings: values as SettingsOf<Table>, inUse };
 }
 

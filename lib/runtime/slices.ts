@@ -1,5 +1,5 @@
-// Time slicing for a call's work that is usually short. Short work finishes synchronously; long work shares the event
-// loop.
+// Time slicing for per-call work that is usually short. Short work finishes synchronously, while long work yields to
+// the event loop.
 
 /** Work that yields at each point where it may be paused. A step takes well under a millisecond. */
 export type Steps<Result = void> = Generator<undefined, Result, undefined>;
@@ -15,8 +15,9 @@ type PausedWork = {
   slices: number;
 };
 
-// The queues of paused work. Only the head of each queue advances, so few results are partly built at a time. The
-// queues alternate, with one slice per event loop iteration, so more work does not block the loop for longer.
+// The queues of paused work. Only the head of each queue advances, so few partial results exist at a time. The queues
+// take turns, and each event loop iteration runs one slice. More queued work therefore does not block the loop for
+// longer.
 const short: PausedWork[] = [];
 const long: PausedWork[] = [];
 let servedLast = long;

@@ -5,8 +5,9 @@
 // takes 10 to 30 ms; a young collection takes a third of a millisecond.
 
 /**
- * Maximum uncollected bytes, excluding copies. A lower value would promote bodies still in transit to the old
- * generation. Twice this value, together with those bodies, would trigger full collections.
+ * A young collection is triggered after this many bytes, not counting copies. With a lower value, bodies still in
+ * transit would be promoted to the old generation. With twice this value, the garbage and those bodies together would
+ * trigger full collections.
  */
 const MAX_UNCOLLECTED_BYTES = 4 * 2 ** 20;
 
@@ -26,12 +27,12 @@ let uncollectedBytes = 0;
 let collect: NodeJS.GCFunction | undefined;
 
 /**
- * Counts a buffer read from a socket, and sometimes collects the young generation. `keptBytes`: the bytes of the same
- * body that are already buffered.
+ * Counts a buffer that was read from a socket, and sometimes collects the young generation. `keptBytes` is how much of
+ * the same body is already buffered.
  */
 export function countBuffer({ length }: Buffer, keptBytes: number): void {
-  // Skip large bodies: they survive young collections, and a young collection during a full one finishes the full one
-  // in a single pause.
+  // Skip large bodies, because they survive young collections. Also, a young collection that starts during a full
+  // collection forces the full one to finish in a single pause.
   if (length < MIN_COUNTED_BYTES || keptBytes > MAX_UNCOLLECTED_BYTES) return;
   uncollectedBytes += length;
   if (uncollectedBytes < MAX_UNCOLLECTED_BYTES) return;

@@ -16,7 +16,7 @@ import {
 import { HistogramSeries, type MetricSnapshot } from './metric-snapshot.ts';
 import { toPrintable } from './printable.ts';
 
-/** One counter with its labels fixed. */
+/** One counter series, for a fixed set of label values. */
 export class CounterSeries {
   value = 0;
 
@@ -36,8 +36,8 @@ export interface Histogram<L extends MetricLabels> {
 }
 
 /**
- * Reports one value. If the same labels are set twice, the last value wins. Values of series beyond the bound are
- * summed in the series OTHER.
+ * Reports one gauge value. If the same labels are set twice, the last value wins. Once the series limit is reached, the
+ * values of further series are summed in the OTHER series.
  */
 export type SetGauge<L extends MetricLabels> = (values: LabelValues<L>, value: number) => void;
 
@@ -163,12 +163,12 @@ type Node<S> = {
 
 const MAX_LABEL_VALUE = 128;
 
-// The series of one metric by their label values, bounded. Looking up a known series walks one map per label and
+// A bounded table of one metric's series, keyed by label values. Looking up a known series walks one map per label and
 // allocates nothing, so the hot path may do it for every call.
 
 /**
- * Series of type S by label values. The first `maxSeries` combinations get a series each; every later one shares the
- * series in which open labels are set to OTHER and closed labels keep their value.
+ * Maps label values to series of type S. The first `maxSeries` combinations each get a separate series. Later
+ * combinations share an overflow series, in which open labels are set to OTHER and closed labels keep their value.
  */
 export class SeriesTable<L extends MetricLabels, S> {
   readonly #names: readonly (keyof L & string)[];
@@ -186,7 +186,9 @@ export class SeriesTable<L extends MetricLabels, S> {
     this.#createSeries = createSeries;
   }
 
-  /** The series of these values; the same object for the same values, so callers may keep it. */
+  /**
+   * Returns the series for these label values. The same values always yield the same object, so callers may cache it.
+   */
   at(values: LabelValues<L>): S {
     let node: Node<S> | undefined = this.#root;
     for (const name of this.#names) {

@@ -8,7 +8,8 @@ import { readFile } from 'node:fs/promises';
 type TextEncoding = 'utf-8' | 'utf-16le' | 'utf-16be';
 
 /**
- * Detects the encoding from the first two bytes: a byte order mark, or the zero byte of an ASCII character in UTF-16.
+ * Detects the encoding from the first two bytes. UTF-16 is recognized by its byte order mark, or by the zero byte of an
+ * ASCII character.
  */
 export function encodingOf([first, second]: Uint8Array): TextEncoding {
   if (second === undefined || first === second) return 'utf-8';
@@ -34,7 +35,10 @@ export function encodeText(text: string, encoding: TextEncoding): Buffer {
   return encoding === 'utf-16le' ? bytes : bytes.swap16();
 }
 
-/** Converts bare CR line endings to LF, and removes byte order marks at the start of a line, as left by `cat`. */
+/**
+ * Converts bare CR line endings to LF. Also removes byte order marks at the start of a line, which appear when files
+ * are joined with `cat`.
+ */
 export function toPlainLines(text: string): string {
   return text.replace(/\r(?!\n)/g, '\n').replace(/(?<![^\n])\uFEFF+/g, '');
 }

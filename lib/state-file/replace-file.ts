@@ -4,7 +4,10 @@ import { open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { makeFolder } from '../runtime/make-folder.ts';
 
-/** Replaces a file that only its owner may read, and creates its folder if needed. Only one writer at a time. */
+/**
+ * Replaces a file, and creates its folder if needed. The new file is readable only by its owner. Concurrent writers are
+ * not supported.
+ */
 export async function replaceFile(path: string, text: string): Promise<void> {
   const written = `${path}.new`;
   await makeFolder(dirname(path));

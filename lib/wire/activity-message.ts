@@ -18,8 +18,8 @@ const MOST = { entries: 1_000, bytes: 2 ** 18 };
 export const MAX_DECISIONS = 50;
 
 /**
- * Encodes `Activity.agents`. The total of `decisions` is divided among the agents, and each keeps its newest. If there
- * are too many agents, those that have been idle longest are omitted.
+ * Encodes `Activity.agents`. `decisions` is the total number of decisions to send. It is divided among the agents, and
+ * each agent's newest decisions are kept. If there are too many agents, the longest-idle ones are omitted.
  */
 export function toActivityText(all: readonly AgentActivity[], decisions: number): string {
   const lastMs = (each: AgentActivity): number => Math.max(each.lastAllowedMs, each.decisions[0]?.atMs ?? 0);

@@ -6,7 +6,7 @@ import type { Ask as AskMessage } from '../../proto/gen/flyball/v1/control_servi
 import { Problem } from '../runtime/problem.ts';
 import { readId, readList } from './field.ts';
 
-/** Maximum limits per shard that one call may reserve. */
+/** The maximum number of limits that one call may reserve in a single shard. */
 const MAX_RULES = 64;
 /** Maximum length of a rule id, which consists of Kubernetes names, key parts and a few words. */
 const MAX_RULE_ID = 1_024;

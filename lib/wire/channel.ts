@@ -16,7 +16,8 @@ export const CHANNEL_OPTIONS = {
   'grpc.enable_http_proxy': 0,
   'grpc.service_config_disable_resolution': 1,
   'grpc.enable_retries': 0,
-  // Each client gets its own connection, so that its user controls retries and credentials are read again.
+  // Give each client a separate connection, so that the caller controls retries and each new client rereads the
+  // credentials.
   'grpc.use_local_subchannel_pool': 1,
   'grpc.enable_channelz': 0,
 };

@@ -2,7 +2,10 @@
 
 import { createHash } from 'node:crypto';
 
-/** The SHA-256 of these lines in hexadecimal, each followed by a line feed. It equals `sha256sum` of a file of them. */
+/**
+ * Returns the hexadecimal SHA-256 of the lines, with a line feed after each. The result matches `sha256sum` on a file
+ * with these lines.
+ */
 export function digestOf(lines: readonly string[]): string {
   const hash = createHash('sha256');
   for (const line of lines) hash.update(line).update('\n');

@@ -12,7 +12,7 @@ import type { DrawRequest, DrawResponse } from '../../proto/gen/flyball/v1/contr
 import { Problem } from '../runtime/problem.ts';
 import { readId, readInteger, readList } from './field.ts';
 
-/** The maximum name length, which is several times the longest name that a call can have. */
+/** The maximum length of a name. It is several times longer than any name that a call can produce. */
 const MAX_NAME = 16_384;
 
 /** The maximum message size. It must fit any `Draw` request, because an oversized request would be retried forever. */

@@ -1,4 +1,5 @@
-// The labels of a pod and of its namespace, which the control plane sends to the pod's sidecar, and the sidecar's reply.
+// The messages that keep a sidecar's labels current. The control plane sends the pod and namespace labels, and the
+// sidecar acknowledges them.
 
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import type { Selectable } from '../../core/policy/plan.ts';

@@ -8,7 +8,7 @@ import type {
 import { toPrintable } from '../runtime/printable.ts';
 import { readInteger } from './field.ts';
 
-/** A bypass is reported until none of its connections has been seen for this long. */
+/** A bypass is no longer reported once no bypassing connection has been seen for this long. */
 export const BYPASS_MEMORY_MS = 600_000;
 
 /** A connection to an upstream that bypasses the sidecar. */

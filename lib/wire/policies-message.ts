@@ -21,7 +21,7 @@ export const MAX_RESPONSE_BYTES = 16 * 2 ** 20;
 const FRAME_BYTES = 1_024;
 const DOCUMENT_FRAME_BYTES = 8;
 
-/** The largest total size of the documents of one revision, measured by `sizeOf`. */
+/** The maximum total size of all documents in one revision, as measured by `sizeOf`. */
 export const MAX_POLICIES_BYTES = MAX_RESPONSE_BYTES - FRAME_BYTES;
 
 /** Returns the encoded size of a document in bytes. */

@@ -158,10 +158,10 @@ function toLeaseMessage(lease: LeaseReport): MessageInitShape<typeof LeaseReport
 }
 
 /**
- * Counts the fields of a sidecar's message before it is decoded. Decoding an empty reserve request costs a thousand
- * times more than sending its two bytes.
+ * Counts the fields in a sidecar's message before it is decoded. An empty reserve request is only two bytes, but
+ * decoding it costs a thousand times more than sending it.
  *
- * @throws Problem (TOO_LARGE) if there are more than a valid report can have.
+ * @throws Problem (TOO_LARGE) if the message has more fields than a valid report can have.
  */
 export function checkFields(request: Uint8Array): void {
   const reader = new BinaryReader(request);

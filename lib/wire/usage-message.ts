@@ -24,7 +24,9 @@ const MAX_REPORT_BYTES = 2 ** 18;
 /** Rows to process before yielding. */
 const STEP_ROWS = 500;
 
-/** Maximum disconnection time for which a sidecar's usage is still attributed to its original hours. */
+/**
+ * If a sidecar is disconnected for up to this long, its usage is still attributed to the hours in which it occurred.
+ */
 export const MAX_AGE_MS = 7 * DAY_MS;
 
 /** A row on the wire is its hour, then NAMED, COUNTED, CUSTOM_COLUMNS and CACHE_AMOUNTS. The namespace is not sent. */
@@ -54,7 +56,10 @@ export function clampToValidHours(sums: readonly HourSum[], wallMs: number): Hou
   }));
 }
 
-/** Encodes all amounts in one message. Merges rows, and so drops names, until the message fits. */
+/**
+ * Encodes all amounts in one message. If the message is too large, rows are merged until it fits, which loses some
+ * names.
+ */
 export function* toUsageMessageInSteps(
   seq: number,
   given: readonly HourSum[],

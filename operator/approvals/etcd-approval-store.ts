@@ -22,8 +22,8 @@ export class EtcdApprovalStore implements ApprovalStore {
   readonly #store: Store;
   #recent = new Map<string, { readonly revision: number; readonly list: ApprovalList }>();
   /**
-   * The last pending update of each namespace's record. Updates are serialized, because concurrent ones would only
-   * conflict and retry.
+   * The last pending update for each namespace. Updates are serialized, because concurrent ones would only conflict and
+   * retry.
    */
   readonly #steps = new Map<string, Promise<unknown>>();
 
@@ -103,8 +103,8 @@ export class EtcdApprovalStore implements ApprovalStore {
 }
 
 /**
- * Returns the writes for a verdict. An approved top-up is queued in the same transaction, because a verdict cannot be
- * resubmitted, so its effect must not depend on this replica staying alive.
+ * Returns the writes that record a verdict. An approved top-up is queued in the same transaction. A verdict cannot be
+ * resubmitted, so the top-up must not be lost if this replica dies.
  */
 function toChanges(answered: Approval): StoreChange[] {
   const { answeredMs, id, state } = answered;

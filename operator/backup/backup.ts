@@ -23,12 +23,12 @@ export type Backup = {
 
 const FORMAT = 'flyball-backup/1';
 
-/** The replica name under which a restore holds every claim until it has finished. */
+/** The replica name that a restore uses to hold every claim until it has finished. */
 export const RESTORE_HOLDER = 'unfinished-restore';
 
 /**
- * Keys that are not restored: those of running replicas; open approval requests, whose verdicts could otherwise be used
- * twice; and the list of clusters that have reported to a hub, so that the hub waits for all of them again.
+ * Keys that are not restored. Keys of running replicas would be stale. Open approval requests could have their verdicts
+ * used twice. The list of clusters that have reported to a hub is dropped, so that the hub waits for all of them again.
  */
 const TRANSIENT = [
   CLUSTER_PREFIX,

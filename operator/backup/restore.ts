@@ -1,6 +1,7 @@
-// Restores an earlier state of etcd so that replicas and running sidecars can continue: docs/adr/0047-etcd.md.
+// Restores an earlier state of etcd so that replicas and running sidecars can continue. See docs/adr/0047-etcd.md.
 //
-// It takes every claim without a lease, and releases them last. So no replica serves a half-finished restore.
+// The restore acquires every claim without an etcd lease, and releases the claims last. So no replica serves a
+// half-finished restore.
 
 import { randomUUID } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -53,7 +54,8 @@ const POLL_MS = 250;
 
 /**
  * After a restore, epochs and revisions are derived from the clock at this rate, which outpaces etcd writes and policy
- * publications. Sidecars accept only values higher than their own, and disconnected sidecars cannot report theirs.
+ * publications. This is needed because sidecars accept only values higher than their own, and disconnected sidecars
+ * cannot report their values.
  */
 const EPOCHS_PER_MS = 1_000;
 const MS_PER_REVISION = 10;
@@ -61,7 +63,7 @@ const MS_PER_REVISION = 10;
 /** Writes changes in one transaction and resolves to its revision. */
 type Write = (changes: readonly StoreChange[]) => Promise<number>;
 
-/** Key prefixes that can have many keys, and whose revision order does not matter. */
+/** Prefixes that can have many keys. The revision order of these keys does not matter. */
 const UNORDERED = ['use/', 'registry/', 'tasks/', 'task-results/', 'late/'].map(
   (name) => `${KEY_PREFIX}v1/${name}`,
 );
@@ -94,8 +96,8 @@ export async function restore(options: RestoreOptions): Promise<Restored> {
     const { saved } = await table.load(wallMs);
     const { rules } = planShard(policies, shard, registry.head.revision);
     const records = rules.flatMap((rule) => toRestoredUsage(rule, saved, spentPercent, wallMs));
-    // A cluster's lease may have been spent or returned since the backup. Without its record, the hub counts all of it
-    // as spent.
+    // A cluster may have spent or returned its lease since the backup. Delete the lease record, so that the hub counts
+    // the entire lease as spent.
     await table.save({ forgotten: saved.filter(({ chunk }) => chunk !== undefined), records });
     budgetKeys += records.length;
   }
@@ -113,8 +115,8 @@ export async function restore(options: RestoreOptions): Promise<Restored> {
 }
 
 /**
- * Waits until no replica is listed, and returns the membership keys. A snapshot lists replicas until their leases
- * expire.
+ * Waits until no replica is listed as a member, and returns the membership keys. After an etcd snapshot is restored,
+ * its replicas stay listed until their leases expire.
  */
 async function untilStopped({ store, clock, patienceMs = PATIENCE_MS }: RestoreOptions): Promise<Reading> {
   const endMs = clock.nowMs() + patienceMs;
@@ -223,7 +225,10 @@ function toPut({ key, value }: BackupEntry): StoreChange {
   return { kind: 'put', key, value };
 }
 
-/** Translates the store revisions in the head of the usage history. `revisions` maps old to new, ascending. */
+/**
+ * The head of the usage history refers to store revisions. This translates them using `revisions`, which maps old
+ * revisions to new ones in ascending order.
+ */
 function rebased(entry: BackupEntry, revisions: ReadonlyMap<number, number>): BackupEntry {
   const head = readHead({ revision: 0, entries: [{ ...entry, createRevision: 0 }] });
   const toNew = (revision: number): number => [...revisions].findLast(([old]) => old <= revision)?.[1] ?? 0;

@@ -1,6 +1,6 @@
-// Computes budget usage after a restore: the usage in the backup, a given percentage for the time since, and a margin
-// for shares leased since. The percentage is written off. The margin is set aside only until the sidecars have reported
-// their shares: see core/lease/owner/reconciliation.ts.
+// Computes budget usage after a restore. It is the sum of the usage in the backup, a given percentage for the time
+// since the backup, and a margin for shares leased in that time. The percentage is written off. The margin is set aside
+// only until the sidecars have reported their shares: see core/lease/owner/reconciliation.ts.
 
 import { Budget } from '../../core/bucket/budget.ts';
 import { WallClock } from '../../core/bucket/wall-clock.ts';
@@ -15,10 +15,10 @@ import type { LimitRule } from '../../core/policy/plan.ts';
 const ONLY_KEY = { values: [], verifiedUser: undefined, payer: undefined };
 
 /**
- * Returns the usage records of a budget for the period that contains `wallMs`, or none if the rule is not a budget.
- * With 0 percent, nothing is added. A budget without `per` gets a record even if none was saved; other unsaved keys are
- * unknown. A multi-cluster budget is charged only at the hub, and only with the percentage, because the clusters report
- * their own leases.
+ * Returns a budget's usage records for the period that contains `wallMs`, or none if the rule is not a budget. With 0
+ * percent, nothing is added. A budget without `per` gets a record even if none was saved. Other budgets do not, because
+ * their unsaved keys are unknown. A multi-cluster budget is charged only at the hub. It gets the percentage but no
+ * margin, because the clusters report their leases.
  */
 export function toRestoredUsage(
   rule: LimitRule,

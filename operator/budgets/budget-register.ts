@@ -57,12 +57,12 @@ export class BudgetRegister {
   }
 
   /**
-   * Queues the change for the budget's owner, and waits for the result. Each id is applied at most once. After
-   * `pending` or a rejection, the change may still be applied.
+   * Queues the change for the budget's owner, and waits for the result. Each id is applied at most once. The change may
+   * still be applied if the outcome is `pending` or the promise rejects.
    */
   async act(given: BudgetAction): Promise<BudgetResult> {
-    // Clamp the time to now. Once a budget key evicts an action, all older actions count as expired, so a future
-    // timestamp would expire them all.
+    // Clamp the time to now. When a budget key evicts an action from its history, all older actions count as expired.
+    // Evicting an action with a future timestamp would therefore expire them all.
     const action = { ...given, atMs: Math.min(given.atMs, Math.floor(this.#clock.wallMs())) };
     const [pendingKey, actionKey] = [PENDING_PREFIX + action.id, ACTIONS_PREFIX + action.id];
     const untilMs = this.#clock.nowMs() + WAIT_MS;

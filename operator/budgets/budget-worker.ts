@@ -1,4 +1,4 @@
-// Applies the pending budget changes in the register whose budgets this replica owns.
+// Applies pending budget changes from the register, for the budgets that this replica owns.
 
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { shardOf } from '../../core/lease/protocol/shard.ts';

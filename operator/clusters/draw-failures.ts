@@ -1,13 +1,13 @@
 // Tracks which shards fail to lease budget from the hub, so that an outage is reported before the current leases run
 // out.
 
-/** The shards of one replica whose lease requests to the hub keep failing. */
+/** Describes a hub outage at one replica: the shards that keep failing to lease from the hub. */
 export type HubOutage = {
   /** Shard numbers in ascending order. */
   readonly shards: readonly number[];
-  /** The time between the first and the latest failed request, for the shard that has failed longest. */
+  /** How long the longest-failing shard has been failing, from its first failed request to its latest. */
   readonly durationMs: number;
-  /** The cause of that shard's latest failure. */
+  /** The cause of the latest failure of the longest-failing shard. */
   readonly problem: string;
 };
 

@@ -1,4 +1,4 @@
-// The connections of one replica to its hub: one to each hub replica that it leases budget from.
+// A replica's connections to its hub. It opens one connection to each hub replica that it leases budget from.
 
 import { join } from 'node:path';
 import { create } from '@bufbuild/protobuf';
@@ -118,7 +118,7 @@ export class HubLink {
       const { code, message, details = message } = error as Error & { code?: unknown; details?: string };
       const isCut = code === status.UNAVAILABLE;
       const problem = toConnectionError(details);
-      // The details of a timeout differ every time, which would rewrite the status of policies with every request.
+      // Omit the details of a timeout. They differ every time, so each request would rewrite the status of policies.
       const cause =
         code === status.DEADLINE_EXCEEDED ? `no response within ${DEADLINE_MS / 1_000} s` : problem;
       this.#failures.failed(draw.shard, cause, this.#clock.nowMs());

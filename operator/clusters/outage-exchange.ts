@@ -1,5 +1,6 @@
-// Shares hub outages between replicas: the publisher writes a policy's status, but only the owner of its shard contacts
-// the hub. A replica has the key /flyball/v1/clusters/outages/NAME during an outage, and writes nothing otherwise.
+// Shares hub outages between replicas. This is needed because the publisher writes a policy's status, but only the
+// owner of the policy's shard contacts the hub. During an outage, a replica writes the key
+// /flyball/v1/clusters/outages/NAME. Otherwise it writes nothing.
 
 import { listOf, textOf } from '../../core/common/plain-value.ts';
 import type { Cluster } from '../membership/cluster-layout.ts';
@@ -31,7 +32,7 @@ export class OutageExchange {
     });
   }
 
-  /** The cause of the outage, by shard, for each shard whose current owner reports one. */
+  /** The cause of each shard's outage, as reported by the shard's current owner. */
   get problems(): ReadonlyMap<number, string> {
     const { cluster } = this.#state();
     return new Map(

@@ -1,7 +1,7 @@
 // Runs before an etcd member starts. A member that has lost its data must not rejoin under its old id, because it has
 // lost its votes and acknowledgements. So it is removed and added as a new member, which copies the data from the
-// others. A new cluster is created only if all members are empty: otherwise two empty members could form a second
-// cluster beside the one with data.
+// others. A new cluster is created only if all members are empty. Otherwise two empty members could form a second
+// cluster next to the one that has the data.
 
 import { once } from 'node:events';
 import { readdir, readFile } from 'node:fs/promises';
@@ -113,8 +113,7 @@ async function untilDone<T>(
 // `GET /members` on etcd's peer port. Unlike the client port, it responds even without a quorum.
 
 /**
- * Returns the client URLs of all members that have ever run, according to this peer, or an empty list if it has no
- * data.
+ * Asks a peer for the client URLs of all members that have ever run. Returns an empty list if the peer has no data.
  *
  * @throws If the peer does not respond.
  */
@@ -135,8 +134,8 @@ export async function serveAsEmpty({ hostname, port }: URL, tls: PeerTls): Promi
   const server = createServer({ ...tls, requestCert: true }, ({ url }, response) =>
     url === '/members' ? response.end('[]') : response.writeHead(503).end(),
   );
-  // Track sockets to destroy them later: running peers connect constantly, and `close` would wait forever for a socket
-  // in its TLS handshake.
+  // Track sockets so that they can be destroyed. Running peers connect constantly, and `close` would wait forever for a
+  // socket that is still in its TLS handshake.
   const sockets = new Set<Duplex>();
   server.on('connection', (socket) => sockets.add(socket.once('close', () => sockets.delete(socket))));
   // etcd treats 0.0.0.0 as all IPv4 and IPv6 addresses.

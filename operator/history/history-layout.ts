@@ -38,20 +38,20 @@ export type HistoryPiece = {
   /** The span of the piece. `old` is a day that was compacted to fewer rows. */
   readonly kind: 'hour' | 'day' | 'old';
   readonly fromMs: number;
-  /** A bit mask of the hours after `fromMs` that have sums. */
+  /** A bit mask of the hours that have usage data, counted from `fromMs`. */
   readonly hours: number;
 };
 
 export type Head = {
   readonly pieces: readonly HistoryPiece[];
   /**
-   * Set during journal compaction. For journal entries up to this revision, the sums of these hours are already in the
-   * pieces.
+   * Set during journal compaction. The listed hours are already compacted into pieces, for all journal entries up to
+   * this revision.
    */
   readonly folding?: { readonly revision: number; readonly hoursMs: readonly number[] } | undefined;
   /** The revision of the last entry that was compacted and deleted. */
   readonly folded: number;
-  /** The earliest wall-clock time of the next compaction, by any replica. */
+  /** The earliest wall-clock time at which any replica may start the next compaction. */
   readonly nextMs: number;
 };
 

@@ -1,6 +1,6 @@
 // Compacts ("folds") the journal into hourly and daily pieces, and downsamples pieces as they age. Each write preserves
-// the totals and is conditional on the head, so any replica may compact, two may do so concurrently, and compaction may
-// stop at any step.
+// the totals and is conditional on the head key. So any replica may compact, two may do so concurrently, and compaction
+// may stop at any step.
 
 import { randomBytes } from 'node:crypto';
 import { coarsenInSteps, DAY_MS } from '../../core/history/coarse-sums.ts';
@@ -25,12 +25,13 @@ import { toRetainedMarks } from './report-marks.ts';
 import { type SumTable, toSums, toTable } from './sum-table.ts';
 
 /**
- * The size limits of each kind of piece. Age is counted in days that have usage data, so a wrong clock deletes nothing.
+ * The size limits of each kind of piece. Age is counted only in days that have usage data, so a wrong clock cannot
+ * cause deletions.
  */
 export type PieceRooms = Readonly<
   Record<HistoryPiece['kind'], { readonly rows: number; readonly bytes: number }>
 > & {
-  /** The newest `fullDays` days keep the size of a `day`. Days beyond `keptDays` are deleted. */
+  /** The newest `fullDays` days use the `day` size limit. Days beyond `keptDays` are deleted. */
   readonly fullDays: number;
   readonly keptDays: number;
 };

@@ -56,14 +56,14 @@ export async function addToJournal(
   return 0;
 }
 
-/** A journal entry, with only the sums that are neither duplicates nor already in a piece. */
+/** A journal entry, without the sums that are duplicates or are already compacted into a piece. */
 export type OpenEntry = {
   readonly key: string;
   readonly revision: number;
   readonly sums: readonly HourSum[];
 };
 
-/** The journal entries, and the deduplication marks, which include the reports in these entries. */
+/** The journal entries and the deduplication marks. The marks already cover the reports in these entries. */
 export type Journal = { readonly entries: readonly OpenEntry[]; readonly marks: Marks };
 
 type Unpacked = Omit<StoredEntry, 'table'> & { readonly sums: readonly HourSum[] };

@@ -121,7 +121,8 @@ export class UsageIntake {
   }
 
   /**
-   * Queues a report for the sidecar's namespace. If the report is queued already, only the newer `stored` is called.
+   * Queues a report under the sidecar's namespace. If the report is already queued, the new `stored` callback replaces
+   * the old one.
    */
   enqueue(
     sidecar: Pick<SidecarIdentity, 'namespace' | 'instance'>,

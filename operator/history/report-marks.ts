@@ -1,4 +1,4 @@
-// Deduplicates usage reports. A sidecar numbers its reports, and they are first stored in that order.
+// Deduplicates usage reports. A sidecar numbers its reports, and their first copies are always stored in that order.
 
 import { hash } from 'node:crypto';
 import { equalShare } from '../../core/history/coarse-sums.ts';
@@ -7,8 +7,8 @@ import { MAX_AGE_MS } from '../../lib/wire/usage-message.ts';
 import type { SidecarIdentity } from '../sidecars/sidecar-hello.ts';
 
 /**
- * The high-water mark of each sidecar, keyed by `senderOf`: its last counted report, and the hour since 1970 in which
- * that report was stored. Ordered least recently seen first.
+ * The high-water mark of each sidecar, keyed by `senderOf`. A mark holds the number of the last counted report, and the
+ * hour when it was stored (counted from 1970). The least recently seen sidecar comes first.
  */
 export type Marks = Map<string, readonly [seq: number, hour: number]>;
 
@@ -31,8 +31,8 @@ export function mark(marks: Marks, sender: string, seq: number, atMs: number): b
 }
 
 /**
- * Returns the high-water marks to retain: those from the last week or, if there are too many, the newest in each
- * namespace.
+ * Returns the high-water marks to retain, which are those from the last week. If there are too many, only the newest in
+ * each namespace are kept.
  */
 export function toRetainedMarks(marks: Marks, wallMs: number): Marks {
   const recent = [...marks].filter(([, [, hour]]) => (hour + 1) * HOUR_MS > wallMs - MAX_AGE_MS);

@@ -23,14 +23,16 @@ import { type SumTable, toSums } from './sum-table.ts';
 /** The maximum number of rows in a result. */
 const MAX_ROWS = 250_000;
 
-/** The maximum number of rows of unpacked pieces in the cache. The newest hours have priority. */
+/** The maximum number of rows in the cache of unpacked pieces. The newest hours have priority. */
 const MAX_CACHED_ROWS = 500_000;
 
 /** The maximum number of rows in the result cache, and the per-result overhead in rows. */
 const MAX_RESULT_ROWS = 100_000;
 const RESULT_OVERHEAD_ROWS = 1_000;
 
-/** Attempts for a query whose pieces are replaced while it reads them. */
+/**
+ * The maximum number of attempts for a query. A query is retried if compaction replaces its pieces while it reads them.
+ */
 const TRIES = 5;
 
 /** A consistent snapshot of the usage history. */
@@ -41,7 +43,7 @@ type Snapshot = {
   readonly entries: readonly (OpenEntry & { readonly hoursMs: readonly number[] })[];
 };
 
-/** A cached result: the sums of the pieces whose ids are in `of`. */
+/** A cached query result. `of` has the ids of the pieces that were summed. */
 type CachedResult = { readonly of: string; readonly groups: Groups };
 
 export class StoredHistory implements HistoryReader {

@@ -12,12 +12,15 @@ import {
 
 type Column = Dimension | keyof UsageAmounts | 'hour';
 
-/** Empty CUSTOM_COLUMNS are omitted. Earlier versions wrote none of them, nor `guessedMicros` or CACHE_AMOUNTS. */
+/**
+ * A columnar table of usage sums. Empty CUSTOM_COLUMNS are omitted. Tables from earlier versions lack CUSTOM_COLUMNS,
+ * `guessedMicros` and CACHE_AMOUNTS.
+ */
 export type SumTable = {
   readonly names: Readonly<Partial<Record<Dimension, readonly string[]>>>;
   /**
-   * The columns. A dimension's column contains indexes into `names`, where -1 means the next name that has not been
-   * used yet. `hour` counts from 1970.
+   * The columns. A dimension's column contains indexes into `names`. An index of -1 refers to the next name that has
+   * not appeared yet. `hour` counts from 1970.
    */
   readonly columns: Readonly<Partial<Record<Column, readonly number[]>>> & {
     readonly hour: readonly number[];

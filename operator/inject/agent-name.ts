@@ -26,15 +26,15 @@ const SCHEDULED_MINUTE = /-\d{8}$/;
 const WORKFLOW_RUN = new RegExp(`(?:${RANDOM}|-\\d{10})$`);
 
 /**
- * Matches the suffix of a Ray cluster name: NAME-RANDOM or NAME-raycluster-RANDOM, where the RayJob's or RayService's
- * NAME may itself be generated.
+ * Matches the suffix of a Ray cluster name: NAME-RANDOM or NAME-raycluster-RANDOM. NAME comes from the RayJob or
+ * RayService, and may itself end in a random suffix.
  */
 const RAY_RUN = new RegExp(`(?:${RANDOM})?(?:-raycluster)?${RANDOM}$`);
 
 /** A runner of Actions Runner Controller is SCALE_SET-RANDOM-runner-RANDOM. */
 const RUNNER_RUN = new RegExp(`${RANDOM}-runner${RANDOM}$`);
 
-/** The Python client of agent-sandbox appends a part of a UUID, and other clients a whole one. */
+/** The Python client of agent-sandbox appends part of a UUID. Other clients append a full UUID. */
 const SANDBOX_RUN = new RegExp(`(?:${RANDOM}|(?:^|-)[0-9a-f]{8}(?:(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})?)$`);
 
 /** The name of the pod's workload, or of the pod itself if it has none. */
@@ -62,7 +62,10 @@ function workloadOf({ kind, name }: PodOwner, labels: LabelSet): string {
   return kind === 'Job' ? name.replace(SCHEDULED_MINUTE, '') : name;
 }
 
-/** The name that all runs share; undefined unless this kind of owner is created for each run. */
+/**
+ * Returns the name that all runs of a workload share. Applies only to owner kinds that are created anew for each run,
+ * and returns undefined for the others.
+ */
 function stableNameOf(owner: PodOwner | undefined, labels: LabelSet): string | undefined {
   switch (owner?.kind) {
     case 'Job':
@@ -86,9 +89,9 @@ function stableNameOf(owner: PodOwner | undefined, labels: LabelSet): string | u
 }
 
 /**
- * Returns a stable agent name for a sandbox. A sandbox is named after its warm pool or its claim, and clients use the
- * same claim prefix for all templates, so only the template hash is the same across runs. A sandbox that a user named
- * explicitly keeps its name.
+ * Returns a stable agent name for a sandbox. A sandbox is named after its warm pool or its claim, but clients use the
+ * same claim prefix for all templates. Only the template hash is therefore stable across runs. If a user named the
+ * sandbox explicitly, that name is kept.
  */
 function sandboxNameOf(name: string, labels: LabelSet): string | undefined {
   if (!SANDBOX_RUN.test(name)) return undefined;

@@ -1,5 +1,6 @@
-// Redirects calls that ignore the base URLs to the sidecar (docs/guides/agents-and-providers.md#capture-in-a-pod),
-// using environment variables in each container and a volume that the sidecar populates before they start.
+// Captures calls that ignore the base URLs, and redirects them to the sidecar
+// (docs/guides/agents-and-providers.md#capture-in-a-pod). This uses environment variables in each container, and a
+// volume that the sidecar populates before the containers start.
 
 import {
   bundleFile,
@@ -35,7 +36,7 @@ const SEPARATORS = { NODE_OPTIONS: ' ', PYTHONPATH: ':' } as const;
 export type CapturePlan = {
   readonly mode: Exclude<InjectionSettings['capture'], 'off'>;
   readonly volume: string;
-  /** Whether an annotation gives the sidecar the CAs that it cannot find by itself. */
+  /** Whether an annotation supplies the CAs, for cases where the sidecar cannot find them by itself. */
   readonly hasNamedCas: boolean;
 };
 
@@ -49,7 +50,10 @@ export function planCapture(
   return mode === 'off' ? undefined : { mode, volume: freeName('flyball-capture', taken), hasNamedCas };
 }
 
-/** Returns the sidecar's additions for capture. Only the sidecar may write to the volume. */
+/**
+ * Returns the variables, mounts and volumes that the sidecar needs for capture. Only the sidecar may write to the
+ * volume.
+ */
 export function captureAdditions({ mode, volume: name }: CapturePlan): SidecarAdditions {
   const volume = { name, emptyDir: { sizeLimit: FOLDER_SIZE } };
   return {
@@ -61,8 +65,8 @@ export function captureAdditions({ mode, volume: name }: CapturePlan): SidecarAd
 }
 
 /**
- * The variables for native programs. `governed` has the container's other new variables. None are set if they would
- * override the container's own proxy or CAs.
+ * Returns the capture variables for native programs. `governed` lists the other variables being added to the container.
+ * Returns no variables if they would override the container's own proxy or CAs.
  */
 export function nativeVariables(
   container: Container,
@@ -97,7 +101,10 @@ export function nativeVariables(
   return { variables: variables.set('JDK_JAVA_OPTIONS', options.trim()), warnings: [] };
 }
 
-/** Why Java cannot get the sidecar's proxy and trust store, and the fix; undefined if it can. */
+/**
+ * Explains why Java cannot be given the sidecar's proxy and trust store, and how to fix that. Returns undefined if
+ * there is no problem.
+ */
 function findJavaProblem({ env, command, args }: Container): string | undefined {
   if (env?.some(({ name, valueFrom }) => name === 'JDK_JAVA_OPTIONS' && valueFrom != null))
     return 'JDK_JAVA_OPTIONS cannot be extended; set it to a literal value';
@@ -108,8 +115,8 @@ function findJavaProblem({ env, command, args }: Container): string | undefined 
 }
 
 /**
- * Adds the capture hooks to the container at `path`. The result wraps `others`, a patch that ensures that `env` exists
- * and may shift its indexes.
+ * Adds the capture hooks to the container at `path`. `others` is a patch that creates `env` if needed and may shift its
+ * indexes. The returned patch includes it.
  */
 export function withHooks(
   path: readonly (string | number)[],
@@ -139,7 +146,7 @@ function extend({ env, envFrom }: Container, name: keyof typeof SEPARATORS): Ext
   const position = env?.findLastIndex((variable) => variable.name === name) ?? -1;
   const own = env?.[position];
   const value = hookVariables({ [name]: own?.value }, POD_HOOK_FOLDER)[name];
-  // The kubelet leaves unresolved references unexpanded, and Node ignores all options after one.
+  // The kubelet leaves an unresolved reference unexpanded, and Node ignores all options that follow such a reference.
   const before = (other: string): EnvVariable => ({ name, value: `${value}${SEPARATORS[name]}$(${other})` });
   if (own?.valueFrom != null) {
     const source = { name: `FLYBALL_OWN_${name}`, valueFrom: own.valueFrom };
@@ -156,7 +163,7 @@ function mountHooks(
 ): JsonPatchOperation {
   const value = { name, mountPath: POD_HOOK_FOLDER, readOnly: true };
   if (volumeMounts == null) return { op: 'add', path: pointer(...path, 'volumeMounts'), value: [value] };
-  // A container that was copied from an injected pod has the mount, and a path may be mounted only once.
+  // A container copied from an injected pod already has this mount, and a path may be mounted only once.
   const copied = volumeMounts.findIndex(({ mountPath }) => mountPath === POD_HOOK_FOLDER);
   return copied < 0
     ? { op: 'add', path: pointer(...path, 'volumeMounts', 0), value }

@@ -17,7 +17,10 @@ import type { Container } from './pod.ts';
 /** Where containers of the pod find the sidecar. */
 export const SIDECAR_ORIGIN = `http://127.0.0.1:${CALL_PORT}`;
 
-/** The run id in base URLs. A pod has no name yet at injection, so kubelet fills it in from this earlier variable. */
+/**
+ * The variable that supplies the run id in base URLs. The pod has no name yet at injection, so the URLs reference this
+ * variable and kubelet expands it.
+ */
 const RUN = { name: 'FLYBALL_RUN', valueFrom: { fieldRef: { fieldPath: 'metadata.name' } } } as const;
 
 /** The agent name and the sidecar addresses that a container's base URLs use. */
@@ -56,7 +59,7 @@ export function governedVariables(
 
 /**
  * Whether the container defines FLYBALL_RUN itself. Such a value could be anything, so it is not used in URLs. The
- * session is then still the pod.
+ * default session is still the pod.
  */
 function hasOwnRun(env: Container['env']): boolean {
   return env?.some(({ name }) => name === RUN.name) === true;

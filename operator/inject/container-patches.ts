@@ -1,4 +1,5 @@
-// Routes a pod's containers through its sidecar, using addresses that forward to each container's original upstreams.
+// Routes a pod's containers through its sidecar. Each container gets sidecar addresses that forward to its original
+// upstreams.
 
 import { isDeepStrictEqual } from 'node:util';
 import { catalogApisAt } from '../../core/providers/hosts.ts';
@@ -109,8 +110,8 @@ export function patchContainers(
 }
 
 /**
- * Whether to override a provider's variables even with `keep`, because capture might not route its calls to the right
- * upstream.
+ * Whether to override a provider's base URL even in `keep` mode. This is needed when capture might route the provider's
+ * calls to the wrong upstream.
  */
 function needsBaseUrl(
   container: Container,
@@ -135,7 +136,7 @@ export function placesOf(list: string, containers: readonly Container[]): Contai
   return containers.map((container, position) => ({ path: ['spec', list, position], container }));
 }
 
-/** The standard providers, and the optional ones that the container or an annotation names. */
+/** Returns the standard providers, plus any optional provider that the container or an annotation refers to. */
 function usedBy(
   container: Container,
   providers: readonly ProviderAddress[],
@@ -166,7 +167,9 @@ function describeUnnamedAws(
     : [`${notGoverned(container, name)} its endpoint or credentials cannot be determined; ${fix}`];
 }
 
-/** Warns if a container has the API key of a catalog provider whose calls no base URL variable redirects. */
+/**
+ * Warns if a container has an API key for a catalog provider, but no base URL variable redirects that provider's calls.
+ */
 function describeUncapturedProviders(container: Container, { capture, upstreams }: PodChoices): string[] {
   if (capture !== undefined) return [];
   const variables = namedVariables(container);
@@ -235,7 +238,10 @@ function notGoverned({ name }: Container, target = 'any provider'): string {
   return `calls from the container ${name} to ${target} are not governed, because`;
 }
 
-/** The original variables of containers, renamed for the sidecar. Containers with equal variables share a number. */
+/**
+ * Collects the containers' original variables, renamed for use in the sidecar. Each container gets a number, and
+ * containers with identical variables share one.
+ */
 export class ContainerVariables {
   readonly #containers: (readonly EnvVariable[])[];
   readonly #given: number;

@@ -16,8 +16,8 @@ const API_SERVER = [
 ];
 
 /**
- * Returns the variables that make the sidecar the container's proxy. `governed` has the container's other new
- * variables. If the container's own proxy cannot be taken over, it is left unchanged.
+ * Returns the variables that make the sidecar the container's proxy. `governed` lists the other variables being added
+ * to the container. If the sidecar cannot take over the container's existing proxy, that proxy is left unchanged.
  */
 export function forwardProxyVariables(container: Container, governed: Environment['variables']): Environment {
   const problem = findProxyProblem(container, governed);
@@ -37,7 +37,10 @@ export function directHostVariables(governed: Environment['variables']): [string
   });
 }
 
-/** Why the sidecar cannot become the container's proxy, and the fix; undefined if it can. */
+/**
+ * Explains why the sidecar cannot become the container's proxy, and how to fix that. Returns undefined if there is no
+ * problem.
+ */
 export function findProxyProblem(
   container: Container,
   governed: Environment['variables'],

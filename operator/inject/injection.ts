@@ -34,7 +34,9 @@ import { chooseSidecarUid, type UidRange } from './sidecar-uid.ts';
 /** The pod annotation that lists which calls bypass the sidecar, and why. The status of policies reports it. */
 export const UNGOVERNED = 'flyball.dev/ungoverned';
 
-/** Lists the volumes that do not keep the cluster autoscaler from evicting the pod. */
+/**
+ * The annotation that lists the volumes for the cluster autoscaler to ignore when it decides whether to evict the pod.
+ */
 const EVICTABLE = 'cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes';
 
 /** The namespace in which a pod is created. */
@@ -84,7 +86,10 @@ export function injectSidecar(pod: Pod, place: InjectionPlace, settings: Injecti
 
 type ValidPodKeys = Extract<ReadPodKeys, { kind: 'valid' }>;
 
-/** Whether a sidecar is requested. The pod's label or annotation decides; without one, the label of its namespace. */
+/**
+ * Whether a sidecar is requested. The pod's label or annotation decides. If the pod has neither, the namespace's label
+ * decides.
+ */
 function isRequested(
   { injectLabel, inject }: ValidPodKeys['values'],
   { namespace, namespaceLabels }: InjectionPlace,
@@ -251,7 +256,7 @@ function podVariables(
   ];
 }
 
-/** The patch of the containers, and the keys and CAs that the sidecar takes over from them. */
+/** Returns the patch for the containers, plus the keys and CAs that the sidecar takes over from them. */
 function patchAllContainers(
   { spec }: Pod,
   choices: PodChoices & Pick<PodKeyValues, 'upstreamCa'>,

@@ -12,7 +12,10 @@ const FOLDER = '/var/run/flyball-keys';
 export type ProviderRoute = {
   /** The address at the sidecar, such as `openai.1`. */
   readonly address: string;
-  /** Identifies the container's original base URL: equal values certainly mean the same URL. '' if it had none. */
+  /**
+   * Identifies the container's original base URL, or is '' if it had none. Equal values are guaranteed to mean the same
+   * URL.
+   */
   readonly baseUrl: string;
 };
 
@@ -39,7 +42,7 @@ type Key = {
   readonly route: ProviderRoute | undefined;
 };
 
-/** The entries that the annotation names, and the pod that they apply to. */
+/** The Secret entries listed in the annotation, and the pod that they apply to. */
 export type KeyRequest = {
   readonly entries: ReadonlyMap<string, EntryReference>;
   readonly providers: readonly ProviderAddress[];
@@ -77,8 +80,8 @@ export function mountKeys(request: KeyRequest): KeyCustody {
 }
 
 /**
- * Handles containers that are added after the sidecar already has the keys; `held` is its FLYBALL_PROVIDER_KEYS.
- * Existing keys keep their addresses.
+ * Handles containers that are added after the keys were mounted into the sidecar. `held` is the sidecar's
+ * FLYBALL_PROVIDER_KEYS. Existing keys keep their addresses.
  */
 export function shareKeys(request: KeyRequest, held: string): KeyCustody {
   const { containers, volumes } = request;

@@ -1,5 +1,6 @@
-// Governs containers that another webhook adds after injection, which makes the API server reinvoke Flyball's webhook.
-// Earlier decisions are read from the injected sidecar, so existing containers keep their addresses and keys.
+// Routes containers that another webhook adds after injection through the sidecar. In that case the API server calls
+// Flyball's webhook again. Earlier decisions are read from the injected sidecar, so existing containers keep their
+// addresses and keys.
 
 import { type ProviderAddress, providersBeside } from '../../lib/agent-env/base-urls.ts';
 import { POD_HOOK_FOLDER } from '../../lib/agent-env/capture-variables.ts';
@@ -13,15 +14,15 @@ import type { PodKeyValues } from './pod-keys.ts';
 import { mountCas } from './private-cas.ts';
 
 /**
- * Matches service mesh containers, which are skipped: the sidecar's own traffic passes through the mesh proxy, so that
- * proxy could never start if it depended on the sidecar.
+ * Matches service mesh containers, which are skipped. The sidecar's traffic passes through the mesh proxy, so the proxy
+ * could never start if it depended on the sidecar.
  */
 const MESH_CONTAINER = /^(?:istio|linkerd|kuma|consul)-/;
 
 /**
  * Patches the containers that were added after injection. `position` is the sidecar's index among the init containers.
- * Returns undefined if no container is left to govern, or if the sidecar was added manually, in which case its author
- * has chosen which containers use it.
+ * Returns undefined if no container needs a patch. Also returns undefined for a manually added sidecar, because the
+ * pod's author has then chosen which containers use it.
  */
 export function patchLateContainers(
   { spec }: Pod,
@@ -88,7 +89,10 @@ function withPaths({ name, value = '' }: EnvVariable, earlier: string | undefine
   return { name, value: [...new Set([...(earlier?.split(':') ?? []), ...value.split(':')])].join(':') };
 }
 
-/** Adds variables and mounts without creating duplicates, which flyball.dev/enforce and the API server would reject. */
+/**
+ * Adds variables and mounts to the sidecar. Avoids duplicates, because flyball.dev/enforce and the API server would
+ * reject them.
+ */
 function extendSidecar(
   sidecar: Container,
   path: readonly (string | number)[],

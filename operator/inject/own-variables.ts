@@ -1,5 +1,5 @@
-// Reads the base URLs and the proxy that a container had before injection. Prompts and keys must not go to another host
-// afterwards, so a variable whose value cannot be determined is left unchanged.
+// Reads the base URLs and the proxy that a container had before injection. Injection must not send prompts and keys to
+// a different host. So if a variable's value cannot be determined, the variable is left unchanged.
 
 import {
   hasSeparateVariables,
@@ -20,7 +20,7 @@ export type OwnVariable = readonly [name: string, definitions: readonly Definiti
 /** The original variables of a container. */
 export type OwnVariables =
   | { readonly kind: 'known'; readonly variables: readonly OwnVariable[] }
-  /** The container must stay unchanged. `problem` is undefined if the user intended that. */
+  /** The container must stay unchanged. `problem` explains why, and is undefined if this is what the user intended. */
   | { readonly kind: 'unknown'; readonly problem: string | undefined };
 
 /** Placeholder for a value that is only resolved at runtime. */
@@ -95,7 +95,10 @@ export function ownProxy(container: Container): OwnVariables {
   return problem === undefined ? { kind: 'known', variables } : { kind: 'unknown', problem };
 }
 
-/** The keys with which the sidecar verifies and re-signs the container's requests; none if they cannot be copied. */
+/**
+ * Returns the container's AWS keys, which the sidecar uses to verify and re-sign its requests. Returns none if they
+ * cannot be copied.
+ */
 export function ownAwsKeys(container: Container): readonly OwnVariable[] {
   const variables = variablesOf(container, AWS_KEY_VARIABLES);
   return firstProblem(variables, referenceProblem) === undefined ? variables : [];

@@ -103,7 +103,7 @@ export const POD_KEYS = {
     otherwise: 'false',
     doc: 'The sidecar prints [every decision](decision-log.md) as a JSON line.',
   },
-  // A body over this size is not checked for runaways, so a pod may only raise the size.
+  // Larger bodies are not checked for runaways, so a pod may raise this limit but not lower it.
   maxBody: toAnnotation({
     ...CALL_SETTINGS.maxBody,
     parser: bytes(32 * 2 ** 20, 2 ** 30),

@@ -57,8 +57,8 @@ function read(resources: Resources | null | undefined, resource: ComputeResource
 }
 
 /**
- * Returns the pod-level amounts. If a pod has any pod-level limit, its request defaults to that of its containers, or
- * else to its limit.
+ * Returns the pod-level amounts. If the pod has any pod-level limit, a missing request defaults to the containers'
+ * total request. Without container requests, it defaults to the limit.
  */
 function podLevelOf(
   spec: PodSpec,

@@ -1,5 +1,5 @@
-// Passes the CAs that a pod's containers trust to the sidecar, which makes their TLS connections to upstreams. The CAs
-// go into a separate setting, so they are never trusted for the control plane.
+// Passes the CAs that a pod's containers trust to the sidecar, because the sidecar connects to upstreams on their
+// behalf. The CAs go into a separate setting, so they are never trusted for the control plane.
 
 import { posix } from 'node:path';
 import type { EntryReference } from './entry-reference.ts';
@@ -28,11 +28,14 @@ const SERVICE_ACCOUNT = '/var/run/secrets/kubernetes.io/serviceaccount';
 
 const FOLDER = '/var/run/flyball-ca';
 
-/** A file or folder of certificates in a volume. Without a volume, the sidecar has it at the same path. */
+/**
+ * The location of a certificate file or folder in a volume. If `volume` is undefined, the sidecar finds it at the same
+ * path.
+ */
 type CaPlace = { readonly volume: string | undefined; readonly path: string };
 
 /**
- * Passes the containers' CAs to the sidecar. `named` is the ConfigMap from the annotation. If it is set, there are no
+ * Passes the containers' CAs to the sidecar. `named` is the ConfigMap from the annotation. Setting it suppresses the
  * warnings about CAs that cannot be passed on.
  */
 export function mountCas(
@@ -52,7 +55,8 @@ export function mountCas(
   const paths = places.map(({ volume, path }) =>
     volume === undefined ? path : posix.join(FOLDER, volume, path),
   );
-  // Mount whole volumes. Kubelet does not update a subPath, and creates a folder for one that does not exist yet.
+  // Mount entire volumes rather than a subPath. Kubelet never updates a subPath mount, and creates a folder if the
+  // subPath does not exist yet.
   const mounts = [...new Set(places.flatMap(({ volume }) => volume ?? []))].map((name) => ({
     name,
     mountPath: `${FOLDER}/${name}`,
@@ -62,7 +66,10 @@ export function mountCas(
   return { env, mounts, volumes: added, warnings };
 }
 
-/** Returns why a capturing sidecar cannot load all of the container's CAs, or undefined if it can. */
+/**
+ * Explains why the sidecar cannot load all of the container's CAs for capture. Returns undefined if there is no
+ * problem.
+ */
 export function findCaProblem(container: Container): string | undefined {
   return casOf(container, CAPTURED_VARIABLES).problem;
 }

@@ -10,7 +10,7 @@ export const SIDECAR = 'flyball';
 /** The audience of the sidecar's service account token. */
 export const TOKEN_AUDIENCE = 'flyball.dev/control-plane';
 
-/** The ConfigMap of each namespace that holds the certificates of the control plane, as ca.crt. */
+/** The ConfigMap that holds the control plane's certificates, as ca.crt. Each namespace has a copy. */
 export const CA_CONFIG_MAP = 'flyball-ca';
 
 const IDENTITY_FOLDER = '/var/run/flyball';
@@ -33,13 +33,13 @@ const NODE = '/usr/local/bin/node';
  */
 const WAIT = `(function wait() { net.connect(${GRPC_PORT}, '127.0.0.1', () => process.exit()).on('error', () => setTimeout(wait, 50)) })()`;
 
-// The startup probe of a sidecar. Kubelet probes before a process can listen, and reports each failure as a Warning
-// event. So this probe waits inside the container. A `postStart` hook would delay the pod's address, which some network
-// plugins need before they let the pod reach the control plane.
+// The startup probe of a sidecar. Kubelet starts probing before a process can listen, and reports each failure as a
+// Warning event. To avoid that, this probe waits inside the container. A `postStart` hook would not work, because it
+// delays the pod's address. Some network plugins need that address before they let the pod reach the control plane.
 
 /**
- * Succeeds once the sidecar accepts calls. The sidecar waits at most 5 s for policies, so agents start without a
- * control plane.
+ * Succeeds once the sidecar accepts calls. The sidecar waits at most 5 s for policies, so agents can start even if the
+ * control plane is down.
  */
 const STARTUP_PROBE = {
   exec: { command: [NODE, '--eval', WAIT] },
@@ -49,8 +49,8 @@ const STARTUP_PROBE = {
 };
 
 /**
- * Creates the volumes, with names that are not in `taken`. The pod starts without the ConfigMap, and the sidecar
- * connects once it exists. The state persists across restarts of the container or node, and is deleted with the pod.
+ * Creates the volumes, avoiding the names in `taken`. The ConfigMap is optional: the pod starts without it, and the
+ * sidecar connects once it exists. The state survives container and node restarts, and is deleted with the pod.
  */
 export function sidecarVolumes(taken: readonly string[]) {
   return {

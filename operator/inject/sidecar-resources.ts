@@ -1,6 +1,6 @@
-// Fits the sidecar's CPU and memory to its pod and namespace, as close to the configured values as possible. A pod that
-// the API server admits without the sidecar is admitted with it, and a Guaranteed pod stays Guaranteed.
-// docs/kubernetes/install.md#cpu-and-memory-of-sidecars has the rules.
+// Fits the sidecar's CPU and memory to its pod and namespace, staying as close as possible to the configured values.
+// Adding the sidecar never makes the API server reject a pod, and a Guaranteed pod stays Guaranteed. See
+// docs/kubernetes/install.md#cpu-and-memory-of-sidecars for the rules.
 
 import type { InjectionSettings } from './injection-settings.ts';
 import { type JsonPatchOperation, pointer } from './json-patch.ts';
@@ -64,8 +64,8 @@ export function fitSidecar(
 }
 
 /**
- * Whether a quota exempts BestEffort pods. A resource request on the sidecar would bring the pod under that quota,
- * which would then reject it because its other containers have no requests.
+ * Whether a quota exempts BestEffort pods. A resource request on the sidecar would make the pod subject to that quota.
+ * The quota would then reject the pod, because its other containers have no requests.
  */
 function sparesBestEffort({ resourceQuotas }: NamespaceBounds): boolean {
   return resourceQuotas.some(
@@ -149,7 +149,7 @@ function fitResource(wanted: SidecarAmounts, situation: FitContext): Fitted | No
   return { kind: 'fitted', sidecar: { request, limit }, podLevel };
 }
 
-/** Adjusts a request that is valid for one container so that the whole pod is valid too. */
+/** Adjusts the sidecar's request so that it meets the pod-level constraints as well as the container-level ones. */
 function fitRequest(
   { request, limit }: SidecarAmounts,
   podLevel: ResourceAmounts,
@@ -174,7 +174,8 @@ function fitLimit({ limit }: SidecarAmounts, situation: FitContext): number | un
 }
 
 /**
- * Raises the pod-level resources by those of the sidecar, as far as allowed. Beyond that, agent and sidecar share them.
+ * Adds the sidecar's resources to the pod-level resources, as far as the constraints allow. If that is not enough, the
+ * agent and the sidecar share what the pod has.
  */
 function growPod({ request, limit }: SidecarAmounts, situation: FitContext): ResourceAmounts {
   const { podLevel, sum } = situation.pod;

@@ -23,8 +23,9 @@ export function readUidRange(annotations: LabelSet | undefined): UidRange | unde
 }
 
 /**
- * The second-to-last id of the range, or `configured` if there is no usable range. OpenShift gives the first id to the
- * agent's containers. Istio gives the last one to its proxy, and does not intercept the traffic of that id.
+ * Returns the second-to-last UID of the range, or `configured` if there is no usable range. The first UID is avoided
+ * because OpenShift gives it to the agent's containers. The last is avoided because Istio gives it to its proxy, and
+ * does not intercept traffic from it.
  */
 export function chooseSidecarUid(
   { hostUsers }: Pick<PodSpec, 'hostUsers'>,

@@ -1,5 +1,5 @@
-// Starts an operator: a control plane replica with the policies and sidecars of a cluster, plus the admission webhooks.
-// ../policy-flow.ts has the path of a policy from `kubectl apply` to the sidecars.
+// Starts an operator: a control plane replica for the policies and sidecars of a cluster, plus the admission webhooks.
+// ../policy-flow.ts describes how a policy gets from `kubectl apply` to the sidecars.
 
 import { type Clock, createClock } from '../../lib/runtime/clock.ts';
 import { createInstruments } from '../../lib/runtime/instruments.ts';
@@ -227,8 +227,8 @@ function openCertificates(
 }
 
 /**
- * Opens the store. The chart's bundled etcd needs no installation check: only this cluster has its certificates, and
- * its volumes may be moved to a new cluster.
+ * Opens the store. The installation check is skipped for the chart's bundled etcd, because only this cluster has its
+ * certificates. Skipping the check also allows its volumes to be moved to a new cluster.
  */
 async function openStore(
   address: EtcdAddress,

@@ -13,8 +13,8 @@ const GUARANTEED = 256;
 type Namespace = { readonly units: Map<string, number>; total: number };
 
 /**
- * One replica's view of quota usage: the entries seen in its last sweep plus its own writes since. Between sweeps, each
- * replica can therefore use up the remaining quota on its own.
+ * One replica's view of quota usage. It counts the entries from the last sweep, plus this replica's writes since then.
+ * Between sweeps, each replica can therefore use up the entire remaining quota.
  */
 export class NamespaceQuota {
   /** Entries grouped by key prefix, oldest first. */
@@ -29,7 +29,10 @@ export class NamespaceQuota {
     this.#resize(key, 0);
   }
 
-  /** Returns the used fraction of the namespace's or the cluster's quota, whichever is the tighter constraint. */
+  /**
+   * Returns the fraction of the quota that is used. Of the namespace quota and the cluster quota, the tighter one
+   * counts.
+   */
   usedFraction(prefix: string): number {
     const own = this.#namespaces.get(prefix)?.total ?? 0;
     return Math.max(own / MAX_OPEN_JOBS, Math.min(this.#total / MAX_IN_CLUSTER, own / GUARANTEED));

@@ -34,7 +34,10 @@ import { NamespaceQuota } from './namespace-quota.ts';
 /** How long the record of a closed job is kept. Sidecars retry a write every few seconds. */
 const CLOSED_MS = 15 * 60_000;
 
-/** Calls that were allowed just below the quota, or that no limit counts, may exceed it by this factor. */
+/**
+ * Jobs may exceed the quota by this factor. This leaves room for calls that were allowed just below the quota, and for
+ * calls that no limit counts.
+ */
 const HARD_QUOTA = 2;
 
 type ReadKey = { readonly key: string; readonly entry: StoreEntry | undefined };
@@ -53,7 +56,7 @@ export class SharedJobs {
   readonly #log: Log;
   #jobs = new NamespaceQuota();
   #notes = new NamespaceQuota();
-  /** The start of each job of the last sweep, by key. */
+  /** The start time of each job found in the last sweep, by key. */
   #started = new Map<string, { readonly modRevision: number; readonly startedMs: number }>();
 
   constructor(store: Store, clock: Pick<Clock, 'wallMs'>, log: Log) {
@@ -148,8 +151,8 @@ export class SharedJobs {
   }
 
   /**
-   * Closes a job. A sidecar that gets no reply settles its open reservation at the estimate, and retries the claim with
-   * the resulting corrections. So a retried claim queues its corrections if the first attempt had none.
+   * Closes a job. If a sidecar gets no reply, it settles its open reservation at the estimate and retries the claim,
+   * this time with corrections. So the corrections of a retry are queued if the first attempt had none.
    */
   async #close({ open, closed }: JobEntries, { decision, claim, corrections }: Closing): Promise<boolean> {
     const before = readDated(closed.entry);

@@ -89,7 +89,9 @@ export function readCluster({ revision, entries }: Reading): Cluster {
   return { revision, members, holders, ...(Number.isSafeInteger(offset) && offset > 0 && { offset }) };
 }
 
-/** True if every replica supports shares. Until then no owner leases any, because its successor might ignore them. */
+/**
+ * True if every replica supports shares. Until then, owners lease no shares, because the next owner might ignore them.
+ */
 export function allSupportShares({ members }: Cluster): boolean {
   return members.size > 0 && [...members.values()].every(({ spreads: supportsShares }) => supportsShares);
 }

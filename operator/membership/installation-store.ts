@@ -129,8 +129,7 @@ export class InstallationStore implements Store {
   async #claim(): Promise<void> {
     if (this.#state === 'unchecked') {
       const replicas = [...readCluster(await this.#store.read(CLUSTER_PREFIX)).members.keys()];
-      // Do not give up permanently: a replica of this installation stays listed for several seconds after it was
-      // killed.
+      // Do not give up permanently, because a killed replica of this installation stays listed for several seconds.
       if (replicas.length > 0 && !(await this.#installation.mayInclude(replicas)))
         return this.#reject(`replica ${replicas[0]}`);
     }

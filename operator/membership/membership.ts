@@ -1,5 +1,6 @@
-// Keeps this replica listed as a member, and acquires and releases its claims. Both are tied to an etcd lease. Each
-// reconcile plans from what the store shows, so the next one corrects any failed or late write.
+// Keeps this replica listed as a member, and acquires and releases its claims. The member entry and the claims are tied
+// to an etcd lease. Each reconcile starts from the state in the store, so the next reconcile corrects any failed or
+// late write.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { preferredOwner } from '../../core/lease/protocol/shard.ts';
@@ -52,14 +53,14 @@ export type MembershipOptions = {
 };
 
 /**
- * A shard moves only to a replica that has been a member this long, because a crash-looping replica would keep its
+ * A shard moves only to a replica that has been a member this long. Otherwise a crash-looping replica would keep its
  * shards unavailable.
  */
 export const SETTLED_MS = 5_000;
 
 /**
- * After an etcd outage, other replicas get this long to rejoin and reacquire their shards, because only they have the
- * exact usage for them.
+ * After an etcd outage, other replicas get this long to rejoin and reacquire their shards. Only the previous owner has
+ * the exact usage of a shard.
  */
 const REJOIN_MS = 5_000;
 
@@ -190,7 +191,8 @@ export class Membership {
       if (revision >= epoch && holders.get(claim)?.epoch !== epoch) this.#lose(claim);
     }
     const nowMs = this.#options.clock.nowMs();
-    // Plan only with replicas that support shares, so that leased shares never move to one that ignores them.
+    // Plan only with replicas that support shares, so that a shard with leased shares never moves to a replica that
+    // would ignore them.
     const peers = [...members].filter(([, { spreads: supportsShares }]) => supportsShares);
     const awaited = nowMs < this.#cutOffMs + REJOIN_MS ? this.#known : [];
     const listed = peers.map(([name]) => [name, this.#known.get(name) ?? nowMs] as const);
@@ -219,8 +221,8 @@ export class Membership {
   }
 
   /**
-   * Writes the member entry. That fails while the name is taken: by a killed process until its lease expires, or by
-   * another replica.
+   * Writes the member entry. This fails while the name is taken, either by another replica or by a killed process whose
+   * lease has not expired yet.
    */
   async #list(lease: StoreLease, entry: ReplicaMember | undefined): Promise<void> {
     const { store, name, address, healthPort } = this.#options;
@@ -293,12 +295,12 @@ export class Membership {
   }
 }
 
-// Plans which claims a replica takes and releases. The store gives each claim to one replica, whatever is planned here.
-// So a wrong or incomplete member list moves shards needlessly, but never gives a shard two owners.
+// Plans which claims a replica acquires and releases. The store grants each claim to only one replica, regardless of
+// the plan. So a wrong or incomplete member list can move shards needlessly, but never gives a shard two owners.
 
 /**
- * Gives each shard to its preferred owner among the members. The publisher keeps its claim until it leaves: a change
- * has no benefit, and might publish different policies.
+ * Assigns each shard to its preferred owner among the members. The publisher keeps its claim until it leaves, because
+ * switching publishers has no benefit and might publish different policies.
  */
 export function planClaims({ self, members, held, own }: ClaimView, nowMs: number): ClaimPlan {
   const all = [...new Set([...members.keys(), self])];

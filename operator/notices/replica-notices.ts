@@ -1,4 +1,5 @@
-// Sends a replica's notices: for the budgets that it owns, for all stops, and for runaways that sidecars report to it.
+// Sends a replica's notices. They cover the budgets that it owns, all stops, and the runaways that sidecars report to
+// it.
 
 import type { ToCommand } from '../../core/notices/notice.ts';
 import type { RunawayReport } from '../../core/notices/runaway-notices.ts';

@@ -24,7 +24,8 @@ export class StoredSent implements SentNotices {
     if (entry?.value === SENT) return 'sent';
     const wallMs = this.#clock.wallMs();
     const leftMs = Number(entry?.value) - wallMs;
-    // Ignore a claim that expires too far ahead: it comes from clock skew and would block every later notice.
+    // Ignore a claim that expires too far in the future. It results from clock skew, and would block every later
+    // notice.
     if (leftMs > 0 && leftMs < 2 * CLAIM_MS) return 'busy';
     const value = String(wallMs + CLAIM_MS);
     const { kind } = await this.#store.write([isAsRead(key, entry)], [{ kind: 'put', key, value }]);

@@ -28,8 +28,8 @@ export class ActivityBoard {
   }
 
   /**
-   * Replaces the report of a sidecar; `by` is its stream. A namespace may use no more space than it leaves free for the
-   * others. Beyond that, its agents keep one decision each, or are not shown.
+   * Replaces a sidecar's report. `by` is the sidecar's stream. A namespace may use at most as much space as it leaves
+   * free for other namespaces. If it needs more, its agents are limited to one decision each, or are not shown.
    *
    * @throws The same errors as `readActivity`.
    */

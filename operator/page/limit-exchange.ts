@@ -11,7 +11,10 @@ import type { Log } from '../../lib/runtime/log.ts';
 import { pack, unpack } from '../history/packed.ts';
 import { isAsRead, KEY_PREFIX, type Store, type StoreEntry } from '../store/store.ts';
 
-/** The response timeout. A late replica's previous response is reused; older versions never respond. */
+/**
+ * How long to wait for the other replicas. If a replica is late, its previous response is reused. Older versions never
+ * respond.
+ */
 const WAIT_MS = 1_000;
 const POLL_MS = 50;
 
@@ -23,7 +26,10 @@ const REST_PER_WORK = 9;
 
 export type ExchangeParts = {
   readonly name: string;
-  /** The key prefix that separates exchanges with different `own` data: empty, or a name followed by a slash. */
+  /**
+   * A key prefix that separates this exchange from others with different `own` data. It is either empty, or a name
+   * followed by a slash.
+   */
   readonly folder: string;
   readonly store: Store;
   readonly clock: Clock;

@@ -76,8 +76,8 @@ export function createPageSource(replica: ShownReplica, parts: PageSourceParts):
 }
 
 /**
- * Counts each sidecar as connected or `silent`. The latter covers older versions, which do not report, and disconnected
- * sidecars that may still make calls.
+ * Counts each sidecar as connected or `silent`. A sidecar is silent if it is too old to send reports, or if it is
+ * disconnected but may still make calls.
  */
 function countSidecars(
   { sidecars, missing }: Pick<ReplicaState, 'sidecars' | 'missing'>,
@@ -125,8 +125,8 @@ function kindOf({ from, to }: PolicyChange): PolicyEdit['change'] {
 }
 
 /**
- * Narrows each stop's target to the scope of its policy. Replicas do not know pod labels. So a policy with selectors
- * yields one stop for each agent that it has denied.
+ * Narrows each stop's target to the scope of its policy. Replicas cannot evaluate selectors, because they do not know
+ * pod labels. So a policy with selectors yields one stop for each agent that it has denied.
  */
 function toPolicyStops(
   policies: readonly Policy[],

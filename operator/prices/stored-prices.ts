@@ -55,7 +55,7 @@ export class StoredPrices implements PriceKeeper {
     const [entry] = (await store.read(ATTEMPT_KEY)).entries;
     const last = parseJsonMap(entry?.value ?? '');
     const atMs = clock.wallMs();
-    // Use half the interval, because the replica that fetched last wakes slightly before a full interval has passed.
+    // Use half the interval, because the replica that fetched last may wake slightly before a full interval has passed.
     if (last.source === source && Math.abs(atMs - Number(last.atMs)) < RETRY_MS / 2) return false;
     const put = { kind: 'put', key: ATTEMPT_KEY, value: JSON.stringify({ source, atMs }) } as const;
     return (await store.write([isAsRead(ATTEMPT_KEY, entry)], [put])).kind === 'written';

@@ -1,5 +1,6 @@
-// Exports and verifies the audit log of the registry. Each line is a stored value: the audit entries in order, the
-// documents that they name, and the head. So an exported file proves as much as etcd itself.
+// Exports and verifies the audit log of the registry. Each line is a stored value: first the audit entries in order,
+// then the documents that they refer to, then the head. An exported file can therefore be verified just like etcd
+// itself.
 
 import { digestOf } from '../../lib/wire/digest.ts';
 import type { Store } from '../store/store.ts';
@@ -19,7 +20,8 @@ import {
  */
 export async function readAuditLog(store: Pick<Store, 'read'>): Promise<string[]> {
   const { entries } = await store.read(REGISTRY_PREFIX);
-  // Flyball writes no line feeds. A value with one was changed by another writer, and its digest still reveals that.
+  // Flyball never writes line feeds, so a value that has one was modified by another writer. Its digest still reveals
+  // the change after this replacement.
   return entries.map(({ value }) => value.replaceAll('\n', ' '));
 }
 
@@ -29,8 +31,8 @@ export function entriesOf(lines: readonly string[]): AuditEntry[] {
 }
 
 /**
- * The result of verifying the audit log. `newest` is the digest of the newest entry; a copy of it kept elsewhere proves
- * that no earlier entry was rewritten.
+ * The result of verifying the audit log. `newest` is the digest of the newest entry. Keeping a copy of it elsewhere
+ * lets users prove that no earlier entry was rewritten.
  */
 export type AuditVerdict =
   | { readonly kind: 'unbroken'; readonly entries: number; readonly newest: string }

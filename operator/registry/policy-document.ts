@@ -10,7 +10,9 @@ import { runToCompletion, type Steps } from '../../lib/runtime/slices.ts';
 import { digestOf } from '../../lib/wire/digest.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 
-/** The size limit of one policy. A write to etcd is bounded, and carries more than the policy. */
+/**
+ * The size limit of one policy. An etcd write has a size limit too, and must carry other data along with the policy.
+ */
 export const MAX_DOCUMENT_BYTES = 2 ** 20;
 
 export type PolicyDocument = {

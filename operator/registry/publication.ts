@@ -25,7 +25,8 @@ export type PublicationOrigin = Pick<AuditEntry, 'at' | 'by' | 'lineage'> & {
 export type Publication = {
   readonly revision: number;
   /**
-   * The writes in order; none if nothing changes. Only the last one, with audit entry and head, activates the policies.
+   * The writes in order, or none if nothing changes. The policies become active only with the last write, which
+   * contains the audit entry and the head.
    */
   readonly writes: readonly (readonly StoreChange[])[];
 };
@@ -54,7 +55,8 @@ export function planPublication(
     const by = authors.get(change.policy);
     return by === undefined ? change : { ...change, by };
   });
-  // After a restore, sidecars may hold policies that the backup lacks. Only a higher revision replaces those.
+  // After a restore, publish even without changes. Sidecars may have policies that the backup lacks, and only a higher
+  // revision replaces those.
   if (head !== undefined && head.gap === undefined && changes.length === 0)
     return { revision: head.revision, writes: [] };
   const entry: AuditEntry = {

@@ -32,12 +32,15 @@ export type SourceState = 'unknown' | 'broken' | PublishPlan;
 
 type SourcePolicies = { readonly documents: readonly PolicyDocument[]; readonly digest: string };
 /**
- * The valid documents of a source. For `kept`, see `PolicyLoad`; `others` means that any missing policy may be in an
- * invalid file.
+ * The valid documents of a source. For `kept`, see `PolicyLoad`. The value `others` means that any missing policy may
+ * be in an invalid file.
  */
 type Loaded = { readonly documents: readonly string[]; readonly kept: readonly string[] | 'others' };
 
-/** Changes made while this replica was down are published only after this delay, in which other replicas can join. */
+/**
+ * Changes made while this replica was down are published only after this delay, which gives other replicas time to
+ * join.
+ */
 const SETTLE_MS = 5_000;
 
 const RECONCILE_MS = 1_000;
@@ -48,7 +51,7 @@ export type PublishView = {
   readonly own: string;
   /** The active policies; undefined before the first publication. */
   readonly active: string | undefined;
-  /** True if the source changed after that publication, while this replica was running. */
+  /** True if the source changed after the last publication, while this replica was running. */
   readonly isEdited: boolean;
   /** The policies in the sources of the other running replicas. */
   readonly others: readonly string[];
@@ -57,8 +60,8 @@ export type PublishView = {
 };
 
 /**
- * The publisher's decision. `in-force`: the source's policies are already active. `differs`: they are not, and a user
- * must decide which policies are correct.
+ * The publisher's decision. `in-force` means that the source's policies are already active. `differs` means that they
+ * are not, and that a user must decide which policies are correct.
  */
 type PublishPlan = 'in-force' | 'publish' | 'differs';
 
@@ -130,8 +133,8 @@ export class Publisher {
     }
     this.#registry = state;
     this.#isRegistryKnown = true;
-    // Re-read the source only if it retains active policies in place of invalid ones, because nothing else depends on
-    // the registry.
+    // Re-read the source only if it falls back to active policies in place of invalid ones. In all other cases, the
+    // source does not depend on the registry.
     if ((this.#loaded?.kept ?? []).length > 0) this.#source = this.#readSource();
     this.#reconcile();
   }
@@ -173,8 +176,8 @@ export class Publisher {
   }
 
   /**
-   * Returns the active documents to retain because their newer versions are invalid. This version of Flyball may be
-   * unable to parse them.
+   * Returns the active documents that must be retained because their replacements are invalid. This version of Flyball
+   * may be unable to parse the retained documents.
    */
   #savedDocuments(kept: Loaded['kept'], valid: readonly PolicyDocument[]): readonly PolicyDocument[] {
     if (kept.length === 0 || this.#registry.kind !== 'current') return [];
@@ -198,8 +201,8 @@ export class Publisher {
   }
 
   /**
-   * Logs when a persistent difference starts and ends. Sources that are updated one after the other differ only
-   * briefly.
+   * Logs when the source starts or stops differing from the active policies. Brief differences are ignored, because
+   * they are normal while sources are updated one by one.
    */
   #logDifference(differs: boolean): void {
     if (differs === this.#isDifferenceLogged) return;

@@ -62,7 +62,7 @@ export type AuditEntry = {
   /** The id of the registry: random, created with its first entry. */
   readonly lineage: string;
   readonly changes: readonly PolicyChange[];
-  /** Digest of all documents that are active from this entry on: `Policies.digest` of control_service.proto. */
+  /** The digest of all documents that are active as of this entry. See `Policies.digest` in control_service.proto. */
   readonly digest: string;
   /** Digest of the previous entry; empty for the first entry. */
   readonly previous: string;

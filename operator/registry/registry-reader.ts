@@ -1,5 +1,6 @@
-// Reads the registry and verifies it. Documents and entries must match their digests, and the registry must be the same
-// as at the last read, or a later state of it. So an etcd that was restored, emptied or edited is rejected.
+// Reads and verifies the registry. Documents and entries must match their digests. The registry must also be unchanged
+// since the last read, or be a later state of the same registry. This detects an etcd that was restored, emptied or
+// edited.
 
 import { Problem } from '../../lib/runtime/problem.ts';
 import { digestOf } from '../../lib/wire/digest.ts';

@@ -25,7 +25,7 @@ export type ChangeSet = {
   readonly by: string;
   /** The author of each policy, if known; as in `PolicyChange`. */
   readonly authors?: ReadonlyMap<string, string>;
-  /** Additional conditions of the write: that the publisher claim is unchanged. */
+  /** Additional write conditions, which check that the publisher claim is unchanged. */
   readonly conditions: readonly WriteCondition[];
 };
 
@@ -38,7 +38,8 @@ export type Published =
 const RETRY_MS = 1_000;
 
 /**
- * The registry in a store. Use one object for a process: it remembers the last state, and rejects any other registry.
+ * The policy registry in a store. Use one instance per process, because it remembers the last state in order to reject
+ * a different registry.
  */
 export class Registry {
   readonly #store: Store;

@@ -1,5 +1,5 @@
-// Corrections that wait in etcd for the owner of their shard, below /flyball/v1/late/corrections/SHARD/.
-// Invariant: an entry is deleted in the write that saves the corrected usage, so it is applied at most once.
+// The queue of corrections for each shard's owner, in etcd below /flyball/v1/late/corrections/SHARD/. Invariant: the
+// write that saves the corrected usage also deletes the entry, so each entry is applied at most once.
 
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { type Correction, parseCorrection } from '../../core/budgets/correction.ts';

@@ -49,7 +49,7 @@ export type OwnedShardOptions = Ownership & {
   bucketsElsewhere(trust: Trust): number;
   send(sidecar: string, reply: OwnerReply): void;
   readonly writeOffs: WriteOffRecorder;
-  /** What `abandon` returned when this replica last lost the shard. */
+  /** The state that `abandon` returned when this replica last lost the shard. */
   readonly unsaved?: ExactState | undefined;
 };
 
@@ -63,15 +63,18 @@ export type ShardState = 'loading' | 'serving' | 'broken' | 'over';
 export type LedgerState = { readonly spend: readonly ClusterSpend[]; readonly awaited: Awaited };
 
 /**
- * An empty usage update. A correction may change nothing, for example after its period has ended, but its entry is
- * still deleted.
+ * An empty usage update. It is needed because a correction's entry must be deleted even if the correction changes
+ * nothing, for example after its period has ended.
  */
 const NO_USAGE = { forgotten: [], records: [] };
 
 /** Retry interval after a store failure. */
 const RETRY_MS = 1_000;
 
-/** How often a budget change checks whether sidecars have returned their shares, and whether it is saved. */
+/**
+ * The polling interval during a budget change. Each poll checks whether sidecars have returned their shares, and
+ * whether the change is saved.
+ */
 const ACTION_POLL_MS = 20;
 
 /** The maximum number of reports queued while the shard loads. Sidecars resend those that are dropped. */
@@ -85,14 +88,14 @@ export class OwnedShard {
   #unsaved: ExactState | undefined;
   readonly #draws: ShardDraws;
   #early: [sidecar: string, report: SidecarReport][] = [];
-  /** Sidecars that were found to hold nothing here while the shard was loading. */
+  /** Sidecars that were found, while the shard was loading, to have no grants or shares in it. */
   readonly #idle = new Set<string>();
   /** Sidecars that died while the shard was loading. */
   readonly #dead = new Map<string, SidecarDeath | undefined>();
   readonly #flushSoon = oncePerTick(() => this.#flush());
-  /** The losses that go into the next write, or into the one that is running. */
+  /** The losses to be saved by the next write, or by the write in progress. */
   #losses: readonly BudgetLoss[] = [];
-  /** The keys of queued corrections that are applied, until the write that deletes them has succeeded. */
+  /** The keys of corrections that have been applied but not yet deleted from the queue. */
   readonly #corrected = new Set<string>();
   #policySet: PolicySet | undefined;
   #owner: ShardOwner | undefined;
@@ -126,7 +129,7 @@ export class OwnedShard {
     return this.#owner?.rules ?? [];
   }
 
-  /** The number of keys of this trust level that have their own bucket. */
+  /** Returns how many keys at this trust level have a dedicated bucket. */
   bucketsOf(trust: Trust): number {
     return this.#owner?.bucketsOf(trust) ?? 0;
   }
@@ -184,7 +187,7 @@ export class OwnedShard {
     }
   }
 
-  /** Records that the sidecar knows of this ownership, and has never sent a reserve request to this shard. */
+  /** Records that the sidecar knows about this owner, and has never sent a reserve request to this shard. */
   markUnused(sidecar: string): void {
     if (this.#state === 'loading') this.#idle.add(sidecar);
     if (this.#owner?.markUnused(sidecar, this.#options.clock.nowMs())) this.#flushSoon();
@@ -222,7 +225,8 @@ export class OwnedShard {
   async applyCorrections(): Promise<void> {
     const { store, shard, clock } = this.#options;
     const owner = this.#owner;
-    // The read must begin after every earlier deletion, also those of `ShardStore.begin`, or an entry is applied twice.
+    // The read must begin after every earlier deletion, including those by `ShardStore.begin`. Otherwise an entry could
+    // be applied twice.
     if (owner === undefined || owner.revision < 0 || this.#corrected.size > 0) return;
     const queued = await readCorrections(store, shard);
     if (owner !== this.#owner || !this.#mayGrant) return;
@@ -259,8 +263,8 @@ export class OwnedShard {
   }
 
   /**
-   * Stops immediately without saving, because another replica may own the shard. Returns the exact state, which this
-   * replica saves if it reacquires the shard with no other owner in between.
+   * Stops immediately without saving, because another replica may own the shard. Returns the exact state. This replica
+   * saves that state if it reacquires the shard before any other replica has owned it.
    */
   abandon(): ExactState | undefined {
     const owner = this.#owner;
@@ -269,8 +273,8 @@ export class OwnedShard {
   }
 
   /**
-   * Saves the final state. If this fails, the usage that was saved in advance covers the loss, and fast-refilling
-   * buckets start empty.
+   * Saves the final state. If this fails, the next owner falls back to the usage that was saved in advance, and
+   * fast-refilling buckets start empty.
    */
   #saveAll(owner: ShardOwner): Promise<void> {
     return this.#store.end(this.#exactStateOf(owner), owner.handover(this.#options.clock.nowMs()));
@@ -302,7 +306,7 @@ export class OwnedShard {
     while (this.#state === 'loading') {
       try {
         const [expected, role] = await Promise.all([findSidecars(), this.#draws.load()]);
-        // Do not run this concurrently with the reads: if one of them failed, these writes could overlap with those of
+        // Do not run this concurrently with the reads. If a read failed, these writes could overlap with the writes of
         // the retry.
         const usage = await this.#store.begin(this.#unsaved, readClock(clock).wallMs);
         warnOfFutureUsage(usage.saved, clock.wallMs(), this.#options.log);

@@ -159,7 +159,7 @@ export class OwnedShards implements LimitsSource {
 
   /**
    * Records that the sidecar knows the shard owners as of this revision, and has sent reserve requests only to the
-   * shards in `asked`.
+   * shards in `requestedShards`.
    */
   ownersAcknowledged(sidecar: string, revision: number, requestedShards: ReadonlySet<number>): void {
     for (const [shard, owned] of this.#shards)

@@ -1,6 +1,6 @@
-// Handles hub lease requests (`Draw`) for one owned shard. In a cluster it sends them to the hub. On a hub it replies
-// to them, and records the clusters that have yet to report in etcd at /flyball/v1/clusters/awaited/SHARD. If that key
-// is missing, it waits for all clusters.
+// Handles hub lease requests (`Draw`) for one owned shard. A cluster sends them to the hub, and a hub replies to them.
+// A hub also records which clusters have yet to report, in etcd at /flyball/v1/clusters/awaited/SHARD. If that key is
+// missing, the hub waits for all clusters.
 
 import { randomUUID } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -35,7 +35,7 @@ export class ShardDraws {
   readonly #wake: (owner: ShardOwner) => void;
   /** Lease requests waiting to be persisted, keyed by cluster. */
   readonly #open = new Map<string, (reply: DrawReply | undefined) => void>();
-  /** What this owner last saved. */
+  /** The list of awaited clusters that this owner last saved. */
   #saved: Awaited | undefined;
   #isSaving = false;
 

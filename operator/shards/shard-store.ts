@@ -1,5 +1,5 @@
-// The state that is handed from one owner of a shard to the next through etcd: its usage, and the shares leased to
-// sidecars. Invariant: a write-off is saved with the usage that includes it. If the owner stops before that, the next
+// The state that one owner of a shard hands to the next through etcd: the usage, and the shares leased to sidecars.
+// Invariant: a write-off is saved together with the usage that includes it. If the owner stops before saving, the next
 // owner detects the loss again.
 
 import type { DueUsage, UsageRecord } from '../../core/key/durable-usage.ts';
@@ -40,8 +40,8 @@ export class ShardStore {
   }
 
   /**
-   * Loads the new owner's initial state. `unsaved` is the state with which this replica lost the shard. If no other
-   * replica has served the shard since, it replaces the usage that was saved ahead.
+   * Loads the new owner's initial state. `unsaved` is the state that this replica had when it lost the shard. If no
+   * other replica has served the shard since, that state replaces the usage that was saved in advance.
    */
   async begin(
     unsaved: ExactState | undefined,

@@ -1,7 +1,7 @@
-// Persists the budget and concurrency shares leased to sidecars for one shard, in etcd at
-// /flyball/v1/budgets/shares/SHARD. If a sidecar never reports to the next owner, that owner keeps its slots reserved
-// and reports its lost budget. Every owner writes the key before serving, so the key also records the last owner and
-// whether it saved its exact usage.
+// Persists the budget and concurrency shares that one shard has leased to sidecars, in etcd at
+// /flyball/v1/budgets/shares/SHARD. If a sidecar never reports to the next owner, that owner keeps the sidecar's slots
+// reserved and reports its budget share as lost. Every owner writes the key before serving. So the key also records who
+// the last owner was, and whether it saved its exact usage.
 
 import { parseBucketName } from '../../core/budgets/budget-name.ts';
 import { isMap, isNonNegativeInteger, listOf } from '../../core/common/plain-value.ts';
@@ -111,8 +111,8 @@ export class ShareRecordTable {
 }
 
 /**
- * Selects the shares that fit in one write: first concurrency slots in the given order, because enforcement depends on
- * them, then the largest remaining shares.
+ * Selects the shares that fit in one write. Concurrency shares come first, in the given order, because enforcement
+ * depends on them. The other shares follow, largest first.
  */
 function selectFitting(shares: readonly ShareRecord[]): ShareRecord[] {
   const budgets = shares.filter((share) => !isSlotShare(share)).sort((a, b) => b.units - a.units);

@@ -65,9 +65,9 @@ export class UsageTable {
   }
 
   /**
-   * Loads what earlier owners saved, and whether this is the first owner. Call it before the first grant. Handed-over
-   * usage is treated as occurring at `wallMs`, because clock skew between two machines can exceed the refill time of
-   * such buckets.
+   * Loads the state that earlier owners saved, and reports whether this is the first owner. Call it before the first
+   * grant. Handed-over usage is treated as if it occurred at `wallMs`, because clock skew between machines can exceed
+   * the refill time of those buckets.
    *
    * @throws Problem (INVALID) for an entry that no owner wrote.
    */
@@ -84,8 +84,8 @@ export class UsageTable {
   }
 
   /**
-   * Saves the exact usage at the end of an ownership, limits with few keys first. If there are too many keys, the rest
-   * keep the usage that was saved ahead, and it resolves to false.
+   * Saves the exact usage when ownership ends, starting with the limits that have the fewest keys. Resolves to false if
+   * there are too many keys. The remaining keys then keep the usage that was saved in advance.
    *
    * @throws The same errors as `save`.
    */
@@ -105,8 +105,8 @@ export class UsageTable {
   }
 
   /**
-   * Passes the usage of buckets that are not otherwise saved to the next owner. If it does not fit one write, nothing
-   * is passed and those buckets start empty. This is an owner's last write.
+   * Hands usage over to the next owner, for buckets that are not otherwise persisted. If the usage does not fit in one
+   * write, nothing is handed over and those buckets start empty. This is an owner's last write.
    *
    * @throws The same errors as `save`.
    */

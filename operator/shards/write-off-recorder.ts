@@ -1,5 +1,5 @@
-// Converts losses to write-off records and, once they are saved, reports them in the log, a metric and the event
-// callback. A shard saves the records atomically with the usage that includes them.
+// Converts losses to write-off records. A shard saves the records atomically with the usage that includes them. Once
+// saved, they are reported to the log, a metric and the event callback.
 
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { toGiveBackWords, toWriteOffReason, type WriteOff } from '../../core/budgets/write-off.ts';
@@ -68,7 +68,7 @@ export class WriteOffRecorder {
 }
 
 /**
- * Converts a loss to a write-off. The id depends only on the loss, so an owner that repeats an interrupted save adds no
+ * Converts a loss to a write-off. The id depends only on the loss, so repeating an interrupted save does not add a
  * duplicate history record.
  */
 function toWriteOff(loss: KeyLoss, reason: string, atMs: number): WriteOff {

@@ -8,8 +8,8 @@ import { type SidecarStream, toResponse } from './sidecar-stream.ts';
 /** Provides the current labels of pods. */
 export interface LabelSource {
   /**
-   * Returns the pod and namespace labels, or undefined while either is unknown. A set of labels stays the same object
-   * until its resource is read again.
+   * Returns the pod and namespace labels, or undefined while either is unknown. The same label object is returned until
+   * its resource is read again.
    */
   labelsOfPod(sidecar: Pick<SidecarIdentity, 'namespace' | 'name' | 'podUid'>): PodLabels | undefined;
   /** Calls `listener` after any pod or namespace has changed. */
@@ -55,8 +55,8 @@ export class LabelPush {
     const follower = this.#followers.get(stream);
     const value = follower && this.#source?.labelsOfPod(follower.sidecar);
     if (follower === undefined || value === undefined || stream.isFull) return;
-    // Resend reread labels even if they are unchanged: this replica may have missed a change and its reversal, and
-    // another replica may have sent only the change.
+    // Resend labels that were read again, even if they are unchanged. This replica may have missed a change and its
+    // reversal, while another replica sent the sidecar only the change.
     const { sent } = follower;
     if (sent?.pod.labels === value.pod.labels && sent.namespace.labels === value.namespace.labels) return;
     follower.sent = value;

@@ -5,7 +5,7 @@ import { type PolicyRevision, toPoliciesMessage } from '../../lib/wire/policies-
 import type { ConnectResponse } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import { type SidecarStream, toSharedResponse } from './sidecar-stream.ts';
 
-/** The maximum number of bytes of policies in flight to all sidecars together. One copy is always allowed. */
+/** The maximum total bytes of policies in flight to all sidecars. One copy is always allowed, whatever its size. */
 const MAX_IN_FLIGHT_BYTES = 64 * 2 ** 20;
 
 /** A sidecar that takes longer than this to read the policies is considered stuck. */

@@ -19,8 +19,8 @@ const ROOT = `${KEY_PREFIX}v1/agents/`;
 export const FORGOTTEN_PREFIX = `${ROOT}forgotten/`;
 
 /**
- * How long the register of a replica stays after the replica has left. Members adopt its sidecars much earlier. Members
- * of a version without shares do not, but by this time the leases of those sidecars have expired.
+ * How long a departed replica's register is kept. Other members adopt its sidecars much earlier. Versions without
+ * shares do not adopt sidecars, but by this time those sidecars' leases have expired.
  */
 export const REMEMBERED_MS = LEASE_MEMORY_MS;
 
@@ -95,8 +95,8 @@ export function readPart({ value }: StoreEntry): readonly StoredSidecar[] {
 }
 
 /**
- * Deletes the registers of replicas that left long ago. Returns the replicas that have left, each with the time when
- * that was first seen: pass it as `gone` next time.
+ * Deletes the registers of replicas that left long ago. Returns the departed replicas, each with the time when its
+ * departure was first noticed. Pass the result as `gone` in the next call.
  *
  * @throws If the store operation fails.
  */

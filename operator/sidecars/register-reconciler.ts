@@ -27,7 +27,10 @@ export type ReconcilerOptions = {
  */
 export class RegisterReconciler {
   readonly #options: ReconcilerOptions;
-  /** Terminated instances, each with the time when its end was learned or it was last listed in a register. */
+  /**
+   * Terminated instances. Each maps to the time when this replica learned of the termination, or last saw the instance
+   * in a register.
+   */
   readonly #ended = new Map<string, number>();
 
   constructor(options: ReconcilerOptions) {
@@ -40,8 +43,8 @@ export class RegisterReconciler {
   }
 
   /**
-   * Returns the instances that may have grants or shares from an earlier owner, and adds all of them to this replica's
-   * register. An owner can therefore stop waiting for a sidecar as soon as the register drops it.
+   * Returns the instances that may have grants or shares from an earlier owner. They are all added to this replica's
+   * register, so an owner can stop waiting for a sidecar as soon as the register drops it.
    */
   async expected(): Promise<ReadonlySet<string>> {
     const known = await this.#read();
@@ -51,8 +54,8 @@ export class RegisterReconciler {
   }
 
   /**
-   * Adopts the sidecars that are connected to no member, and notifies all replicas of deaths that they have missed.
-   * Call it every few seconds.
+   * Adopts the sidecars that are not connected to any member. Also notifies all replicas of dead sidecars that they
+   * have missed. Call it every few seconds.
    */
   async reconcile(): Promise<void> {
     const known = await this.#read();
@@ -86,8 +89,9 @@ export class RegisterReconciler {
   }
 
   /**
-   * Whether the other replicas may be told that this sidecar is dead. False while its successor is disconnected from a
-   * member that lists the old instance, because the successor still uses the old instance's fallback allowances.
+   * Whether the other replicas may be notified that this sidecar is dead. The sidecar's successor inherits its fallback
+   * allowances. So the result is false while the successor is disconnected from any member that still lists the old
+   * instance.
    */
   #mayNotify({ sidecar, listedBy }: KnownSidecar, known: readonly KnownSidecar[]): boolean {
     const members = listedBy.filter(this.#options.isMember);

@@ -16,19 +16,19 @@ export type SidecarIdentity = {
   readonly namespace: string;
   readonly agent: string;
   readonly version: string;
-  /** The id of the registry that its last policies came from; '' for none. */
+  /** The id of the registry that supplied the sidecar's last policies, or '' if it has none. */
   readonly lineage: string;
   /** The revision of the policies that it enforces; 0 for none. */
   readonly revision: number;
-  /** The scope within which the sidecar's name is unique among running sidecars; '' if unknown. */
+  /** The scope of the sidecar's name, or '' if unknown. Two running sidecars in the same scope never share a name. */
   readonly place: string;
-  /** Identifies the list prices that it had when it connected; absent if none. */
+  /** The digest of the list prices that the sidecar had when it connected. Absent if it had none. */
   readonly pricesDigest?: string;
   /** The uid of its pod, verified by Kubernetes; '' outside Kubernetes. */
   readonly podUid: string;
   /** The node of its pod; absent if unknown. */
   readonly node?: string;
-  /** Set if it is in a pod, and applies the labels that it is sent. */
+  /** Set if the sidecar runs in a pod and applies label updates. */
   readonly followsLabels?: true;
 };
 

@@ -1,7 +1,8 @@
-// The register of a replica: its connected and missing sidecars, saved in the store. One entry holds dozens of
-// sidecars, so that thousands cost few writes.
+// A replica's register of connected and missing sidecars, saved in the store. One entry holds dozens of sidecars, so
+// thousands of sidecars need only a few writes.
 //
-// No owner grants anything to an unregistered sidecar. So a new owner knows whose reports it needs to learn the usage.
+// Owners never grant anything to an unregistered sidecar. So the register shows a new owner which sidecars must report
+// before it knows the usage.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { BoundedMap } from '../../core/common/bounded-map.ts';
@@ -106,7 +107,10 @@ export class SidecarRegister {
     if (!isSaved || !isAsSaved) this.#change(part);
   }
 
-  /** Adds a sidecar that another replica saw `missingMs` ago, as missing. Ignores one that is known or forgotten. */
+  /**
+   * Registers a sidecar as missing. Another replica last saw it `missingMs` ago. Does nothing if the sidecar is already
+   * known or was declared dead.
+   */
   adopt(sidecar: RegisteredSidecar, missingMs: number): void {
     if (this.has(sidecar.instance) || this.#forgotten.has(sidecar.instance)) return;
     const part = this.#added++ % PARTS;
@@ -209,8 +213,8 @@ export class SidecarRegister {
   }
 
   /**
-   * Sets the full list of instances that were declared dead. Returns those that are not connected here. For the
-   * connected ones, the declaration is deleted from the store.
+   * Sets the full list of instances that were declared dead. Returns those that are not connected to this replica. If
+   * an instance is connected, its declaration is deleted from the store.
    */
   setForgotten(instances: readonly string[]): readonly string[] {
     this.#forgotten = new Set(instances);
@@ -329,7 +333,8 @@ export class SidecarRegister {
         const isHere = this.#registrations.has(sidecar.instance);
         const leftMs = nowMs - Math.max(0, wallMs - (lastSeenAtMs ?? wallMs));
         if (!isHere) this.#set({ sidecar, part, leftMs, isSaved: true });
-        // Rewrite the entry: a reconnected sidecar has moved to a new one, and any other is now disconnected.
+        // Rewrite the entry. Sidecars that have reconnected now belong to a new entry, and the others must be marked as
+        // disconnected.
         if (isHere || lastSeenAtMs === undefined) this.#changed.add(part);
       }
     }

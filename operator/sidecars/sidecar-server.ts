@@ -74,7 +74,7 @@ export type SidecarServerOptions = {
   handleReport(sidecar: string, report: SidecarReport): boolean;
   /**
    * Called when the sidecar acknowledges the shard owners at this revision. It has sent reserve requests only to the
-   * shards in `asked`.
+   * shards in `requestedShards`.
    */
   ownersAcknowledged(sidecar: string, revision: number, requestedShards: ReadonlySet<number>): void;
   /** Called when the sidecar is known to be dead. */
@@ -114,7 +114,7 @@ type ConnectedSidecar = {
 
 /** Tracks the connected sidecars, and handles the events of their streams. */
 export class SidecarServer implements SidecarStreamListener {
-  /** Where users lift a quarantine. Set before any sidecar connects. */
+  /** The location at which users can lift a quarantine. Set before any sidecar connects. */
   resumeAt = { healthPort: 0, isOnCluster: false };
   /** See `Welcome.sidecar_settings` in the protobuf definition. */
   sidecarSettings = '';
@@ -367,7 +367,7 @@ export class SidecarServer implements SidecarStreamListener {
 
   /**
    * Sends the `Welcome` once both policies and stops are known. With policies alone, a new sidecar would allow calls
-   * that are stopped.
+   * that a stop should deny.
    */
   #welcome(stream: SidecarStream, sidecar: SidecarIdentity): void {
     if (this.#policies === undefined || !this.#stops.isKnown) return;
@@ -417,8 +417,8 @@ export class SidecarServer implements SidecarStreamListener {
   }
 
   /**
-   * Recovers lost stops from the sidecar's list. Resolves to the lowest revision of the stop list that the stream may
-   * receive; returns undefined if it may receive any.
+   * Recovers lost stops from the sidecar's list. Resolves to the minimum stop list revision that may be sent on this
+   * stream. Returns undefined if there is no minimum.
    */
   #recoverStops(stream: SidecarStream, sidecar: SidecarIdentity): Promise<number> | undefined {
     const name = `${sidecar.namespace}/${sidecar.name}`;

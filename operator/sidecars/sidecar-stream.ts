@@ -296,8 +296,9 @@ function readRequest(received: Received<typeof ConnectRequestSchema>): ConnectRe
   return received.message;
 }
 
-// Checks the identity in a sidecar's certificate. It is a SPIFFE ID (https://spiffe.io, "SPIFFE-ID" and "X509-SVID"),
-// the only URI among its names: spiffe://DOMAIN/ns/NAMESPACE/pod/NAME. Without `/pod/NAME` it covers a whole namespace.
+// Checks the identity in a sidecar's certificate. The identity is a SPIFFE ID (https://spiffe.io, "SPIFFE-ID" and
+// "X509-SVID"), and is the only URI among the certificate's names. Its form is spiffe://DOMAIN/ns/NAMESPACE/pod/NAME.
+// Without `/pod/NAME`, it covers an entire namespace.
 
 /**
  * Checks that the certificate does not name another sidecar. A certificate without a recognized name is valid for any

@@ -5,7 +5,10 @@ import { formatStopList, type StopList } from '../../core/stops/stop-list.ts';
 import type { ConnectResponse } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import { type SidecarStream, toSharedResponse } from './sidecar-stream.ts';
 
-/** `minRevision`: the lowest revision that the stream may receive. `isBehind`: it has not received the current list. */
+/**
+ * The state of one stream. `minRevision` is the lowest revision that it may receive. `isBehind` is true if it has not
+ * received the current list.
+ */
 type Receiver = { minRevision: number; isBehind: boolean };
 
 export class StopPush {

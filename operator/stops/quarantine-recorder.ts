@@ -1,5 +1,5 @@
-// Stores the quarantines that sidecars report, as stops. They are bounded, so that users can always add their own
-// stops.
+// Stores the quarantines that sidecars report, as stops. Their number is limited, so that there is always room for
+// users' stops.
 
 import { type Quarantine, toQuarantineAction } from '../../core/runaways/quarantine.ts';
 import { activeAt, isSameTarget } from '../../core/stops/stop-action.ts';
@@ -8,7 +8,7 @@ import type { Clock } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { MAX_STOPS, type StopRegister } from './stop-register.ts';
 
-/** The maximum number of active quarantines per namespace, and of pending writes across all namespaces. */
+/** Two limits: active quarantines per namespace, and pending writes across all namespaces. */
 export const MAX_OF_NAMESPACE = 32;
 
 export class QuarantineRecorder {

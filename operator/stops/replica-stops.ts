@@ -1,5 +1,5 @@
-// The stops that one replica sends to sidecars: the stops in etcd, plus those that it failed to write because etcd is
-// full.
+// The stops that one replica sends to sidecars. They include the stops in etcd, and any that the replica failed to
+// write because etcd is full.
 //
 // Every sidecar is connected to every replica, and applies the list with the highest revision. So one replica can
 // enforce a stop everywhere without etcd. It writes the stop as soon as etcd has space.
@@ -25,7 +25,7 @@ const RETRY_MS = 1_000;
 /** How a replica handles the list that a sidecar reports when it connects. */
 export type ReportVerdict =
   | { readonly kind: 'ignored' }
-  /** The list has a stop that may be lost, but no valid signature. */
+  /** The list contains a stop that etcd may have lost, but the list has no valid signature. */
   | { readonly kind: 'unverified' }
   /**
    * The list is being merged. Sending a list older than `revision` would make the sidecar drop stops. Never rejects.
@@ -63,7 +63,7 @@ export class ReplicaStops {
     const endSigner = this.#signer.watch(send);
     const end = this.#register.watch((list) => {
       if (mayHaveLostStops(this.#stored, list, this.#clock.wallMs())) {
-        // After an ordinary resume etcd already has the previous list, so this changes nothing.
+        // This has no effect after an ordinary resume, because etcd already has the previous list.
         this.#recoverer.forgetResults();
         void this.#recoverer.recover(this.#stored, 'this replica');
       }
@@ -85,7 +85,10 @@ export class ReplicaStops {
     };
   }
 
-  /** After a restore, recovers lost stops from `text`, the list that the sidecar named `source` has. */
+  /**
+   * Recovers lost stops after a restore. `text` is the stop list that a sidecar reported, and `source` is that
+   * sidecar's name.
+   */
   acceptReport(text: string, source: string): ReportVerdict {
     const wallMs = this.#clock.wallMs();
     const list = this.#signer.isRecovering(wallMs) ? parseStopList(text) : undefined;

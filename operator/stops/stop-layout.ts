@@ -18,12 +18,13 @@ export const SIGNING_KEY = `${RECOVERY_PREFIX}key`;
 const RESTORED_AT_KEY = `${RECOVERY_PREFIX}restored-at`;
 
 /**
- * How long after a restore the stop lists from sidecars are accepted: as long as a disconnected sidecar is remembered.
- * Outside this window, even someone with a backup, and thus the signing key, cannot change stops through a sidecar.
+ * How long stop lists from sidecars are accepted after a restore. It equals the time for which a disconnected sidecar
+ * is remembered. Backups contain the signing key, but outside this window even an attacker with a backup cannot change
+ * stops through a sidecar.
  */
 const RECOVERY_MS = 24 * 3_600_000;
 
-/** The write with which a restore starts the recovery of stops. */
+/** Returns the write that a restore uses to start the recovery of stops. */
 export function toRecoveryStart(wallMs: number): StoreChange {
   return { kind: 'put', key: RESTORED_AT_KEY, value: String(Math.floor(wallMs)) };
 }

@@ -27,8 +27,8 @@ export class StopRecoverer {
   }
 
   /**
-   * Merges an authentic list into etcd, and retries until that succeeds. `source` names who had the list, for the log.
-   * Resolves to the first revision that includes the list. If etcd is full it resolves to 0 immediately, because new
+   * Merges an authentic list into etcd, and retries until that succeeds. `source` names the origin of the list, for the
+   * log. Resolves to the first revision that includes the list. If etcd is full, resolves to 0 immediately, because new
    * stops must still reach the sidecar. Never rejects.
    */
   recover(list: StopList, source: string): Promise<number> {

@@ -33,8 +33,8 @@ import {
 export const MAX_STOPS = 256;
 
 /**
- * The outcome of a stop or resume. `unchanged`: a resume found no stop with its target. `full`: there are already
- * MAX_STOPS other stops.
+ * The outcome of a stop or resume. `unchanged` means that no stop matched the target of the resume. `full` means that
+ * there are already MAX_STOPS other stops.
  */
 export type ActionOutcome = 'done' | 'unchanged' | 'full';
 
@@ -88,7 +88,8 @@ export class StopRegister {
       const action = { ...given, atMs: Math.floor(this.#clock.wallMs()) };
       checkProtection(before.stops, action);
       const isEffective = hasEffect(before.stops, action);
-      // After a restore, a sidecar may still report the stop that this resume is meant for.
+      // Record the resume during recovery even if it matches no stop, because a sidecar may still report the stop that
+      // it is meant to lift.
       if (!isEffective && !isRecovering(await this.#store.read(RECOVERY_PREFIX), action.atMs))
         return 'unchanged';
       // Derive the revision from the clock, so that sidecars still accept actions after etcd has been restored.
@@ -103,8 +104,8 @@ export class StopRegister {
   }
 
   /**
-   * Merges an authentic list that etcd may have lost, as `planRecovery` does. Nothing changes if etcd knows that
-   * revision, or has merged a later one.
+   * Merges an authentic list that etcd may have lost, as `planRecovery` does. Does nothing if etcd already has that
+   * list's revision, or has merged a later one.
    *
    * @throws If the store operation fails; it is safe to retry.
    */
@@ -175,8 +176,8 @@ export class StopRegister {
 }
 
 /**
- * Whether an action would exceed MAX_STOPS. A recovery can leave more stops than that, and resumes and the global stop
- * must still work.
+ * Whether an action would exceed MAX_STOPS. Resumes and the global stop are exempt, because they must work even if a
+ * recovery has left more stops than that.
  */
 function exceedsBound(action: StopAction, after: readonly StopAction[]): boolean {
   const isCounted = ({ kind, target }: StopAction): boolean => kind === 'stop' && !isSameTarget(target, {});

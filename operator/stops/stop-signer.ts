@@ -10,8 +10,8 @@ const RETRY_MS = 5_000;
 export class StopSigner {
   readonly #store: Store;
   /**
-   * Every signing key that etcd has contained since this replica started. An emptied etcd gets a new key, but a backup
-   * has the old one.
+   * Every signing key that etcd has contained since this replica started. Old keys are kept because an emptied etcd
+   * gets a new key, while a backup has the old one.
    */
   readonly #keys = new Set<string>();
   #reading: Reading | undefined;

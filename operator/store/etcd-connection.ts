@@ -1,6 +1,6 @@
-// A connection to one etcd member. It uses only the messages and service clients of the package etcd3. That package's
-// own connection rejects reads after failed writes, retries writes that may have happened, and has no deadlines. Its
-// watcher loses events.
+// A connection to one etcd member. It uses only the messages and service clients of the etcd3 package. The package's
+// own connection is avoided because it rejects reads after failed writes, retries writes that may have happened, and
+// has no deadlines. The package's watcher also loses events.
 
 import { type CallOptions, type Client, credentials, Metadata, type ServiceError } from '@grpc/grpc-js';
 import {

@@ -1,5 +1,5 @@
 // An etcd lease and its keepalives. etcd counts the TTL from when it *received* the last keepalive. This file counts
-// from when it was sent, so the holder always gives up the lease before etcd does.
+// from when the keepalive was sent, so the holder always considers the lease expired before etcd does.
 
 import type { CallOptions } from '@grpc/grpc-js';
 import type { ILeaseKeepAliveResponse } from 'etcd3';

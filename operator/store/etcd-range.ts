@@ -8,8 +8,8 @@ import type { Reading, StoreEntry } from './store.ts';
 const PAGE_ENTRIES = 200;
 
 /**
- * The maximum page size. etcd counts all remaining keys for each page, so pages grow to this size while entries are
- * small, as saved usage is.
+ * The maximum page size. Large pages are cheaper, because etcd counts all remaining keys for each page. So pages grow
+ * to this size when entries are small, such as saved usage.
  */
 const MAX_PAGE_ENTRIES = 5_000;
 const SMALL_BYTES = 4_096;

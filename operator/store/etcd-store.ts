@@ -21,8 +21,8 @@ import {
 const DEADLINE_MS = 4_000;
 const READ: CallTerms = { deadlineMs: DEADLINE_MS, isRepeatable: true };
 /**
- * The call options for writes. A write in flight when etcd loses its leader never gets a response, and an election
- * takes one or two seconds, so a caller that can retry should not wait much longer.
+ * The call options for writes. If etcd loses its leader, a write in flight never gets a response. An election takes one
+ * or two seconds, so a caller that can retry should not wait much longer than that.
  */
 const WRITE: CallTerms = { deadlineMs: 2_000, isRepeatable: false };
 
@@ -91,7 +91,7 @@ async function write(
     const { succeeded, header } = await client.call(WRITE, (etcd, call) => etcd.kv.txn(request, call));
     return succeeded ? { kind: 'written', revision: Number(header.revision) } : { kind: 'conflict' };
   } catch (error) {
-    // A lease that the changes use has ended.
+    // One of the changes uses a lease that has ended.
     if (error instanceof Problem && error.code === 'NOT_FOUND') return { kind: 'conflict' };
     throw error;
   }
@@ -119,7 +119,7 @@ type UpkeepOptions = {
   readonly client: EtcdClient;
   readonly terms: CallTerms;
   readonly clock: Clock;
-  /** The prefix of all keys. A user of etcd may have no permission to read others. */
+  /** The prefix of all keys. The etcd user may lack permission to read other keys. */
   readonly root: string;
   /**
    * History is kept for at least this long, and at most twice as long. An etcd that compacts by itself may keep less.
@@ -206,9 +206,9 @@ function ignoreBenignCompactionError(error: unknown): void {
 }
 
 /**
- * A view of `store` in which the keys below `prefix` appear below KEY_PREFIX. It accepts no other keys. This lets several
- * installations share one etcd. All other code, and every backup, knows only KEY_PREFIX, so a backup can be restored
- * below any prefix.
+ * Returns a view of `store` that maps KEY_PREFIX to `prefix`, and accepts no keys outside it. This lets several
+ * installations share one etcd. All other code and all backups use only KEY_PREFIX, so a backup can be restored under
+ * any prefix.
  */
 function withPrefix(store: Store, prefix: string): Store {
   const toStored = (key: string): string => prefix + key.slice(KEY_PREFIX.length);

@@ -126,8 +126,8 @@ export class EtcdWatcher {
         if (canceled) end(false);
         else this.#applyEvents(events);
       });
-      // Do not start from the next revision: etcd does not respond to progress requests until it has reached the start
-      // of the watch, so on an idle etcd the stream would look dead.
+      // Do not start from the next revision. etcd ignores progress requests until it has reached the watch's start
+      // revision, so the stream would look dead on an idle etcd.
       stream.write({ create_request: { ...rangeOf(this.#prefix), start_revision: this.#revision } });
       // The watcher may have been stopped while the stream was being created.
       if (this.#stopped.signal.aborted) stop();
@@ -135,8 +135,8 @@ export class EtcdWatcher {
   }
 
   /**
-   * Applies watch events. The events of one revision arrive together, and those of the listed revision are already
-   * applied.
+   * Applies watch events. All events of one revision arrive together. Events from the revision of the initial list are
+   * already applied.
    */
   #applyEvents(events: readonly IEvent[]): void {
     const unknown = events.filter(({ kv }) => Number(kv.mod_revision) > this.#revision);

@@ -63,7 +63,7 @@ export class OrderedWriter {
     const newest = entries[0]?.modRevision ?? 0;
     if (newest === this.#lastRevision)
       throw new Problem('CONFLICT', 'another replica has taken over writing these keys');
-    // An earlier write of this writer was applied although it got no response.
+    // An earlier write by this writer was applied, even though no response arrived.
     this.#lastRevision = newest;
     await this.#writePart(changes);
   }

@@ -49,11 +49,12 @@ export const MAX_WRITE_BYTES = 1.25 * 2 ** 20;
 export interface StoreLease {
   readonly id: string;
   /**
-   * The monotonic time until which the store certainly keeps the lease; 0 once the lease has ended. It counts from the
-   * *sending* of the last acknowledged keepalive, less a margin and any time that the machine slept since.
+   * The monotonic time until which the lease is guaranteed to be valid, or 0 once it has ended. It is counted from when
+   * the last acknowledged keepalive was *sent*. A safety margin is subtracted, as is any time that the machine has
+   * slept since.
    *
-   * The holder must pause at this time, and may continue when it moves forward again. No other client can have held the
-   * keys before `lost` is called.
+   * The holder must pause at this time, and may continue once the value increases again. No other client can have held
+   * the keys before `lost` is called.
    */
   readonly safeUntilMs: number;
   /** Revokes the lease. Its keys have been deleted when this resolves. */
@@ -70,7 +71,7 @@ export type StoreHealth =
   | { readonly kind: 'full' }
   /** The store has been unavailable since this monotonic time. */
   | { readonly kind: 'silent'; readonly sinceMs: number }
-  /** The keys belong to another installation. `problem` names it, and the fix. */
+  /** The keys belong to another installation. `problem` names that installation, and says how to fix the conflict. */
   | { readonly kind: 'foreign'; readonly problem: string };
 
 /**

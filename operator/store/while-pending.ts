@@ -10,8 +10,8 @@ import type { Reading, Store } from './store.ts';
 const POLL_MS = 100;
 
 /**
- * Calls `work` repeatedly, one call at a time, while there are keys below `prefix`. Its argument may be outdated, and it
- * must not reject. Returns a function that stops this.
+ * Calls `work` repeatedly, one call at a time, while there are keys below `prefix`. `work` may receive outdated
+ * entries, and must not reject. Returns a function that stops the loop.
  */
 export function whilePending(
   store: Pick<Store, 'watch'>,

@@ -102,7 +102,8 @@ export class SharedTasks {
         "the sidecar's clock is more than an hour ahead of the control plane's; synchronize both clocks",
       );
     const hasRoom = (): boolean => this.#hasRoom(key, task, revision === 0 ? 1 : 0, body?.length ?? 0);
-    // A new task needs only one request to the store. If the store is full, read first: a retry must find its task.
+    // A new task needs only one request to the store. If the store is full, read first, because a retry must still find
+    // its existing task.
     const before =
       revision === 0 && hasRoom() ? undefined : (this.#known(key, revision) ?? (await this.#read(key))[0]);
     if ((before?.revision ?? 0) !== revision) return undefined;
@@ -164,8 +165,8 @@ const CLUSTER_BOUNDS: StoreSize = { tasks: 20_000, bytes: 192 * 2 ** 20 };
 type Namespace = { readonly entries: Map<string, TaskEntry>; bytes: number };
 
 /**
- * A replica's cache of tasks: those of its last sweep, plus its own writes since. Size bounds are checked against it,
- * so between two sweeps each replica can fill the remaining room.
+ * A replica's cache of tasks. It holds the tasks from the last sweep, plus this replica's writes since then. Size
+ * limits are checked against this cache, so between sweeps each replica can use up all remaining space.
  */
 class TaskIndex {
   /** The tasks of each namespace, by key prefix. */
@@ -196,7 +197,8 @@ class TaskIndex {
     const prefix = prefixOfKey(key);
     const namespace = this.#namespaces.getOrInsertComputed(prefix, () => ({ entries: new Map(), bytes: 0 }));
     const before = namespace.entries.get(key);
-    // A deleted result counts until its task is deleted, because it stays in etcd's history that long.
+    // A deleted result still counts toward the size until its task is deleted, because etcd's history keeps it for that
+    // long.
     const addedBytes = Math.abs(entry?.bodyBytes ?? 0) - Math.abs(before?.bodyBytes ?? 0);
     namespace.bytes += addedBytes;
     this.#size.bytes += addedBytes;

@@ -38,8 +38,8 @@ type ExporterClass<Data> = new (config: {
 
 export class Collector {
   /**
-   * OTEL_RESOURCE_ATTRIBUTES plus this process's name and instance. The latter take precedence, as OTEL_SERVICE_NAME
-   * may be the agent's.
+   * OTEL_RESOURCE_ATTRIBUTES plus this process's name and instance. The name and instance take precedence, because
+   * OTEL_SERVICE_NAME may be meant for the agent.
    */
   readonly resource: Resource;
   /** OTEL_EXPORTER_OTLP_TIMEOUT: the timeout for one export with its retries, and for the final flush. */
@@ -109,8 +109,8 @@ export class Collector {
 }
 
 /**
- * Reads a standard variable in milliseconds, clamped. A value that is not a positive number counts as unset, as the
- * standard requires.
+ * Reads a duration in milliseconds from a standard OTEL_ variable, and clamps it between MIN_MS and `maxMs`. A value
+ * that is not a positive number counts as unset, as the standard requires.
  */
 export function readMs(variable: string, usualMs: number, maxMs: number): number {
   const givenMs = getNumberFromEnv(variable) ?? 0;
@@ -121,7 +121,9 @@ function toFailure(error: Error): ExportResult {
   return { code: ExportResultCode.FAILED, error };
 }
 
-/** An HTTP status or the system's error code. Never the collector's message, which may quote a key. */
+/**
+ * Returns an HTTP status or a system error code. The collector's message is never returned, because it may quote a key.
+ */
 function causeOf(error: (Error & { readonly code?: number | string }) | undefined): string {
   const { code = 'ABORT_ERR' } = error ?? {};
   return code === 'ABORT_ERR'

@@ -13,7 +13,9 @@ import { type Collector, readMs } from './collector.ts';
 const USUAL_INTERVAL_MS = 60_000;
 const MAX_INTERVAL_MS = 24 * 60 * 60_000;
 
-/** This gauge resets when it is read. If it were exported, a scrape would miss the time before the export. */
+/**
+ * This gauge is not exported, because reading it resets it. A scrape would then miss everything before the last export.
+ */
 const ONLY_SCRAPED = PROCESS_METRICS.eventLoopDelay.name;
 
 /** Units as OpenTelemetry writes them (UCUM). */

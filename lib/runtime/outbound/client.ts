@@ -1,11 +1,12 @@
 // The HTTP client for every outbound request that is not an agent's call: key sets, prices, webhooks, notices and
-// telemetry. It applies the CAs and the proxy of model calls (egress.ts).
+// telemetry. It uses the same CAs and proxy as model calls (egress.ts).
 //
-// Receivers inside a cluster or a company are often missing from NO_PROXY, and a proxy cannot reach them. So a host that
-// resolves to a private address is reached directly: over TLS if the proxy opens no tunnel, and over plain HTTP always,
-// because the proxy would see the request's credentials, and its error page would look like a response.
+// Internal receivers are often missing from NO_PROXY, and a proxy cannot reach them. So a host that resolves to a
+// private address may be reached directly. A TLS request goes direct if the proxy opens no tunnel. A plain HTTP request
+// always goes direct, because the proxy would see its credentials, and the proxy's error page would look like a
+// response.
 //
-// It avoids `fetch`, which needs much memory and keeps connecting after its signal has aborted.
+// The client avoids `fetch`, which uses a lot of memory and keeps connecting after its signal has aborted.
 
 import type { Agent, IncomingMessage } from 'node:http';
 import { BlockList, connect, isIP, type Socket } from 'node:net';

@@ -1,5 +1,5 @@
-// How a process reaches other hosts: its proxy, and the CAs that it trusts. Model calls and all other outbound requests
-// share these rules. This file is loaded at the start of a sidecar, so it opens no connection: client.ts does.
+// The proxy and trusted CAs that a process uses to reach other hosts. Model calls and all other outbound requests share
+// these rules. The connection code is in client.ts, because this file is loaded when a sidecar starts.
 
 import { BlockList, isIP } from 'node:net';
 import type { SecureContext } from 'node:tls';
@@ -50,8 +50,8 @@ export function trustedBy({ cas, podCas }: Omit<Egress, 'proxy'>): string[] | un
 let shared: { readonly ca: readonly string[]; readonly context: SecureContext } | undefined;
 
 /**
- * Returns a TLS context that trusts these certificates, or Node's defaults if there are none. Connections share the
- * latest one, because a bundle takes about 20 ms to parse and over 1 MB of memory.
+ * Returns a TLS context that trusts these certificates, or Node's defaults if there are none. The latest context is
+ * cached and shared, because a bundle takes about 20 ms to parse and uses over 1 MB of memory.
  */
 export function secureContextOf(ca: string[] = []): SecureContext {
   if (shared?.ca.length !== ca.length || shared.ca.some((pem, at) => pem !== ca[at])) {
@@ -118,7 +118,9 @@ export function isInNetworks(hostname: string, noProxy: string): boolean {
   return networks.check(address, family);
 }
 
-/** Reads the names of NO_PROXY as curl does, and also accepts a port: a name covers its subdomains. */
+/**
+ * Whether NO_PROXY matches the host. As in curl, a name also matches its subdomains. An entry may also specify a port.
+ */
 export function isInNoProxy(host: string, port: number, noProxy: string): boolean {
   const covers = (entry: string): boolean => {
     const name = entry.replace(/^\*?\.|[[\]]/g, '');

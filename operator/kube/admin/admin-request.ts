@@ -10,8 +10,8 @@ export const ADMIN_REQUEST_PLURAL = 'adminrequests';
 export const ADMIN_REQUEST_TYPE = `${ADMIN_REQUEST_PLURAL}.${GROUP}`;
 
 /**
- * Matches the name of an AdminRequest. Users may get requests but not list them, so the name's random part keeps the
- * reply secret from everyone but the author.
+ * Matches the name of an AdminRequest. Users may get requests but not list them, so the random part of the name ensures
+ * that only the author can read the reply.
  */
 export const ADMIN_REQUEST_NAME = /^[a-z]{1,30}-[0-9a-f]{32}$/;
 

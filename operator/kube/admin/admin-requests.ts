@@ -1,12 +1,12 @@
-// Serves AdminRequests: the admin actions of users who may not forward a port to an operator.
+// Serves AdminRequests, which carry the admin actions of users who may not port-forward to an operator.
 //
 // The API server authenticates the user, and passes their identity to a validating webhook. No credential reaches
 // Flyball. But any pod can call that webhook and name any user, so a call alone proves nothing.
 //
-// Invariant: a request is carried out only if its object did not exist during the webhook call, and exists afterwards
-// with the uid of that call. The API server generates the uid, and no user learns it before the object is stored. So
-// only the API server can have made that call. It also follows that each request runs once, at one replica, and that
-// none runs while the webhook is not registered.
+// Invariant: a request runs only if its object did not exist during the webhook call, and exists afterwards with the
+// same uid. The API server generates the uid, and no user learns it before the object is stored. So only the API server
+// can have made that call. It also follows that each request runs once, at one replica, and that no request runs while
+// the webhook is not registered.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { promisify } from 'node:util';
@@ -57,8 +57,8 @@ const MAX_REPLY_BYTES = 2 ** 20;
 const RETENTION_MS = 60_000;
 
 /**
- * The maximum number of objects that a sweep reads at once. With their replies, all of them could exceed an operator's
- * memory.
+ * The maximum number of objects that a sweep reads at once. Reading all objects, with their replies, could exhaust an
+ * operator's memory.
  */
 const SWEEP_PAGE = 16;
 

@@ -64,8 +64,8 @@ function checkText(what: string, text: string, maxLength: number): void {
 }
 
 /**
- * Records a verdict. Users with namespace-level permissions can change only their own verdict, because another may come
- * from a more privileged user.
+ * Records a verdict. A user with namespace-level permissions can replace only their own verdict, because any other
+ * verdict may come from a more privileged user.
  */
 async function recordVerdict(
   admin: ReplicaAdmin,
@@ -93,16 +93,17 @@ async function findBudgets(
   if (search.limit.startsWith('/')) checkRight(reads, undefined);
   const all = await whole.findBudgets({ limit: '', key: {} });
   const rules = all.rules.filter((id) => reaches(reads, partsOfRule(id).namespace));
-  // Search by full name: a short name also matches keys of other namespaces, which could push this namespace's keys out
-  // of the results.
+  // Search by full name. A short name also matches keys in other namespaces, and those could push this namespace's keys
+  // out of the results.
   const names = new Set(rules.filter((id) => isNamed(id, search.limit)).map((id) => partsOfRule(id).name));
   const found = await Promise.all([...names].map((limit) => whole.findBudgets({ ...search, limit })));
   return { rules, buckets: found.flatMap(({ buckets }) => buckets) };
 }
 
 /**
- * Ids are shared by all budgets, and a repeated id returns the first result. So reject an id that belongs to another
- * budget, which would leak its figures, or that is reserved for an approval.
+ * Checks the id of a budget change. All budgets share one id space, and a repeated id returns the first result. An id
+ * from another budget is therefore rejected, because it would leak that budget's figures. So is an id that is reserved
+ * for an approval.
  */
 async function checkId(whole: ReplicaAdmin, { id, bucket }: BudgetAction): Promise<void> {
   const used = (await whole.budgetHistory()).find(({ act }) => act.id === id);

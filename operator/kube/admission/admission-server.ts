@@ -104,10 +104,10 @@ export class AdmissionServer {
   }
 
   /**
-   * Drains the API server's connections; call it before `close`. The API server keeps using its connections after a
-   * replica has left the Service, and does not retry a request that hits a closing connection. So the server keeps
+   * Drains the API server's connections. Call it before `close`. The API server keeps using its connections after a
+   * replica has left the Service, and does not retry a request that hits a closing connection. So this server keeps
    * serving, and closes each connection after a response. Resolves once nothing has arrived for `quietMs`, or after
-   * `maxMs`, or immediately if the server has never been called.
+   * `maxMs` at the latest. Resolves immediately if the server has never been called.
    */
   async drain({ quietMs, maxMs }: { readonly quietMs: number; readonly maxMs: number }): Promise<void> {
     const { clock } = this.#options;
@@ -197,8 +197,8 @@ function toResponse(uid: string, { problem, patch = [], warnings = [] }: Admissi
 }
 
 /**
- * The maximum total size of all bodies that are being received or handled. One request may use all of it: an update
- * carries the new and the old object, up to 3 MiB each. Parsed, they take up to 25 times as much.
+ * The maximum total size of all request bodies in progress. A single request may need all of it, because an update
+ * carries both the new and the old object, at up to 3 MiB each. Parsed bodies take up to 25 times as much memory.
  */
 const MAX_OPEN_BYTES = 8 * 2 ** 20;
 
@@ -215,7 +215,7 @@ export class RequestMemory {
    * Reads the body and accounts for its memory until the response is ready. If memory is short, the oldest unfinished
    * upload is aborted, since the API server never uploads slowly.
    *
-   * @throws Problem (TOO_LARGE, EXHAUSTED, INVALID), or the error from `answer`.
+   * @throws Problem (TOO_LARGE, EXHAUSTED, INVALID), or the error from `respond`.
    */
   async withBody<Answer>(request: Readable, respond: (body: string) => Promise<Answer>): Promise<Answer> {
     try {

@@ -21,8 +21,8 @@ import type { AdmissionRequest, AdmissionResult } from './admission-server.ts';
 const MAX_NAME = 256;
 
 /**
- * The maximum total length of all problems, or of all warnings. Above 4,096 characters of warnings from all webhooks
- * together, the API server truncates each warning and drops the last ones.
+ * The maximum total length of the problems, and separately of the warnings. If the warnings of all webhooks exceed
+ * 4,096 characters, the API server truncates each warning and drops the last ones.
  */
 const MAX_LENGTH = 3_072;
 
@@ -32,7 +32,10 @@ export type PolicyAdmissionOptions = {
   readonly deletions: Pick<Deletions, 'note'>;
   readonly clock: Clock;
   readonly log: Log;
-  /** True if a policy has this id. Other clients that reach the port must not fill the store with invented ids. */
+  /**
+   * Whether a policy with this id exists. Checked so that other clients of this port cannot fill the store with made-up
+   * ids.
+   */
   exists(id: string): boolean;
   /** See `Certificates.secrets`. */
   secrets(): readonly string[];
@@ -47,7 +50,7 @@ export class PolicyAdmission {
     this.#options = options;
   }
 
-  /** Admits a policy unless its `spec` is new or changed, and invalid. */
+  /** Rejects a policy if its `spec` is invalid, unless the `spec` is unchanged. */
   async admit({
     operation,
     object,
@@ -82,8 +85,8 @@ export class PolicyAdmission {
     const noted = deletions.note(id, by, clock.wallMs()).catch((error: unknown) => {
       log.warn('failed to record who deleted a policy', { policy: id, error });
     });
-    // Wait briefly. Otherwise the deletion could be published before its author is stored, and the audit log would lack
-    // it.
+    // Wait briefly for the author to be stored. Otherwise the deletion could be published first, and the audit log
+    // would lack its author.
     await within(ADMISSION_WAIT_MS, noted);
   }
 }

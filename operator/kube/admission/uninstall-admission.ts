@@ -1,7 +1,7 @@
 // Sets the status of every policy to Unknown just before `helm uninstall` removes the operator's permissions. Helm's
-// pre-delete hook creates and deletes an empty ConfigMap, and that deletion calls this webhook. A hook Job would fail
-// the uninstall if its pod could not start. Operators cannot do this at shutdown, because by then they have lost their
-// service account.
+// pre-delete hook creates and deletes an empty ConfigMap, and that deletion calls this webhook. A hook Job is avoided
+// because the uninstall would fail if its pod could not start. Operators cannot set the status at shutdown, because by
+// then they have lost their service account.
 
 import { mapOf } from '../../../core/common/plain-value.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';

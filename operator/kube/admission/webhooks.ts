@@ -1,4 +1,4 @@
-// Starts the admission webhooks, and maintains the certificates by which the API server and sidecars trust the
+// Starts the admission webhooks. Also maintains the certificates that let the API server and sidecars verify the
 // operator.
 
 import { mapOf } from '../../../core/common/plain-value.ts';
@@ -62,8 +62,8 @@ export type WebhookParts = {
 const DISTRIBUTE_MS = 10_000;
 
 /**
- * How often certificates and CA bundles are reconciled. A replica that starts while their Secret is missing creates a
- * new CA.
+ * How often certificates and CA bundles are reconciled. The interval is short, because a replica that starts while the
+ * Secret is missing would create a new CA.
  */
 const TRUST_RECONCILE_MS = 5_000;
 
@@ -133,8 +133,8 @@ export async function serveWebhooks(parts: WebhookParts): Promise<() => Promise<
 }
 
 /**
- * Reconciles the certificates periodically. Resolves after the first reconcile, or rejects with its Problem. After
- * that, only the first of consecutive failures is logged.
+ * Reconciles the certificates periodically. Resolves after the first reconcile, or rejects if it fails. Later failures
+ * are logged, but only the first in a row.
  */
 async function keepTrust(keeper: TrustKeeper, { log, lifecycle }: WebhookParts): Promise<void> {
   await keeper.reconcile();

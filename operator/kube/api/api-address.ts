@@ -57,8 +57,8 @@ export const POD_API: ApiAddress = {
 };
 
 /**
- * Resolves the API server's address. KUBECONFIG is often set for other programs, so `--kube-api`, `--kube-ca` and
- * `--kube-token` override it. `origins` has the flag or variable of each given setting.
+ * Resolves the API server's address. `--kube-api`, `--kube-ca` and `--kube-token` override KUBECONFIG, because it is
+ * often set for other programs. `origins` maps each given setting to the flag or variable that set it.
  *
  * @throws Problem (INVALID) if the settings contradict each other.
  */

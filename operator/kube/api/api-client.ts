@@ -15,12 +15,15 @@ import type { Resource } from './resource.ts';
 export type WatchEvent = { readonly type: string; readonly object: Resource };
 
 /**
- * The maximum time that a webhook waits for anything outside this process: half of the shortest `timeoutSeconds` of a
- * webhook.
+ * The maximum time that a webhook waits for anything outside this process. It is half of the shortest webhook
+ * `timeoutSeconds`.
  */
 export const ADMISSION_WAIT_MS = 500;
 
-/** The API server sends a bookmark every minute or two. A watch without any data for longer is dead. */
+/**
+ * A watch that receives no data for this long is considered dead, because the API server sends a bookmark every minute
+ * or two.
+ */
 const WATCH_SILENCE_MS = 150_000;
 
 /** How long a request is retried while the API server responds with `Retry-After`. */
@@ -81,8 +84,8 @@ export class ApiClient {
   }
 
   /**
-   * Writes a resource by server-side apply, which leaves the fields that `body` omits alone. `path` is that of the
-   * resource or of its `/status`. Fields that the same `fieldManager` wrote before, and now omits, are removed.
+   * Writes a resource by server-side apply. `path` points to the resource or to its `/status`. Fields that `body` omits
+   * are left unchanged, unless the same `fieldManager` wrote them before. In that case they are removed.
    */
   apply(path: string, body: Resource, fieldManager = 'flyball'): Promise<Resource> {
     return this.send({ method: 'PATCH', path, query: { fieldManager, force: 'true' }, body });

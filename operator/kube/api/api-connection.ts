@@ -65,7 +65,10 @@ export class ApiConnection {
     };
   }
 
-  /** A GET whose body is a stream, over the same Agent. It fails after `silenceMs` without data. */
+  /**
+   * Sends a GET and returns the body as a stream, using the same Agent as other requests. Fails after `silenceMs`
+   * without data.
+   */
   async stream(
     { path, query = {} }: ApiRequest,
     silenceMs: number,
@@ -93,8 +96,8 @@ export class ApiConnection {
 const AT_PATH = { apiVersion: 'v1', kind: '', metadata: { name: '' } };
 
 /**
- * The library's object API for one request. An explicit path replaces discovery, and also reaches `/status` and
- * collections.
+ * Adapts the library's object API for one request. It uses an explicit path instead of discovery, so it can also reach
+ * `/status` and collections.
  */
 class PathObjectApi extends KubernetesObjectApi {
   readonly #request: ApiRequest;

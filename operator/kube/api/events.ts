@@ -19,8 +19,8 @@ export type EventText = {
 };
 
 /**
- * Whether a key dimension, including one in a stop's `key`, may identify a person. Events are widely readable, so they
- * omit these.
+ * Whether a key dimension may identify a person. This also applies to the dimensions in a stop's `key`. Events omit
+ * such dimensions, because they are widely readable.
  */
 export function isPersonal(part: string): boolean {
   return /^(?:user|session)$|(?:^|,)(?:claim|tag):/.test(part);

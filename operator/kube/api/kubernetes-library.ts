@@ -1,5 +1,5 @@
-// The parts of @kubernetes/client-node that Flyball runs. The library is large, so it is a separate file of the bundle
-// that only an operator loads. Its types may be imported from anywhere with `import type`.
+// The parts of @kubernetes/client-node that Flyball uses at runtime. The library is large, so it is bundled as a
+// separate file, which only an operator loads. Its types may be imported anywhere with `import type`.
 
 export {
   createConfiguration,

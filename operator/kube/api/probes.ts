@@ -21,8 +21,8 @@ export function checkCluster(
 }
 
 /**
- * Serves "alive, not ready" probes until the replica takes over the health port, so that kubelet does not restart an
- * operator that is waiting for a busy API server. Resolves to a function that frees the port.
+ * Answers probes with "alive, not ready" until the replica takes over the health port. This keeps kubelet from
+ * restarting an operator that is waiting for a busy API server. Resolves to a function that frees the port.
  *
  * @throws The same errors as `createHealthServer`.
  */

@@ -32,7 +32,7 @@ const MAX_WATCH_S = 600;
 export type ResourceWatcherPace = {
   /** The interval between periodic full lists. */
   readonly relistMs: number;
-  /** A watch that ends sooner counts as a failure, so that such watches cannot cause a busy loop. */
+  /** A watch that ends sooner than this counts as a failure, so that short-lived watches cannot cause a busy loop. */
   readonly shortWatchMs: number;
   /** The maximum backoff after the first failure, and after many consecutive failures. */
   readonly minPauseMs: number;
@@ -132,9 +132,9 @@ export class ResourceWatcher<Item> {
       name: path,
       error,
     });
-    // Retry an unreachable API server quickly: after an outage every replica is unready, and they must recover before
-    // kubelet reports that, or new pods get no sidecar. An API server that returns errors may be overloaded, so it gets
-    // the full backoff.
+    // Retry quickly if the API server is unreachable. After an outage every replica is unready, and the replicas must
+    // recover before kubelet reports that. Otherwise new pods get no sidecar. An API server that returns errors may be
+    // overloaded, so it gets the full backoff.
     const isUnreached = error instanceof Problem && error.cause !== undefined;
     const isUrgent = isUnreached && nowMs + maxPauseMs - this.#receivedMs > staleMs;
     const longestMs = Math.min(maxPauseMs, minPauseMs * 2 ** (isUrgent ? 1 : this.#failures));

@@ -1,5 +1,5 @@
-// A KubeConfig whose requests share one Agent and one login. The library's own class opens a connection for each
-// request, and starts a credential plugin for each request that finds no token.
+// A KubeConfig that shares one Agent and one login across all requests. The library's class opens a connection per
+// request, and runs the credential plugin for every request that has no token yet.
 
 import type { AgentOptions } from 'node:https';
 import type { Cluster, DispatcherOptions, User } from '@kubernetes/client-node';
@@ -138,7 +138,10 @@ export class SharedKubeConfig extends KubeConfig {
   }
 }
 
-/** Sets timeouts and disables HTTP/2, in which one dead connection would block all requests until it is noticed. */
+/**
+ * Sets timeouts and disables HTTP/2. With HTTP/2, one dead connection would block all requests until the failure is
+ * detected.
+ */
 const withDefaults: Dispatcher.DispatcherComposeInterceptor = (dispatch) => (options, handler) => {
   const bodyTimeout = options.bodyTimeout ?? REQUEST_TIMEOUT_MS;
   const own = { allowH2: false, headersTimeout: REQUEST_TIMEOUT_MS, bodyTimeout };

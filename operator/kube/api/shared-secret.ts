@@ -18,8 +18,8 @@ export type SecretPlace = {
 };
 
 /**
- * Updates the Secret with `revise`, which gets no entries if the Secret does not exist. On a conflict with another
- * replica, it retries on that replica's result. Resolves to the final entries.
+ * Updates the Secret with `revise`, which receives no entries if the Secret does not exist. If another replica writes
+ * first, the update is retried on top of that write. Resolves to the final entries.
  *
  * @throws If an API request fails.
  */

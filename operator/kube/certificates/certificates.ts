@@ -92,8 +92,8 @@ export class Certificates {
   }
 
   /**
-   * Returns all valid CAs. It restores a known CA that was removed from the Secret or damaged, because clients trust
-   * it.
+   * Returns all valid CAs. If a known CA was removed from the Secret or damaged, it is restored, because clients still
+   * trust it.
    */
   async #revise(kept: readonly KeyPair[], wallMs: number): Promise<readonly KeyPair[]> {
     const known = new Map([...kept, ...this.#authorities].map((pair) => [pair.cert, pair]));
@@ -123,7 +123,9 @@ function readAuthorities(files: Files): readonly KeyPair[] {
   return certs.map((cert, at) => ({ cert, key: keys[at] ?? '' })).filter(isKeyPair);
 }
 
-/** The newest CA that has reached every client, or the oldest if none has yet. */
+/**
+ * Returns the CA to sign with. That is the newest CA that has reached every client, or the oldest CA if none has yet.
+ */
 function signerOf(authorities: readonly KeyPair[], wallMs: number): KeyPair {
   const signer = authorities.findLast((pair) => termOf(pair).madeMs + SPREAD_MS < wallMs) ?? authorities[0];
   if (signer === undefined) throw new Error('CA certificate not found');

@@ -1,5 +1,5 @@
-// Certificates for the chart's etcd, from a separate CA that only its members and the operators know. etcd reloads a
-// renewed certificate, but not a new CA, so this CA lasts ten years.
+// Certificates for the chart's etcd. They come from a separate CA, which only the etcd members and the operators know.
+// That CA is valid for ten years, because etcd reloads a renewed certificate but not a new CA.
 
 import { X509Certificate } from 'node:crypto';
 import type { TlsFiles } from '../../../lib/runtime/grpc-tls.ts';
@@ -16,7 +16,10 @@ export class EtcdCertificates {
   #own: KeyPair | undefined;
   #membersCert: string | undefined;
 
-  /** `name` is the name of the members' Service, and of the Secret that they mount: ca.crt, tls.crt, tls.key. */
+  /**
+   * `name` names both the etcd members' Service and the Secret that they mount. The Secret has ca.crt, tls.crt and
+   * tls.key.
+   */
   constructor(place: SecretPlace) {
     this.#place = place;
   }

@@ -31,8 +31,8 @@ export function secretsOf({ ownEtcd }: Pick<OperatorSettings, 'ownEtcd'>): reado
 }
 
 /**
- * Sets the owner of the Secrets. etcd's Secret also belongs to its StatefulSet, so it survives when the role is
- * replaced. Without it, a starting replica would create a CA that no running member trusts.
+ * Sets the owner of the Secrets. etcd's Secret is also owned by its StatefulSet, so it survives when the ClusterRole is
+ * replaced. If it were deleted, a starting replica would create a CA that no running member trusts.
  *
  * @throws If an API request fails.
  */
@@ -43,7 +43,7 @@ export async function ownSecrets(
 ): Promise<void> {
   await ownSecret(client, { namespace, name: AUTHORITY_SECRET }, [owner]);
   if (ownEtcd === undefined) return;
-  // Find the StatefulSet through its first pod, because the operator may already read pods.
+  // Find the StatefulSet through its first pod, because the operator already has permission to read pods.
   const path = `/api/v1/namespaces/${namespace}/pods/${ownEtcd}-0`;
   const sets = ownersOf(await client.send({ method: 'GET', path }).catch(undefinedIfAbsent))
     .filter(({ kind }) => kind === 'StatefulSet')

@@ -9,14 +9,14 @@ import { ResponseCache } from '../api/response-cache.ts';
 import type { OwnerReference } from './owner-reference.ts';
 
 /**
- * A new pod triggers a rewrite of a ConfigMap that is older than this, in case it was deleted. Deleting a namespace
- * takes longer than this, so the first pod of a recreated namespace always gets its ConfigMap.
+ * When a pod is created, the ConfigMap is rewritten if its last write is older than this, in case it was deleted.
+ * Deleting a namespace takes longer than this, so the first pod of a recreated namespace always gets its ConfigMap.
  */
 const SURE_MS = 5_000;
 
 /**
- * The rewrite interval without new pods. The operator may not read these ConfigMaps, so only a write detects a
- * deletion.
+ * How often a ConfigMap is rewritten when no new pods appear. The operator has no permission to read these ConfigMaps,
+ * so it can detect a deletion only by writing.
  */
 const REWRITE_MS = 600_000;
 
@@ -65,7 +65,9 @@ export class TrustBundles {
     this.#written.clear();
   }
 
-  /** Writes the ConfigMap to every namespace that needs it and has not received it recently. Never rejects. */
+  /**
+   * Writes the ConfigMap to every namespace that needs it, skipping those that were written recently. Never rejects.
+   */
   async distribute(nowMs: number): Promise<void> {
     this.#rewrittenMs ??= nowMs;
     if (nowMs >= this.#rewrittenMs + REWRITE_MS) {

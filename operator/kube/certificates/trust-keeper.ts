@@ -30,7 +30,10 @@ export type TrustKeeperOptions = {
 
 const RESTORED = 'recreated a deleted or corrupt Secret with the same CA';
 
-/** A caBundle from another writer is corrected at most this often, so that two writers cannot loop. */
+/**
+ * A caBundle set by another writer is corrected at most this often, so that the two writers cannot overwrite each other
+ * in a tight loop.
+ */
 const CORRECT_MS = 60_000;
 
 const API = 'admissionregistration.k8s.io/v1';
@@ -119,9 +122,9 @@ export class TrustKeeper {
 // webhook, its name and caBundle would remain. That is an invalid webhook, so the API server would reject the chart.
 
 /**
- * Sets `caBundle` of every webhook in the named configuration, and drops the field ownership that earlier versions took
- * by server-side apply. Returns false if the configuration is missing: users delete it first when pods do not start.
- * With `sparesOthers`, any non-empty `caBundle` is accepted.
+ * Sets `caBundle` on every webhook in the named configuration. Also drops the field ownership that earlier versions
+ * took by server-side apply. Returns false if the configuration is missing, since deleting it is the first thing that
+ * users try when pods do not start. With `sparesOthers`, any non-empty `caBundle` is left unchanged.
  *
  * @throws If an API request fails.
  */
@@ -159,7 +162,8 @@ async function setCaBundle(
       method: 'PATCH',
       path,
       query: { fieldManager: MANAGER },
-      // Server-side apply would have to name each webhook, and so would own it.
+      // Use a merge patch. Server-side apply would have to name each webhook, which would make the operator a co-owner
+      // of it.
       isMerge: true,
       body: {
         apiVersion: 'admissionregistration.k8s.io/v1',

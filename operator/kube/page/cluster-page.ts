@@ -50,8 +50,8 @@ export function createClusterPage(
 }
 
 /**
- * The routes that create and revoke links to the web UI. They need a port-forward to the operator's pod, which already
- * allows stopping every agent.
+ * The routes that create and revoke links to the web UI. Reaching them requires a port-forward to the operator's pod,
+ * and that access already allows stopping every agent.
  */
 function linkRoutes(parts: LinkParts): PrivateRoutes {
   return {
@@ -108,8 +108,8 @@ function toPass(request: string, wallMs: number): LinkPass {
 }
 
 /**
- * Checks that the link's creator has the permission in every namespace of the link, or in at least one namespace if the
- * link lists none. Throws a Problem (FORBIDDEN) otherwise.
+ * Checks that the link's creator has the permission in every namespace that the link lists. If it lists none, one
+ * namespace is enough. Throws a Problem (FORBIDDEN) if the check fails.
  */
 function demand(reach: NamespaceScope, verb: string, { maker, scope }: LinkPass): void {
   if (reach === 'all') return;

@@ -10,7 +10,10 @@ export type ClusterUser = {
   readonly extra: Readonly<Record<string, readonly string[]>>;
 };
 
-/** Whether the user is a pod. No pod may sign in: an agent whose account may edit its namespace would approve itself. */
+/**
+ * Whether the user is a pod. Pods may not sign in, because an agent with edit permission in its namespace could then
+ * approve its own requests.
+ */
 export function isPod({ extra }: ClusterUser): boolean {
   return extra['authentication.kubernetes.io/pod-name'] !== undefined;
 }

@@ -1,8 +1,8 @@
-// Encrypts the contents of links and cookies ("passes") with AES-256-GCM. Every replica can decrypt a pass; no client
-// can read or modify it.
+// Encrypts the contents of links and cookies ("passes") with AES-256-GCM. Every replica can decrypt a pass, but no
+// client can read or modify it.
 //
-// The key is derived from a secret shared by the replicas and a salt in the store, so a copy of the store is not enough
-// to decrypt a pass, and a new salt revokes all passes.
+// The key is derived from two inputs: a secret shared by the replicas, and a salt in the store. So a copy of the store
+// is not enough to decrypt a pass, and a new salt revokes all passes.
 
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes, randomUUID } from 'node:crypto';
 import { deflateRawSync, inflateRawSync } from 'node:zlib';

@@ -13,7 +13,7 @@ import { type ClusterUser, isPod, readClusterUser } from './cluster-user.ts';
 const REMEMBERED_MS = 30_000;
 const MAX_REMEMBERED = 2_000;
 
-/** The burst of failed reviews, and the interval at which one more is allowed. */
+/** The rate limit for failed reviews: the burst size, and the interval at which one more failure is allowed. */
 const MAX_MISSES = 20;
 const MISS_EVERY_MS = 500;
 
@@ -23,8 +23,8 @@ export class TokenUsers {
   /** Cached reviews, keyed by token digest. */
   readonly #cache = new ResponseCache<ClusterUser | undefined>(REMEMBERED_MS, MAX_REMEMBERED);
   /**
-   * Digests of tokens that passed their last review, oldest first. They bypass the rate limit, so a flood signs no user
-   * out.
+   * Digests of tokens that passed their last review, oldest first. These tokens bypass the rate limit, so a flood of
+   * invalid tokens does not sign users out.
    */
   readonly #verified = new BoundedMap<true>(MAX_REMEMBERED);
   /** The time at which the rate limit has fully refilled. */

@@ -31,12 +31,12 @@ const REMEMBERED_MS = 30_000;
 const MAX_REMEMBERED = 1_000;
 
 /**
- * The time to cache denials, per namespace searched. This limits an open web UI to five reviews per second for each
- * verb.
+ * How long denials are cached, multiplied by the number of namespaces searched. This limits an open web UI to five
+ * reviews per second for each verb.
  */
 const DENIAL_CACHE_MS = 200;
 
-/** The maximum number of concurrent reviews per user, and of users whose namespaces are searched concurrently. */
+/** Two concurrency limits: reviews per user, and users with a namespace search in progress. */
 const MAX_REVIEWS = 8;
 const MAX_SEARCHES = 8;
 
@@ -45,7 +45,7 @@ const NOWHERE: NamespaceScope = new Set();
 export class UserRights {
   readonly #options: UserRightsOptions;
   readonly #cache = new ResponseCache<NamespaceRights>(REMEMBERED_MS, MAX_REMEMBERED);
-  /** The result of the last full search. Until the next one, only these namespaces are reviewed. */
+  /** The namespaces found by the last full search. Only these are reviewed until the next full search. */
   readonly #found = new Map<string, { readonly names: ReadonlySet<string>; readonly untilMs: number }>();
   #searches = 0;
 
@@ -68,8 +68,8 @@ export class UserRights {
   }
 
   /**
-   * Returns the permissions that are relevant to a request about one namespace, without searching the others. Unlike
-   * `of` with a scope, it preserves cluster-wide permissions.
+   * Returns the user's permissions for a request about one namespace, without searching the other namespaces. Unlike a
+   * scoped call to `of`, this preserves cluster-wide permissions.
    *
    * @throws The same errors as `of`.
    */

@@ -25,8 +25,8 @@ export type AgentPod = {
   /** The pod's agent and owner. Set only for a pod that has a sidecar, or appears to need one. */
   readonly workload?: PodWorkload | undefined;
   /**
-   * True if the pod has started and not ended. A terminating or finishing pod counts only if it has no sidecar, because
-   * then nothing limits its calls during the grace period.
+   * True if the pod has started and not ended. A terminating or finishing pod counts as running only if it has no
+   * sidecar, because nothing limits such a pod's calls during the grace period.
    */
   readonly isRunning: boolean;
   /** The period in which the sidecar may still be starting. Set only for a pod with a sidecar. */

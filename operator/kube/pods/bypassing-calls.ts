@@ -3,8 +3,8 @@
 import { BYPASS_MEMORY_MS, type BypassConnection, type PodTraffic } from '../../../lib/wire/pod-traffic.ts';
 
 /**
- * The newest traffic report of each pod, by `keyOf`. Several replicas list a sidecar, and a dead or disconnected
- * replica has an old report.
+ * Returns the newest traffic report for each pod, keyed by `keyOf`. Several replicas list the same sidecar, and a dead
+ * or disconnected replica may have an outdated report.
  */
 export function newestTraffic<Sidecar extends { readonly traffic?: PodTraffic }>(
   sidecars: readonly Sidecar[],
@@ -19,7 +19,10 @@ export function newestTraffic<Sidecar extends { readonly traffic?: PodTraffic }>
   return newest;
 }
 
-/** The `Enforced` condition of a policy that selects these pods; undefined if no pod is known to bypass its sidecar. */
+/**
+ * Returns the `Enforced` condition for a policy when one of its pods is known to bypass its sidecar. Returns undefined
+ * otherwise.
+ */
 export function toBypassVerdict<Pod extends { readonly past?: BypassConnection | undefined }>(
   pods: readonly Pod[],
   namesOf: (pods: readonly Pod[]) => string,

@@ -105,9 +105,9 @@ export class ClusterWatch implements LabelSource {
   }
 
   /**
-   * The labels of a namespace for the pod webhook, within ADMISSION_WAIT_MS. Never rejects. The watch may lag behind,
-   * so the API server is asked too. If that fails, the inject label counts as enabled. This is safe: in unlabelled
-   * namespaces, the webhook is called only for pods that have their own inject setting.
+   * Returns a namespace's labels for the pod webhook, within ADMISSION_WAIT_MS. Never rejects. The watch may lag, so
+   * the API server is queried too. If the query fails, the inject label is assumed to be enabled. That is safe, because
+   * in unlabelled namespaces the webhook is called only for pods with their own inject setting.
    */
   async labelsOf(namespace: string): Promise<LabelSet> {
     const known = this.namespaceLabels.get(namespace);

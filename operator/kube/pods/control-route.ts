@@ -95,8 +95,8 @@ export function findObstacles({ pod, operator, host, namespaceLabels, policies }
 }
 
 /**
- * Finds DNS settings that keep the pod from resolving `host`, which needs both the cluster's name server and its search
- * domain.
+ * Finds DNS settings that keep the pod from resolving `host`. Resolving it requires both the cluster's name server and
+ * the cluster's search domain.
  */
 function findForeignDns({ dnsPolicy, dnsConfig }: RoutedPod['spec'], host: string): Obstacle | undefined {
   const mayBeOwn =
@@ -162,9 +162,9 @@ function findIngressBlock({ pod, operator, policies }: Connection): Obstacle | u
 }
 
 /**
- * Returns the command that adds the rules as a second NetworkPolicy, because a controller may own the first and revert
- * an edit. The new policy reuses the first one's selector, because a wider one would isolate other pods. Names and
- * labels cannot contain a quote.
+ * Returns a command that adds the rules as a second NetworkPolicy. The existing policy is not edited, because a
+ * controller may own it and revert the edit. The new policy reuses its selector, because a wider selector would isolate
+ * other pods. Quoting is safe, because names and labels cannot contain a quote.
  */
 function toApply({ metadata, spec }: NetworkPolicy, suffix: string, rules: object): string {
   const name = `${metadata.name.slice(0, MAX_NAME - suffix.length - 1).replace(/\.$/, '')}-${suffix}`;
@@ -181,7 +181,10 @@ function peerIn(namespace: string): object {
   return { namespaceSelector: { matchLabels: { [NAMESPACE_NAME_LABEL]: namespace } } };
 }
 
-/** Returns the NetworkPolicies that isolate the pod, restricting it to traffic that one of them allows. */
+/**
+ * Returns the NetworkPolicies that isolate the pod. An isolated pod can use only the traffic that one of these policies
+ * allows.
+ */
 function isolatingPolicies(
   policies: readonly NetworkPolicy[],
   { namespace, labels, isOnHost }: Endpoint,

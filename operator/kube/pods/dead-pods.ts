@@ -1,5 +1,5 @@
-// Finds sidecars whose pods were deleted or have ended, so that their leases are released immediately. A deletion may
-// be forced, so it proves that the pod has stopped only if its node is Ready or gone.
+// Finds sidecars whose pods were deleted or have ended, so that their leases can be released immediately. A
+// force-deleted pod may still be running. So a deletion counts only if the pod's node is Ready or no longer exists.
 
 import { mapOf } from '../../../core/common/plain-value.ts';
 import { toProblem } from '../../../lib/runtime/problem.ts';

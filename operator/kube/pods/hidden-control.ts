@@ -50,7 +50,7 @@ export function reportHiddenControl(options: HiddenControlOptions, lifecycle: Li
 
 export class HiddenControl {
   readonly #options: HiddenControlOptions;
-  /** When each pod without a connection is examined next, by uid. */
+  /** The time of the next check for each disconnected pod, by uid. */
   #dueMs = new Map<string, number>();
 
   constructor(options: HiddenControlOptions) {
@@ -75,8 +75,8 @@ export class HiddenControl {
   }
 
   /**
-   * Returns the pods whose sidecar is not connected to this replica, although each sidecar connects to every replica.
-   * Returns none unless this replica is the publisher and runs in the cluster.
+   * Returns the pods whose sidecar is not connected to this replica. A healthy sidecar connects to every replica. The
+   * result is empty unless this replica is the publisher and runs in the cluster.
    */
   #unconnectedPods(): AgentPod[] {
     const { settings, watch, state } = this.#options;

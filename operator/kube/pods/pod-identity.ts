@@ -1,4 +1,4 @@
-// Verifies which pod a sidecar runs in, by a TokenReview of the token that kubelet gives only to the sidecar. The token
+// Verifies which pod a sidecar runs in, using a TokenReview. Kubelet gives the token only to the sidecar, and it
 // becomes invalid when the pod is deleted.
 
 import { hash } from 'node:crypto';

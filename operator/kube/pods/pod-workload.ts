@@ -18,7 +18,7 @@ export function readWorkload(pod: Partial<Pod>): PodWorkload | undefined {
   const sidecar = pod.spec?.initContainers?.find(({ name }) => name === SIDECAR);
   if (sidecar === undefined && !['agent', 'opted-out-agent', 'opted-in'].includes(readPodRole(pod)))
     return undefined;
-  // An injected sidecar keeps its agent name, whichever naming scheme was in effect.
+  // Use the agent name from the injected sidecar, because it may have been injected under a different naming scheme.
   const { FLYBALL_AGENT: given, FLYBALL_AGENT_ALIAS: alias } = sidecar ? namedVariables(sidecar) : {};
   const agent = given ?? pod.metadata?.annotations?.[POD_KEYS.agent.key] ?? agentNamesOf(pod, 'stable').agent;
   return { agent, owner: workloadOf(pod), ...(alias !== undefined && { alias }) };

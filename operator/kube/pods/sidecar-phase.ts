@@ -1,5 +1,5 @@
-// The two phases of a healthy pod in which its sidecar is not connected: just after it starts, and when it finishes.
-// Jobs pass through them all the time, so neither is a fault. The agent makes no ungoverned call in them.
+// Recognizes the two phases in which a healthy pod's sidecar is not connected: startup and shutdown. Jobs pass through
+// these phases all the time, so neither is a fault. No call bypasses the sidecar in either phase.
 
 import type { V1Pod } from '@kubernetes/client-node';
 import type { Json, Pod } from '../../inject/pod.ts';
@@ -27,7 +27,7 @@ export function readStartupPeriod({ status }: PodWithStatus): StartupPeriod | un
   return { startMs: Date.parse(status.startTime), durationMs: PREPARE_MS };
 }
 
-/** Whether `wallMs` is in the period. The node's clock may be ahead, but by no more than the period's duration. */
+/** Whether `wallMs` is in the startup period. Tolerates a node clock that is ahead by up to the period's duration. */
 export function isStarting(period: StartupPeriod | undefined, wallMs: number): boolean {
   return period !== undefined && Math.abs(wallMs - period.startMs) < period.durationMs;
 }

@@ -84,8 +84,8 @@ export class ClusterPolicies implements PolicySource {
   }
 
   /**
-   * Notifies the listeners, even if only a status has changed, because any event shows that the cache is fresh. A new
-   * publisher waits for that before it publishes the changes that its predecessor left unpublished.
+   * Notifies the listeners even if only a status has changed, because any event proves that the cache is fresh. A new
+   * publisher waits for this proof before it publishes any changes left over from its predecessor.
    */
   #notify(): void {
     if (!this.isSynced) return;

@@ -57,8 +57,8 @@ export function readPolicyResource(
 }
 
 /**
- * Validates one resource before it is published. The webhook rejects an invalid `new` policy. An invalid `stored` one
- * is left out of the publication, and its status reports why.
+ * Validates one resource before it is published. If a `new` policy is invalid, the webhook rejects it. If a `stored`
+ * policy is invalid, it is not published, and its status reports why.
  */
 export function parseResource(kind: PolicyKind, resource: Resource, age: 'new' | 'stored'): ParsedPolicy {
   return parsePolicy(toDocument(kind, resource), age);
@@ -73,7 +73,8 @@ function authorOf(kind: PolicyKind, metadata: Resource, secrets: readonly string
 }
 
 /**
- * The id that the author's HMAC covers. The API server resolves `generateName` only after it has called the webhook.
+ * Returns the policy id to use in the author's HMAC. The final name may be unknown, because the API server resolves
+ * `generateName` only after it has called the webhook.
  */
 export function markedIdOf(kind: PolicyKind, { namespace, name, generateName }: Resource): string {
   return idOf(kind, { namespace, name: name ?? `${generateName ?? ''}*` });

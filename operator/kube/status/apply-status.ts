@@ -19,7 +19,7 @@ export async function applyStatus(
 ): Promise<void> {
   const place = namespace === undefined ? '' : `namespaces/${namespace}/`;
   const path = `/apis/${API_VERSION}/${place}${POLICY_PLURALS[kind]}/${name}/status`;
-  // The uid protects a new policy of the same name that was created meanwhile.
+  // Include the uid, so that this cannot overwrite the status of a policy that was recreated under the same name.
   const metadata = { name, uid, resourceVersion, ...(namespace !== undefined && { namespace }) };
   await client.apply(path, { apiVersion: API_VERSION, kind, metadata, status });
 }

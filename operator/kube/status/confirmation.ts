@@ -1,7 +1,7 @@
-// The rate at which policy statuses are confirmed, and when a confirmation is overdue.
+// Defines how often policy statuses are confirmed, and when a confirmation is overdue.
 //
-// Nothing can write `Unknown` while no operator runs. So each status carries the time at which it was last found to be
-// correct, and readers check its age. The write rate is fixed, so with many policies they are confirmed in rotation.
+// If no operator is running, nothing can set a status to `Unknown`. So each status records when it was last found to be
+// correct, and readers check that timestamp. The write rate is fixed, so policies take turns when there are many.
 
 import type { Resource } from '../api/resource.ts';
 
@@ -15,8 +15,8 @@ export const CONFIRM_EVERY_MS = 20_000;
 const FRESH_MS = 60_000;
 
 /**
- * The guaranteed confirmations per minute. Half of the writes (60 per minute) always go to the policies that have
- * waited longest; this value is lower, to leave headroom for slow rounds.
+ * The guaranteed number of confirmations per minute. Half of the writes (60 per minute) always go to the policies that
+ * have waited longest. This value is lower than that, to leave headroom for slow rounds.
  */
 const TURNS_PER_MINUTE = 50;
 
@@ -26,9 +26,9 @@ export function confirmedMsOf({ lastConfirmedTime }: Resource): number {
 }
 
 /**
- * Returns the policies whose confirmation is overdue, the oldest first. That is all of them if none was confirmed
- * within a minute, and otherwise those that missed their turn. Policies that were never confirmed are omitted, because
- * earlier versions confirm nothing.
+ * Returns the policies whose confirmation is overdue, oldest first. If no policy was confirmed within a minute, all are
+ * overdue. Otherwise only those that missed their turn are. Policies that were never confirmed are omitted, because
+ * earlier versions do not write confirmations.
  */
 export function findUnconfirmed<Policy extends { readonly status: Resource }>(
   policies: readonly Policy[],

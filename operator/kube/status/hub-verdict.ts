@@ -1,4 +1,4 @@
-// The `Enforced` condition of a policy whose budgets cannot be leased from the hub.
+// Computes the `Enforced` condition for a policy that cannot lease its budgets from the hub.
 
 import { shardOf } from '../../../core/lease/protocol/shard.ts';
 import type { Policy } from '../../../core/policy/policy.ts';

@@ -19,7 +19,7 @@ export type PodSelection<Pod extends AgentPod> = {
   readonly leftOut: readonly Pod[];
   /** The pods in `leftOut` that opted out, directly or through their namespace. Databases are omitted. */
   readonly optedOut: readonly Pod[];
-  /** Namespaces in which no pod has a sidecar, although a pod that matches may be an agent. */
+  /** Namespaces that have no sidecars at all, but have a matching pod that may be an agent. */
   readonly bareNamespaces: readonly string[];
 };
 
@@ -60,14 +60,15 @@ export function selectPods<Pod extends AgentPod>(
 }
 
 /**
- * Whether a pod without a sidecar sets a provider's environment variable. If such a pod opts out, the policies that
- * select it are not enforced: only a policy's author may exempt an agent, using a selector.
+ * Whether a pod without a sidecar looks like an agent, because it sets a provider's environment variable. If such a pod
+ * opts out, the policies that select it count as not enforced. Only a policy's author may exempt an agent, by using a
+ * selector.
  */
 export function isAgent({ role }: AgentPod): boolean {
   return role === 'agent' || role === 'opted-out-agent';
 }
 
-/** Whether a pod is exempt from needing a sidecar. `wish` is the inject label of the pod's namespace. */
+/** Whether a pod is exempt from needing a sidecar. `preference` is the inject label of the pod's namespace. */
 function isExempt(pod: AgentPod, preference: string | undefined): boolean {
   return pod.role === 'system' || pod.role === 'database' || hasOptedOut(pod, preference);
 }

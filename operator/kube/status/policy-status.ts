@@ -37,7 +37,7 @@ export type ClusterView = SelectablePods<RunningPod> & {
   readonly ownerless: ReadonlySet<number>;
   /** Set only if the cluster has a hub. */
   readonly hub?: HubView | undefined;
-  /** The revision since which this policy text is active; undefined if it is not active. */
+  /** Returns the revision in which this policy text became active, or undefined if it is not active. */
   revisionOf(text: string): number | undefined;
   warningsOf(policy: Policy): FoundWarnings;
 };
@@ -57,7 +57,7 @@ export type StatusCondition = Verdict & {
 
 export type PolicyStatus = {
   readonly observedGeneration: number;
-  /** The registry revision since which this generation is active. */
+  /** The registry revision in which this generation became active. */
   readonly revision?: number;
   readonly targets: { readonly pods: number; readonly injected: number; readonly enforcing: number };
   readonly conditions: readonly StatusCondition[];
@@ -120,7 +120,8 @@ export function toStatusTime(wallMs: number): string {
 }
 
 /**
- * The revision since which the policy is active. A new publisher does not know earlier revisions, but the status does.
+ * Returns the revision in which the policy became active. A new publisher does not know earlier revisions, so it reads
+ * them from the existing status.
  */
 function toRevision({ text, generation, status }: PolicyResource, view: ClusterView): number | undefined {
   const known = view.revisionOf(text);
@@ -201,7 +202,10 @@ function toEnforced(
     : { status: 'True', reason: 'Enforced', message: `${enforcing}${toRemarks(rest)}` };
 }
 
-/** The `Enforced` condition if sidecars need an upgrade to obey the policy; undefined if none does. */
+/**
+ * Returns the `Enforced` condition for when some sidecars are too old to enforce the policy. Returns undefined if none
+ * is.
+ */
 function toOutdatedVerdict(
   policy: Policy,
   late: readonly RunningPod[],
@@ -223,12 +227,15 @@ function toOutdatedVerdict(
   return { status: 'False', reason: 'SidecarsOutdated', message };
 }
 
-/** The pods that must obey the policy. */
+/** Counts the pods in which the policy must be enforced. */
 function countPods({ pods, optedOut }: PodSelection<AgentPod>): number {
   return pods.length + optedOut.filter(isAgent).length;
 }
 
-/** The `Enforced` condition if pods that must obey the policy have no sidecar; undefined if all have one. */
+/**
+ * Returns the `Enforced` condition for when some of the policy's pods lack a required sidecar. Returns undefined if
+ * none does.
+ */
 function toSidecarVerdict(selection: PodSelection<AgentPod>, view: ClusterView): Verdict | undefined {
   const bare = selection.pods.filter(({ isInjected }) => !isInjected);
   const agents = selection.optedOut.filter(isAgent);
@@ -258,8 +265,9 @@ const OPT_IN =
   "Label the agents that opted out flyball.dev/inject=enabled, remove the annotation of the same name if present, and restart them. To exempt them, exclude them in this policy's selector";
 
 /**
- * Describes the pods that the policy matches but that need not obey it; '' for none. Only those that opted out are
- * counted and named, because the others would change the status with every pod in the cluster.
+ * Describes the pods that match the policy but are exempt from it, or returns '' if there are none. Only pods that
+ * opted out are counted and named. Including the others would change the status whenever any pod in the cluster
+ * changes.
  */
 function toRemarks({ leftOut, optedOut, bareNamespaces }: Omit<PodSelection<AgentPod>, 'pods'>): string {
   const named = new Set(optedOut);
@@ -307,7 +315,7 @@ function someOf(names: readonly string[]): string {
   return [...names.slice(0, MAX_NAMED), ...more].join(', ');
 }
 
-/** When the condition got this status; undefined if its status is changing now. */
+/** Returns the condition's last transition time, or undefined if its status is changing now. */
 function sinceOf({ status }: PolicyResource, type: string, verdict: Verdict): string | undefined {
   const before = conditionOf(status, type);
   return before.status === verdict.status ? String(before.lastTransitionTime) : undefined;

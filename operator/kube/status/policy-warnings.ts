@@ -21,7 +21,8 @@ const READ_EVERY_MS = 60_000;
 type Cluster = Pick<ClusterWatch, 'isSynced' | 'namespaceLabels' | 'pods' | 'version'>;
 
 /**
- * Computes policy warnings. It reads the usage history only while some name matches neither a pod nor the price list.
+ * Computes policy warnings. The usage history is read only if a policy has a name that is not found among the pods or
+ * in the price list.
  */
 export class PolicyWarnings {
   /** The usage history. It is undefined until the replica has started. */

@@ -1,5 +1,5 @@
-// The labels by which the sidecar of each pod selects policies. They can differ from those of the pod: for a moment
-// after a change, and permanently in a sidecar that is too old to receive label updates.
+// Tracks the labels that each sidecar uses to select policies. They can differ from the pod's labels briefly after a
+// change. They can differ permanently if the sidecar is too old to receive label updates.
 
 import { type Selectable, selects } from '../../../core/policy/plan.ts';
 import type { Policy } from '../../../core/policy/policy.ts';
@@ -23,8 +23,8 @@ type Reporter = Pick<RegisteredSidecar, 'podUid' | 'followsLabels' | 'appliedLab
 type Confirmed = Selectable & { readonly digest: string };
 
 /**
- * Resolves the digests that sidecars report. It remembers the last confirmed labels of each pod, so that a change of
- * one label leaves the status of unrelated policies alone.
+ * Resolves the label digests that sidecars report. It remembers each pod's last confirmed labels, so that changing one
+ * label does not affect the status of unrelated policies.
  */
 export class SidecarLabels {
   /** The last confirmed labels, by pod UID. */
@@ -93,12 +93,12 @@ function liveLabelsOf(
   return { labels, namespaceLabels: namespaces.get(namespace) ?? { [NAMESPACE_NAME_LABEL]: namespace } };
 }
 
-/** The lag of a sidecar that does not receive label updates. */
+/** Returns the label state of a sidecar that does not receive label updates. */
 export function toFixedLag({ injectedLabels = { labels: {}, namespaceLabels: {} } }: AgentPod): LabelLag {
   return { kind: 'fixed', labels: injectedLabels };
 }
 
-/** Whether the sidecar of a selected pod may lack the policy, because it has not applied the pod's labels. */
+/** Whether a selected pod's sidecar may be missing the policy, because it has not applied the pod's current labels. */
 export function lacksLabels(policy: Policy, { labelLag }: LaggingPod): boolean {
   if (labelLag === undefined) return false;
   if (labelLag.labels !== undefined) return !selects(policy, labelLag.labels, 'cluster');
@@ -107,8 +107,8 @@ export function lacksLabels(policy: Policy, { labelLag }: LaggingPod): boolean {
 }
 
 /**
- * Returns the pods whose sidecar cannot receive label updates, and therefore either lacks a policy that selects the pod
- * or enforces one that no longer does.
+ * Returns the pods in which the policy is misapplied because the sidecar cannot receive label updates. Either the
+ * policy selects the pod but is not enforced, or it is enforced but no longer selects the pod.
  */
 export function findMisselected<Pod extends LaggingPod>(
   policy: Policy,

@@ -147,8 +147,8 @@ export class ClusterViewer {
     const sidecars = toSidecars(register);
     const traffic = newestTraffic(sidecars, ({ podUid }) => podUid);
     const lags = this.#labels.findLags(sidecars, watch.pods.values(), watch.namespaceLabels);
-    // Take the highest revision: a dead replica's entry may be outdated, and no sidecar goes back to older policies.
-    // A sidecar with a problem has received its revision, but does not enforce all of it.
+    // Use the highest revision, because a dead replica's entry may be outdated and sidecars never return to older
+    // policies. A sidecar that reports a problem has received its revision, but does not enforce all of it.
     for (const { namespace, name, revision } of sidecars.filter(({ problem }) => !problem))
       enforced.set(`${namespace}/${name}`, Math.max(revision, enforced.get(`${namespace}/${name}`) ?? 0));
     const outdated = new Set(sidecars.filter(({ problem }) => problem).map(({ podUid }) => podUid));
@@ -214,7 +214,7 @@ export class OwnerlessShards {
   }
 }
 
-/** Tracks the revision since which each policy text has been active. */
+/** Tracks the revision in which each policy text became active. */
 export class RevisionLog {
   #since: ReadonlyMap<string, number> = new Map();
   #newest = 0;
@@ -224,7 +224,10 @@ export class RevisionLog {
     return this.#newest;
   }
 
-  /** Records the active policies. Those of the first call count as active since that revision. */
+  /**
+   * Records the active policies. On the first call, all of them are treated as having become active in the current
+   * revision.
+   */
   record(registry: RegistryState): void {
     if (registry.kind !== 'current' || registry.policies.revision === this.#newest) return;
     const { revision, documents } = registry.policies;
@@ -232,7 +235,7 @@ export class RevisionLog {
     this.#newest = revision;
   }
 
-  /** The revision since which this text has been active without a break; undefined if it is not active. */
+  /** Returns the revision in which this policy text most recently became active, or undefined if it is not active. */
   activeSince(text: string): number | undefined {
     return this.#since.get(text);
   }

@@ -1,7 +1,8 @@
 // Writes `lastConfirmedTime` and `fullestLimit` into the status of policies, at the rate set in confirmation.ts.
 //
-// Invariant: a time is written only if an up-to-date view yielded the same `Enforced` condition as the resource had at
-// that time. The write is conditional on the resource version, so it cannot apply to a status that was not checked.
+// Invariant: a timestamp is written only after the resource's `Enforced` condition was found to match an up-to-date
+// view at that time. The write is conditional on the resource version, so it cannot apply to a status that was not
+// checked.
 
 import { mapOf } from '../../../core/common/plain-value.ts';
 import { policyLabel } from '../../../core/denial/denial.ts';
@@ -25,8 +26,8 @@ export type StatusConfirmerOptions = {
 };
 
 /**
- * A separate field manager keeps these fields and the rest of the status from overwriting each other. It also lets the
- * rest be written when an older CRD rejects these fields.
+ * A separate field manager keeps the confirmation fields and the rest of the status from overwriting each other. If an
+ * older CRD rejects the confirmation fields, the rest of the status can still be written.
  */
 const FIELD_MANAGER = 'flyball-confirmation';
 

@@ -32,8 +32,8 @@ const RETRY_MS = 5_000;
 const MAX_WRITES = 10;
 
 /**
- * The same status is not written again within this time, whatever the resource shows. The watch may lag, another
- * controller may write statuses too, and the API server may reject this one.
+ * The same status is not written again within this time, even if the resource shows a different one. The watch may lag,
+ * another controller may also write statuses, or the API server may be rejecting this status.
  */
 const SURE_MS = 60_000;
 
@@ -95,7 +95,10 @@ export class StatusWriter {
     if (updates.length === 0) this.#settled = view;
   }
 
-  /** True if this installation, not an earlier one, is being uninstalled. Times in a status are whole seconds. */
+  /**
+   * True if this installation, not an earlier one, is being uninstalled. Status timestamps have a resolution of one
+   * second.
+   */
   #isUninstalling({ status }: PolicyResource): boolean {
     const { reason, lastTransitionTime } = conditionOf(status, 'Enforced');
     const sinceMs = Date.parse(String(lastTransitionTime));
@@ -121,7 +124,8 @@ export class StatusWriter {
 
   async #write({ policy, before, status, text }: StatusUpdate): Promise<void> {
     try {
-      // With the resourceVersion, this cannot overwrite the final status that another replica writes at an uninstall.
+      // Pass the resourceVersion, so that this cannot overwrite the final status that another replica writes during an
+      // uninstall.
       await applyStatus(this.#options.client, policy, status, policy.resourceVersion);
       this.#recordEvent(policy, before, status);
     } catch (error) {
