@@ -14,7 +14,10 @@ type ActionSet = {
   readonly programs: readonly string[];
   /** Other recognized commands, listed in the reference documentation. */
   readonly more: string;
-  /** True if a program that is not in `programs` performs the action when run with these arguments. */
+  /**
+   * Returns true if running `program` with these arguments performs the action. Used for programs that are not listed
+   * in `programs`.
+   */
   isDoneBy(program: string, args: readonly string[]): boolean;
 };
 
@@ -62,8 +65,8 @@ export const ACTION_SETS: Readonly<Record<RestrictedAction, ActionSet>> = {
 };
 
 /**
- * True if a tool's name ends with words for this action. `gmail.sendEmail` matches `send_email`; `undelete_file` does
- * not match `delete_file`.
+ * True if the tool's name ends with a phrase that identifies this action. For example, `gmail.sendEmail` matches
+ * `send_email`, but `undelete_file` does not match `delete_file`.
  */
 export function isNameOf(action: RestrictedAction, name: string): boolean {
   return ENDINGS.get(action)?.test(`_${toSnakeCase(name)}`) === true;
@@ -116,7 +119,7 @@ function pays(program: string, args: readonly string[]): boolean {
   return has(/api\.stripe\.com\//) && has(MONEY) && has(/^(-[sSL]*d|--data|--json|(-X)?POST$)/);
 }
 
-/** Options of git itself whose value is the next word. */
+/** Global git options that take the next word as their value. */
 const GIT_OPTIONS = ['-C', '-c', '--git-dir', '--work-tree', '--namespace', '--config-env'];
 
 /**

@@ -73,7 +73,7 @@ function actionsOfShell({
 /** Shell command lines, plus the argv of one additional command. */
 export type Commands = { readonly lines: readonly string[]; readonly words: string[] };
 
-/** The actions of all commands of one call, with duplicates. */
+/** Returns the actions performed by all commands in one call. The result may contain duplicates. */
 export function actionsOfCommands(all: readonly Commands[]): readonly RestrictedAction[] {
   const texts = all.flatMap(({ lines, words }) => [...lines, ...words]);
   if (texts.reduce((sum, text) => sum + text.length + 1, 0) > MAX_SHELL_LENGTH) return ACTIONS;
@@ -87,7 +87,9 @@ export function textsOf(values: readonly unknown[]): string[] {
   return values.filter((value) => typeof value === 'string');
 }
 
-/** Memoizes by arguments, because each action of each policy checks the same ones. */
+/**
+ * Caches the result for each arguments object, because the same arguments are checked for every action of every policy.
+ */
 function once(actionsOf: ArgumentReader['actionsOf']): ArgumentReader['actionsOf'] {
   const known = new WeakMap<Arguments, readonly RestrictedAction[]>();
   return (args) => known.getOrInsertComputed(args, actionsOf);

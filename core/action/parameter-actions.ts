@@ -1,4 +1,4 @@
-// Finds the actions in the arguments of a tool that was recognized by its schema.
+// Finds the restricted actions in a tool call's arguments. Used for tools that were recognized by their schema.
 
 import type { ActionParameter } from '../call/action-parameter.ts';
 import { isMap } from '../common/plain-value.ts';
@@ -15,7 +15,7 @@ const known = new WeakMap<
   { parameters: readonly ActionParameter[]; actions: readonly RestrictedAction[] }
 >();
 
-/** The actions of a call with these parameters, with duplicates. */
+/** Returns the actions that a call performs through these parameters. The result may contain duplicates. */
 export function actionsOfParameters(
   parameters: readonly ActionParameter[],
   args: Arguments,
@@ -45,8 +45,9 @@ function commandsOf({ kind, name, language, holder }: BoundParameter): Commands 
 }
 
 /**
- * True if the call selects a non-shell language, in which code such as Python's `del x` deletes no file. Only a
- * language parameter declared in the schema counts, because the tool ignores any other.
+ * True if the call selects a language other than shell. Such code must not be parsed as a command: Python's `del x`,
+ * for example, deletes no file. The language parameter must be declared in the schema, because the tool ignores
+ * undeclared parameters.
  */
 function isOtherLanguage(holder: Arguments, parameter: string | undefined): boolean {
   const language = parameter && holder[parameter];

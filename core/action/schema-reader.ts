@@ -25,7 +25,10 @@ export type Form = {
   readonly properties: readonly (readonly [name: string, schema: unknown])[];
 };
 
-/** A parameter, with every form that its value, or an item of its value, may have. `words` is its name in snake case. */
+/**
+ * A tool parameter and all schema forms that its value may take, including the forms of array items. `words` is the
+ * parameter's name in snake case.
+ */
 export type Parameter = { readonly name: string; readonly words: string; readonly forms: readonly Form[] };
 
 /** Follows the references and alternatives of one schema. */

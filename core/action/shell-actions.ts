@@ -13,8 +13,8 @@ const SHELLS = ['sh', 'bash', 'zsh', 'dash', 'ksh', 'ash', 'fish', 'su', 'pwsh',
 const PRELUDE = /^(?:(?:[!{]|if|then|elif|else|while|until|do)$|\w+=)/;
 
 /**
- * Programs that run the command after their options, each with its options that take a value. Numbers are always
- * skipped.
+ * Wrapper programs that run the command following their options. Each entry lists the program's options that take a
+ * value. Numeric arguments are always skipped.
  */
 const STARTERS: ReadonlyMap<string, readonly string[]> = new Map(
   Object.entries({
@@ -43,7 +43,7 @@ const STARTERS: ReadonlyMap<string, readonly string[]> = new Map(
   }),
 );
 
-/** Programs that run the command after a matching word. */
+/** Programs that run another command. That command starts after the first word that matches the program's pattern. */
 const RUNNERS: ReadonlyMap<string, RegExp> = new Map(
   Object.entries({
     bundle: /^exec$/,
@@ -60,12 +60,12 @@ const RUNNERS: ReadonlyMap<string, RegExp> = new Map(
   }),
 );
 
-/** The actions of all commands in a line, with duplicates. */
+/** Returns the actions performed by all commands in a line. The result may contain duplicates. */
 export function actionsOfLine(line: string, depth = 0): readonly RestrictedAction[] {
   return readShellLine(line)?.flatMap((command) => actionsOfCommand(command, depth)) ?? ACTIONS;
 }
 
-/** The actions of one command, with duplicates. */
+/** Returns the actions performed by one command. The result may contain duplicates. */
 export function actionsOfCommand({ words, inputs }: ShellCommand, depth = 0): readonly RestrictedAction[] {
   if (depth > MAX_DEPTH) return ACTIONS;
   const [path = '', ...args] = from(words, (word) => !PRELUDE.test(word));
@@ -81,7 +81,7 @@ export function actionsOfCommand({ words, inputs }: ShellCommand, depth = 0): re
   ];
 }
 
-/** Some programs take a whole line instead of a program, as in `trap 'rm a' EXIT`. */
+/** Some programs take a command line as a single argument instead of a program name, as in `trap 'rm a' EXIT`. */
 function actionsOfStarted(command: ShellCommand, depth: number): readonly RestrictedAction[] {
   const [first = ''] = command.words;
   return [...actionsOfCommand(command, depth), ...(first.includes(' ') ? actionsOfLine(first, depth) : [])];

@@ -4,7 +4,7 @@
 export type ShellCommand = {
   /** The command's words, with quotes and redirections removed. */
   readonly words: string[];
-  /** Its here-documents and here-strings. */
+  /** The command's here-documents and here-strings. */
   readonly inputs: string[];
 };
 
@@ -24,8 +24,8 @@ const WORD_ENDS = ' \t\r\n;&|()<>';
 type HereDocument = { readonly end: string; readonly isIndented: boolean; readonly command: ShellCommand };
 
 /**
- * All commands, including those in substitutions; undefined if they nest too deeply. Takes linear time and never
- * throws.
+ * Returns all commands in the line, including those in substitutions, or undefined if they are nested too deeply. Runs
+ * in linear time and never throws.
  */
 export function readShellLine(line: string): ShellCommand[] | undefined {
   return new ShellReader(line).read();
@@ -49,7 +49,7 @@ class ShellReader {
     return this.#isTooDeep ? undefined : this.#commands;
   }
 
-  /** The next character; '' at the end. */
+  /** The next character, or '' at the end of the input. */
   get #next(): string {
     return this.#isTooDeep ? '' : this.#line.charAt(this.#at);
   }

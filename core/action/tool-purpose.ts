@@ -14,7 +14,7 @@ export type Purpose = 'runsShell' | 'feedsShell' | 'reads' | 'analyzes' | 'unkno
 const SHELLS = 'shell|bash|sh|zsh|powershell|pwsh|terminal';
 const RUNS = 'run|exec|execute';
 
-/** Matches a name in snake case that has one of these alternatives as whole words. */
+/** Builds a pattern that matches a snake-case name if it contains one of the given alternatives as whole words. */
 function anyWord(words: string): RegExp {
   return new RegExp(`(?:^|_)(?:${words})(?:_|$)`);
 }

@@ -73,7 +73,7 @@ export function findActionParameters(
   const tool = toSnakeCase(toolName.slice(-MAX_NAME_LENGTH));
   const reader = new SchemaReader(mapOf(schema));
   const found = [...known];
-  // Breadth first, so that a large nested schema cannot use up the visits before the top level is read.
+  // Traverse breadth first, so that a large nested schema cannot exhaust the visit limit before the top level is read.
   const queue: { parents: string[]; forms: readonly Form[] }[] = [
     { parents: [], forms: reader.formsOf(schema) },
   ];
@@ -100,11 +100,17 @@ type Scope = {
   readonly purpose: Purpose;
   readonly hasArguments: boolean;
   readonly hasShellLanguage: boolean;
-  /** The name of the parameter with which a call can choose a language that is not a shell. */
+  /** The name of the parameter that selects the language. A call can use it to choose a language other than shell. */
   readonly language: string | undefined;
-  /** The only candidate for the command parameter, if the tool runs commands and has exactly one candidate. */
+  /**
+   * The parameter that is assumed to contain the command. Set only if the tool runs commands and exactly one parameter
+   * is a candidate.
+   */
   readonly onlyText: Parameter | undefined;
-  /** The parameter with the path of a whole file; undefined if there is none, or if the tool acts on something else. */
+  /**
+   * The parameter that contains the file path. It is undefined if there is no such parameter, or if the tool acts on
+   * something other than an entire file.
+   */
   readonly path: Parameter | undefined;
 };
 

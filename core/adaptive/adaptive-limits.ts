@@ -20,7 +20,10 @@ export const STEP_MS = 100;
 /** Maximum pause, after which calls probe the target again. Clients give up if they must wait a minute. */
 const LONGEST_PAUSE_MS = 30_000;
 
-/** Maximum number of upstreams that are watched under one limit. In the gRPC API their names are client-supplied. */
+/**
+ * Maximum number of upstreams monitored per limit. The cap is needed because gRPC API clients supply the upstream
+ * names.
+ */
 const MAX_UPSTREAMS = 64;
 
 /**
@@ -42,7 +45,7 @@ export class AdaptiveLimits {
     return this.#watches.size > 0;
   }
 
-  /** The state of every limit and upstream that has had a call. */
+  /** The state of each (limit, upstream) pair that has received a call. */
   get adaptations(): Adaptation[] {
     return this.#all.map(({ adaptation }) => adaptation);
   }
@@ -145,7 +148,10 @@ export class AdaptiveLimits {
   }
 }
 
-/** The first target that matches this upstream, if the limit matches the upstream too. */
+/**
+ * Returns the rule's first adaptive target that matches this upstream. Returns undefined if the limit itself does not
+ * match the upstream.
+ */
 function targetOf({ adaptive, match }: LimitRule, upstream: string): AdaptiveTarget | undefined {
   const has = (globs: readonly string[] = []): boolean => globs.some((glob) => matchesGlob(glob, upstream));
   return has(match.upstreams) ? adaptive?.targets.find(({ upstreams }) => has(upstreams)) : undefined;

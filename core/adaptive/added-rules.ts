@@ -23,7 +23,10 @@ export function isOnlyReported({ shadow, adaptive }: LimitRule): boolean {
   return shadow || adaptive?.mode === 'Shadow';
 }
 
-/** A rule that allows `calls` calls to the upstream: concurrent calls for a `max`, otherwise calls per second. */
+/**
+ * Builds a rule that limits the upstream to `calls`. The value means concurrent calls if the configured limit is a
+ * `max`, and calls per second otherwise.
+ */
 export function toShrunkRule(written: LimitRule, upstream: string, calls: number): LimitRule {
   if (written.unit === 'Concurrency') {
     const capacity = Math.max(1, Math.ceil(calls));
@@ -41,9 +44,11 @@ export function toShrunkRule(written: LimitRule, upstream: string, calls: number
 }
 
 /**
- * Builds the rule that implements a pause. It refills one call per millisecond, so its debt equals the remaining pause,
- * and calls are held or denied as under any other limit. The rule id includes `sinceMs`, the start of the watch,
- * because a bucket outlives its rule and a new watch must not inherit an earlier watch's debt.
+ * Builds the rule that implements a pause. Its bucket refills one call per millisecond, so the debt equals the
+ * remaining pause, and calls are held or denied as under any other limit.
+ *
+ * The rule id includes `sinceMs`, the time at which monitoring started. A bucket outlives its rule, so a new watch
+ * would otherwise inherit an earlier watch's debt.
  */
 export function toPausedRule(written: LimitRule, upstream: string, sinceMs: number): LimitRule {
   return toAddedRule({ ...written, id: `${written.id}/${sinceMs}` }, upstream, PAUSED, {

@@ -12,8 +12,8 @@ export const TROUBLES = ['slow', 'failing', 'ceiling'] as const;
 export type Trouble = (typeof TROUBLES)[number];
 
 /**
- * Measurements of a target since the last step. `sent` and `served` are calls per second, or the peak of concurrent
- * calls.
+ * Measurements of a target since the last step. `sent` and `served` are either rates in calls per second or peak
+ * concurrency.
  */
 export type TargetSample = {
   readonly ms: number;
@@ -43,13 +43,13 @@ export type PaceBounds = {
   readonly scope: 'these' | 'key' | 'shared';
   readonly minPercent: number;
   /**
-   * The backoff multiplier: above 1 if other sidecars have a higher priority. Each reduction is applied this many
-   * times, but the repeats divide the pace by at most this value.
+   * The backoff multiplier. It is above 1 if other sidecars have a higher priority. Each reduction is applied this many
+   * times. Together, the repeated reductions divide the pace by no more than this value.
    */
   readonly depth: number;
 };
 
-/** Bounds on the fraction of the measured throughput that remains after one reduction. */
+/** One reduction sets the pace to a fraction of the measured throughput. These are the bounds of that fraction. */
 const LEAST_GRADIENT = 0.3;
 const MOST_GRADIENT = 0.9;
 /**
@@ -64,7 +64,8 @@ const LEAST_PER_S = 0.1;
 /** After an overload, a rate resumes at this fraction of the throughput measured during the overload. */
 const RESUMED = 0.95;
 /**
- * Growth per round: initial, added with each round, and maximum. A round is a second, or the latency if that is longer.
+ * How much the pace grows per round: the initial growth, its increase with each round, and the maximum growth. A round
+ * lasts one second or one response latency, whichever is longer.
  */
 const FIRST_GROWTH = 0.005;
 const MORE_GROWTH = 0.015;
@@ -73,11 +74,11 @@ const MOST_GROWTH = 0.25;
 const LATE_ROUNDS = 2;
 /** After this long without overload, higher latency is attributed to a change in the target, not to queueing. */
 const LONGEST_QUEUE_MS = 120_000;
-/** A very low pace grows as if it were this fraction of the usage before the overload. */
+/** Growth is computed from at least this fraction of the pre-overload usage, even if the pace is lower. */
 const LEAST_BASE = 0.25;
 /** The pace is considered binding while at least this fraction of it is used. */
 const BINDING = 0.9;
-/** A pace this many times higher than the usage no longer restricts calls. */
+/** Once the pace is this many times higher than actual usage, it no longer restricts calls. */
 const AMPLE = 2;
 
 export class Pace {
@@ -89,12 +90,17 @@ export class Pace {
   #wellRounds = 0;
   /** How long the target has been healthy while paced. */
   #wellMs = 0;
-  /** Sums over the steps of the current overload. The first step is dropped once there is a second. */
+  /**
+   * Totals accumulated during the current overload. The first step's sample is discarded as soon as a second one is
+   * available.
+   */
   #served:
     | { readonly calls: number; readonly ms: number; readonly steps: number; readonly kept: number }
     | undefined;
 
-  /** Calls per second, or concurrent calls; undefined while only the configured limit applies. */
+  /**
+   * The current pace, in calls per second or concurrent calls. It is undefined while only the configured limit applies.
+   */
   get calls(): number | undefined {
     return this.#calls;
   }
@@ -105,8 +111,8 @@ export class Pace {
   }
 
   /**
-   * The pace that counts as 100 %. That is the configured limit if it covers exactly these calls; otherwise it is based
-   * on their usage before the overload.
+   * Returns the pace that counts as 100 %. This is the configured limit if that limit covers exactly the paced calls.
+   * Otherwise it is derived from the usage before the overload.
    */
   fullPaceOf({ scope, written }: PaceBounds): number {
     if (scope === 'these') return written;
@@ -136,7 +142,7 @@ export class Pace {
     this.#served = undefined;
   }
 
-  /** The pace above which the configured limit becomes the stricter constraint. */
+  /** Returns the highest useful pace. Above it, the configured limit is the stricter constraint. */
   #mostOf({ scope, written }: PaceBounds): number {
     return scope === 'key' ? Number.POSITIVE_INFINITY : Math.max(written, this.#before);
   }

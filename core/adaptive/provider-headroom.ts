@@ -14,13 +14,16 @@ export type ProviderLimit = {
  * legitimate.
  */
 const LOW_SHARE = 0.5;
-/** The fraction that is kept free for calls in flight. */
+/** The fraction of the provider's quota that is kept free for calls in flight. */
 const SPARE_SHARE = 0.1;
 /** The period over which the remaining quota, excluding the spare fraction, may be consumed. */
 const HORIZON_MS = 10_000;
-/** Minimum interval between two readings to compute a usable rate. */
+/** Two readings must be at least this far apart to yield a usable rate. */
 const LEAST_GAP_MS = 300;
-/** Maximum number of limits that are tracked. Each model has its own, and model names are client-supplied. */
+/**
+ * Maximum number of provider limits to track. The cap is needed because each model has separate limits, and clients
+ * supply the model names.
+ */
 const MAX_LIMITS = 256;
 
 /** Whether the remaining quota is low enough that this limit may constrain the pace. */
@@ -48,8 +51,8 @@ export class ProviderHeadroom {
   }
 
   /**
-   * Returns the factor by which the usage measured since the previous call could grow within the provider's quota.
-   * Returns Infinity if ample quota remains or none was reported.
+   * Returns the factor by which usage could grow without exceeding the provider's quota. Usage is measured since the
+   * last call to this method. Returns Infinity if ample quota remains or the provider reported none.
    */
   consumeHeadroom(): number {
     let room = Number.POSITIVE_INFINITY;

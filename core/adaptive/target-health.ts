@@ -22,26 +22,31 @@ const LONGEST_STEP_MS = 5_000;
  */
 const QUEUEING_FACTOR = 1.07;
 
-/** Maximum number of models and tools whose usual latency is learned. Their names are client-supplied. */
+/**
+ * Maximum number of models and tools for which a baseline latency is learned. The cap is needed because clients supply
+ * their names.
+ */
 const MAX_KINDS = 64;
 
 /**
- * Maximum number of calls awaiting evaluation; the oldest is dropped beyond it. Needed because a latency objective may
- * be hours.
+ * Maximum number of calls awaiting evaluation. When it is exceeded, the oldest call is dropped. The cap is needed
+ * because a latency objective may be hours long.
  */
 const MAX_UNJUDGED = 10_000;
 
 /**
- * A target is considered slower rather than overloaded if its latency stays within STEADY_FACTOR for both STEADY_MS and
- * the duration of STEADY_RESPONSES responses.
+ * If a target's latency stays within STEADY_FACTOR for long enough, the target is considered to have become slower
+ * rather than overloaded. That period must last at least STEADY_MS and at least as long as STEADY_RESPONSES responses
+ * take.
  */
 const STEADY_FACTOR = 1.5;
 const STEADY_MS = 5_000;
 const STEADY_RESPONSES = 4;
 
 /**
- * The latencies of one model or tool. `unjudged` maps each call awaiting evaluation to its latency, once served. It is
- * in send order, because in response order the slow calls of a burst would appear consecutively.
+ * The latencies of one model or tool. `unjudged` contains the calls awaiting evaluation, and the latency of each one
+ * that has been served. Calls are kept in send order, because response order would group the slow calls of a burst
+ * together.
  */
 type KindLatencies = { readonly usual: UsualLatency; readonly unjudged: Map<SentCall, number | undefined> };
 
@@ -129,7 +134,7 @@ export class TargetHealth {
     if (!this.#isNew(call)) return;
     this.#counts.judged += 1;
     this.#counts.failed += 1;
-    // Failures often arrive sooner than successes, so the open calls count as pending.
+    // Count the other open calls as pending, because failures often arrive sooner than successes.
     this.#failed.add(true, this.#errorShare, this.#open - 1);
   }
 
@@ -141,8 +146,8 @@ export class TargetHealth {
   }
 
   /**
-   * The measurements since the last step; undefined until the next step is due. `isAtOnce`: measure concurrency, not
-   * rate.
+   * Returns the measurements since the last step, or undefined if the next step is not due yet. If `isAtOnce` is true,
+   * it measures concurrency instead of rate.
    */
   step(isAtOnce: boolean, nowMs: number): Omit<TargetSample, 'room'> | undefined {
     for (const kind of this.#kinds.values()) this.#judgeLatencies(kind, nowMs);
@@ -171,8 +176,8 @@ export class TargetHealth {
   }
 
   /**
-   * Adopts the current latency as the baseline, and returns true, if a target without a latency objective remained
-   * equally slow under reduced load. Call it after each step.
+   * Adopts the current latency as the new baseline if reducing the load did not make the target faster. This applies
+   * only to targets without a latency objective. Returns true if the baseline was replaced. Call it after each step.
    */
   acceptsLatency({ verdict, latencyMs }: Omit<TargetSample, 'room'>, nowMs: number): boolean {
     if (verdict === 'well' || verdict === 'failing' || this.target.latency !== undefined)
@@ -199,7 +204,9 @@ export class TargetHealth {
     return 1 - (this.target.latency?.percentile ?? USUAL_PERCENTILE) / 100;
   }
 
-  /** The target has recovered once calls sent after the last detection are healthy. */
+  /**
+   * The target counts as recovered once it responds normally to calls that were sent after it was last found unhealthy.
+   */
   #verdict(): TargetSample['verdict'] {
     if (this.#failed.isCertain) return 'failing';
     if (this.#slow.isCertain) return 'slow';
@@ -245,7 +252,10 @@ const DEVIATIONS = 3;
  * Five bad calls in a row are enough at any call rate, and a small excess is found if it lasts.
  */
 export class Evidence {
-  /** Bad calls beyond the acceptable share, and all calls, since the excess was last 0. */
+  /**
+   * The number of bad calls above the acceptable fraction, and the total number of calls. Both are counted from the
+   * last time the excess was 0.
+   */
   #excess = 0;
   #calls = 0;
   #isCertain = false;
@@ -285,8 +295,8 @@ const BATCH = 50;
 /** Minimum number of batches before a response can be classified as slow. */
 const FIRST_BATCHES = 2;
 /**
- * Fast responses arrive first and would bias the baseline. A batch is therefore ignored until the time since the first
- * call is this multiple of the batch's percentile latency.
+ * Fast responses arrive first and would bias the baseline. Batches are therefore ignored during a warm-up after the
+ * first call. The warm-up lasts this many times the batch's percentile latency.
  */
 const FIRST_LATENCIES = 4;
 /** The time over which the baseline latency adapts. MOST_WEIGHT caps the weight of a single batch. */

@@ -29,7 +29,7 @@ export class TargetWatch {
   readonly health: TargetHealth;
   readonly room = new ProviderHeadroom();
   readonly keys = new ApiKeys();
-  /** When the pause that the upstream requested ends, or undefined if there is none. */
+  /** The end time of a pause requested by the upstream, or undefined if no pause is active. */
   pausedUntilMs: number | undefined;
   rule: LimitRule;
   readonly #sinceMs: number;
@@ -90,7 +90,8 @@ export class TargetWatch {
   }
 
   /**
-   * Ends a pause or adapts the pace, if due. True if `addedRules` may have changed. `priorities` are this sidecar's.
+   * Ends a pause or adjusts the pace if either is due. Returns true if `addedRules` may have changed. `priorities`
+   * contains this sidecar's priorities.
    */
   step(priorities: Priorities, nowMs: number): boolean {
     const isResumed = this.pausedUntilMs !== undefined && nowMs >= this.pausedUntilMs;
@@ -99,8 +100,8 @@ export class TargetWatch {
     const seen = this.health.step(this.rule.unit === 'Concurrency', nowMs);
     if (seen === undefined) return isResumed;
     this.#backoff.weight = weightUnder(this.rule.shared ? priorities : NORMAL, this.rule);
-    // If this sidecar has already reduced its pace, the others could not shed enough load, so do not wait for them
-    // again.
+    // Do not wait for other sidecars again if this one has already reduced its pace. That reduction shows that the
+    // others could not shed enough load.
     const isWaiting = this.#backoff.waits(seen) && before === undefined;
     if (!isWaiting) this.#adapt(seen, nowMs);
     this.health.isUnusual = isWaiting || this.#pace.calls !== undefined;
@@ -142,7 +143,7 @@ class LastKeys {
     this.#atMs = nowMs;
   }
 
-  /** When any other key was last recorded. */
+  /** Returns the last time that a key other than `key` was recorded. */
   otherAtMs(key: number): number {
     return key === this.#key ? this.#otherAtMs : this.#atMs;
   }
@@ -152,7 +153,8 @@ class LastKeys {
 // callers with other keys.
 
 /**
- * The API keys with which one target is called, each identified by a hash. Times are integer monotonic milliseconds.
+ * Tracks the API keys used to call one target. Each key is identified by a hash. Times are integer monotonic
+ * milliseconds.
  */
 export class ApiKeys {
   readonly #roomy = new LastKeys();
@@ -164,8 +166,8 @@ export class ApiKeys {
   }
 
   /**
-   * Records a 429 or low quota for this key. True if only this key is affected: another has quota, and no other is low
-   * on quota.
+   * Records a 429 response or low quota for this key. Returns true if only this key is affected, meaning that some
+   * other key has ample quota and no other key is low.
    */
   isShortAlone(key: number, nowMs: number): boolean {
     this.#short.note(key, nowMs);
@@ -188,8 +190,8 @@ const REGAINED = 0.2;
 
 /**
  * Applies priorities when a target is overloaded. Sidecars do not coordinate, but all of them observe the overload.
- * Those below Normal back off more than their own calls require. Those above Normal back off only if the overload
- * persists after the others have.
+ * Sidecars with a priority below Normal back off more than their own calls require. Sidecars above Normal back off only
+ * if the overload persists after the others have backed off.
  */
 export class PriorityBackoff {
   /** The weight of this sidecar's priority. */

@@ -39,7 +39,8 @@ export class WatchedCall implements SentCall {
     this.#watches = watches;
     this.#pause = pause;
     for (const { health } of watches) health.sent(nowMs);
-    // The duration of a whole model response depends on its length, so it does not measure health.
+    // Model calls are not timed here. The duration of a complete model response depends on its length, so it does not
+    // indicate health.
     if (call.kind !== 'LLM') this.time();
   }
 
@@ -65,8 +66,8 @@ export class WatchedCall implements SentCall {
   }
 
   /**
-   * Returns the watches for which this response reflects the target's health, rather than only the state of its API
-   * key.
+   * Returns the watches that should record this response. A watch is skipped if the response reflects only the state of
+   * one API key rather than the target's health.
    */
   #concernedBy({ status, limits }: TargetResponse, key: number, nowMs: number): readonly TargetWatch[] {
     if (status === 429 || (status < 500 && limits.some(isLow)))

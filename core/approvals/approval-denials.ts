@@ -1,4 +1,5 @@
-// The denials that agents get for approval requests. They contain no text from the agent.
+// Builds the denials that an agent receives when its call needs approval. They never include text supplied by the
+// agent.
 
 import type { Denial, PolicyName } from '../denial/denial.ts';
 import type { ApprovalVerdict } from './approval.ts';
@@ -20,7 +21,7 @@ export function isApprovalWait(result: string): boolean {
   return result.length <= MAX_DENIAL && result.includes(WAITS);
 }
 
-/** What requires the approval: a policy, and for a budget the violated limits. */
+/** The reason that approval is required: the policy and, in the case of a budget, the violated limits. */
 export type ApprovalRequirement = Pick<Denial, 'violations'> & { readonly policy: PolicyName };
 
 /**
@@ -39,7 +40,7 @@ export function denyWaiting(requirement: ApprovalRequirement, verdict: ApprovalV
   return { ...requirement, class: 'THROTTLED', reason: 'APPROVAL_PENDING', waitMs: REPEAT_MS, detail };
 }
 
-/** The denial that mode Shadow records for a call that would have needed approval. */
+/** Builds the denial that is recorded in Shadow mode when a call would have needed approval. */
 export function denyUnasked(policy: PolicyName): Denial {
   const detail = 'A person would have been asked to allow this call.';
   return {
@@ -63,7 +64,8 @@ export function denyRejected(policy: PolicyName, id: string, budgetDenial: Denia
 }
 
 /**
- * The denial for a call whose arguments cannot be displayed, since the approver could not see what they are approving.
+ * Builds the denial for a call whose arguments cannot be displayed. Such a call is denied because the approver could
+ * not see what they are approving.
  */
 export function denyUnseen(policy: PolicyName): Denial {
   return forbid(

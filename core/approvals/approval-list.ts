@@ -28,12 +28,15 @@ export const MAX_OPEN = 64;
 export const MAX_OPEN_OF_AGENT = 16;
 
 /**
- * Maximum number of decided requests kept per state. Beyond it the oldest is evicted, and its call needs approval
- * again.
+ * Maximum number of decided requests kept per state. When it is exceeded, the oldest request is evicted, and that call
+ * needs approval again.
  */
 export const MAX_DECIDED = 64;
 
-/** For this long after an approval, a budget that still denies is assumed not to have received its top-up yet. */
+/**
+ * The grace period for a top-up to take effect. If a budget still denies calls this soon after an approval, the top-up
+ * is assumed to be in transit.
+ */
 export const ARRIVAL_MS = 3_000;
 
 /**
@@ -114,8 +117,8 @@ function hasRoom(list: ApprovalList, question: Question): boolean {
   const ofNamespace = open.filter(({ namespace }) => namespace === question.namespace);
   const countSame = (part: 'agent' | 'user'): number =>
     ofNamespace.filter((each) => each[part] === question[part]).length;
-  // Cluster budgets share one list across namespaces, and a namespace can use any number of agent names, so apply the
-  // quota per namespace.
+  // Cluster budgets share one list across namespaces. Apply the quota per namespace, because a namespace can use any
+  // number of agent names.
   const isOfCluster = question.budget !== undefined && question.policy.startsWith('/');
   const free = Math.min(
     MAX_OPEN - open.length,
@@ -133,8 +136,8 @@ export function releaseApproval(list: ApprovalList, claim: string): ApprovalList
 }
 
 /**
- * Applies a verdict, which can replace an earlier one until the approval is used. A budget approval is used
- * immediately: the caller adds its amount.
+ * Applies a verdict. A verdict can replace an earlier one until the approval is used. A budget approval counts as used
+ * immediately, because the caller adds the amount to the budget.
  */
 export function applyVerdict(
   stored: ApprovalList,

@@ -15,7 +15,9 @@ export type ApprovalRule = {
   appliesTo(call: Call): boolean;
 };
 
-/** The rules of these policies, enforced ones first, so that the first match decides. */
+/**
+ * Returns the approval rules of these policies. Enforced rules come first, so that the caller can use the first match.
+ */
 export function approvalRulesOf(tools: readonly ToolRule[]): ApprovalRule[] {
   return tools
     .toSorted((a, b) => Number(a.shadow) - Number(b.shadow))

@@ -2,7 +2,10 @@
 
 import type { Unit } from '../call/unit.ts';
 
-/** How long a request stays open, and how long the verdict on a tool call is valid, from when it was opened. */
+/**
+ * How long an approval request stays open. The verdict on a tool call expires at the same time, measured from when the
+ * request was opened.
+ */
 export const REQUEST_MS = 24 * 3_600_000;
 
 /** Maximum length of the arguments shown to the approver. */
@@ -41,7 +44,10 @@ export type Question = {
   readonly budget?: ExhaustedBudget | undefined;
 };
 
-/** used: a call has used the approval, or its amount was added to the budget. */
+/**
+ * The states of an approval request. `used` means that a call has consumed the approval, or that the approved amount
+ * was added to the budget.
+ */
 export const APPROVAL_STATES = ['open', 'approved', 'denied', 'used'] as const;
 
 /** A stored approval request. Timestamps are wall-clock times. */
@@ -56,18 +62,19 @@ export type Approval = Question & {
   /** Who decided the request, and when; '' and 0 while it is open. */
   readonly by: string;
   readonly answeredMs: number;
-  /** The claim that has used the approval; '' if none has. */
+  /** The claim token of the call that used the approval, or '' if the approval is unused. */
   readonly claim: string;
   /** True once a webhook has accepted the notification. */
   readonly isNotified: boolean;
 };
 
 /**
- * The result for waiting calls. yes: one tool call may proceed, or the budget was raised. full: too many open requests.
+ * The result returned to calls that are waiting for approval. `yes` means that one tool call may proceed, or that the
+ * budget was raised. `full` means that too many requests are open.
  */
 export type ApprovalVerdict = {
   readonly kind: 'open' | 'yes' | 'no' | 'full';
-  /** The request's id and, in `by`, the approver. Each is '' if there is none. */
+  /** `id` identifies the approval request, and `by` names the approver. Each is '' if there is none. */
   readonly id: string;
   readonly by: string;
 };

@@ -17,8 +17,8 @@ import { MAX_WHAT } from './parse-approval.ts';
 const USUAL_SHARE = 0.25;
 
 /**
- * The approval request for a denied call. Undefined unless an exhausted budget with action Ask denied it, and an
- * approval could help.
+ * Builds the approval request for a denied call. Returns undefined unless the call was denied by an exhausted budget
+ * with action Ask and an approval could help.
  */
 export function toBudgetQuestion(
   rules: readonly LimitRule[],
@@ -26,10 +26,10 @@ export function toBudgetQuestion(
   { reason, violations: [binding, ...others], detail }: Denial,
   wallMs: number,
 ): Question | undefined {
-  // Keys in the overflow bucket have no bucket of their own to raise.
+  // A key in the overflow bucket cannot be topped up, because it has no dedicated bucket.
   if (reason !== 'BUDGET_EXHAUSTED' || binding === undefined || detail === OVERFLOW_DETAIL) return undefined;
-  // Skip denials caused by a payer's budget: the top-up would go to this agent's bucket instead. The payer's own next
-  // call creates an approval request.
+  // Skip the denial if the budget belongs to another agent that pays for this call, because the top-up would go to this
+  // agent's bucket instead. The paying agent's next call creates the approval request.
   if (isOfPayer(detail)) return undefined;
   const ruleOf = ({ limit, policy }: Violation): LimitRule | undefined =>
     rules.find((each) => each.limit === limit && policyLabel(policyOf(each)) === policyLabel(policy));
@@ -63,8 +63,8 @@ export function toBudgetQuestion(
 }
 
 /**
- * The default top-up. For ArgumentSum it is rounded up to a multiple of the usual top-up, because it is printed and
- * recorded, and must not reveal an argument.
+ * Returns the default top-up. For ArgumentSum, the amount is rounded up to a multiple of the usual top-up. The amount
+ * is printed and recorded, so it must not reveal an argument's value.
  */
 function amountFor(rule: LimitRule, call: Call, { quota, requested, remaining }: Violation): number {
   const share = quota * USUAL_SHARE;
@@ -86,7 +86,7 @@ export function describeBudget({
   return { policy: policyLabel({ namespace, name: policy }), what: what.slice(0, MAX_WHAT) };
 }
 
-/** The top-up that a verdict grants; undefined unless it approves a budget request. */
+/** Returns the top-up granted by a verdict, or undefined if the verdict does not approve a budget request. */
 export function toExtraAmount({ id, state, budget, by, answeredMs }: Approval): BudgetAction | undefined {
   if (budget === undefined || state !== 'used') return undefined;
   const { rule: ruleId, key, payer, amount: units } = budget;

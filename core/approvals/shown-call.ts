@@ -17,9 +17,10 @@ const MAX_LINE = 400;
 const MARK_LENGTH = 32;
 
 /**
- * `line` is the request line of a plain HTTP call, or ''. The result has at most MAX_SHOWN characters, and is the same
- * for equal data. Long arguments are cut before short ones. Arguments that `when` names come first, so that other
- * arguments cannot push them out. Undefined if the arguments are nested too deeply to serialize.
+ * Formats a call for display, in at most MAX_SHOWN characters. Equal data gives the same result. `line` is the request
+ * line of a plain HTTP call, or ''. Long arguments are truncated before short ones. Arguments referenced by `when` come
+ * first, so that other arguments cannot displace them. Returns undefined if the arguments are nested too deeply to
+ * serialize.
  */
 export function showCall(
   line: string,
@@ -41,8 +42,8 @@ export function showCall(
 }
 
 /**
- * One formatted argument. `within` shortens it to a maximum length, truncating long nested strings before the value as
- * a whole.
+ * One formatted argument. `within` shortens it to a maximum length. It truncates long nested strings first, and then
+ * the entire value.
  */
 type Field = { readonly whole: string; within(most: number): string };
 
@@ -71,7 +72,7 @@ function joinWithin(fields: readonly Field[], room: number): string {
   return cut(fields.map(({ within }) => within(most)).join(','), room);
 }
 
-/** The largest per-item length at which all items fit in `room`. */
+/** Returns the largest length cap per item that lets all items fit in `room`. */
 function longestWithin(lengths: readonly number[], room: number): number {
   let most = Math.max(LEAST_SHOWN, room);
   while (most > LEAST_SHOWN && sumOf(lengths, most) > room)

@@ -1,11 +1,11 @@
-// Creates buckets, applies edits of their limits, and decides when one may be evicted. An edit conserves usage:
+// Creates buckets, applies limit changes to them, and decides when a bucket may be evicted. An edit conserves usage:
 //
 //   usage = capacity - level + forgiven
 //
 // Example: a token bucket of 100 has used 80: level 20. Lowering its limit to 50 would put it 30 into debt, so 30 are
 // forgiven: level 0. Raising the limit to 100 again counts them again: level 20.
 //
-// Invariant: only a bucket that equals a new one is forgettable, so an eviction resets no limit.
+// Invariant: a bucket may be evicted only if it is equivalent to a new one, so eviction never resets a limit.
 
 import type { BucketIndex, BucketShape } from './bucket-shape.ts';
 import { type BucketTable, FIELDS } from './bucket-table.ts';
@@ -15,8 +15,8 @@ import { setDrawn } from './chunk-rows.ts';
 const { LEVEL, CAPACITY, LIMIT, WINDOW } = FIELDS;
 
 /**
- * Adds a bucket that starts with `level` units, capped at its capacity. A drawn bucket (one that leases its units from
- * the hub) ignores `level` and starts with no units and no usage, because only the hub knows the key's balance.
+ * Adds a bucket that starts with `level` units, capped at its capacity. A "drawn" bucket, which leases its units from
+ * the hub, ignores `level`. It starts with no units and no usage, because only the hub knows the key's balance.
  */
 export function allocateBucket(
   table: BucketTable,
@@ -36,7 +36,8 @@ export function allocateBucket(
 export function isForgettable(table: BucketTable, row: BucketIndex, nowMs: number): boolean {
   if (table.isOpen(row) || table.shares.has(row) || extrasOf(table, row) !== undefined) return false;
   if ((table.chunks.get(row) ?? table.accounts.get(row)) !== undefined) return false;
-  // A recreated budget could grant the same period's amount a second time.
+  // Keep a budget while the clock is unreliable, because a recreated budget could grant the same period's amount a
+  // second time.
   if (table.isBudget(row) && table.budgetOf(row).isClockSuspect(nowMs)) return false;
   table.refill(row, nowMs);
   const isFull = table.levelOf(row) + table.undrawnOf(row) >= table.capacityOf(row);

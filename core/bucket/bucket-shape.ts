@@ -3,7 +3,7 @@
 
 import { type Calendar, NOMINAL_SECONDS } from '../common/calendar.ts';
 
-/** Log: each charge counts for one window. Sessions: each active session uses one unit. */
+/** In a `Log` bucket, each charge counts for one window. In a `Sessions` bucket, each active session uses one unit. */
 export type WindowKind = 'Log' | 'Sessions';
 
 /**
@@ -11,7 +11,7 @@ export type WindowKind = 'Log' | 'Sessions';
  * BUDGET_WINDOW_MS. A `side` makes a window log or a session set. Any other shape is a token bucket.
  */
 export type BucketShape = {
-  /** Bucket size in units: burst, the maximum of a gauge, or the limit of a budget. */
+  /** The bucket size in units. This is the burst of a rate, the maximum of a gauge, or the limit of a budget. */
   readonly capacity: number;
   /** The refill in units per window; 0 for a gauge. */
   readonly limit: number;
@@ -32,7 +32,9 @@ export const BUDGET_WINDOW_MS = Number.POSITIVE_INFINITY;
 /** Index of a bucket in the table. */
 export type BucketIndex = number;
 
-/** The window in seconds. For a budget it is the usual length of its period, and for a gauge 0. */
+/**
+ * Returns the window length in seconds. For a budget this is the usual length of its period, and for a gauge it is 0.
+ */
 export function windowSecondsOf({ windowMs, calendar }: BucketShape): number {
   return calendar === undefined ? windowMs / 1_000 : NOMINAL_SECONDS[calendar.period];
 }

@@ -7,8 +7,8 @@
 //   level + fraction / window = initial level + refilled - charged + refunded
 //
 // Example: a full bucket of 10 refills 10 a second. A call reserves 6: level 4. After 250 ms the level is 6, and the
-// fraction 500/1000. The call then closes, having used 1. Had it reserved only 1, the bucket would be full by now, so
-// the refund is 3.5 and not 5: level 10.
+// fraction 500/1000. The call then closes, having used 1. If it had reserved only 1, the bucket would be full by now.
+// The refund is therefore 3.5 rather than 5, and the level is 10.
 //
 // Invariants:
 // - Levels are integers, and a partly refilled unit is a whole numerator over the window. So rounding gains and
@@ -28,10 +28,16 @@ import { WallClock } from './wall-clock.ts';
 import { WindowBucket } from './window-bucket.ts';
 import { WindowLog } from './window-log.ts';
 
-/** The buckets that a call is charged to, and for each the position of its amount in the call's cost. */
+/**
+ * The buckets that a call is charged to. For each bucket, `chargeAt` gives the index of the amount to charge in the
+ * call's cost vector.
+ */
 type ChargedBuckets = { readonly rows: Int32Array; readonly chargeAt: Uint16Array };
 
-/** The owner's lease state for a token bucket, while sidecars have shares or fallback allowances of it. */
+/**
+ * The owner's lease state for a token bucket. It exists while any sidecar has a share or a fallback allowance from that
+ * bucket.
+ */
 export type LeasedBucket = {
   /**
    * Refill rates in units per window: `limit` is the rate that the owner has not leased out, and `wholeLimit` is the
@@ -39,15 +45,15 @@ export type LeasedBucket = {
    */
   readonly limit: number;
   readonly wholeLimit: number;
-  /** Units of capacity set aside for leases. The bucket never refills into them. */
+  /** Units of capacity set aside for leases. The bucket never refills this part of its capacity. */
   readonly held: number;
   /** Units that were deducted from the bucket but do not count as usage. */
   readonly aside: number;
 };
 
 /**
- * The rate at which an owner is expected to lease more units, in thousandths of a unit per second, and the end of the
- * period if the limit is a budget.
+ * The rate at which an owner is expected to lease more units, in thousandths of a unit per second. If the limit is a
+ * budget, `periodEndMs` is the end of its period.
  */
 export type ExpectedUnits = { readonly milliPerS: number; readonly periodEndMs: number };
 
@@ -63,11 +69,14 @@ const WINDOW = 4;
 /** The partly refilled unit, as a numerator over the window, in [0, window). */
 const FRACTION = 5;
 /**
- * Reservations with at least this mark (sequence number) were made after the level last rose. Earlier ones are called
- * "old".
+ * The first mark (reservation sequence number) issued since the level last rose. Reservations with a lower mark are
+ * called "old".
  */
 const FRESH_MARK = 6;
-/** How many old reservations are open. Their refund may not fit in full: see `#closeOld`. */
+/**
+ * The number of open reservations made before the level last rose. The bucket may not have room for their full refund.
+ * See `#closeOld`.
+ */
 const OPEN_OLD = 7;
 const ROW_SHIFT = 3;
 
@@ -82,7 +91,10 @@ export class BucketTable {
   #state = new Float64Array(INITIAL_ROWS << ROW_SHIFT);
   /** The number of open reservations of each bucket. */
   #open = new Int32Array(INITIAL_ROWS);
-  /** Units of capacity that each token bucket or drawn budget may not fill. */
+  /**
+   * The part of each bucket's capacity that must stay unfilled, in units. It applies to token buckets and to budgets
+   * leased from the hub.
+   */
   withheld = new Float64Array(INITIAL_ROWS);
   readonly forgiven = new ForgivenUsage();
   /** Additional state per bucket. Token buckets and gauges have none. */
@@ -96,7 +108,7 @@ export class BucketTable {
   readonly clock = new WallClock();
   /** The rows that are budgets, so that a period rollover need not scan all buckets. */
   readonly budgetRows = new Set<BucketIndex>();
-  /** No budget resets before this wall-clock time; Infinity without budgets. */
+  /** No budget resets before this wall-clock time. It is Infinity if there are no budgets. */
   nextResetWallMs = Number.POSITIVE_INFINITY;
 
   // State managed by lease-rows.ts.
@@ -160,7 +172,10 @@ export class BucketTable {
     return this.at(index, CAPACITY);
   }
 
-  /** The units of a budget that the hub has not leased to this cluster; 0 unless the bucket is drawn. */
+  /**
+   * Returns the units of a multi-cluster budget that the hub has not leased to this cluster. Returns 0 for any other
+   * bucket.
+   */
   undrawnOf(index: BucketIndex): number {
     return this.isBudget(index) ? (this.withheld[index] as number) : 0;
   }
@@ -226,8 +241,8 @@ export class BucketTable {
   }
 
   /**
-   * Returns the index of the first bucket at or after `from` with insufficient units, or the bucket count if there is
-   * none. Its only side effect is to refill the buckets that it reads. An amount of 0 always fits.
+   * Returns the index of the first bucket with insufficient units, searching from `from`. Returns the bucket count if
+   * all have enough. An amount of 0 always fits. The only side effect is that the inspected buckets are refilled.
    */
   firstShort(charged: ChargedBuckets, cost: ArrayLike<number>, nowMs: number, from: number): number {
     const { rows: indexes, chargeAt } = charged;
@@ -257,8 +272,8 @@ export class BucketTable {
   }
 
   /**
-   * Returns a new mark: the sequence number under which a reservation is charged and closed. Refill all buckets of the
-   * reservation first.
+   * Returns a new mark, which is the sequence number used to charge and close a reservation. Refill all of the
+   * reservation's buckets first.
    */
   nextMark(): number {
     return this.#nextMark++;
@@ -276,11 +291,12 @@ export class BucketTable {
   }
 
   /**
-   * Closes a reservation. Refill the bucket first. Usage beyond the reservation is charged, into debt if necessary.
+   * Closes a reservation. Refill the bucket first. Usage beyond the reservation is charged, even if that puts the
+   * bucket into debt.
    *
-   * - A token bucket gets back only what it would still hold, had it been charged the actual cost from the start.
-   * - A gauge gets back all that was reserved.
-   * - A budget changes the period in which the reservation was made.
+   * - A token bucket is refunded only up to the level it would have if the actual cost had been charged from the start.
+   * - A gauge is refunded everything that was reserved.
+   * - A budget applies the difference to the period in which the reservation was made.
    */
   close(index: BucketIndex, mark: number, reserved: number, used: number): void {
     const row = index << ROW_SHIFT;
@@ -337,7 +353,7 @@ export class BucketTable {
     throw new Error(`bucket ${index} is not a budget`);
   }
 
-  /** Initializes the bucket for the kind of the given shape. Earlier reservations get no refund. */
+  /** Initializes the bucket as the kind that the shape specifies. Earlier reservations get no refund. */
   begin(index: BucketIndex, { side, windowMs }: BucketShape): void {
     const row = index << ROW_SHIFT;
     const created = side === undefined ? undefined : createWindow(side, windowMs);
@@ -424,7 +440,7 @@ export class BucketTable {
     if (open !== 0) this.#recordRise(index, open);
   }
 
-  /** Uses the refill that overflows a full bucket to pay off its forgiven usage. */
+  /** Pays off forgiven usage with the excess refill that a full bucket cannot store. */
   #payForgiven(index: BucketIndex, elapsedMs: number, missing: number): void {
     const refilled = BigInt(elapsedMs) * BigInt(this.at(index, LIMIT)) + BigInt(this.at(index, FRACTION));
     const surplus = refilled - BigInt(missing) * BigInt(this.at(index, WINDOW));
@@ -465,7 +481,9 @@ export class BucketTable {
     state[row + FRACTION] = refilled - gained * windowMs;
   }
 
-  /** Adds a refill that is too large for a double, in BigInt. It may fill the bucket. */
+  /**
+   * Adds a refill using BigInt arithmetic, for amounts that are too large for a double. The refill may fill the bucket.
+   */
   #addLargeRefill(row: number, elapsedMs: number, missing: number): void {
     const state = this.#state;
     const window = BigInt(state[row + WINDOW] as number);

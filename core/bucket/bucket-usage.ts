@@ -49,7 +49,7 @@ export function usedSince(table: BucketTable, row: BucketIndex, saved: SavedUsag
   );
 }
 
-/** True if `saved` is out of date: a process restored from it would lose later charges. */
+/** True if `saved` is out of date, meaning that a process restored from it would lose later charges. */
 export function isStale(table: BucketTable, row: BucketIndex, saved: SavedUsage, nowMs: number): boolean {
   return table.sides[row]?.isStale(saved, table.wallMs(nowMs)) === true;
 }
@@ -94,7 +94,7 @@ export function chargeExternalUsage(
   return used !== 0 || held !== heldBefore || capacity !== table.capacityOf(row);
 }
 
-/** True if a budget has an open call of its current period, here or in another process. */
+/** True if a call from the budget's current period is still open, in this process or another. */
 export function isSpending(table: BucketTable, row: BucketIndex): boolean {
   return table.isSpendingHere(row) || table.heldElsewhere.has(row);
 }

@@ -37,8 +37,8 @@ export function refillMsFor(table: BucketTable, row: BucketIndex, amount: number
 }
 
 /**
- * The time at which the level was 0, extrapolated from the refill rate; after `nowMs` if the bucket is in debt. In
- * fractional milliseconds; -Infinity at a rate of 0. Refill the bucket first.
+ * Returns the time at which the level was 0, extrapolated from the refill rate, in fractional milliseconds. The time is
+ * after `nowMs` if the bucket is in debt, and -Infinity if the rate is 0. Refill the bucket first.
  */
 export function emptyAtMs(table: BucketTable, row: BucketIndex, nowMs: number): number {
   const available = table.levelOf(row) * table.at(row, WINDOW) + table.at(row, FRACTION);
@@ -47,8 +47,8 @@ export function emptyAtMs(table: BucketTable, row: BucketIndex, nowMs: number): 
 }
 
 /**
- * When the used units of a window log or session set become available again, as of the last refill; undefined for other
- * kinds.
+ * Returns the schedule on which used units become available again, as of the last refill. Returns undefined unless the
+ * bucket is a window log or a session set.
  */
 export function roomOf(table: BucketTable, row: BucketIndex): WindowRoom | undefined {
   return table.windowOf(row)?.roomOf(table.rowOf(row));

@@ -9,7 +9,8 @@ import { usageOf } from './bucket-usage.ts';
 import { periodLeftMs, waitMsFor } from './bucket-waits.ts';
 
 /**
- * A budget, and how much of it may be spent as soon as its period begins. A budget without a head start is not paced.
+ * A budget and its head start: the percentage that may be spent as soon as the period begins. A budget without a head
+ * start is not paced.
  */
 type PacedRule = { readonly shape: BucketShape; readonly headStartPercent?: number | undefined };
 
@@ -24,7 +25,7 @@ export class BudgetPace {
     this.#buckets = buckets;
   }
 
-  /** Units of the current period that may not be spent yet; 0 without a pace. */
+  /** Returns the units that pacing has not released yet in the current period. Returns 0 if the budget is not paced. */
   notDue(rule: PacedRule, row: BucketIndex, nowMs: number): number {
     if (rule.headStartPercent === undefined || !this.#buckets.isBudget(row)) return 0;
     const { limit, headStartPercent, lengthMs } = periodOf(rule, this.#buckets.periodEndMs(row) - 1);
@@ -35,9 +36,9 @@ export class BudgetPace {
   }
 
   /**
-   * Milliseconds until `amount` units of a paced budget are both unspent and released, assuming no other charges;
-   * Infinity if they never are. If the amount depends on refunds from open calls (`returnable`), those refunds are
-   * assumed.
+   * Returns the milliseconds until a paced budget has `amount` units available, or Infinity if it never will. Available
+   * units are both unspent and released by pacing. The result assumes no other charges. If `amount` fits only after
+   * refunds from open calls (`returnable`), it assumes that those refunds happen.
    */
   waitMs(
     rule: PacedRule,
@@ -77,7 +78,10 @@ function periodOf({ shape, headStartPercent = 100 }: PacedRule, wallMs: number):
   };
 }
 
-/** The remaining time in the period at which at most `spare` units are still withheld by pacing. */
+/**
+ * Finds the point at which pacing withholds at most `spare` units. Returns the time from that point to the end of the
+ * period.
+ */
 function leftMsAt({ limit, headStartPercent, lengthMs }: PacedPeriod, spare: number): number {
   return Number((lengthMs * (100n * BigInt(spare) + headStartPercent * limit)) / (100n * limit));
 }

@@ -15,7 +15,7 @@ import { isMap } from '../common/plain-value.ts';
 export type SetBack = {
   /** The end of the period before the jump. */
   readonly fromEndMs: number;
-  /** The number of consecutive backward jumps out of distinct periods. */
+  /** The number of consecutive backward jumps, counting only jumps that started in different periods. */
   readonly times: number;
   /** The end of the period after the jump. */
   readonly toEndMs: number;
@@ -27,7 +27,10 @@ export type BudgetPeriod = { readonly periodEndMs: number; readonly setBack?: Se
 /** After this many backward jumps, forward jumps are no longer trusted. */
 const MOST_TIMES = 2;
 
-/** Returns the period at `wallMs` of a budget that was in period `last`. Its usage is kept unless `isReset` is true. */
+/**
+ * Returns the budget's period at `wallMs`, given that its previous period was `last`. The budget keeps its usage unless
+ * `isReset` is true in the result.
+ */
 export function followClock(
   last: BudgetPeriod,
   calendar: Calendar,
@@ -36,7 +39,8 @@ export function followClock(
   const { periodEndMs: lastEndMs, setBack } = last;
   const { startMs, endMs } = periodAt(calendar, wallMs);
   if (wallMs < lastEndMs) {
-    // Being one period ahead is fine: the budget of the next period was spent early, or the time zone has changed.
+    // The budget may be one period ahead of the clock. This happens if the next period's budget was spent early, or if
+    // the time zone has changed.
     if (lastEndMs <= endMs || lastEndMs <= periodAt(calendar, endMs).endMs)
       return { periodEndMs: lastEndMs, setBack, isReset: false };
     const times = (setBack?.times ?? 0) + (setBack?.fromEndMs === lastEndMs ? 0 : 1);

@@ -39,8 +39,8 @@ export function expectReset(table: BucketTable, { endMs }: Budget): void {
 }
 
 /**
- * Sets the wall clock, and resets each budget whose period has ended. Until the first call, the wall clock equals
- * `nowMs`. Returns the budgets whose period end moved without a reset.
+ * Sets the wall clock and resets each budget whose period has ended. Until the first call, the wall clock equals
+ * `nowMs`. Returns the budgets that got a new period end but were not reset.
  */
 export function setWallClock(table: BucketTable, nowMs: number, wallMs: number): readonly BucketIndex[] {
   const isSetBack = wallMs < table.wallMs(nowMs) - JUMP_MS;
@@ -103,7 +103,7 @@ export function periodStartMs(table: BucketTable, row: BucketIndex, nowMs: numbe
   return periodAt(table.budgetOf(row).calendar, table.wallMs(nowMs)).startMs;
 }
 
-/** True for a budget whose clock was set back in this period or the one before. */
+/** True if the bucket is a budget and the clock was set back during its current or previous period. */
 export function wasSetBack(table: BucketTable, row: BucketIndex): boolean {
   return table.isBudget(row) && table.budgetOf(row).setBack !== undefined;
 }
@@ -118,7 +118,10 @@ export function isOfPeriod(table: BucketTable, row: BucketIndex, mark: number): 
   return !table.isBudget(row) || mark >= table.at(row, FRESH_MARK);
 }
 
-/** Charges a budget `amount` more for an open reservation, in the period of that reservation. */
+/**
+ * Charges an additional `amount` for an open reservation. The charge applies to the budget period in which the
+ * reservation was made.
+ */
 export function chargeBudgetMore(table: BucketTable, row: BucketIndex, mark: number, amount: number): void {
   const isRunning = mark >= table.at(row, FRESH_MARK);
   const change = isRunning ? -amount : table.budgetOf(row).chargeMore(mark, amount);

@@ -1,5 +1,5 @@
-// A budget: a limit for each calendar period. This is where it resets. Invariants:
-// - It does not refill within a period. Each period begins with the whole limit, less the debt of the one before.
+// A budget is a limit for each calendar period. This file implements the reset between periods. Invariants:
+// - It does not refill within a period. Each period begins with the full limit, minus the previous period's debt.
 // - A call belongs to the period in which it was allowed, however late it ends (up to MAX_CLOSED periods). Its refund
 //   or overrun changes that period, and later periods only through the debt that they inherited.
 
@@ -16,15 +16,17 @@ export const MAX_CLOSED = 4;
 /** The longest wait that is computed, in periods. A debt that would take longer to repay is treated as permanent. */
 const MAX_AHEAD = 400;
 
-/** An ended period that is kept because calls from it, or from an earlier one, were still open. */
+/** A period that has ended. It is kept because calls from this period or an earlier one were still open. */
 type ClosedPeriod = {
-  /** Reservations are numbered in ascending order. This is the number ("mark") of the period's first one. */
+  /**
+   * The sequence number ("mark") of the first reservation in the period. Reservations are numbered in ascending order.
+   */
   readonly firstMark: number;
   /** Units left; below 0 if more than the limit was used. */
   level: number;
   /**
-   * Usage above the limit that is not carried over as debt, because an earlier, higher limit allowed it or idle periods
-   * have repaid it.
+   * Excess usage that is not carried over as debt. Either an earlier, higher limit allowed it, or idle periods have
+   * repaid it.
    */
   readonly cleared: number;
   open: number;
@@ -80,7 +82,7 @@ export class Budget implements SideBucket {
     if (!period.isReset) this.#lowered = Math.max(0, saved.mostAllowed - limit);
   }
 
-  /** Whether the clock may jump again, in which case a recreated budget would grant the same period's amount twice. */
+  /** Whether the clock may jump again. If it did, a recreated budget would grant the same period's amount twice. */
   isClockSuspect(nowMs: number): boolean {
     return this.#setBack !== undefined || (Number.isFinite(this.#endMs) && !this.#clock.isSteady(nowMs));
   }
@@ -97,7 +99,10 @@ export class Budget implements SideBucket {
     return false;
   }
 
-  /** A new limit applies immediately, a new calendar from the end of the current period. */
+  /**
+   * Applies a new configuration. A new limit takes effect immediately. A new calendar takes effect when the current
+   * period ends.
+   */
   reshape(calendar: Calendar, limit: { readonly before: number; readonly now: number }): void {
     this.#calendar = calendar;
     this.#lowered = Math.max(0, this.#lowered + limit.before - limit.now);
@@ -135,7 +140,10 @@ export class Budget implements SideBucket {
     return change;
   }
 
-  /** Charges more for an open reservation of an ended period. Returns how the level of the current period changes. */
+  /**
+   * Charges an additional amount for a reservation that is still open after its period ended. Returns the resulting
+   * change in the current period's level.
+   */
   chargeMore(mark: number, amount: number): number {
     const at = this.#find(mark);
     return at < 0 ? -amount : this.#chargeClosed(at, amount);
@@ -197,7 +205,9 @@ export class Budget implements SideBucket {
     return change;
   }
 
-  /** The position of the ended period that has this mark; -1 if it is no longer kept. */
+  /**
+   * Returns the index of the ended period that contains the reservation `mark`, or -1 if that period is no longer kept.
+   */
   #find(mark: number): number {
     return this.#closed.findLastIndex(({ firstMark }) => firstMark <= mark);
   }

@@ -1,11 +1,12 @@
-// Multi-cluster budgets. A cluster's bucket is "drawn": it keeps its whole capacity, but withholds all that the hub has
-// not leased to it. The hub's bucket is an ordinary one, with an account for each cluster. For a drawn bucket:
+// Multi-cluster budgets. A cluster's bucket is called "drawn" because it draws its units from the hub. It has the
+// budget's full capacity, but any units that the hub has not leased to the cluster are withheld. The hub uses an
+// ordinary bucket, with an account for each cluster. For a drawn bucket:
 //
 //   chunk    = leasedTotal - returned, or 0 if the chunk belongs to another period
 //   withheld = capacity - chunk
 //   level    = chunk - usage
 //
-// So its debt is the usage beyond the chunk, whatever amount the cluster's own policy gives.
+// A drawn bucket's debt is therefore its usage beyond the chunk, regardless of the limit in the cluster's own policy.
 //
 // Example: a budget of 1,000 starts with 1,000 withheld and level 0. The hub leases 200: 800 withheld, level 200. Calls
 // use 150: level 50. The cluster returns 30: 830 withheld, level 20.
@@ -14,7 +15,10 @@ import type { BucketIndex } from './bucket-shape.ts';
 import type { BucketTable } from './bucket-table.ts';
 import type { Chunk, ChunkAccount } from './chunk.ts';
 
-/** Replaces a budget's chunk. The level of a drawn bucket changes accordingly, and its usage is unchanged. */
+/**
+ * Replaces a budget's chunk (its lease from the hub). If the bucket draws its units from the hub, its level changes
+ * accordingly. Usage is unchanged.
+ */
 export function setChunk(table: BucketTable, row: BucketIndex, chunk: Chunk | undefined): void {
   if (chunk === undefined) table.chunks.delete(row);
   else table.chunks.set(row, chunk);

@@ -15,7 +15,7 @@ export type Chunk = {
   readonly periodEndMs: number;
   readonly leasedTotal: number;
   readonly returned: number;
-  /** The cluster's peak unspent balance in the period, which bounds its sidecars' shares. */
+  /** The cluster's peak unspent balance in the period. It is an upper bound on the shares of the cluster's sidecars. */
   readonly most: number;
   /**
    * The wall-clock time at which an override expires and the budget shrinks. The cluster then returns its unspent

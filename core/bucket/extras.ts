@@ -1,7 +1,10 @@
 // The top-ups granted to one key of a budget in its current period.
 // Invariant: values are immutable, so they can be compared by identity.
 
-/** One admin action. `units`: the amount added or revoked. `kept`: the added units that have not been revoked. */
+/**
+ * One admin action. `units` is the amount added or revoked. `kept` is the part of the added amount that has not been
+ * revoked.
+ */
 export type ExtraEntry = {
   readonly id: string;
   readonly isReset: boolean;

@@ -1,6 +1,6 @@
-// Usage that was forgiven when a limit was lowered, to keep the token bucket out of debt. Invariant: lowering and then
-// raising a limit grants no extra units. Forgiven usage counts again if the limit is raised, unless refill overflowing
-// the full bucket has already paid it off.
+// Tracks usage that was forgiven to keep a token bucket out of debt when its limit was lowered. Invariant: lowering and
+// then raising a limit grants no extra units, because forgiven usage counts again when the limit is raised. While the
+// bucket is full, its excess refill pays off the forgiven usage.
 
 import type { BucketIndex } from './bucket-shape.ts';
 
@@ -23,14 +23,17 @@ export class ForgivenUsage {
     this.pay(row, -BigInt(units) * BigInt(windowMs));
   }
 
-  /** Counts up to `most` forgiven units as used again, and returns how many. */
+  /** Charges previously forgiven units again, at most `most`. Returns the number charged. */
   reinstate(row: BucketIndex, most: number, windowMs: number): number {
     const units = Math.min(this.of(row, windowMs), Math.max(0, most));
     if (units > 0) this.add(row, -units, windowMs);
     return units;
   }
 
-  /** Pays off forgiven usage with overflowing refill, given as a numerator over the window. */
+  /**
+   * Pays off forgiven usage with the excess refill of a full bucket. The amount is `numerator` divided by the window
+   * length.
+   */
   pay(row: BucketIndex, numerator: bigint): void {
     const owed = (this.#owed.get(row) ?? 0n) - numerator;
     if (owed > 0n) this.#owed.set(row, owed);

@@ -4,8 +4,8 @@
 //   withheld = leased.held + the sum of the amounts passed to `withhold`
 //   level   <= max(0, capacity - withheld)
 //
-// So it never refills into the room of leased units, which could otherwise be spent twice. A share starts empty, and
-// refills only at the rate that `setShare` gives it.
+// The bucket therefore never refills the capacity that is set aside for leased units. Otherwise those units could be
+// spent twice. A share starts empty, and refills only at the rate that `setShare` gives it.
 //
 // Example: a full bucket of 100 refills 10 a second. A disconnected sidecar refills 3 a second, up to 30. So the owner's
 // bucket refills 7 a second, up to 70. Together they never hold more than 100, or refill more than 10 a second.
@@ -16,15 +16,17 @@ import { beginBudget } from './budget-rows.ts';
 
 const { LEVEL, UPDATED_AT, CAPACITY, LIMIT, WINDOW, FRACTION } = FIELDS;
 
-/** The window of a share, chosen so that its limit is expressed in millionths of a unit per second. */
+/**
+ * The window length of a share. With this length, the share's limit is expressed in millionths of a unit per second.
+ */
 const MICRO_WINDOW_MS = 1e9;
 
 /** The refill rate of a share, in thousandths of a unit per second, and its capacity. */
 type ShareShape = { readonly milliPerS: number; readonly burst: number };
 
 /**
- * Lowers the level to which a token bucket can refill by `amount`, because a sidecar may still spend units that were
- * deducted from it. A negative `amount` reverses this. A no-op for other kinds of bucket.
+ * Lowers a token bucket's refill ceiling by `amount`. This is needed because a sidecar may still spend units that were
+ * deducted from the bucket. A negative `amount` raises the ceiling again. Does nothing for other kinds of bucket.
  */
 export function withhold(table: BucketTable, row: BucketIndex, amount: number, nowMs: number): void {
   if (!table.isEven(row)) return;
@@ -109,7 +111,9 @@ export function endShare(
   if (calendar !== undefined) beginBudget(table, row, calendar, table.at(row, UPDATED_AT));
 }
 
-/** Copies the level that the owner has reported. Does nothing while the bucket has open reservations here. */
+/**
+ * Copies the level that the owner has reported. Does nothing while this process has open reservations on the bucket.
+ */
 export function mirrorLevel(table: BucketTable, row: BucketIndex, level: number, nowMs: number): void {
   if (table.isOpen(row)) return;
   table.refill(row, nowMs);
@@ -119,14 +123,14 @@ export function mirrorLevel(table: BucketTable, row: BucketIndex, level: number,
 }
 
 /**
- * This process enforces the bucket from now on, starting at the mirrored level. A gauge without open reservations
- * starts full instead, because the calls of other sidecars would never release their units here.
+ * Makes this process enforce the bucket, starting from the level that the owner last reported. A gauge without open
+ * reservations starts full instead, because calls in other sidecars would never release their units to this process.
  */
 export function takeOver(table: BucketTable, row: BucketIndex): void {
   if (table.isGauge(row) && !table.isOpen(row)) table.put(row, LEVEL, table.capacityOf(row));
 }
 
-/** The whole limit that the bucket enforces, including what is leased. */
+/** Returns the bucket's full configuration, including the part of the limit that is leased out. */
 export function shapeOf(table: BucketTable, row: BucketIndex): BucketShape {
   const capacity = table.limitOf(row);
   const limit = table.leased.get(row)?.wholeLimit ?? table.at(row, LIMIT);

@@ -1,7 +1,7 @@
 // The refill of a token bucket. A partly refilled unit is a numerator over the window.
 // Invariant: results are exact. Products that are too large for a double are computed in BigInt.
 
-/** Products up to this size are exact in a double and so is the floor of their quotient. */
+/** Products up to this size are exact in a double, and so is the result of their floor division. */
 export const EXACT_PRODUCT = 2 ** 52;
 
 /** A rate: `limit` units in `windowMs`. */

@@ -64,7 +64,7 @@ export class RefundHistory {
     this.#freeRows.push(this.#rowOf[bucketRow] as number);
   }
 
-  /** Starts tracking `open` reservations with this mark or later. Must be followed by `recordPeak`. */
+  /** Starts tracking `open` reservations whose sequence numbers are at least `mark`. Call `recordPeak` afterwards. */
   add(bucketRow: number, mark: number, open: number): void {
     if (this.#count[bucketRow] === 0) this.#allocateRow(bucketRow);
     else if (this.#count[bucketRow] === MAX_CLASSES) this.#mergeClosest(bucketRow);
@@ -119,7 +119,10 @@ export class RefundHistory {
     this.refundPart = part;
   }
 
-  /** Position of the class that holds the mark: the last one that starts at or before it; -1 when there is none. */
+  /**
+   * Returns the position of the class that contains `mark`, or -1 if there is none. This is the last class that starts
+   * at or before `mark`.
+   */
   #find(bucketRow: number, mark: number): number {
     const row = this.#rowOf[bucketRow] as number;
     let at = row + ((this.#count[bucketRow] as number) - 1) * STRIDE;
@@ -134,7 +137,8 @@ export class RefundHistory {
   }
 
   /**
-   * Merges this class with all earlier classes that have at least its headroom. Returns the merged class's position.
+   * Merges this class with every earlier class that has equal or greater headroom. Returns the position of the merged
+   * class.
    */
   #joinEqual(bucketRow: number, at: number): number {
     const classes = this.#classes;

@@ -8,8 +8,8 @@ import type { Extras } from './extras.ts';
 import { refilledUnits } from './refill.ts';
 
 /**
- * The `resetAfterIdle` duration (`afterMs`), and the wall-clock time at which the budget resets unless another call
- * arrives (`atMs`).
+ * The idle expiry of a budget. `afterMs` is the `resetAfterIdle` duration. `atMs` is the wall-clock time at which the
+ * budget resets unless another call arrives.
  */
 export type IdleEnd = {
   readonly afterMs: number;
@@ -38,7 +38,7 @@ export type SavedUsage = {
   readonly accounts?: readonly ChunkAccount[] | undefined;
 };
 
-/** The saved usage of a window bucket may be older than its latest charge by this fraction of the window. */
+/** How far a window bucket's saved usage may lag behind its latest charge, as a fraction of the window. */
 const STALE_FRACTION = 1 / 16;
 
 /** True if the saved usage of a window bucket is too old to cover a charge that is made now. */
@@ -57,7 +57,10 @@ export function hasExpired(
   return nowWallMs - wallMs >= windowMs * (1 + STALE_FRACTION);
 }
 
-/** The whole units refilled since the usage was saved, and the numerator of the partial unit. Not valid for budgets. */
+/**
+ * Returns how much has refilled since the usage was saved: the whole units, and the numerator of the fractional unit.
+ * Not valid for budgets.
+ */
 export function regained(
   saved: Pick<SavedUsage, 'wallMs'>,
   shape: BucketShape,

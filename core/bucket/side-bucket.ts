@@ -13,10 +13,14 @@ export type BucketRow = {
   readonly capacity: number;
   readonly limit: number;
   /**
-   * The time of the charges that the SideBucket has not recorded yet. Infinity for a budget, which does not need it.
+   * The timestamp of any charges that the SideBucket has not recorded yet. It is Infinity for a budget, because budgets
+   * do not need it.
    */
   readonly atMs: number;
-  /** The first mark among the unrecorded charges and, in `open`, how many of their reservations are still open. */
+  /**
+   * `mark` is the sequence number of the first charge that the SideBucket has not recorded yet. `open` is the number of
+   * unrecorded reservations that are still open.
+   */
   readonly mark: number;
   readonly open: number;
 };
@@ -24,7 +28,8 @@ export type BucketRow = {
 /** The additional state of one bucket. Times are integer monotonic milliseconds, unless their name contains "wall". */
 export interface SideBucket {
   /**
-   * The lowest mark for which the table may close a reservation without calling `close`, refunding all unused units.
+   * Returns the lowest mark that qualifies for the fast path. From this mark on, the table may refund all unused units
+   * of a reservation without calling `close`.
    */
   freshMark(nextMark: number): number;
   /** Advances to `nowMs` and returns the new level. */
@@ -38,6 +43,6 @@ export interface SideBucket {
   waitMs(row: BucketRow, amount: number, nowMs: number): number;
   /** The units of saved usage that still count at `wallMs`. */
   usedSince(saved: SavedUsage, limit: number, wallMs: number): number;
-  /** True if `saved` is out of date: a process restored from it would lose later charges. */
+  /** True if `saved` is out of date, meaning that a process restored from it would lose later charges. */
   isStale(saved: SavedUsage, wallMs: number): boolean;
 }

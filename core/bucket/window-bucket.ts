@@ -1,5 +1,5 @@
-// The base class of window logs and session sets.
-// Invariant: each used unit is released after one window, even if its charge is so far recorded only in the row.
+// The base class of window logs and session sets. Invariant: each used unit is released after one window. This includes
+// charges that so far appear only in the table row.
 
 import type { WindowKind } from './bucket-shape.ts';
 import { hasExpired, isOutdated, type SavedUsage } from './saved-usage.ts';

@@ -8,7 +8,7 @@ import type { Release } from './window-room.ts';
 
 type Entry = { readonly atMs: number; readonly mark: number; units: number };
 
-/** The charges of one bucket that are not older than its window. */
+/** The charges made to one bucket within the last window. */
 export class WindowLog extends WindowBucket {
   readonly kind = 'Log';
   /** Non-empty entries in ascending order of time and mark. */

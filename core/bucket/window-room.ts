@@ -1,5 +1,5 @@
-// Computes when a window log or session set has room for a call, given its used and promised units.
-// Invariant: a call that arrives at that time consumes no unit that was promised to a queued call.
+// Computes when a window log or session set will have room for a call. It accounts for units already used and units
+// promised to queued calls. Invariant: a call that arrives at the computed time consumes no promised unit.
 
 /** Units that are scheduled to be released at the same time. */
 export type Release = { readonly atMs: number; readonly units: number };
@@ -19,8 +19,8 @@ export type WindowRoom = {
 export type CallAhead = { readonly amount: number; readonly dueMs: number };
 
 /**
- * When the bucket has room for `amount` in addition to the calls `ahead`, which are ordered by time; Infinity for
- * never.
+ * Returns the time at which the bucket has room for `amount` in addition to the queued calls in `ahead`, or Infinity if
+ * it never will. `ahead` must be ordered by time.
  */
 export function roomAtMs(room: WindowRoom, ahead: readonly CallAhead[], amount: number): number {
   let missing = room.used + amount - room.capacity;

@@ -22,7 +22,7 @@ export type WatchedBudget = {
   readonly balance: Balance | undefined;
 };
 
-/** The content of a note sent to a model: the id of a budget's rule, and the units that were left. */
+/** What a note told the model: the budget's rule id and the number of units that were left. */
 export type AnnouncedBudget = { readonly id: string; readonly left: number };
 
 /**
@@ -50,7 +50,8 @@ export type BudgetNote = {
   readonly policy: string;
   readonly limit: string;
   /**
-   * Whether the provider signs the model's reasoning together with the note, so that later requests must include it.
+   * Whether the provider's signature on the model's reasoning also covers the note. If so, later requests must include
+   * the note.
    */
   readonly isSigned: boolean;
 };
@@ -89,9 +90,9 @@ export function keepRoom<T extends CappedCall>(call: T, budget: WatchedBudget): 
 }
 
 /**
- * Lowers the output cap of the call that carries the note to fit the remaining budget. Otherwise a strict budget would
- * deny the call if the agent's usual response no longer fits. `leastTokens` is the smallest cap that the provider
- * accepts.
+ * Lowers a call's output cap to fit the remaining budget. Used for the call that carries the note, which a strict
+ * budget would otherwise deny if the agent's usual response no longer fits. `leastTokens` is the smallest cap that the
+ * provider accepts.
  */
 export function fitLastResponse<T extends CappedCall>(
   call: T,

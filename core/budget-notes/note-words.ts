@@ -4,7 +4,7 @@ import { toWords } from '../denial/amount.ts';
 import { UNIT_LABELS } from '../denial/unit-label.ts';
 import type { LimitRule } from '../policy/plan.ts';
 
-/** Retracts the note from {@link toEndNote}, which remains in the conversation. */
+/** Retracts the note from {@link toEndNote}. The retracted note remains in the conversation. */
 export const RESUME_NOTE = 'The earlier note about the budget no longer applies. You can continue your work.';
 
 /** Builds the note that warns the model that only `left` units remain. */

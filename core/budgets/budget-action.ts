@@ -10,9 +10,9 @@ export const ACTION_ID = /^[\w.:-]{1,64}$/;
 /** A manual change to a budget. Amounts are integers in the unit's smallest denomination, such as micro-dollars. */
 export type BudgetChange =
   | { readonly kind: 'add'; readonly units: number }
-  /** Adds as much as is needed to make the whole limit available again. */
+  /** Adds enough units to make the full limit available again. */
   | { readonly kind: 'reset' }
-  /** Revokes the unspent part of the action with this id. */
+  /** Revokes the unspent units that were added by the action whose id is `of`. */
   | { readonly kind: 'undo'; readonly of: string };
 
 /** A budget change that applies to the period containing `atMs`. `id` is the idempotency key. */
@@ -60,8 +60,8 @@ const FAILURES = [
 export type BudgetFailure = (typeof FAILURES)[number];
 
 /**
- * The result of an action that was applied and saved, now or earlier (`repeated`). `units`: the amount added or
- * revoked.
+ * The result of an action that was applied and saved. The outcome is `repeated` if that had already happened earlier.
+ * `units` is the amount added or revoked.
  */
 export type BudgetDone = BudgetFigures & { readonly outcome: 'done' | 'repeated'; readonly units: number };
 

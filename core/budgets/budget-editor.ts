@@ -85,8 +85,9 @@ export class BudgetEditor {
   }
 
   /**
-   * Whether the charge still counts: false once the budget was reset, by a new period or manually. Idle resets are not
-   * timestamped, so one is assumed to have happened at the earliest possible time.
+   * Whether the charge still counts against the budget. It no longer counts once the budget has been reset, either
+   * manually or by a new period. Idle resets have no timestamp, so they are assumed to happen at the earliest possible
+   * time.
    */
   #isStillCharged(
     { idleMs = Number.POSITIVE_INFINITY }: LimitRule,

@@ -19,7 +19,7 @@ export type RuleParts = Pick<LimitRule, 'namespace' | 'policy' | 'limit'> & {
   readonly per: readonly string[];
 };
 
-/** The bucket of this call's own key under this rule. */
+/** Returns the name of the bucket for this call's own key under this rule. */
 export function bucketOfCall(rule: LimitRule, call: Call): BucketName {
   const key = keyOf(rule, call);
   return toBucketName(rule, { kind: 'key', trust: key.trust, key });

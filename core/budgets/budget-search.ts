@@ -32,7 +32,10 @@ export function ambiguousNames(rules: readonly string[], limit: string): string[
   return names.size > 1 ? [...names] : [];
 }
 
-/** Searches the `known` keys of these budgets. A budget without `per` has its single key even before any call. */
+/**
+ * Searches the `known` keys of these budgets. A budget without `per` has exactly one key, which exists even before the
+ * first call.
+ */
 export function findBudgets(
   rules: readonly string[],
   known: (ruleId: string) => Iterable<BucketName>,
@@ -60,7 +63,7 @@ function* matching(
   }
 }
 
-/** Maps each key part to its value. The session of a verified user also includes the user. */
+/** Maps each key part to its value. For a verified user, the session value also includes the user. */
 export function valuesOf(
   per: readonly string[],
   [, user = '', ...values]: readonly string[],

@@ -1,5 +1,5 @@
-// Computes how an action changes the top-up of one key of a budget in the current period. The spent amount is
-// unchanged.
+// Computes how a manual action changes a budget key's top-up for the current period. An action never changes the amount
+// spent.
 
 import type { ExtraEntry, Extras } from '../bucket/extras.ts';
 import { isMap, isNonNegativeInteger } from '../common/plain-value.ts';
@@ -11,13 +11,13 @@ export const MAX_ENTRIES = 32;
 
 const NO_EXTRAS: Extras = { units: 0, resetUnits: 0, fromMs: 0, entries: [] };
 
-/** The state of one key of a budget before an action. */
+/** The state of a budget key before an action is applied. */
 export type BudgetState = Omit<BudgetFigures, 'extra' | 'left'> & {
   readonly extras: Extras | undefined;
-  /** Unspent units: those reserved by open calls, and those leased to sidecars. */
+  /** Units that are reserved by open calls or leased to sidecars, but not yet spent. */
   readonly held: number;
   readonly leased: number;
-  /** When its period began, in wall-clock time. */
+  /** The wall-clock time at which the budget's period began. */
   readonly startMs: number;
 };
 
@@ -49,8 +49,8 @@ export function wantsLeased(state: BudgetState, action: BudgetAction): boolean {
 }
 
 /**
- * Whether a reset made at or after `atMs` is in effect. A reset that was evicted from the entries is assumed to be
- * recent enough.
+ * Whether a reset made at or after `atMs` is in effect. If a reset was evicted from `entries`, its time is unknown and
+ * it is assumed to qualify.
  */
 export function isResetSince(extras: Extras | undefined, atMs: number): boolean {
   const { entries, resetUnits, fromMs } = extras ?? NO_EXTRAS;

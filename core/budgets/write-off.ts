@@ -32,14 +32,20 @@ export type WriteOff<Cause extends string = WriteOffCause> = {
     readonly bucket: BucketName;
     readonly by: string;
     readonly reason: string;
-    /** Wall-clock times of the write-off, and of the end of the period in which it counts as spent. */
+    /**
+     * Wall-clock times. `atMs` is when the units were written off. `periodEndMs` is the end of the budget period that
+     * they were charged to.
+     */
     readonly atMs: number;
     readonly periodEndMs: number;
   };
   readonly result: BudgetDone;
 };
 
-/** A line of `budget history`. A later version may have written it, with a cause that this one does not know. */
+/**
+ * A line of `budget history`. The cause may be any string, because a newer Flyball version may have written a cause
+ * that this version does not recognize.
+ */
 export type HistoryRecord = BudgetRecord | WriteOff<string>;
 
 /** Formats the reason for a write-off. `holder` is the sidecar or cluster that had leased the units, if any. */
@@ -77,8 +83,8 @@ export function giveBackId({ act: action }: WriteOff<string>): string {
 }
 
 /**
- * The `flyball budget` arguments that refund a write-off. Undefined for less than a second of compute time, because
- * `budget add` only accepts whole seconds.
+ * Returns the `flyball budget` arguments that refund a write-off. Returns undefined for less than a second of compute
+ * time, because `budget add` only accepts whole seconds.
  */
 export function toGiveBackWords(writeOff: WriteOff<string>): string | undefined {
   const { bucket } = writeOff.act;

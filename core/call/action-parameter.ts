@@ -16,6 +16,6 @@ export type ActionParameter = {
   readonly parents: readonly string[];
   readonly name: string;
   readonly kind: ParameterKind;
-  /** The sibling parameter, if declared, that selects a non-shell language. */
+  /** The name of a sibling parameter that can select a language other than shell, if the schema declares one. */
   readonly language: string | undefined;
 };

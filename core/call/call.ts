@@ -19,19 +19,22 @@ export type CustomValues = Readonly<Record<CustomPart, string>>;
 /** The values of custom parts for one call. Only a claim can be a list. */
 export type CallKeys = Readonly<Record<CustomPart, string | ClaimList>>;
 
-/** A valid entry of `per`. The value of a part in a key is a string; a missing one is UNKNOWN. */
+/** A valid entry of a limit's `per` list. In a key, each part has a string value. A missing value is UNKNOWN. */
 export type KeyPart = FixedPart | CustomPart;
 
-/** The value of a key part that a call does not carry. It is limited like any other value. */
+/** The placeholder used when a call has no value for a key part. Limits treat it like any other value. */
 export const UNKNOWN = 'unknown';
 
 /**
- * The model of a paid call that cannot be parsed. It could be any model, so every limit on models applies. A caller
- * gains nothing by using this name.
+ * The placeholder model name for a paid call that cannot be parsed. Because the real model is unknown, every
+ * model-specific limit applies. A caller therefore gains nothing by using this name.
  */
 export const UNREADABLE_MODEL = 'unreadable';
 
-/** Sentinel for arguments that were sent but cannot be parsed. Compare by identity. Every rule on arguments applies. */
+/**
+ * Sentinel for arguments that were sent but cannot be parsed. Compare it by identity. Every rule that checks arguments
+ * applies to such a call.
+ */
 export const UNREADABLE_ARGS: NonNullable<Call['args']> = Object.freeze({});
 
 /** The maximum length of an id. Longer client-supplied ids are truncated, and may then share a bucket. */
@@ -51,7 +54,10 @@ export const MAX_PATH_LENGTH = 8_192;
 export type Subagent = {
   readonly id: string;
   readonly parent: string;
-  /** Nesting depth: 1 if started by the main agent. A lower bound if the parent was not seen. */
+  /**
+   * The nesting depth, which is 1 for a subagent started by the main agent. If the parent was never observed, this is
+   * only a lower bound.
+   */
   readonly depth: number;
 };
 
@@ -63,12 +69,15 @@ export type Call = {
   /** The namespace of the calling agent. */
   readonly tenant: string;
   readonly agent: string;
-  /** The name of this run of the agent, which stops and policies also match. Never used as a bucket key. */
+  /**
+   * An additional name for this run of the agent. Stops and policies also match this name, but it is never used as a
+   * bucket key.
+   */
   readonly agentAlias?: string | undefined;
   /** True if the agent is configured for this process. Otherwise its name is client-supplied. */
   readonly agentListed: boolean;
   readonly user: string;
-  /** True if the user is verified: by a signed token, or because the process was started for this user alone. */
+  /** True if the user is verified, either by a signed token or because the process was started for this user alone. */
   readonly userVerified: boolean;
   /**
    * The session, shared by an agent and all of its subagents. It is the id that the caller sends, falling back to the
@@ -82,22 +91,25 @@ export type Call = {
   /** Set if the call is made on behalf of another agent. */
   readonly delegation?: Delegation | undefined;
   /**
-   * Set on the copy of a call that is charged to a payer: the `memberIdOf` ids of the only rules that may apply. Tool
-   * rules never apply.
+   * Set on the copy of a call that is charged to a payer (the agent that delegated the work). It lists the only rules
+   * that may apply, by their `memberIdOf` ids. Tool rules never apply to such a copy.
    */
   readonly payerRules?: readonly string[] | undefined;
-  /** True if the session id is a payer's pod name, which may differ from `pod`. */
+  /**
+   * True if the session id is the pod name of a payer (the agent that delegated the work). That pod may differ from
+   * `pod`.
+   */
   readonly podSession?: boolean;
-  /** The tool. For HTTP calls, the first path segment after the upstream; UNKNOWN for LLM calls. */
+  /** The tool name. For HTTP calls, this is the first path segment after the upstream. For LLM calls, it is UNKNOWN. */
   readonly tool: string;
   /**
-   * Every tool name that this call could have: for an HTTP call, all path segments. Restrictions and `match.tools`
-   * check all of them, so that a path prefix cannot bypass a rule.
+   * Every tool name that this call could have. For an HTTP call, these are all of its path segments. Restrictions and
+   * `match.tools` check every name, so that a path prefix cannot bypass a rule.
    */
   readonly toolNames: readonly string[];
   /**
-   * For an MCP call over HTTP: the first path segment, which identifies the MCP server. The tool's own two names then
-   * come first in `toolNames`.
+   * The first path segment of an MCP call over HTTP, which identifies the MCP server. When this is set, `toolNames`
+   * starts with the two names of the MCP tool itself.
    */
   readonly pathTool?: string | undefined;
   /**
@@ -105,13 +117,19 @@ export type Call = {
    * not its execution.
    */
   readonly isFromModel?: boolean;
-  /** Whether this tool call only wraps other calls, which are decided separately. Only rules that name it apply. */
+  /**
+   * Whether this tool call only wraps other calls, which are decided separately. A rule applies to a wrapper only if it
+   * names the wrapper tool.
+   */
   readonly isWrapper?: boolean;
   readonly model: string;
   /** Name of the upstream: openai, anthropic, or the name given by the user. */
   readonly upstream: string;
   readonly pod: string;
-  /** The values of the custom parts that active policies and stops name; undefined if they name none. */
+  /**
+   * The call's values for the labels, claims and tags that active policies and stops refer to. It is undefined if they
+   * refer to none.
+   */
   readonly keys?: CallKeys | undefined;
   /** HTTP method, '' for calls that are not HTTP. */
   readonly method: string;
@@ -124,8 +142,9 @@ export type Call = {
   /** The output cap that the caller set, summed over all choices; 0 if it set none. */
   readonly maxOutputTokens: number;
   /**
-   * The arguments of a tool call, as plain JSON data of any size; undefined if unknown. They are matched but never
-   * recorded. Expressions bound how much of them they read (`core/policy/when/json.ts`).
+   * The arguments of a tool call, or undefined if they are unknown. They are plain JSON data of any size, and are
+   * matched against rules but never recorded. Expressions read only a bounded amount of this data
+   * (`core/policy/when/json.ts`).
    */
   readonly args: Readonly<Record<string, unknown>> | undefined;
   /** For a tool call in a model response: the action parameters found in the tool's schema, if any. */

@@ -11,12 +11,13 @@
 export type ClaimGap = 'unreadable' | 'omitted';
 
 /**
- * Maximum number of combinations of members that one limit charges, or one expression is evaluated for, in one call.
+ * Maximum number of list-claim member combinations per call. It bounds both the buckets that one limit charges and the
+ * evaluations of one expression.
  */
 export const MAX_COMBINATIONS = 256;
 
 export class ClaimList {
-  /** Sorted, without duplicates. Each matches CLEAN_ID. */
+  /** The members, sorted and without duplicates. Each one matches CLEAN_ID. */
   readonly members: readonly string[];
   readonly gap: ClaimGap | undefined;
   /** The value that logs and the usage history show in place of the list. It matches CLEAN_ID. */

@@ -22,9 +22,15 @@ export const KNOWN_LEARNED = 2 * VECTOR_LENGTH;
 export const KNOWN_STRICT = 3 * VECTOR_LENGTH;
 export const TYPICAL = 4 * VECTOR_LENGTH;
 export const PROMPT = 5 * VECTOR_LENGTH;
-/** The offset of each block that has all units. PROMPT has only tokens and dollars. */
+/**
+ * The offsets of the cost blocks that contain every unit. PROMPT is omitted because it contains only tokens and
+ * dollars.
+ */
 export const STRENGTHS = [LEARNED, STRICT, KNOWN_LEARNED, KNOWN_STRICT, TYPICAL] as const;
-/** The index of the 0 after the blocks: the charge for a call whose session a limit has already counted. */
+/**
+ * The index of the constant 0 that follows the cost blocks. A session limit charges this zero amount if it has already
+ * counted the call's session.
+ */
 export const NOTHING = PROMPT + VECTOR_LENGTH;
 /** The index at which the amounts for ArgumentSum limits start, if the cost has any. */
 export const FIRST_SUM = NOTHING + 1;
@@ -43,9 +49,9 @@ const MAX_AMOUNT = 1e15;
 
 /** The time that a tool call reserves, in whole milliseconds. */
 export type ToolTime = {
-  /** p95 of the tool's calls. */
+  /** The p95 duration of the tool's calls. */
   readonly learnedMs: number;
-  /** p99 of the tool's calls, and at least one second. */
+  /** The p99 duration of the tool's calls, with a minimum of one second. */
   readonly strictMs: number;
 };
 
@@ -56,28 +62,33 @@ export type OutputCap = {
   /** The smallest cap that still allows a useful response; at most `tokens`. */
   readonly least: number;
   /**
-   * The smallest cap to use while other open calls may still refund units, so that few responses are truncated. Between
-   * `least` and `tokens`.
+   * The minimum cap while other open calls may still refund units. This higher minimum keeps truncated responses rare.
+   * It lies between `least` and `tokens`.
    */
   readonly leastBeside: number;
-  /** True if the cap holds without rewriting the request, because the caller set it or it is the model's maximum. */
+  /**
+   * True if the request need not be rewritten to enforce the cap, because the caller set the cap or it is the model's
+   * maximum.
+   */
   readonly isKept: boolean;
   readonly price: OutputPrice;
 };
 
 /**
- * In micro-dollars: the most that a call's input may cost, and the price of a million output tokens. 0 without a price.
+ * The maximum cost of a call's input, and the price per million output tokens. Both are in micro-dollars, and are 0 if
+ * the model has no price.
  */
 export type OutputPrice = { readonly inputMicros: number; readonly outputMicrosPerMTok: number };
 
 /**
- * Converts an external number to an amount: rounded up and at most 1e15. Returns `otherwise` if it is negative or NaN.
+ * Converts an external number to an amount by rounding it up and capping it at 1e15. Returns `otherwise` if the number
+ * is negative or NaN.
  */
 export function toAmount(value: number, otherwise: number): number {
   return value >= 0 ? Math.min(Math.ceil(value), MAX_AMOUNT) : otherwise;
 }
 
-/** The micro-dollars of an estimate, for each block. */
+/** The estimated cost in micro-dollars, with one value for each block of a CallCost. */
 export type SpendEstimate = {
   readonly learned: number;
   readonly strict: number;
@@ -106,7 +117,10 @@ const REPORT_COST: readonly number[] = REQUEST_COST.map((amount, at) =>
 /** A zero cost, which passes every limit. */
 export const NO_COST: CallCost = REQUEST_COST.map(() => 0);
 
-/** The cost of a call that is only counted: one request, one slot, one session, no tokens. */
+/**
+ * Returns the cost of a call that is counted but not metered: one request, one concurrency slot, one session and no
+ * tokens.
+ */
 export function createRequestCost(): CallCost {
   return REQUEST_COST;
 }
@@ -137,7 +151,8 @@ export function withComputeTime(cost: CallCost, timed: CallCost | undefined): Ca
 
 /** The cost of a model call. `spend` is undefined if the model has no price. */
 export function createModelCost(estimate: TokenEstimate, spend: SpendEstimate | undefined): CallCost {
-  // A plain array: a typed array of this size lives outside the heap, and one per call slows the garbage collector.
+  // Use a plain array. A typed array of this size is allocated outside the heap, and creating one per call slows the
+  // garbage collector.
   const cost = [...REQUEST_COST];
   const { learned, typical, strict, known, prompt = known } = estimate;
   writeTokens(cost, LEARNED, learned, learned.output);

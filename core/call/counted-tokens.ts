@@ -1,16 +1,16 @@
-// Which of the tokens that a provider reports count against token limits.
+// Determines which provider-reported tokens count against token limits.
 
 import type { Usage } from './usage.ts';
 
-/** Input tokens, split into those that the provider did not read from its cache and those that it did. */
+/** Input tokens, split into uncached tokens and tokens read from the provider's cache. */
 export type InputTokens = { readonly input: number; readonly cacheReads: number };
 
-/** The tokens of a call as limits count them. */
+/** A call's token counts, in the form used by limits. */
 export type CountedTokens = InputTokens & { readonly output: number };
 
 /**
- * A call's cost in the token units. `input` is uncached input plus cache writes. Limits that count cache reads add
- * `cacheReads`. Output includes reasoning. In dollars, cache reads always count: see `costMicros`.
+ * Returns a call's cost in tokens. `input` is uncached input plus cache writes. Limits that count cache reads add
+ * `cacheReads`. Output includes reasoning. Dollar costs always include cache reads (see `costMicros`).
  */
 export function countedTokens(usage: Usage): CountedTokens {
   const { inputTokens, cacheReadTokens, cacheWriteTokens, outputTokens } = usage;

@@ -40,8 +40,8 @@ export function idOfValue(value: string | ClaimList): string {
 }
 
 /**
- * Returns the values to record in logs and the usage history. An entry in `members` replaces the list that it belongs
- * to.
+ * Returns the values to record in logs and the usage history. If `members` has an entry for a list claim, that single
+ * member is recorded instead of the list.
  */
 export function toRecordedValues(keys: CallKeys, members?: CustomValues): CustomValues {
   const values = Object.entries(keys).map(([part, value]) => [
@@ -51,7 +51,9 @@ export function toRecordedValues(keys: CallKeys, members?: CustomValues): Custom
   return { ...Object.fromEntries(values), ...members };
 }
 
-/** Like `parseCustomValues`, but keeps lists. Use it for the keys of a call that is charged after it was stored. */
+/**
+ * Like `parseCustomValues`, but keeps lists. Use it to restore the keys of a call that was stored and is charged later.
+ */
 export function parseCallKeys(data: unknown): CallKeys | undefined {
   const lists = Object.entries(mapOf(data)).flatMap(([part, value]) => {
     const list = isCustomPart(part) ? parseClaimList(value) : undefined;

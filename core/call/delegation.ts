@@ -1,4 +1,5 @@
-// Work that an agent does on behalf of its A2A callers, who are also charged for its calls (docs/adr/0060-a2a.md).
+// Describes work that an agent does on behalf of its A2A callers. Those callers are also charged for the agent's calls
+// (docs/adr/0060-a2a.md).
 
 import type { ClaimList } from './claim-list.ts';
 
@@ -6,8 +7,8 @@ import type { ClaimList } from './claim-list.ts';
 export const MAX_DELEGATION_DEPTH = 16;
 
 /**
- * An A2A caller whose limits are also charged for the called agent's calls. The fields are copied from the caller's own
- * call.
+ * An A2A caller that pays for delegated work: the called agent's calls also count against this caller's limits. The
+ * fields are copied from the caller's own call.
  */
 export type Payer = {
   readonly agent: string;
@@ -19,7 +20,9 @@ export type Payer = {
   readonly keys?: Readonly<Record<string, string | ClaimList>> | undefined;
   /** True if the session is the payer's pod. */
   readonly podSession: boolean;
-  /** The labels of the policies that select the payer; undefined if it calls through this process. */
+  /**
+   * The labels of the policies that select the payer. It is undefined if the payer's own calls go through this process.
+   */
   readonly policies?: readonly string[] | undefined;
 };
 

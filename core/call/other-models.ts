@@ -15,7 +15,7 @@ export type ModelRole = 'fallback' | 'helper' | 'unreported-helper';
 /** `model` is UNREADABLE_MODEL if the provider chooses it, or if its name cannot be read. */
 export type OtherModel = { readonly model: string; readonly role: ModelRole };
 
-/** The part of a call's usage that one model caused. The parts of a call add up to its whole cost. */
+/** One model's portion of a call's usage. The portions add up to the call's total cost. */
 export type ModelUsage = {
   /** The model's name in the request; undefined if the response names none of the request's models. */
   readonly requested: string | undefined;

@@ -3,7 +3,10 @@
 
 import { MEDIA, type MediaTokens, type Usage } from './usage.ts';
 
-/** The largest plausible token count: 100 times the largest context window, but below the 32-bit integer maximum. */
+/**
+ * The largest plausible token count. It is 100 times the largest context window, but still below the maximum 32-bit
+ * integer.
+ */
 const MAX_COUNT = 1e9;
 const MAX_SEARCHES = 100_000;
 /** The largest plausible cost of one call: $10,000. */

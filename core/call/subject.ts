@@ -13,7 +13,9 @@ export function partyOf(call: Call): string {
   return call.userVerified ? `user\n${call.tenant}\n${call.user}` : agentPartyOf(call);
 }
 
-/** The party of all of this agent's calls that have no verified user. */
+/**
+ * Returns the fair-queueing party for this agent. It is shared by all of the agent's calls that have no verified user.
+ */
 export function agentPartyOf({ tenant, agent }: Call): string {
   return `agent\n${tenant}\n${agent}`;
 }

@@ -22,13 +22,16 @@ export type TokenEstimate = {
   /** A lower bound on the input for ordinary text. Absent if `known` is the only reliable bound. */
   readonly prompt?: InputTokens | undefined;
   /**
-   * True if the caller capped its output. Then `strict.output` is that cap, and may make the call too large. Otherwise
-   * it is the model's maximum or a guess, which is clamped to the bucket's capacity.
+   * True if the caller capped its output. In that case `strict.output` is the cap, and it may make the call too large
+   * for a limit. Otherwise `strict.output` is the model's maximum or a guess, and is clamped to the bucket's capacity.
    */
   readonly outputBounded: boolean;
 };
 
-/** The output that a Strict limit treats as certain: the whole cap if the caller set one. */
+/**
+ * Returns the output tokens that a Strict limit assumes the call will use. If the caller set an output cap, this is the
+ * entire cap.
+ */
 export function knownStrictOutput({ strict, known, outputBounded }: TokenEstimate): number {
   return outputBounded ? strict.output : known.output;
 }

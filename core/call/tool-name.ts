@@ -4,11 +4,15 @@ const PREFIX = 'mcp__';
 const SEPARATOR = '__';
 
 /**
- * Gemini CLI's format. It is ambiguous if the server's name has underscores, so the first underscore ends that name.
+ * Matches Gemini CLI's tool name format. The format is ambiguous if the server name contains underscores, so the server
+ * name is assumed to end at the first underscore.
  */
 const SINGLE_UNDERSCORES = /^mcp_([^_]+)_(.+)$/;
 
-/** Every name of a tool, starting with the one without a server. Pass `server` if `name` does not include it. */
+/**
+ * Returns every name of a tool, starting with the name that has no server prefix. Pass `server` if `name` does not
+ * include it.
+ */
 export function namesOfTool(name: string, server?: string): string[] {
   if (server !== undefined) return [name, `${PREFIX}${server}${SEPARATOR}${name}`];
   const [, named, tool] = SINGLE_UNDERSCORES.exec(name) ?? [];

@@ -17,9 +17,9 @@
 // 7. Describe it: `unit` in core/policy/description.ts, proto/flyball/v1/limit_standing.proto and the list of units in
 //    docs/reference/errors.md. Then run `make generate`.
 //
-// `flyball simulate` and `flyball suggest` read use from the decision log. To support the unit there, log it
-// (sidecar/observe/records/) and read it in cli/simulate/, cli/suggest/ and core/suggest/.
-// The wire format has room for 32 positions (COST_BLOCK in lib/wire/report-message.ts).
+// `flyball simulate` and `flyball suggest` read usage from the decision log. To support the unit there, log it
+// (sidecar/observe/records/) and read it in cli/simulate/, cli/suggest/ and core/suggest/. The wire format has room for
+// 32 positions (COST_BLOCK in lib/wire/report-message.ts).
 
 /**
  * The units that have a position in a cost vector. Amounts are integers:
@@ -37,7 +37,10 @@ export const VECTOR_UNITS = [
   'USD',
 ] as const;
 
-/** All units. ArgumentSum, in millionths, has no position: each of its limits has its own amount (argument-sum.ts). */
+/**
+ * All units. ArgumentSum is counted in millionths. It has no position in a cost vector, because each ArgumentSum limit
+ * has a separate amount (see argument-sum.ts).
+ */
 export const UNITS = [...VECTOR_UNITS, 'ArgumentSum'] as const;
 
 export type VectorUnit = (typeof VECTOR_UNITS)[number];
@@ -64,15 +67,15 @@ export const UNIT_INDEX: Readonly<Record<VectorUnit, number>> = {
   USD: 8,
 };
 
-/** Positions of the token units with cache reads included. */
+/** The cost vector positions for token counts that include cache reads. */
 export const WITH_CACHE_READS = { InputTokens: 9, TotalTokens: 10 } as const;
 
 /** Sidecars send amounts to owners by position, so a new position must go at the end. */
 export const VECTOR_LENGTH = 11;
 
 /**
- * Amounts at the positions of UNIT_INDEX and WITH_CACHE_READS, VECTOR_LENGTH in all. A plain array: a typed array of
- * this size lives outside the heap, and there is one for each call.
+ * An array of VECTOR_LENGTH amounts, indexed by UNIT_INDEX and WITH_CACHE_READS. It is a plain array because every call
+ * has one, and a typed array of this size is allocated outside the heap.
  */
 export type CostVector = number[];
 

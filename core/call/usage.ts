@@ -4,7 +4,7 @@
 export const MEDIA = ['audio', 'image', 'video'] as const;
 export type Medium = (typeof MEDIA)[number];
 
-/** The tokens that encode one medium. They are included in the counts of the same names in `Usage`. */
+/** The token counts for one media type. They are also included in the `Usage` fields with the same names. */
 export type MediaTokens = Pick<Usage, 'inputTokens' | 'cacheReadTokens' | 'outputTokens'>;
 
 /** Billing units other than tokens. */
@@ -19,11 +19,11 @@ export type Sold = {
 };
 
 /**
- * The token counts of one call, and the other facts that its price depends on. A usage that was not reported is
- * `undefined`, never zeros. An optional field is absent if the response does not report it.
+ * The token counts of one call, and the other facts that determine its price. If the provider reported no usage, the
+ * value is `undefined` rather than all zeros. An optional field is absent if the response does not report it.
  */
 export type Usage = {
-  /** Input tokens that were not read from a cache (cache writes excluded too). */
+  /** Input tokens, excluding cache reads and cache writes. */
   readonly inputTokens: number;
   readonly cacheReadTokens: number;
   readonly cacheWriteTokens: number;
@@ -35,7 +35,7 @@ export type Usage = {
   readonly media?: { readonly [Name in Medium]?: MediaTokens | undefined } | undefined;
   /** Usage that is billed in non-token units, in addition to the tokens. */
   readonly sold?: Sold | undefined;
-  /** The tokens of a second model, which generated images for a tool. They are not included in the counts above. */
+  /** The usage of a second model that generated images for a tool. Its tokens are not included in the counts above. */
   readonly imageTool?: Usage | undefined;
   /** Web searches that the provider ran and bills per search. */
   readonly webSearches?: number | undefined;
@@ -45,9 +45,9 @@ export type Usage = {
   readonly fileSearches?: number | undefined;
   /** The cost reported in the response, in integer micro-dollars. Only trusted for some providers. */
   readonly reportedMicros?: number | undefined;
-  /** The id of the response, by which a later call can continue from it. */
+  /** The response id. A later call can use it to continue from this response. */
   readonly id?: string | undefined;
-  /** The model that served the call, as the response names it. */
+  /** The model that served the call, as reported in the response. */
   readonly model?: string | undefined;
   /**
    * The service tier that served the call, in lower case: `flex`, `priority`, `batch`, `fast`, `ultrafast`, `optimized`,
@@ -57,15 +57,16 @@ export type Usage = {
   /** Whether the call was processed within one region, for which the provider bills a surcharge. */
   readonly isRegional?: boolean | undefined;
   /**
-   * Set if the server reports each choice separately, and the counts are sums. With `some`, reports are missing: the
-   * input is extrapolated, and the output is too low.
+   * Set if the server reports usage separately for each choice, so that the counts are sums. `some` means that reports
+   * are missing for some choices. In that case the input is extrapolated and the output is undercounted.
    */
   readonly summedChoices?: 'all' | 'some' | undefined;
   /**
-   * Set if the counts above are not billed as a single prompt: either the provider ran several prompts (compaction, an
-   * advisor, a fallback), or some tokens are free (a model's refusal, retrieved search results). Lists each billed
-   * prompt with its model, starting with the one that produced the response. The parts are priced separately, instead
-   * of the counts. Free tokens belong to no part, so the list may be empty.
+   * The individually billed prompts, each with its model. The prompt that produced the response comes first. When this
+   * is set, the parts are priced instead of the counts above.
+   *
+   * It is set in two cases: the provider ran several prompts (compaction, an advisor, a fallback), or some tokens are
+   * free (a model's refusal, retrieved search results). Free tokens belong to no part, so the list may be empty.
    */
   readonly parts?: readonly Usage[] | undefined;
 };

@@ -16,7 +16,10 @@ export function parseUsd(text: string): number | undefined {
   return Number(dollars) * MICROS_PER_USD + Number(fraction.padEnd(6, '0'));
 }
 
-/** Micro-dollars as a decimal string with two to six decimals, exact: 25000000 is `25.00`, -1500 is `-0.0015`. */
+/**
+ * Formats micro-dollars as an exact decimal string with two to six decimal places. For example, 25000000 is `25.00` and
+ * -1500 is `-0.0015`.
+ */
 export function toUsd(micros: number): string {
   const whole = Math.abs(micros);
   const decimals = String(whole % MICROS_PER_USD)

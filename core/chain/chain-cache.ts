@@ -105,7 +105,10 @@ export class ChainCache {
     return toConditionGroups([...conditions].filter((condition) => condition !== undefined));
   }
 
-  /** One `when` condition per member of a list claim in `per`. Each decides whether that member's bucket is charged. */
+  /**
+   * Returns one `when` condition for each member of a list claim that the rule uses in `per`. Each condition decides
+   * whether that member's bucket is charged.
+   */
   #memberConditionsOf(rule: LimitRule, call: Call): CallCondition[] {
     if (rule.match.when === undefined) return [];
     return memberRulesOf(rule, call)
@@ -173,8 +176,8 @@ export class ChainCache {
   }
 
   /**
-   * Returns the rule variant with the limit of the call's bucket. A key whose own limit is 0 may not use an overflow
-   * bucket.
+   * Returns the variant of the rule that has the same limit as the call's bucket. If the key's own limit is 0, the key
+   * may not use an overflow bucket.
    */
   #variantOf(rule: LimitRule, row: BucketIndex, call: Call): LimitRule {
     if (rule.overrides === undefined) return rule;
@@ -186,10 +189,13 @@ export class ChainCache {
   }
 }
 
-/** The number of list-claim characters that use about as much memory as one ordinary chain. */
+/** This many characters of list claims use about as much memory as one ordinary chain. */
 const CHARACTERS_PER_CHAIN = 1_024;
 
-/** The chain's cache weight, in ordinary chains, so that long list claims cannot inflate the cache's memory. */
+/**
+ * Returns the chain's cache weight, where an ordinary chain weighs 1. Long list claims add weight, so that they cannot
+ * inflate the cache's memory usage.
+ */
 function weightOf({ rules }: Chain, { keys = {} }: Call, groups: ConditionGroups): number {
   const lists = Object.values(keys).filter((value) => typeof value === 'object');
   if (lists.length === 0) return 1;
@@ -199,9 +205,9 @@ function weightOf({ rules }: Chain, { keys = {} }: Call, groups: ConditionGroups
 }
 
 /**
- * The call attributes that at least one rule reads, which form the cache key. Other attributes are excluded, so that a
- * new session per call, for example, cannot fill the cache. `toolNames` must be last: its length varies, so a name
- * could be confused with the next part.
+ * Returns the call attributes that form the cache key. Only attributes that some rule reads are included. Otherwise, a
+ * new session per call could fill the cache, for example. `toolNames` must come last because its length varies, so a
+ * name could be confused with the next part.
  */
 function partsOf({ rules, tools }: PolicySet): readonly ChainPart[] {
   const parts = new Set<ChainPart>(rules.flatMap(({ per, match }) => [...per, ...matchedParts(match)]));
@@ -230,7 +236,7 @@ export function matches(rule: LimitRule, call: Call): boolean {
     return false;
   if (!isInScope(rule, call.tenant)) return false;
   const { agents, kinds, tools, models, upstreams } = rule.match;
-  // A limit applies if the model is unknown. Otherwise an unreadable route would bypass it.
+  // A limit applies if the model is unknown. Otherwise a call that cannot be parsed would bypass the limit.
   const isUnreadable = call.model === UNREADABLE_MODEL;
   return (
     (kinds === undefined || isOfKind(kinds, call) || (isUnreadable && kinds.includes('LLM'))) &&
@@ -253,7 +259,7 @@ export function matchesKeys(match: Match, call: Call): boolean {
   );
 }
 
-/** A tool call over HTTP is of both kinds: HTTP and Tool. */
+/** A tool call over HTTP matches both the HTTP kind and the Tool kind. */
 function isOfKind(kinds: readonly CallKind[], call: Call): boolean {
   return kinds.includes(call.kind) || (kinds.includes('Tool') && isTool(call));
 }

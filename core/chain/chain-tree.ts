@@ -1,4 +1,5 @@
-// The index of the chain cache: a trie over the attributes of a call, then over the results of `when` conditions.
+// The index of the chain cache. It is a trie keyed first by a call's attributes, and then by the results of `when`
+// conditions.
 
 import type { Call, KeyPart } from '../call/call.ts';
 import { idOfValue, valueOfPart } from '../call/custom-parts.ts';
@@ -14,7 +15,9 @@ export type ChainPart =
   | 'verifiedUser'
   | 'toolNames';
 
-/** Conditions to evaluate for a call, in groups whose results fit into the bits of one integer. */
+/**
+ * The conditions to evaluate for a call. They are grouped so that each group's results fit into one integer bitmask.
+ */
 export type ConditionGroups = readonly (readonly CallCondition[])[];
 
 export const NO_CONDITIONS: ConditionGroups = [];
@@ -36,15 +39,15 @@ type Placement = { readonly groups: ConditionGroups; readonly weight: number };
 /** A node of the trie. `next` is keyed by an attribute value, or by the result bits of a group. */
 type Branch<Leaf> = {
   readonly next: Map<string | number, Branch<Leaf>>;
-  /** On the node after the last attribute: the conditions to evaluate next. */
+  /** The conditions to evaluate next. Set only on the node that follows the last attribute. */
   groups: ConditionGroups;
   leaf: Leaf | undefined;
 };
 
 /**
- * A trie, so that a lookup builds no key. `parts` must be the same for all calls, and calls with equal values for them
- * must have the same conditions. Conditions are evaluated on every lookup: their inputs, such as a path or a token
- * count, have too many values to index.
+ * A trie of call attributes, which avoids building a key for each lookup. `parts` must be the same for all calls. Calls
+ * with equal values for those parts must have the same conditions. Conditions are evaluated on every lookup, because
+ * their inputs (such as a path or a token count) have too many values to index.
  */
 export class ChainTree<Leaf> {
   /** The sum of the weights given to `add`. */
@@ -57,7 +60,7 @@ export class ChainTree<Leaf> {
   readonly #fromModel = createBranch<Leaf>();
   readonly #wrappers = createBranch<Leaf>();
 
-  /** The leaf that was added for a call with the same attributes and condition results. */
+  /** Returns the leaf stored for this call's attributes and condition results, if there is one. */
   find(parts: readonly ChainPart[], call: Call): Leaf | undefined {
     let branch: Branch<Leaf> | undefined = this.#rootOf(call);
     for (const part of parts) {

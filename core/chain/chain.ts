@@ -7,28 +7,33 @@ import type { Restriction } from '../policy/restriction.ts';
 
 /** The buckets of one call, as parallel arrays over its rules. A position (`at`) is an index into them. */
 export type Chain = {
-  /** The complete chain, if this chain contains only the locally decided buckets; otherwise undefined. */
+  /** If this chain contains only the locally decided buckets, this is the complete chain. Otherwise it is undefined. */
   readonly whole: Chain | undefined;
   readonly rules: readonly LimitRule[];
   readonly rows: Int32Array;
   /** The unit that each rule counts, as a position in a cost vector. */
   readonly unitAt: Uint8Array;
-  /** For each rule, the index of its charge and of its known cost in a CallCost. */
+  /** For each rule, the CallCost indexes of the amount to charge and of the known minimum cost. */
   readonly chargeAt: Uint16Array;
   readonly knownAt: Uint16Array;
-  /** Rows of the enforced limits that release units when calls end: concurrency limits and budgets. */
+  /** The bucket rows that may regain units when calls end. These belong to enforced concurrency limits and budgets. */
   readonly freedByEnds: readonly number[];
   /** Positions of rules that count how long a call runs. */
   readonly timed: readonly number[];
-  /** Positions of budgets with a pace. */
+  /** Positions of paced budgets. */
   readonly paced: readonly number[];
   /** Positions of rules that count sessions. */
   readonly sessions: readonly number[];
-  /** Positions of rules that sum an argument. They need a cost that `withSums` has extended for this chain. */
+  /**
+   * Positions of rules that sum an argument. For these rules, the call's cost must first be extended with `withSums`.
+   */
   readonly sums: readonly number[];
-  /** Positions of shared rules, whose buckets an owner keeps. */
+  /** Positions of shared rules. Their buckets are managed by an owner. */
   readonly shared: readonly number[];
-  /** Positions of enforced strict rules that count output: the cap of a call may be lowered for them. */
+  /**
+   * Positions of the enforced strict rules that count output tokens. A call's output cap may be lowered to fit these
+   * rules.
+   */
   readonly capped: readonly number[];
   /** Positions of enforced rules with a limit or maximum of 0. They forbid every call that consumes their unit. */
   readonly zeros: readonly number[];
@@ -83,15 +88,18 @@ export function chainWithout(whole: Chain, positions: readonly number[]): Chain 
   return { ...part, whole, forbiddenBy, shadowForbiddenBy };
 }
 
-/** The complete chain without the rules that have already counted the call. Rules whose limit is now 0 are kept. */
+/**
+ * Returns the complete chain, minus the rules that have already counted the call. A rule is kept anyway if its limit is
+ * now 0.
+ */
 export function chainUncounted(chain: Chain, counted: readonly string[]): Chain {
   const positions = positionsOf(chain.rules, (rule) => counted.includes(rule.id) && !allowsNothing(rule));
   return { ...chainWithout(chain, positions), whole: undefined };
 }
 
 /**
- * The positions, excluding `skipped`, that duplicate the bucket of an earlier position. Rules with a limit of 0 are
- * never included.
+ * Returns the positions that use the same bucket as an earlier position. Positions in `skipped` and rules with a limit
+ * of 0 are never included.
  */
 export function repeatedPositionsOf({ rules, rows }: Chain, skipped: readonly number[]): number[] {
   const seen = new Set<number>();
@@ -108,7 +116,7 @@ export function chargeAtOf({ reserve, unitIndex }: LimitRule): number {
   return (reserve === 'Strict' ? STRICT : LEARNED) + unitIndex;
 }
 
-/** The index in a CallCost of the amount that the call is certain to cost under this rule. */
+/** Returns the CallCost index of the call's known minimum cost under this rule. */
 export function knownAtOf(rule: LimitRule): number {
   return knownBlockOf(rule) + rule.unitIndex;
 }
@@ -120,8 +128,8 @@ function positionsOf(rules: readonly LimitRule[], has: (rule: LimitRule) => bool
 }
 
 /**
- * Under a strict limit, a call's worst-case tokens and dollars must fit, because its caller can cap them. A caller
- * cannot cap how long a tool runs.
+ * Under a strict limit, a call's worst-case tokens and dollars must fit, because the caller can cap them. This does not
+ * apply to compute time, because a caller cannot cap how long a tool runs.
  */
 function knownBlockOf({ reserve, strict, unit }: LimitRule): number {
   if (strict && METERED_UNITS.has(unit)) return STRICT;

@@ -29,19 +29,28 @@ export type DecideRequest = {
   /** Set if the front end can lower the call's output cap. If omitted, the cost is fixed. */
   readonly output?: OutputCap | undefined;
   /**
-   * Whether the provider does work that no cap bounds, such as running tools. If so, strict limits cannot be enforced.
+   * Whether the provider does work that the output cap does not limit, such as running tools. If so, strict limits
+   * cannot be enforced.
    */
   readonly isUnbounded?: boolean | undefined;
-  /** Why the cost is unreadable or unbounded, and the fix. One sentence, which replaces the general one in a denial. */
+  /**
+   * One sentence that explains why the cost is unreadable or unbounded, and how to fix it. It replaces the generic
+   * explanation in a denial.
+   */
   readonly why?: string | undefined;
-  /** For an unpriced model that may be self-hosted: the flag that declares it as such. */
+  /**
+   * The command-line flag that declares the model as self-hosted. Set if the model has no price and may be self-hosted.
+   */
   readonly ownServerFlag?: string | undefined;
   /** Whether the call costs dollars but no tokens. A token limit then allows it only if a USD limit also applies. */
   readonly isWithoutTokens?: boolean | undefined;
   readonly hold: HoldPolicy;
   /** A stable 32-bit hash that identifies the caller in the retry queue. */
   callerHash(): number;
-  /** Ids of the rules that counted this call in a model's response. They are not checked or charged again. */
+  /**
+   * Ids of the rules that already counted this tool call when it appeared in a model's response. They are not checked
+   * or charged again.
+   */
   readonly countedBy?: readonly string[] | undefined;
   readonly terms?: SharedTerms | undefined;
   /**
@@ -54,7 +63,7 @@ export type DecideRequest = {
 /** The summed arguments in millionths, by rule id. An owner receives no other argument data. */
 export type Sums = Readonly<Record<string, number>>;
 
-/** The weight of the call's party in the admission queue of this limit. */
+/** Returns the caller's fair-queueing weight in this limit's admission queue. */
 export function weightOf({ weightUnder }: Pick<DecideRequest, 'weightUnder'>, rule: LimitRule): number {
   return weightUnder?.(rule) ?? 1;
 }

@@ -23,14 +23,14 @@ export type Demand = {
   /** Units that are missing now; 0 or less when the call fits. */
   readonly missing: number;
   /**
-   * Units that open calls may refund when they end. Infinity if the call only needs to wait for open calls to end,
-   * either under a concurrency limit or under a budget that may then have enough. For a learned budget, "enough" means
-   * the cost of a typical call.
+   * Units that open calls may refund when they end. It is Infinity if the call only needs to wait for open calls to
+   * end. That is the case under a concurrency limit, and under a budget that may have enough afterwards. For a learned
+   * budget, "enough" means the cost of a typical call.
    */
   readonly returnable: number;
   /** The time until the bucket has the amount, assuming no other charges; Infinity if it never will. */
   readonly waitMs: number;
-  /** True if a budget has enough left, and only its pace makes the call wait. */
+  /** True if the budget has enough units left and the call is delayed only by pacing. */
   readonly isPaced?: boolean;
 };
 
@@ -86,7 +86,7 @@ export class DemandCalculator {
     return this.#missing(chain, cost, at, nowMs) <= 0 && !this.#isTooLarge(chain, cost, at);
   }
 
-  /** True if the call's worst-case cost fits every strict limit on output. Charges nothing. */
+  /** True if the call's worst-case cost fits every strict limit that counts output. Charges nothing. */
   hasRoom(chain: Chain, cost: CallCost, room: RoomTime, nowMs: number): boolean {
     return chain.capped.every((at) => {
       const bucketRow = chain.rows[at] as number;
@@ -108,14 +108,20 @@ export class DemandCalculator {
     return Math.min(cost[chain.chargeAt[at] as number] as number, most);
   }
 
-  /** The first position at or after `from` where budget pacing blocks the call; the chain's length if there is none. */
+  /**
+   * Returns the first position at which budget pacing blocks the call, searching from `from`. Returns the chain's
+   * length if there is none.
+   */
   firstAheadOfPace(chain: Chain, cost: CallCost, nowMs: number, from: number): number {
     const isAhead = (at: number): boolean =>
       (cost[chain.chargeAt[at] as number] as number) > Math.max(0, this.#available(chain, at, nowMs));
     return chain.paced.find((at) => at >= from && isAhead(at)) ?? chain.rows.length;
   }
 
-  /** Units that this process's open calls may refund to a budget in its current period; undefined if none is open. */
+  /**
+   * Returns how many units may be refunded to a budget's current period by open calls in this process. Returns
+   * undefined if no such call is open.
+   */
   refundableOf(bucketRow: BucketIndex): number | undefined {
     return this.#buckets.isSpendingHere(bucketRow) ? this.#returnableHere(bucketRow) : undefined;
   }
@@ -125,7 +131,10 @@ export class DemandCalculator {
     return this.#returnableHere(bucketRow) + (this.#buckets.heldElsewhere.get(bucketRow) ?? 0);
   }
 
-  /** The units that the call lacks. 0 if a learned limit has enough for a typical call and no other call is open. */
+  /**
+   * Returns how many more units the bucket needs to allow the call. Returns 0 if a learned limit has enough for a
+   * typical call and no other call is open.
+   */
   #missing(chain: Chain, cost: CallCost, at: number, nowMs: number): number {
     const bucketRow = chain.rows[at] as number;
     const missing = this.clampedAmount(chain, cost, at) - this.#available(chain, at, nowMs);
@@ -144,8 +153,8 @@ export class DemandCalculator {
   }
 
   /**
-   * A lower bound on the call's cost. Budgets also take the prompt size into account. Rates do not, because refill pays
-   * off a call that exceeds the burst.
+   * Returns a lower bound on the call's cost. For budgets, the bound also accounts for the prompt size. For rates it
+   * does not, because refill pays off the debt of a call that exceeds the burst.
    */
   #knownAmount(chain: Chain, cost: CallCost, at: number): number {
     const known = cost[chain.knownAt[at] as number] as number;
@@ -153,7 +162,7 @@ export class DemandCalculator {
     return Math.max(known, cost[PROMPT + (chain.unitAt[at] as number)] as number);
   }
 
-  /** The demand on a budget with a pace, with the wait that the pace requires. */
+  /** Returns the demand on a paced budget, including the wait caused by pacing. */
   #pacedDemand(chain: Chain, cost: CallCost, demand: Demand, nowMs: number): Demand {
     const { at, row: bucketRow } = demand;
     const rule = chain.rules[at] as LimitRule;
@@ -168,8 +177,8 @@ export class DemandCalculator {
   }
 
   /**
-   * The units that the call must wait for: its own amount, or the typical amount if a learned budget has less than
-   * that.
+   * Returns the number of units that the call must wait for. This is normally the call's own amount. If a learned
+   * budget cannot cover even a typical call, the result is capped at the typical amount.
    */
   #awaitedAmount(
     chain: Chain,
@@ -189,7 +198,7 @@ export class DemandCalculator {
     return (cost[TYPICAL + (chain.unitAt[at] as number)] as number) <= left;
   }
 
-  /** True if no open call holds units of this budget or token bucket. */
+  /** True if no open call has reserved units from this budget or token bucket. */
   #hasNoOpenCall(bucketRow: BucketIndex): boolean {
     const buckets = this.#buckets;
     return buckets.isBudget(bucketRow)
@@ -212,8 +221,9 @@ export class DemandCalculator {
   }
 
   /**
-   * The maximum refund to a bucket from open calls: their reservations minus their confirmed usage. Computed on demand,
-   * so that allowed calls maintain no sum. Cached, because a flood of denied calls needs the same sum.
+   * Returns the most that open calls can refund to a bucket: their reservations minus their confirmed usage. The sum is
+   * computed on demand, so that allowed calls need not maintain it. It is cached, because a flood of denied calls needs
+   * the same sum.
    */
   #returnableHere(bucketRow: BucketIndex): number {
     const reservations = this.#reservations;

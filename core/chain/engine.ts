@@ -47,7 +47,7 @@ export class Engine {
   readonly #buckets: BucketTable;
   readonly #reservations = new ReservationTable();
   readonly #calculator: DemandCalculator;
-  /** Reservations that are charged for the time that they run. */
+  /** Reservations that are charged for their running time. */
   readonly #running = new Set<ReservationId>();
 
   constructor(buckets: BucketTable) {
@@ -68,8 +68,8 @@ export class Engine {
   }
 
   /**
-   * Charges every bucket of the chain or none. An estimate is clamped to the bucket's capacity, so only a known cost
-   * can be too large. A cost of 0 passes at any level.
+   * Charges either every bucket in the chain or none of them. An estimated cost is clamped to the bucket's capacity, so
+   * a call is too large only if its known cost exceeds that capacity. A cost of 0 always fits.
    */
   reserve(chain: Chain, cost: CallCost, nowMs: number): ReserveResult {
     const shadowed: number[] = [];
@@ -84,7 +84,9 @@ export class Engine {
     return { kind: 'allowed', reservation: this.#openClamped(chain, cost, nowMs, shadowed), shadowed };
   }
 
-  /** Charges every bucket of the chain, into debt if necessary, for a call that is already running. */
+  /**
+   * Charges every bucket in the chain, even if that puts a bucket into debt. Used for a call that is already running.
+   */
   resume(chain: Chain, cost: CallCost, nowMs: number): ReservationId {
     return this.#openClamped(chain, cost, nowMs, []);
   }
@@ -167,8 +169,9 @@ export class Engine {
   }
 
   /**
-   * Settles the charges that `topUp` added to one bucket, which are refunded first. Returns the part of the reported
-   * usage that counts against the initial charge, or UNKNOWN if the usage is unknown.
+   * Settles the additional charges that `topUp` made to one bucket. They are refunded before the initial charge.
+   * Returns the portion of the reported usage that counts against the initial charge, or UNKNOWN if the usage is
+   * unknown.
    */
   #closeToppedUp(row: ReservationRow, at: number, reserved: number, reported: number): number {
     const toppedUp = this.#reservations.toppedUpOf(row);
@@ -223,8 +226,8 @@ export class Engine {
   }
 
   /**
-   * Charges each running tool call for the elapsed time that was not charged yet, and returns their chains. Renews no
-   * deadline, because elapsed time does not show that a call is still alive.
+   * Charges each running tool call for any elapsed time that has not been charged yet. Returns the chains of those
+   * calls. It does not renew deadlines, because elapsed time does not prove that a call is still alive.
    */
   chargeRunning(nowMs: number): Chain[] {
     return Array.from(this.#running, (reservation) => {
@@ -236,7 +239,9 @@ export class Engine {
     });
   }
 
-  /** Charges one bucket of a reservation the part of `used` that was not charged yet. */
+  /**
+   * Raises a reservation's charge on one bucket to `used`, by charging only the amount that has not been charged yet.
+   */
   #topUpAt(row: ReservationRow, at: number, used: number, nowMs: number): void {
     const reservations = this.#reservations;
     const bucketRow = reservations.chainOf(row).rows[at] as number;
@@ -261,16 +266,16 @@ export class Engine {
   }
 
   /**
-   * Withholds the units of a call that a sidecar may start later. Until `release`, its token buckets refill only up to
-   * their capacity minus the reserved amount. Call it at most once, right after reserving.
+   * Withholds the units reserved for a call that a sidecar may start later. Until `release` is called, the call's token
+   * buckets refill only up to their capacity minus the reserved amount. Call this at most once, right after reserving.
    */
   withhold(reservation: ReservationId, nowMs: number): void {
     this.#withhold(reservation, 1, nowMs);
   }
 
   /**
-   * Reverses `withhold` once the call has started or been abandoned. No other call could use the withheld units in the
-   * meantime, so token buckets later refund unused units as if they had been reserved now.
+   * Reverses `withhold` once the call has started or been abandoned. For later refunds, token buckets treat the units
+   * as if they had been reserved now, because no other call could use them while they were withheld.
    */
   release(reservation: ReservationId, nowMs: number): void {
     this.#withhold(reservation, -1, nowMs);
@@ -298,8 +303,8 @@ export class Engine {
   // Queries, which charge nothing
 
   /**
-   * The call's demand on each enforced bucket in which it has a cost. Charges nothing. If the known cost exceeds a
-   * bucket's capacity, the result is too-large, and the demand on that bucket is the known cost.
+   * Returns the call's demand on each enforced bucket that it would be charged to. Charges nothing. If the known cost
+   * exceeds a bucket's capacity, the result is too-large, and the demand on that bucket is the known cost.
    */
   demands(chain: Chain, cost: CallCost, nowMs: number): Demands {
     const enforced: number[] = [];
@@ -312,12 +317,12 @@ export class Engine {
     return this.#calculator.demandsAt(chain, cost, positions, nowMs);
   }
 
-  /** True if the call's worst-case cost fits every strict limit on output. */
+  /** True if the call's worst-case cost fits every strict limit that counts output. */
   hasRoom(chain: Chain, cost: CallCost, room: RoomTime, nowMs: number): boolean {
     return this.#calculator.hasRoom(chain, cost, room, nowMs);
   }
 
-  /** See `DemandCalculator.leasedOf`. */
+  /** See `DemandCalculator.refundableOf`. */
   refundableOf(bucketRow: BucketIndex): number | undefined {
     return this.#calculator.refundableOf(bucketRow);
   }
@@ -328,8 +333,8 @@ export class Engine {
   }
 
   /**
-   * The amount that an open reservation has charged to the current period of the budget at this position; 0 for other
-   * limits.
+   * Returns how much an open reservation has charged to the budget at position `at`, counting only the current period.
+   * Returns 0 if the limit is not a budget.
    */
   budgetChargeAt(reservation: ReservationId, at: number): number {
     const reservations = this.#reservations;
@@ -378,7 +383,8 @@ export class Engine {
 }
 
 /**
- * A reported amount as an integer, or UNKNOWN. For ArgumentSum, the report only indicates whether the call was made.
+ * Returns a reported amount as an integer, or UNKNOWN. For ArgumentSum, the report only indicates whether the call was
+ * made.
  */
 function reportedOf(actual: CostVector | undefined, unit: number, chargeAt: number): number {
   const reported = actual === undefined ? UNKNOWN : toAmount(actual[unit] as number, UNKNOWN);

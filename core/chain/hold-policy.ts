@@ -8,30 +8,33 @@ import type { LimitRule } from '../policy/plan.ts';
  * `maxWaitMs`, and an extended hold at most its `maxEndWaitMs`. The two are equal if the limit sets `onLimit.maxWait`.
  */
 export type HoldPolicy = {
-  /** The longest hold of any kind that the client's timeout allows. With 0, the call is never held. */
+  /** The maximum time that the call may be held, given the client's timeout. If it is 0, the call is never held. */
   readonly maxHoldMs: number;
-  /** Allows an extended hold while the call waits for running calls to end, or is a retry that arrived on time. */
+  /**
+   * If true, an extended hold is allowed in two cases: the call is waiting for running calls to end, or it is a retry
+   * that arrived on time.
+   */
   readonly hasKnownTimeout?: boolean | undefined;
   /**
-   * Allows an extended hold regardless of what the call waits for. Set for clients that announce a deadline, drop a
-   * denied call, or sleep without informing the user.
+   * If true, an extended hold is allowed regardless of what the call is waiting for. It is set for clients that
+   * announce a deadline, drop a denied call, or sleep without informing the user.
    */
   readonly prefersHold?: boolean | undefined;
-  /** A further bound on extended holds, for a client whose timeout is assumed rather than announced. */
+  /** An additional bound on extended holds. Used when the client's timeout is assumed rather than announced. */
   readonly maxExtendedHoldMs?: number | undefined;
   /** The longest wait for a person's approval, including any holds. If omitted, a timeout is assumed. */
   readonly maxApprovalWaitMs?: number | undefined;
   /**
-   * How long the request has already been held. This has been deducted from the client's bounds, but must still be
-   * deducted from each limit's.
+   * How long the request has already been held. This time has been deducted from the client's bounds, but must still be
+   * deducted from each limit's maximum wait.
    */
   readonly alreadyHeldMs?: number | undefined;
 };
 
-/** The call is allowed or denied immediately. */
+/** A hold policy under which the call is allowed or denied immediately. */
 export const NO_HOLD: HoldPolicy = { maxHoldMs: 0 };
 
-/** Returns the policy, or a reserve request, with `waitedMs` deducted from its longest hold. */
+/** Deducts `waitedMs` from the maximum hold time of a hold policy or reserve request, and returns the result. */
 export function deductWait<Hold extends HoldPolicy>(hold: Hold, waitedMs: number): Hold {
   return { ...hold, maxHoldMs: Math.max(0, hold.maxHoldMs - waitedMs) };
 }

@@ -1,7 +1,7 @@
-// Implements `budget.resetAfterIdle`: an idle key starts at 0 again, so its bucket can be evicted.
+// Implements `budget.resetAfterIdle`. An idle key's usage is reset to 0, so that its bucket can be evicted.
 //
 // The reset time is saved with a margin, like the usage itself. Most calls then need no write, and a restart never
-// makes the reset earlier.
+// makes the reset happen earlier.
 
 import { isForgettable } from '../bucket/bucket-lifecycle.ts';
 import type { BucketIndex } from '../bucket/bucket-shape.ts';
@@ -14,7 +14,9 @@ import type { DurableUsage } from '../key/durable-usage.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import type { Chain } from './chain.ts';
 
-/** The margin: a key may be reset later by this fraction of the idle time. */
+/**
+ * The margin added to the saved reset time, as a fraction of the idle time. A key may be reset up to this much later.
+ */
 const AHEAD_SHARE = 1 / 16;
 
 /** Validates JSON data as an IdleEnd. */
@@ -91,7 +93,8 @@ export class IdleBudgets {
     const end = idleEndOf(this.#buckets, row);
     const wallMs = this.#buckets.wallMs(nowMs);
     if (end?.afterMs !== idleMs || wallMs < end.atMs) return false;
-    // If the clock merely returned to its time before it was set back, the key has not really been idle.
+    // A clock that was set back may jump forward to its earlier time again. Such a jump does not mean that the key was
+    // idle.
     const { formerMs = wallMs } = end;
     if (wallMs < formerMs && !isTooLate({ ...end, atMs: formerMs }, wallMs)) return false;
     const isKnown = !this.isInDoubt && this.#durable?.isUpToDate(row) !== false;

@@ -21,23 +21,26 @@ export const NOT_CHARGED = -1;
 /** An open reservation is settled at its reserved amount after this long without a progress report or renewal. */
 export const RESERVATION_DEADLINE_MS = 15 * 60_000;
 
-/** At most 2^20 reservations are open. The other bits of an id count how often its row was used. */
+/**
+ * At most 2^20 reservations can be open. An id's low bits give its row, and the remaining bits count how often that row
+ * has been used.
+ */
 const MAX_ROWS = 2 ** 20;
 
-/** The row of an id is its low bits. The mask also works for ids beyond 32 bits. */
+/** Extracts the row from the low bits of an id. The mask also works for ids wider than 32 bits. */
 const ROW_MASK = MAX_ROWS - 1;
 
 const INITIAL_ROWS = 64;
 
-/** Building an index of the rows by bucket costs about as much as this many scans. */
+/** Indexing the reservations by bucket costs about as much as this many full scans. */
 const SCANS_PER_INDEX = 16;
 
 /** The amounts charged to a running call beyond its reservation, by position in the chain. */
 export type TopUpCharges = {
   readonly amounts: Float64Array;
   /**
-   * The mark of each bucket's first additional charge. Later additional charges are refunded as if they had been made
-   * at that time.
+   * The mark (sequence number) of the first additional charge on each bucket. Later additional charges are refunded as
+   * if they had been made together with the first.
    */
   readonly marks: Float64Array;
 };
@@ -170,17 +173,20 @@ export class ReservationTable {
     this.#changes += 1;
   }
 
-  /** The mark under which the buckets recorded the initial charges. */
+  /** Returns the mark (sequence number) of the reservation's initial charges. */
   markOf(row: ReservationRow): number {
     return this.#marks[row] as number;
   }
 
-  /** Records the end of `Engine.withhold`. From then on, token buckets track the charge under this new mark. */
+  /**
+   * Records that the reservation's units are no longer withheld (see `Engine.withhold`). From then on, token buckets
+   * track the charge under the new `mark`.
+   */
   release(row: ReservationRow, mark: number): void {
     this.#releasedMarks[row] = mark;
   }
 
-  /** The mark from `release`; undefined if the reservation was not released. */
+  /** Returns the mark that was passed to `release`, or undefined if the reservation was not released. */
   releasedMarkOf(row: ReservationRow): number | undefined {
     return this.#releasedMarks[row];
   }
@@ -195,8 +201,8 @@ export class ReservationTable {
   }
 
   /**
-   * Calls `visit` for every open reservation whose chain includes this bucket, passing the bucket's position in the
-   * chain. Calling it for every bucket takes linear time in total.
+   * Calls `visit` for every open reservation that includes this bucket, passing the bucket's position in the
+   * reservation's chain. Calling this method for all buckets takes linear time in total.
    */
   forEachAt(bucketRow: BucketIndex, visit: (row: ReservationRow, at: number) => void): void {
     if (this.#scanned?.changes !== this.#changes) this.#scanned = { changes: this.#changes, scans: 0 };

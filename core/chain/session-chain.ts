@@ -1,10 +1,11 @@
-// Limits on sessions charge only the call that starts a session. Calls of an active session cost nothing under them.
+// Session limits charge only the call that starts a session. They do not charge later calls while the session is
+// active.
 
 import type { BucketTable } from '../bucket/bucket-table.ts';
 import { NOTHING } from '../call/cost.ts';
 import type { Chain } from './chain.ts';
 
-/** The chain for a call of this session: limits under which the session is active charge nothing. */
+/** Returns the chain for a call in this session. A limit charges nothing if it already counts the session as active. */
 export function chainOfSession(chain: Chain, session: string, buckets: BucketTable, nowMs: number): Chain {
   const active = chain.sessions.filter((at) =>
     buckets.sessionsOf(chain.rows[at] as number)?.has(session, nowMs),
@@ -15,7 +16,7 @@ export function chainOfSession(chain: Chain, session: string, buckets: BucketTab
   return { ...chain, chargeAt };
 }
 
-/** Marks the session of an allowed call as active, except under the Shadow rules that would have denied the call. */
+/** Marks the session of an allowed call as active. Shadow rules that would have denied the call are skipped. */
 export function addSession(
   chain: Chain,
   session: string,

@@ -2,7 +2,7 @@
 
 export const ALPHABET = '0123456789ABCDEFGHJKMNPQRSTVWXYZ';
 
-/** All pairs of characters by their ten-bit value, so that an id takes only a few lookups. */
+/** A lookup table from each ten-bit value to its two characters, so that encoding an id takes only a few lookups. */
 export const PAIRS: readonly string[] = Array.from({ length: 1_024 }, (_, index) => toBase32(index, 2));
 
 const VALUE_OF = new Int8Array(128).fill(-1);

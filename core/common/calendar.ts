@@ -15,12 +15,12 @@ export function isTimeZone(name: string): boolean {
   return attempt(() => startOf(Temporal.PlainDate.from('1970-01-01'), name)) !== undefined;
 }
 
-/** The period in words: `per month`, or `in total`. */
+/** Describes the period in words, such as `per month` or `in total`. */
 export function periodWords(period: PeriodName): string {
   return period === 'Total' ? 'in total' : `per ${period.toLowerCase()}`;
 }
 
-/** One period: wall-clock milliseconds since 1970, the end excluded. A `Total` period has infinite bounds. */
+/** One period, in wall-clock milliseconds since 1970. The end is exclusive. A `Total` period has infinite bounds. */
 export type Period = { readonly startMs: number; readonly endMs: number };
 
 const ALWAYS: Period = { startMs: Number.NEGATIVE_INFINITY, endMs: Number.POSITIVE_INFINITY };
@@ -77,8 +77,8 @@ function findPeriod({ period, timeZone }: Calendar, wallMs: number): Period {
 }
 
 /**
- * The length of a period as reported to programs: the usual one, or the longest for a month, quarter or year. 0 for
- * `Total`.
+ * The period lengths reported to programs. Each is the usual length, except that a month, quarter or year uses its
+ * maximum length. `Total` is 0.
  */
 export const NOMINAL_SECONDS: Readonly<Record<PeriodName, number>> = {
   Hour: 3_600,
@@ -90,14 +90,16 @@ export const NOMINAL_SECONDS: Readonly<Record<PeriodName, number>> = {
   Total: 0,
 };
 
-/** A lower bound of the number of periods that begin within `elapsedMs` after the end of a period. At least 1. */
+/**
+ * Returns the minimum number of periods that must have started, given that a period ended `elapsedMs` ago. The result
+ * is at least 1.
+ */
 export function leastPeriodsSince(period: PeriodName, elapsedMs: number): number {
   return 1 + Math.floor(elapsedMs / LONGEST_MS[period]);
 }
 
 /**
- * The local hour that contains this time. If the UTC offset changes by less than an hour, the interrupted hour
- * continues.
+ * Returns the local hour that contains this time. A UTC offset change of less than an hour does not start a new hour.
  */
 function hourAt(moment: Temporal.ZonedDateTime): Period {
   const nowMs = moment.epochMilliseconds;

@@ -1,11 +1,15 @@
 // Divides a fixed server resource among the members of a team.
 //
-// A member must leave three units free for each unit that it holds. It therefore gets at most a quarter, and less under
-// contention, while a member that holds nothing can use whatever is free. The number of members need not be known.
+// A member must leave three units free for each unit that it uses. It therefore gets at most a quarter of the resource,
+// and less under contention. A member that uses nothing yet can acquire from whatever is free. The number of members
+// need not be known.
 
 const FREE_PER_USED = 3;
 
-/** How much more a member may acquire, given that it has `held` units and `free` units are available overall. */
+/**
+ * Returns how much more a member may acquire, given that it already uses `usedByMember` units and that `free` units are
+ * available overall.
+ */
 export function freeForMember(free: number, usedByMember: number): number {
   return Math.max(0, free - FREE_PER_USED * usedByMember);
 }

@@ -36,7 +36,8 @@ export function toFix(spellings: readonly string[]): string {
 }
 
 /**
- * The possible values of inputs such as `10K`, `10,000`, `1.5M`, `$5.00` or `80%`. `10.000` is ambiguous and has two.
+ * Returns the possible values of inputs such as `10K`, `10,000`, `1.5M`, `$5.00` or `80%`. An ambiguous input such as
+ * `10.000` has two values.
  */
 export function readNumbers(written: unknown): number[] {
   if (typeof written === 'number') return written >= 0 ? [written] : [];
@@ -54,7 +55,10 @@ export function spellDurations(written: unknown): string[] {
     .map(toDurationText);
 }
 
-/** Suggests `32MiB` for `32MB`, `32m` or `32Mi`. `ending` follows the binary prefix, and is empty for Kubernetes. */
+/**
+ * Suggests `32MiB` for `32MB`, `32m` or `32Mi`. `ending` is appended to the binary prefix (`Mi`). It is empty for
+ * Kubernetes quantities.
+ */
 export function spellSizes(written: unknown, ending: 'B' | ''): string[] {
   const [, digits = '', prefix = ''] =
     new RegExp(`^${NUMBER} ?([kmgt]?)i?(?:b|bytes?)?$`).exec(toWords(written)) ?? [];
@@ -84,7 +88,10 @@ function scale(digits: string, factor: number | undefined): number[] {
   return readDigits(digits).map((value) => Number((value * factor).toPrecision(15)));
 }
 
-/** A comma or a dot separates thousands or decimals. One dot before three digits may be either. */
+/**
+ * Both commas and dots can be thousands separators or decimal separators. A single dot before three digits is
+ * ambiguous.
+ */
 function readDigits(written: string): number[] {
   const digits = written.replace(/[_' ]/g, '');
   if (/^[1-9]\d{0,2}\.\d{3}$/.test(digits)) return [Number(digits.replace('.', '')), Number(digits)];

@@ -1,5 +1,5 @@
-// Predicates for the fields of JSON that another process wrote. They are loaded at sidecar startup, where a schema
-// library would take too much memory (docs/adr/0053-memory-and-start.md).
+// Predicates that validate JSON fields written by another process. They are used instead of a schema library, which
+// would take too much memory at sidecar startup (docs/adr/0053-memory-and-start.md).
 
 export type ValueCheck = (value: unknown) => boolean;
 

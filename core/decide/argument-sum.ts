@@ -1,6 +1,6 @@
-// The unit ArgumentSum: a call costs the value of one of its arguments, in millionths.
-// Limits may sum different arguments of one call. So each limit has its own amount, appended to the cost vectors in the
-// order of `Chain.sums`.
+// Implements the unit ArgumentSum, in which a call's cost is the value of one of its arguments, in millionths. Each
+// limit has a separate amount, because limits may sum different arguments of the same call. The amounts are appended to
+// the cost vectors in the order of `Chain.sums`.
 
 import type { Call } from '../call/call.ts';
 import { FIRST_SUM } from '../call/cost.ts';
@@ -19,9 +19,9 @@ const DECIMAL = /^(\d{1,32})(?:\.(\d{1,6})(\d{0,32}))?$/;
 const TOO_MUCH = MAX_STEPS + 1;
 
 /**
- * Parses a number, or a string such as "12.50", into millionths, rounded up. It parses decimal digits, so sums such as
- * 0.1 + 0.2 are exact. Returns undefined if the argument is missing, negative or not a number, or if another field's
- * name differs from it only in case.
+ * Parses a number, or a string such as "12.50", into millionths, rounded up. It parses decimal digits, so that sums
+ * such as 0.1 + 0.2 are exact. Returns undefined if the argument is missing, negative or not a number. Also returns
+ * undefined if another field has the same name in a different case.
  */
 export function readSummand(args: Call['args'], argument: string): number | undefined {
   const value = argument.split('.').reduce<unknown>(fieldOf, args);
@@ -63,7 +63,8 @@ export function withSums(request: DecideRequest, { rules, sums }: Chain): Decide
 }
 
 /**
- * Denies the call if a limit of this mode sums an unreadable argument. Owners skip this: only sidecars see arguments.
+ * Denies the call if a limit in the given mode sums an argument that cannot be read. Owners skip this check, because
+ * only sidecars see arguments.
  */
 export function denyUnsummed(
   { call, terms }: DecideRequest,

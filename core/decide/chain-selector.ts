@@ -1,7 +1,7 @@
-// Selects the buckets that this process decides on for one call.
+// Selects the buckets that this process must check for one call.
 //
-// chain-cache.ts finds all limits that match. This file excludes those that owners decide on or that have already
-// counted the call, and charges nothing for a session that is already active.
+// chain-cache.ts finds all matching limits. This file excludes limits that are decided by an owner or have already
+// counted the call. It also removes the charge for a session that is already active.
 
 import type { BucketTable } from '../bucket/bucket-table.ts';
 import { takeOver } from '../bucket/lease-rows.ts';
@@ -39,7 +39,7 @@ export class ChainSelector {
     this.#shared = shared;
   }
 
-  /** The chain of the buckets that this process decides on. `isNew`: this is the call's first attempt. */
+  /** Returns the chain of buckets that this process checks locally. `isNew` is true on the call's first attempt. */
   localChainOf(request: ChainRequest, isNew: boolean, nowMs: number): Chain {
     const whole = this.#fullChainOf(request, nowMs);
     if (this.#idle.isOn) this.#idle.called(whole, nowMs);
@@ -51,7 +51,7 @@ export class ChainSelector {
     return this.#forSession(chain, request.call, nowMs);
   }
 
-  /** The chain of all limits of the call, shared ones included: for a dry run. */
+  /** Returns the chain of all limits that apply to the call, including shared limits. Used for dry runs. */
   previewChainOf(request: ChainRequest, nowMs: number): Chain {
     return this.#forSession(this.#fullChainOf(request, nowMs), request.call, nowMs);
   }
@@ -62,7 +62,10 @@ export class ChainSelector {
     return countedBy === undefined ? chain : chainUncounted(chain, countedBy);
   }
 
-  /** Positions of the buckets that owners must decide on: those with neither a usable share nor a local takeover. */
+  /**
+   * Returns the positions of the buckets that an owner must decide on. These are the buckets for which this process has
+   * no usable share and has not taken over enforcement.
+   */
   #positionsAtOwners(
     { rules, rows, shared }: Chain,
     { call, cost, terms }: ChainRequest,
@@ -93,8 +96,9 @@ export class ChainSelector {
 }
 
 /**
- * Returns the local chain with duplicate buckets removed, as the engine requires. All `remote` positions remain in its
- * `whole` chain, because list members that share an overflow bucket here may have separate buckets at the owner.
+ * Returns the local chain with duplicate buckets removed, as the engine requires. The `whole` chain keeps all `remote`
+ * positions, even duplicates. The reason is that list members may share an overflow bucket here but have separate
+ * buckets at the owner.
  */
 function withDistinctRows(whole: Chain, remote: readonly number[]): Chain {
   const repeated = repeatedPositionsOf(whole, remote);
@@ -103,7 +107,7 @@ function withDistinctRows(whole: Chain, remote: readonly number[]): Chain {
   return moved.length === 0 ? distinct : chainWithout(distinct, moved);
 }
 
-/** The shared rules outside this local chain whose owners have not granted the call yet. */
+/** Returns the shared rules that still need a grant from their owner. Rules in the local chain are excluded. */
 export function ungrantedRulesOf(
   { whole, rules }: Chain,
   terms: SharedTerms | undefined,

@@ -10,13 +10,13 @@ import type { Price } from '../prices/price.ts';
 export type ModelOffer = CheaperModel & {
   readonly rule: LimitRule;
   /**
-   * The integer percentage of the budget that is spent, excluding what open calls may refund; undefined while only the
-   * budget's owner knows it.
+   * The percentage of the budget that is spent, as an integer. It excludes units that open calls may refund. It is
+   * undefined while only the budget's owner knows the value.
    */
   readonly spentPercent: number | undefined;
 };
 
-/** A model substitution that was applied to a call, or would have been outside Shadow mode. */
+/** A model substitution for a call. In Shadow mode, the substitution is recorded but not applied. */
 export type ModelChange = {
   readonly from: string;
   readonly to: string;
@@ -42,7 +42,10 @@ export type ModelNeeds = {
   readonly tier: string | undefined;
 };
 
-/** The entries of these rules that match the model: highest `fromSpentPercent` first, ties in policy order. */
+/**
+ * Returns the `cheaperModels` entries that match the model, sorted by descending `fromSpentPercent`. Ties stay in
+ * policy order.
+ */
 export function offersFor(
   model: string,
   rules: readonly LimitRule[],
@@ -74,14 +77,17 @@ export function offersInsteadOf({ violations }: Denial, offers: readonly ModelOf
   return offers.filter(({ rule }) => denies(rule)).sort((a, b) => a.fromSpentPercent - b.fromSpentPercent);
 }
 
-/** True if input or output costs less, and neither costs more. */
+/** True if `price` is lower than `than` for input or output, and higher for neither. */
 export function isCheaper(price: Price, than: Price): boolean {
   const input = price.inputMicrosPerMTok - than.inputMicrosPerMTok;
   const output = price.outputMicrosPerMTok - than.outputMicrosPerMTok;
   return input <= 0 && output <= 0 && input + output < 0;
 }
 
-/** Whether the model of `price` can serve a call written for the model of `requested`, according to the price table. */
+/**
+ * Whether a replacement model can serve a call that was written for the requested model. `price` and `requested` are
+ * the two models' entries in the price table.
+ */
 export function canTake(price: Price, requested: Price, needs: ModelNeeds): boolean {
   const { inputTokens, leastOutputTokens, tier = '' } = needs;
   const { maxInputTokens = inputTokens, maxOutputTokens = leastOutputTokens } = price;

@@ -87,7 +87,10 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     returnableOf: (row) => this.#engine.returnableOf(row),
     isResumed: (row) => this.durable?.isResumed(row) === true,
   });
-  /** The shares leased to this process. If undefined, every call under a shared limit reserves at the limit's owner. */
+  /**
+   * The shares leased to this process. If this is undefined, every call under a shared limit needs a reserve request to
+   * the limit's owner.
+   */
   readonly shared: Shared | undefined;
   /**
    * Tracks usage to persist; undefined if persistence is off. `due` records must be saved atomically before an allowed
@@ -97,8 +100,9 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   #policySet: PolicySet | undefined;
 
   /**
-   * `past.saved` is the usage that the previous run saved, empty on the first run. If it is set, the usage of budgets
-   * and slow buckets persists across restarts, provided that the caller saves what is due.
+   * `inherited.saved` is the usage saved by the previous run, and is empty on the first run. Passing it enables
+   * persistence for budgets and slow-refilling buckets. The caller must then save the records that `durable.due`
+   * returns.
    */
   constructor(
     bounds: DeciderBounds,
@@ -165,8 +169,8 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   }
 
   /**
-   * A dry run of `decide`: charges nothing, holds nothing and takes no queue position. For shared limits it uses the
-   * levels that their owners last reported.
+   * A dry run of `decide`. It does not charge, hold or queue the call. For shared limits, it uses the levels that the
+   * owners last reported.
    */
   check(request: DecideRequest, nowMs: number): Preview {
     if (this.#policySet === undefined)
@@ -203,8 +207,8 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     const denial = findPermanentDenial(request, chain, 'Enforce');
     if (denial !== undefined) return { kind: 'final', final: { kind: 'deny', denial } };
 
-    // A tool call in a model's response ends as soon as it is allowed, so it needs no reservation if no limit counts
-    // it.
+    // Skip the reservation for a tool call in a model's response if no limit counts it. Such a call ends as soon as it
+    // is allowed.
     if (request.call.isFromModel && request.terms === undefined && (chain.whole ?? chain).rules.length === 0)
       return this.#allow(request, chain, NOT_RESERVED, undefined);
 
@@ -217,7 +221,8 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
       return this.#allow(request, chain, atOnce, undefined);
     }
 
-    // The call may still fit with a lower output cap or a clamped estimate, or lack units only under Shadow rules.
+    // The call may still be allowed. It may fit with a lower output cap or a clamped estimate, or it may exceed only
+    // Shadow rules.
     const fitted = this.#fit(request, chain, nowMs);
     const result = this.#engine.reserve(chain, fitted.cost, nowMs);
     switch (result.kind) {
@@ -234,7 +239,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     }
   }
 
-  /** The request with the largest output cap that fits its strict limits. */
+  /** Returns the request with its output cap set to the largest value that the strict limits allow. */
   #fit(request: DecideRequest, chain: Chain, nowMs: number): DecideRequest {
     return fitOutput(request, this.#engine, chain, nowMs);
   }
@@ -269,7 +274,10 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     return denial;
   }
 
-  /** The denial that the Shadow rules at these positions would have caused. They were not charged. */
+  /**
+   * Builds the denial that the Shadow rules at these positions would have caused if they were enforced. Those rules
+   * were not charged.
+   */
   #denyShadowed(
     request: DecideRequest,
     chain: Chain,
@@ -324,8 +332,8 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   }
 
   /**
-   * Retries a held call. Policies and bucket levels may have changed, so a limit that does not hold calls may now deny
-   * it.
+   * Retries a held call. Policies and bucket levels may have changed since it was queued. The call is denied if it now
+   * exceeds a limit that does not hold calls.
    */
   #tryHeld(held: HeldCall, nowMs: number): HeldAttempt<Woken['decision']> {
     const chain = this.#selector.localChainOf(held, false, nowMs);
@@ -420,7 +428,8 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
    * `nextResetWallMs` before any other method. Until the first call, the wall clock is assumed to equal `nowMs`.
    */
   setWallClock(nowMs: number, wallMs: number): void {
-    // Do this first, so that an override that expires with a period does not excuse an overrun in the next one.
+    // Expire overrides before resetting budgets. Otherwise an override that ends with a period would also allow excess
+    // usage in the next period.
     const changed = this.#clock.changeAt(wallMs);
     if (changed !== undefined) this.#activate(changed, nowMs);
     const isNewPeriod = wallMs >= this.#buckets.nextResetWallMs;
@@ -476,11 +485,12 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   }
 
   /**
-   * Loads the saved usage of budgets shared with other processes: all budgets if `isAll`, and any budget created before
-   * the next `durable.due`. Other processes must not modify them until this process has saved its usage.
+   * Loads the saved usage of budgets that are shared with other processes. If `isAll` is true, it loads every budget.
+   * Budgets created before the next `durable.due` call are always loaded. Other processes must not modify these budgets
+   * until this process has saved its usage.
    */
   adoptUsage(find: FindUsage, isAll: boolean, nowMs: number): void {
-    // Held calls also wait for refunds from calls of other processes.
+    // Retry held calls, because they may be waiting for refunds from calls in other processes.
     if (this.durable?.adopt(find, isAll, nowMs)) this.#queue.tryAll(nowMs);
   }
 
@@ -498,8 +508,8 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   }
 
   /**
-   * Records the remaining units that owners reported, keyed by `memberIdOf`. They are used for statuses and previews,
-   * and are enforced only if this process takes over a limit under `failureMode: Open`.
+   * Records the remaining units that owners reported, keyed by `memberIdOf`. These values are used for statuses and
+   * previews. They are enforced only if this process takes over a limit under `failureMode: Open`.
    */
   noteShared(call: Call, remaining: ReadonlyMap<string, number>, nowMs: number): void {
     const { rules, rows, shared } = this.#chains.chainOf(call, nowMs);
@@ -508,14 +518,17 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
       const row = rows[at] as number;
       if (level === undefined) continue;
       if (!this.#buckets.shares.has(row)) mirrorLevel(this.#buckets, row, level, nowMs);
-      // Unlike rate shares, leased concurrency slots receive no share reply with each grant, so update their status
-      // here.
+      // Update the status of leased concurrency slots here. Unlike rate shares, they do not get a share reply with each
+      // grant.
       else if (this.#buckets.isGauge(row))
         this.statuses.setElsewhere(row, level - this.#buckets.levelOf(row));
     }
   }
 
-  /** The status of every bucket of a rule, or only of those that `call` could use. Charges nothing. */
+  /**
+   * Yields the status of each of a rule's buckets. If `call` is given, only the buckets that it could use are included.
+   * Charges nothing.
+   */
   *statusesByKey(rule: LimitRule, nowMs: number, call?: Call): Iterable<KeyStatus> {
     for (const entry of this.#keys.entriesOf(rule, call))
       yield this.statuses.ofKey(this.#keys.ruleAt(rule, entry.row), entry, nowMs);

@@ -1,4 +1,5 @@
-// The result of deciding a call: allow, hold or deny, or reserve at owners first.
+// The result of deciding a call. The call is allowed, held or denied, or it first needs a reservation from the owners
+// of its shared limits.
 
 import type { Chain } from '../chain/chain.ts';
 import type { ReservationId } from '../chain/engine.ts';
@@ -10,20 +11,26 @@ import type { SentCap } from './output-cap.ts';
 
 export type Decision =
   /**
-   * `cap`: the output cap that must be sent with the call; undefined if the request is forwarded unchanged. `shadow`:
-   * the denial that Shadow policies would have caused, if any.
+   * `cap` is the output cap to send with the call, or undefined if the request is forwarded unchanged. `shadow` is the
+   * denial that Shadow policies would have caused, if any.
    */
   | {
       readonly kind: 'allow';
-      /** NOT_RESERVED for a tool call in a model's response that no limit counts. Settling that does nothing. */
+      /**
+       * The reservation id. It is NOT_RESERVED if the call is a tool call in a model's response and no limit counts it.
+       * Settling NOT_RESERVED does nothing.
+       */
       readonly reservation: ReservationId;
       readonly chain: Chain;
       readonly cap: SentCap | undefined;
       readonly shadow: Denial | undefined;
     }
-  /** Reserve at the owners of these rules, then decide again with their grant. Nothing was charged or queued. */
+  /**
+   * The caller must send reserve requests to the owners of these rules, and then decide again with their grant. Nothing
+   * was charged or queued.
+   */
   | { readonly kind: 'needs-owner'; readonly rules: readonly LimitRule[] }
-  /** Decided later by `wake`, or cancelled by `giveUp`. */
+  /** The call is held until `wake` decides it or `cancelHeld` cancels it. */
   | { readonly kind: 'hold'; readonly held: HeldCall }
   | { readonly kind: 'deny'; readonly denial: Denial };
 
@@ -35,7 +42,7 @@ export function isFinal(decision: Decision): decision is FinalDecision {
   return decision.kind === 'allow' || decision.kind === 'deny';
 }
 
-/** The result of a dry run. `chain` is undefined before the first policies. */
+/** The result of a dry run. `chain` is undefined if no policies have been applied yet. */
 export type Preview =
   | { readonly kind: 'allow'; readonly chain: Chain }
   | { readonly kind: 'hold'; readonly chain: Chain; readonly waitMs: number }

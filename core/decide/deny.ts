@@ -16,7 +16,7 @@ import { type LimitRule, policyOf } from '../policy/plan.ts';
 import type { Mode } from '../policy/policy.ts';
 import type { Restriction } from '../policy/restriction.ts';
 
-/** Maximum length of a model name that a message repeats. */
+/** Maximum length of a model name quoted in a message. */
 const MAX_MODEL = 80;
 
 const RATE_REASONS: Readonly<Record<Unit, Reason>> = {
@@ -32,13 +32,14 @@ const RATE_REASONS: Readonly<Record<Unit, Reason>> = {
   ArgumentSum: 'SUM_RATE_EXCEEDED',
 };
 
-/** The `detail` of a denial by an overflow bucket. */
+/** The `detail` text for denials caused by an overflow bucket. */
 export const OVERFLOW_DETAIL =
   'Others share this limit: more users, sessions, tools or models use it than are counted apart.';
 
 /**
- * Denies a call for lack of capacity. `waitMs` is the retry time, Infinity if no wait helps. `shortages` has the
- * binding limit first. `isOverflow`: its bucket is an overflow bucket, shared by several keys.
+ * Denies a call for lack of capacity. `waitMs` is the retry time, or Infinity if waiting does not help. `shortages`
+ * lists the binding limit first. `isOverflow` is true if that limit's bucket is an overflow bucket, which several keys
+ * share.
  */
 export function denyUntil(
   chain: Chain,
@@ -57,7 +58,7 @@ export function denyUntil(
   };
 }
 
-/** Denies a call that can never fit. The limits that it exceeds come first. */
+/** Denies a call that is too large to ever fit. The denial lists the exceeded limits first. */
 export function denyTooLarge(chain: Chain, shortages: readonly Demand[]): Denial {
   const bySize = [...shortages].sort(
     (a, b) => Number(Number.isFinite(a.waitMs)) - Number(Number.isFinite(b.waitMs)),
@@ -72,7 +73,8 @@ export function denyTooLarge(chain: Chain, shortages: readonly Demand[]): Denial
 }
 
 /**
- * Denies a restricted tool, or a call that costs a unit whose limit is 0. Looks only at rules of this mode.
+ * Denies a call if its tool is restricted, or if it would consume units under a limit of 0. Only rules in the given
+ * mode are checked.
  */
 export function denyForbidden(chain: Chain, call: Call, cost: CallCost, mode: Mode): Denial | undefined {
   const isShadow = mode === 'Shadow';
@@ -92,7 +94,8 @@ export function denyForbidden(chain: Chain, call: Call, cost: CallCost, mode: Mo
 }
 
 /**
- * Denies a call with a nonzero cost under a limit that is keyed by a list claim, if its buckets cannot be determined.
+ * Denies a call if a limit is keyed by a list claim and the call's buckets cannot be determined. A call that costs
+ * nothing under that limit is not denied.
  */
 export function denyUnkeyed(chain: Chain, cost: CallCost, mode: Mode): Denial | undefined {
   if (chain.unkeyed.length === 0) return undefined;
@@ -110,7 +113,7 @@ export function denyUnkeyed(chain: Chain, cost: CallCost, mode: Mode): Denial | 
   return undefined;
 }
 
-/** Denies a call whose cost is unknown in a unit that a limit counts. */
+/** Denies a call if a limit counts a unit, such as tokens or dollars, and the call's cost in that unit is unknown. */
 export function denyUnmetered(
   chain: Chain,
   { metering, why, call, ownServerFlag }: Pick<DecideRequest, 'metering' | 'why' | 'call' | 'ownServerFlag'>,
@@ -145,7 +148,7 @@ function describeMissingPrice(model: string): string {
   return withLink.length <= MAX_DETAIL_LENGTH ? withLink : detail;
 }
 
-/** Denies a call that costs dollars but no tokens, if only token limits would cover its cost. */
+/** Denies a call that costs dollars but no tokens, if token limits are the only limits on its cost. */
 export function denyWithoutTokens(chain: Chain, mode: Mode): Denial | undefined {
   const isShadow = mode === 'Shadow';
   const { rules } = chain.whole ?? chain;
@@ -202,7 +205,7 @@ export function unavailable(reason: Reason, callerHash: number, detail: string):
   return { class: 'UNAVAILABLE', reason, waitMs: jitteredWaitMs(callerHash), violations: [], detail };
 }
 
-/** Denies a call because a policy forbids the tool, or this particular invocation of it. */
+/** Denies a call because a policy forbids either the tool or this particular invocation of it. */
 export function denyRestricted({ rule, what, readsArgs, toCause }: Restriction, call: Call): Denial {
   const { args = UNREADABLE_ARGS } = call;
   const cause = toCause === undefined ? '' : ` (${toCause(call)})`;
@@ -227,7 +230,7 @@ function budgetReasonOf(chain: Chain, binding: Demand | undefined): Reason | und
   return isUsedUp(chain, binding) ? 'BUDGET_EXHAUSTED' : undefined;
 }
 
-/** A budget is not used up while refunds from open calls could cover what is missing. */
+/** A budget does not count as exhausted while refunds from open calls could still cover the shortfall. */
 function isUsedUp({ rules }: Chain, binding: Demand | undefined): boolean {
   return (
     binding !== undefined &&
@@ -246,7 +249,10 @@ function toViolations(chain: Chain, shortages: readonly (Demand & WaitCauses)[])
   });
 }
 
-/** Describes a violated limit. Debt is shown as 0 remaining. A sum shows 0 requested, to keep the argument private. */
+/**
+ * Describes a violated limit. Debt is shown as 0 remaining. An ArgumentSum limit shows 0 requested, to keep the
+ * argument private.
+ */
 export function toViolation(rule: LimitRule, remaining: number, requested: number): Violation {
   const violation = {
     policy: policyOf(rule),

@@ -1,8 +1,8 @@
-// Divides the buckets of a request that can run several models into groups, one reservation for each.
+// Groups the buckets of a multi-model request. Each group gets one reservation.
 //
 // A request for Haiku with Opus as its fallback may have three groups: the buckets that count both models, those that
-// count only Haiku, and those that count only Opus. Each bucket is reserved once, and each group is finally charged for
-// what its own models used.
+// count only Haiku, and those that count only Opus. Each bucket is reserved once. At settlement, each group is charged
+// for what its models used.
 
 import { UNREADABLE_MODEL } from '../call/call.ts';
 import { KNOWN_LEARNED, type OutputCap } from '../call/cost.ts';
@@ -29,7 +29,7 @@ export type ModelGroup = {
   /** Bucket ids, as returned by `bucketIdOf`. */
   readonly buckets: readonly string[];
   readonly models: readonly { readonly model: string; readonly role: ModelRequest['role'] }[];
-  /** If the group counts a model that the provider chooses: the `match.models` of its limits. */
+  /** The `match.models` globs of the group's limits. Set only if the group counts a model that the provider chooses. */
   readonly globs: readonly string[] | undefined;
 };
 
@@ -39,7 +39,7 @@ export type GroupRequest = Omit<ModelRequest, 'role'> &
 
 type Bucket = { readonly id: string; readonly rule: LimitRule; readonly models: LimitedModel[] };
 
-/** The first group whose buckets are not among the `reserved` ones; undefined if every bucket is. */
+/** Returns the next group of buckets that are not in `reserved` yet, or undefined if all buckets are reserved. */
 export function nextGroup(
   models: readonly LimitedModel[],
   reserved: ReadonlySet<string>,
@@ -119,9 +119,9 @@ export function hasRequestedModel({ models }: ModelGroup): boolean {
 }
 
 /**
- * The amounts to charge a group for a call whose total usage is `whole`. Without `parts`, it is unknown which models
- * ran, so every group is charged the total. The request counts against the requested model even if a fallback served
- * it. Responses do not report time per model, so every charged group is charged the call's full duration.
+ * Returns the amounts to charge to one group. `whole` is the call's total usage. Without `parts`, it is unknown which
+ * models ran, so every group is charged the total. The request counts against the requested model even if a fallback
+ * served it. Responses do not report time per model, so every charged group is charged the call's full duration.
  */
 export function actualOfGroup(
   group: ModelGroup,
@@ -146,8 +146,8 @@ export function actualOfGroup(
 }
 
 /**
- * Whether this usage counts towards the group. Usage under a model name that is not in the request, such as an alias
- * target, counts towards every group that it could belong to.
+ * Whether this usage counts towards the group. The response may report a model name that is not in the request, such as
+ * the target of an alias. Such usage counts towards every group that it could belong to.
  */
 function counts({ models, globs }: ModelGroup, { requested, served, isBeside }: ModelUsage): boolean {
   return models.some(({ model, role }) => {

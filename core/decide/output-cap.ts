@@ -1,4 +1,4 @@
-// Lowers the output cap of a call (`max_tokens`) to what its strict limits have left.
+// Lowers a call's output cap (`max_tokens`) so that the call fits the remaining capacity of its strict limits.
 
 import {
   type CallCost,
@@ -13,14 +13,14 @@ import type { Chain } from '../chain/chain.ts';
 import type { RoomTime } from '../chain/demand-calculator.ts';
 import type { Engine } from '../chain/engine.ts';
 
-/** A call's cost, and its output cap if that may be lowered. */
+/** A call's cost and its output cap. The cap is present only if it may be lowered. */
 export type CappedCall = { readonly cost: CallCost; readonly output?: OutputCap | undefined };
 
-/** The output cap that must be sent with a call, and the cost that it guarantees. */
+/** The output cap to send with a call, and the cost that the call cannot exceed under that cap. */
 export type SentCap = { readonly tokens: number; readonly cost: CallCost };
 
 /**
- * The output cap that must be sent with the call under these limits; undefined if the request can be forwarded
+ * Returns the output cap to send with the call under these limits, or undefined if the request can be forwarded
  * unchanged.
  */
 export function sentCapOf({ cost, output }: CappedCall, { whole, capped }: Chain): SentCap | undefined {
@@ -29,8 +29,8 @@ export function sentCapOf({ cost, output }: CappedCall, { whole, capped }: Chain
 }
 
 /**
- * Returns the call with the largest output cap that currently fits its strict limits. If no useful cap fits, returns it
- * with the smallest useful cap, which still exceeds the limits.
+ * Returns the call with the largest output cap that currently fits its strict limits. If no useful cap fits, the
+ * returned call has the smallest useful cap and still exceeds the limits.
  */
 export function fitOutput<T extends CappedCall>(call: T, engine: Engine, chain: Chain, nowMs: number): T {
   const { cost } = call;
@@ -43,7 +43,9 @@ export function fitOutput<T extends CappedCall>(call: T, engine: Engine, chain: 
   return lowerOutput(call, fits(least) ? largest(least, most, fits) : least);
 }
 
-/** The call with the largest cap whose cost `fits`, but at least `least`. */
+/**
+ * Returns the call with the largest output cap for which `fits` accepts the cost. The cap is never lower than `least`.
+ */
 export function largestCap<T extends CappedCall>(
   call: T,
   least: number,
@@ -58,7 +60,7 @@ export function largestCap<T extends CappedCall>(
   );
 }
 
-/** The call with a cap of at most `tokens`. */
+/** Returns the call with its output cap lowered to at most `tokens`. */
 export function lowerOutput<T extends CappedCall>(call: T, tokens: number): T {
   const { cost, output } = call;
   if (output === undefined || tokens >= output.tokens) return call;
@@ -76,7 +78,10 @@ export function lowerOutput<T extends CappedCall>(call: T, tokens: number): T {
   };
 }
 
-/** The cost with a cap of `tokens`. Strict amounts are rounded up, known amounts down. */
+/**
+ * Returns the call's cost if its output is capped at `tokens`. Strict amounts are rounded up, and known amounts are
+ * rounded down.
+ */
 function costWith(
   cost: CallCost,
   { inputMicros, outputMicrosPerMTok }: OutputPrice,
@@ -100,7 +105,9 @@ function costWith(
   return capped;
 }
 
-/** Binary search for the largest whole number that fits. `fitting` fits and `tooLarge` does not. */
+/**
+ * Finds the largest integer that `fits` accepts, by binary search. `fitting` must be accepted, and `tooLarge` must not.
+ */
 function largest(fitting: number, tooLarge: number, fits: (tokens: number) => boolean): number {
   let [low, high] = [fitting, tooLarge];
   while (high - low > 1) {

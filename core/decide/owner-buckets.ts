@@ -1,4 +1,4 @@
-// An owner's access to the buckets of its decider, for leasing shares of them to sidecars.
+// Gives the owner of shared limits access to its decider's buckets, so that it can lease shares to sidecars.
 
 import type { BucketIndex } from '../bucket/bucket-shape.ts';
 import type { LimitRule } from '../policy/plan.ts';
@@ -23,7 +23,7 @@ export class OwnerBuckets {
     this.tables = tables;
   }
 
-  /** The values of `rule.per`, by bucket. */
+  /** Returns the key of each of the rule's buckets. A key is a list of `rule.per` values. */
   keysOf(rule: LimitRule): ReadonlyMap<BucketIndex, readonly string[]> {
     return new Map(Array.from(this.tables.keys.entriesOf(rule), ({ row, key }) => [row, key]));
   }
@@ -52,7 +52,10 @@ export class OwnerBuckets {
     return decided;
   }
 
-  /** Counts units that calls used, here or from shares, towards `KeyStatus.usedPerS`. */
+  /**
+   * Adds units to the usage rate reported in `KeyStatus.usedPerS`. The units may have been used in this process or from
+   * leased shares.
+   */
   countUsage(row: BucketIndex, units: number, nowMs: number): void {
     this.tables.statuses.countUsage(row, units, nowMs);
   }

@@ -1,4 +1,5 @@
-// Builds the copy of a call that is charged to a payer, using the payer's identity and limits.
+// Builds a copy of a call for charging its payer, which is the agent that delegated the work. The copy uses the payer's
+// identity and limits.
 
 import type { Call } from '../call/call.ts';
 import type { Payer } from '../call/delegation.ts';
@@ -15,7 +16,10 @@ export function bucketIdOf(rule: LimitRule, call: Call): string {
   return `${rule.id}\n${key.trust}\n${keyText(key)}`;
 }
 
-/** Returns the payer's copy of the call, restricted to the `rules` whose buckets are not already `charged`. */
+/**
+ * Returns the payer's copy of the call. The copy is limited to `rules`, excluding any rule whose bucket is already in
+ * `charged`.
+ */
 export function toPayerCall(
   call: Call,
   { policies, ...identity }: Payer,
@@ -32,12 +36,12 @@ export function toPayerCall(
   return { ...paid, payerRules: payerRules.map(memberIdOf) };
 }
 
-/** Converts a denial by a payer's limit into the denial returned to the called agent. */
+/** Converts a denial caused by a payer's limit into the denial that the called agent receives. */
 export function toPayerDenial(denial: Denial): Denial {
   return { ...denial, detail: `${denial.detail} ${PAYER_DETAIL}`.trimStart() };
 }
 
-/** Whether `toPayerDenial` made the denial with this detail. */
+/** Whether `detail` comes from a denial created by `toPayerDenial`. */
 export function isOfPayer(detail: string): boolean {
   return detail.endsWith(PAYER_DETAIL);
 }

@@ -7,7 +7,7 @@ import type { Mode } from '../policy/policy.ts';
 import { denyUnsummed } from './argument-sum.ts';
 import { denyForbidden, denyUnbounded, denyUnkeyed, denyUnmetered, denyWithoutTokens } from './deny.ts';
 
-/** Returns a denial that waiting cannot resolve, if any rule of this mode causes one. */
+/** Checks the rules in the given mode for a denial that waiting cannot resolve. Returns undefined if there is none. */
 export function findPermanentDenial(request: DecideRequest, chain: Chain, mode: Mode): Denial | undefined {
   const { call, cost, isUnbounded, isWithoutTokens, why } = request;
   return (

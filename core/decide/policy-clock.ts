@@ -1,5 +1,5 @@
 // The decider's wall clock, which also expires overrides. Each process applies an expiry locally as a policy edit, so
-// no connection is needed. Like budget periods, expiry follows a clock that is set back.
+// no connection is needed. If the clock is set back, expiry follows it, as budget periods do.
 
 import type { BucketTable } from '../bucket/bucket-table.ts';
 import { expiriesOf, unexpiredAt } from '../key/overrides.ts';
@@ -35,7 +35,7 @@ export class PolicyClock {
     return { ...written, rules: written.rules.map((rule) => unexpiredAt(rule, wallMs)) };
   }
 
-  /** The policies to activate at this time; undefined if they are the active ones. */
+  /** Returns the policies that should be active at `wallMs`, or undefined if they are already active. */
   changeAt(wallMs: number): PolicySet | undefined {
     if (this.#expiryAfter(wallMs) === this.nextExpiryWallMs) return undefined;
     return this.#written && this.apply(this.#written, wallMs);

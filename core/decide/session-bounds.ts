@@ -10,7 +10,9 @@ import { RecentTable } from '../runaways/recent-table.ts';
 /** Start times are kept for at least this many of the most recently active sessions, including denied ones. */
 export const REMEMBERED_SESSIONS = 10_000;
 
-/** The ages of the sessions of one process. Uses the wall clock, which keeps running while a laptop sleeps. */
+/**
+ * Tracks the age of each session in this process. It uses the wall clock, which keeps running while a laptop sleeps.
+ */
 export class SessionBounds {
   readonly #beganAtMs = new RecentTable<number, string>(REMEMBERED_SESSIONS);
 
@@ -21,8 +23,8 @@ export class SessionBounds {
   }
 
   /**
-   * Returns the denial from a rule of this mode, if any. Tool calls in a model's response are exempt, because their
-   * model call was already allowed.
+   * Returns a denial if the call violates a session rule in the given mode. Tool calls in a model's response are
+   * exempt, because their model call was already allowed.
    */
   denialOf(call: Call, rules: readonly SessionRule[], mode: Mode, wallMs: number): Denial | undefined {
     if (call.isFromModel === true) return undefined;

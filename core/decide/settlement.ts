@@ -1,4 +1,4 @@
-// Computes what a call is finally charged from how it ended.
+// Computes a call's final charge, based on how the call ended.
 
 import { writeInput, writeTotals } from '../call/cost.ts';
 import type { CountedTokens } from '../call/counted-tokens.ts';

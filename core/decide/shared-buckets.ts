@@ -1,4 +1,5 @@
-// The decider's port to limits that several sidecars share. `core/lease/sidecar/` implements it with leased shares.
+// The interface through which the decider accesses limits that several sidecars share. `core/lease/sidecar/` implements
+// it with leased shares.
 
 import type { BucketIndex } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
@@ -27,22 +28,30 @@ export type LimitTables = {
 export interface SharedBuckets {
   /** Activates these rules. */
   apply(rules: readonly LimitRule[], nowMs: number): void;
-  /** True if this process can decide the call under this bucket; false if it must reserve at the bucket's owner. */
+  /**
+   * True if this process can decide the call locally for this bucket. False if it must send a reserve request to the
+   * bucket's owner.
+   */
   isLocal(rule: LimitRule, row: BucketIndex, demand: SharedDemand, nowMs: number): boolean;
   /** Call when the owner is unavailable, and `failureMode` lets this process enforce the whole limit alone. */
   takeOver(row: BucketIndex, nowMs: number): void;
   /** Call before settling a call that uses these buckets. */
   beforeSettling(rows: Int32Array, nowMs: number): void;
-  /** Call after settling a call that was allowed at `sinceMs`. Forwards its refunds to the owners. */
+  /**
+   * Call this after settling a call. It forwards the call's refunds to the owners. `sinceMs` is when the call was
+   * allowed.
+   */
   afterSettling(rows: Int32Array, sinceMs: number, nowMs: number): void;
   /**
-   * Calls `look` while these buckets temporarily include the units available elsewhere, so that it sees the whole limit
-   * rather than the local share.
+   * Temporarily adds the units that are available elsewhere to these buckets, and calls `look`. The callback therefore
+   * sees the entire limit rather than the local share.
    */
   withRemoteUnits<T>(rows: Iterable<BucketIndex>, look: () => T): T;
   /** Whether the bucket must not be evicted. */
   isPinned(row: BucketIndex): boolean;
 }
 
-/** A call under a shared limit. `isNew`: this is its first attempt, which counts towards the demand of this process. */
+/**
+ * A call under a shared limit. `isNew` is true on the call's first attempt, which counts towards this process's demand.
+ */
 export type SharedDemand = Pick<DecideRequest, 'call' | 'cost'> & { readonly isNew: boolean };

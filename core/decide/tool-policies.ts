@@ -1,4 +1,4 @@
-// Queries on the tool rules of the active policies, for front ends that have no call to decide yet.
+// Answers queries about the tool rules in the active policies. Front ends use it before they have a call to decide.
 
 import type { Call } from '../call/call.ts';
 import type { Denial, PolicyName } from '../denial/denial.ts';
@@ -10,7 +10,10 @@ import { type Restriction, restrictionsOf } from '../policy/restriction.ts';
 import { readsAttribute, toolsNamedBy } from '../policy/when/when.ts';
 import { denyRestricted } from './deny.ts';
 
-/** A tool that is denied regardless of its arguments. `hides`: a denying policy also removes it from model requests. */
+/**
+ * A tool that is denied regardless of its arguments. `hides` is true if a denying policy also removes the tool from
+ * model requests.
+ */
 export type RestrictedTool = { readonly denial: Denial; readonly hides: boolean };
 
 /** When a call becomes a task, and how long its result is kept. */
@@ -29,11 +32,13 @@ type ToolGlobs = {
 export class ToolPolicies {
   /** Whether any rule, enforced or Shadow, can apply to a tool call in a model's response. */
   readonly readsToolCallsInResponses: boolean;
-  /** The first policy that has such a rule, enforced ones first. */
+  /**
+   * The first policy with a rule that can apply to tool calls in model responses. Enforced policies take precedence.
+   */
   readonly toolCallPolicy: PolicyName | undefined;
   /** Like `readsToolCallsInResponses`, for enforced rules only. */
   readonly enforcesToolCallsInResponses: boolean;
-  /** Whether any rule, enforced or Shadow, distinguishes tools from each other or from other calls. */
+  /** Whether any rule, enforced or Shadow, treats some tools differently from other tools or from non-tool calls. */
   readonly hasToolRules: boolean;
   /** Like `hasToolRules`, for enforced rules only. */
   readonly hasEnforcedToolRules: boolean;
@@ -73,8 +78,8 @@ export class ToolPolicies {
   }
 
   /**
-   * True if an enforced `match.tools`, `match.when` or `restrictedTools` names this tool, other than through a
-   * catch-all glob. Limits are ignored if `allowedTools` omits the name, because those calls are denied anyway.
+   * True if an enforced `match.tools`, `match.when` or `restrictedTools` names this tool. A catch-all glob does not
+   * count. Limits are ignored if `allowedTools` omits the name, because those calls are denied anyway.
    */
   hasRuleFor(name: string): boolean {
     const { denied, limited, allowed } = this.#globs;
@@ -89,7 +94,10 @@ export class ToolPolicies {
     return first && { denial: denyRestricted(first, call), hides: all.some(({ rule }) => rule.hides) };
   }
 
-  /** The shortest `afterMs` and the longest `resultTtlMs` of the enforced rules for this tool; undefined if none. */
+  /**
+   * Returns the shortest `afterMs` and the longest `resultTtlMs` among this tool's enforced rules, or undefined if no
+   * rule applies.
+   */
   longRunningOf(toolNames: readonly string[]): TaskTimes | undefined {
     const all = this.#longRunning.filter(({ tools }) => matchesTool(tools, toolNames));
     if (all.length === 0) return undefined;
@@ -130,7 +138,7 @@ function restrictsAgentTools(rule: ToolRule): boolean {
   return rule.agentTools === 'All' && (globs.length > 0 || rule.allowed !== undefined);
 }
 
-/** Whether the limit distinguishes tools from each other, or from other calls. */
+/** Whether the limit treats some tools differently from other tools or from non-tool calls. */
 export function isAboutTools(rule: LimitRule): boolean {
   const { when } = rule.match;
   return (

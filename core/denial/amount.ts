@@ -1,4 +1,4 @@
-// Formats amounts: as integers that every encoding can carry, and as text for display.
+// Formats amounts, either as integers that are safe in every wire encoding or as text for display.
 
 import type { Unit } from '../call/unit.ts';
 import { toUsd } from '../call/usd.ts';
@@ -6,7 +6,10 @@ import { toUsd } from '../call/usd.ts';
 /** RFC 9651 integers have at most 15 digits. */
 const MAX_INTEGER = 999_999_999_999_999;
 
-/** An amount as an integer that every encoding can carry: rounded down, from 0 to 10^15 - 1. NaN becomes 0. */
+/**
+ * Converts an amount to an integer that is safe in every wire encoding. It is rounded down and clamped to the range 0
+ * to 10^15 - 1. NaN becomes 0.
+ */
 export function toBoundedInteger(amount: number): number {
   if (!(amount > 0)) return 0;
   return Math.min(Math.floor(amount), MAX_INTEGER);

@@ -1,5 +1,5 @@
-// The machine-readable object that describes a denial. Every protocol carries it unchanged, in its own envelope.
-// It contains no text from the caller: only fixed words and the names in policies.
+// The machine-readable object that describes a denial. Every protocol carries it unchanged inside a protocol-specific
+// envelope. It contains only fixed words and names from policies, and never text from the caller.
 
 import type { FixedPart, KeyPart } from '../call/call.ts';
 import { toBoundedInteger } from './amount.ts';
@@ -10,19 +10,25 @@ import { announcedWait } from './retry-after.ts';
 import { UNIT_LABELS } from './unit-label.ts';
 import { countedViolations, maxPerCallOf } from './violation.ts';
 
-/** The level of the limit that denied the call; `policy` if one bucket serves all calls that the policy selects. */
+/** The scope of the limit that denied the call. It is `policy` if all calls selected by the policy share one bucket. */
 export type DenialScope = FixedPart | 'policy';
 
 type PolicyReference = {
   /** The policy's namespace, or null for a ClusterRateLimitPolicy. */
   readonly namespace: string | null;
   readonly name: string;
-  /** The name of the limit within the policy; null if the policy itself is the cause, as for a restricted tool. */
+  /**
+   * The name of the limit within the policy. It is null if the policy denied the call without a limit, for example by
+   * restricting the tool.
+   */
   readonly limit: string | null;
   readonly revision: number;
 };
 
-/** The amounts of a limit and of the denied call, as integers in the smallest denomination of `unit`. */
+/**
+ * A limit's amounts and the amount that the denied call requested. All are integers in the smallest denomination of
+ * `unit`.
+ */
 type LimitReading = {
   readonly unit: string;
   readonly quota: number;
@@ -32,7 +38,7 @@ type LimitReading = {
   readonly requested: number;
 };
 
-/** What the caller can do instead. `reduce`: the same call passes if it needs at most `maxUnits`. */
+/** What the caller can do instead. `reduce` means that the call would be allowed if it needed at most `maxUnits`. */
 type Alternative = { readonly kind: 'reduce'; readonly maxUnits: number };
 
 /** Version 1 of the object. Every key is always present. Null means unknown, or not applicable to the class. */
@@ -46,7 +52,7 @@ export type Backpressure = {
   readonly executed: false | null;
   /** Whether the same call, unchanged, may pass later. */
   readonly retryable: boolean;
-  /** A sufficient wait, jitter included, at least 1. */
+  /** How long to wait before retrying, including jitter. It is at least 1. */
   readonly retryAfterMs: number | null;
   readonly scope: DenialScope | null;
   readonly policy: PolicyReference | null;
@@ -67,7 +73,7 @@ export type BackpressureContext = {
 /** The maximum size in bytes of the object, and of any body that contains it. */
 export const MAX_SIGNAL_BYTES = 2048;
 
-/** The narrowest level first. */
+/** The key parts, ordered from the narrowest scope to the widest. */
 const SCOPE_ORDER: readonly FixedPart[] = [
   'session',
   'user',
@@ -88,8 +94,8 @@ export function scopeOf(per: readonly KeyPart[]): DenialScope {
 }
 
 /**
- * The object for a denial, at most MAX_SIGNAL_BYTES as JSON. To fit, later violations are dropped first. Then names are
- * truncated, and end in `~`.
+ * Builds the Backpressure object for a denial. Its JSON form is at most MAX_SIGNAL_BYTES. If it is too large, trailing
+ * violations are dropped first. Then names are truncated and marked with `~`.
  */
 export function toBackpressure(denial: Denial, context: BackpressureContext): Backpressure {
   return fitDenial(

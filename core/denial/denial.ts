@@ -74,7 +74,7 @@ export const REASONS = [
 ] as const;
 export type Reason = (typeof REASONS)[number];
 
-/** A policy, at the revision that was active. */
+/** Identifies a policy and the revision that was active. */
 export type PolicyName = {
   /** The policy's namespace, or undefined for a ClusterRateLimitPolicy. */
   readonly namespace: string | undefined;
@@ -99,30 +99,34 @@ export function limitLabel(policy: string, limit: string): string {
 }
 
 /**
- * Causes of a wait that the remaining and requested amounts do not explain. Each is absent or 0 if it does not apply.
+ * Additional reasons for a wait, beyond the remaining and requested amounts. Each field is absent or 0 if it does not
+ * apply.
  */
 export type WaitCauses = {
   /**
    * The number of calls ahead in the queue under this limit: held calls, and denied calls that are expected to retry.
    */
   readonly ahead?: number;
-  /** The units that earlier calls used beyond what was left. */
+  /** The units by which earlier calls overdrew the limit. */
   readonly debt?: number;
   /** The units that running calls have reserved and may still refund. */
   readonly reserved?: number;
 };
 
-/** One limit that the call did not fit. Amounts are in the unit's smallest step (USD: micro-dollars). */
+/**
+ * One limit that the call would have exceeded. Amounts are in the unit's smallest denomination, such as micro-dollars
+ * for USD.
+ */
 export type Violation = WaitCauses & {
   readonly policy: PolicyName;
   readonly limit: string;
   readonly unit: Unit;
   readonly per: readonly KeyPart[];
-  /** For list claims in `per`: the member of each that the bucket is for. */
+  /** The list members that identify the bucket, one for each list claim in `per`. */
   readonly members?: CustomValues;
   /** The limit per window, or the maximum of a concurrency limit. */
   readonly quota: number;
-  /** Seconds of the window; 0 for concurrency. */
+  /** The window length in seconds, or 0 for a concurrency limit. */
   readonly windowSeconds: number;
   /** For a budget: its calendar period. `windowSeconds` only approximates the period's length. */
   readonly period?: PeriodName;
@@ -141,7 +145,10 @@ export type Denial = {
   readonly waitMs: number;
   /** All violated limits, the binding one first; empty if no limit was the cause. */
   readonly violations: readonly Violation[];
-  /** The policy that caused the denial without a limit: by a tool restriction, a stop or a runaway rule. */
+  /**
+   * The policy that caused the denial if no limit was involved. The cause is then a tool restriction, a stop or a
+   * runaway rule.
+   */
   readonly policy?: PolicyName;
   /** Additional explanation for the caller: one plain sentence, with no caller-supplied text. */
   readonly detail: string;

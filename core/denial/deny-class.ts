@@ -1,5 +1,5 @@
-// Two tables: how each deny class appears in each protocol, and which reasons belong to which class.
-// All code that renders a denial reads them.
+// Two tables that all denial-rendering code reads. One maps each deny class to its representation in each protocol. The
+// other lists the classes that each reason may have.
 
 import type { Denial, DenyClass, Reason } from './denial.ts';
 
@@ -123,8 +123,8 @@ export type ReasonRule = {
   /** The classes that may carry the reason. */
   readonly classes: readonly DenyClass[];
   /**
-   * True if insufficient capacity in the violated limits is the cause. Otherwise a denial may still name a limit whose
-   * level is irrelevant, such as a USD limit for a model without a price.
+   * True if the denial is caused by insufficient capacity in the violated limits. If false, a denial may still name a
+   * limit, but that limit's level is irrelevant. An example is a USD limit that denies a model without a price.
    */
   readonly byNumbers: boolean;
   /** One sentence, sent to the caller if the denial has no `detail`. */
@@ -134,8 +134,8 @@ export type ReasonRule = {
 const BY_WAIT = ['THROTTLED', 'DEFERRED'] as const;
 
 /**
- * The allowed classes and default message of each reason. Building a denial whose class is not listed under its reason
- * is a bug.
+ * The allowed classes and the default message for each reason. It is a bug to build a denial with a class that is not
+ * listed for its reason.
  */
 export const REASON_RULES: Readonly<Record<Reason, ReasonRule>> = {
   REQUEST_RATE_EXCEEDED: {
@@ -335,14 +335,15 @@ const REASON_STATUS: Partial<Readonly<Record<Reason, number>>> = {
   UPGRADE_NOT_FORWARDED: 426,
 };
 
-/** The HTTP status of a denial: its reason's if that has one, otherwise its class's. */
+/** Returns the HTTP status for a denial. A reason-specific status takes precedence over the status of the class. */
 export function httpStatusOf(denial: Pick<Denial, 'class' | 'reason'>): number {
   return REASON_STATUS[denial.reason] ?? DENY_CLASS_RULES[denial.class].httpStatus;
 }
 
 /**
- * False if the call certainly reached no upstream. Null if that is unknown: the request had been sent when the upstream
- * timed out or failed, or when a stop ended the call. Never true, because an executed call is not denied.
+ * Returns false if the call certainly did not reach an upstream, and null if that is unknown. It is unknown if the
+ * request was already sent and then the upstream timed out or failed, or a stop ended the call. It never returns true,
+ * because an executed call is not denied.
  */
 export function executedOf(reason: Reason): false | null {
   return reason === 'UPSTREAM_TIMEOUT' || reason === 'UPSTREAM_BROKEN' || reason === 'INTERRUPTED'

@@ -6,10 +6,10 @@ import type { Denial, PolicyName, Violation } from './denial.ts';
 /** How much of a denial is shown. */
 type DenialShape = { readonly violations: number; readonly nameLength: number };
 
-/** Maximum number of violations that any signal lists. */
+/** Maximum number of violations listed in any rendering of a denial. */
 export const MAX_VIOLATIONS = 8;
 
-/** A longer detail is truncated. */
+/** Maximum length of a denial's `detail`. A longer one is truncated. */
 export const MAX_DETAIL_LENGTH = 200;
 
 /** Ordered from most to least detailed: violations are dropped first, then names are shortened. */
@@ -24,10 +24,10 @@ const SHAPES: readonly [DenialShape, ...DenialShape[]] = [
 ];
 
 /**
- * Renders the denial with `make`, showing as much of it as `fits` allows. If even the smallest shape does not fit, that
- * one is returned, so `make` must bound what it adds.
+ * Renders the denial with `make`, including as much detail as `fits` allows. If even the smallest version does not fit,
+ * it is returned anyway, so `make` must bound the text that it adds.
  *
- * Names and detail reach `make` as printable ASCII, so the length of its text is its size in bytes.
+ * Names and the detail are passed to `make` as printable ASCII, so string length equals size in bytes.
  */
 export function fitDenial<T>(denial: Denial, make: (fitted: Denial) => T, fits: (made: T) => boolean): T {
   let made = make(shapeDenial(denial, SHAPES[0]));
@@ -66,7 +66,10 @@ function shapePolicy({ namespace, name, revision }: PolicyName, nameLength: numb
   };
 }
 
-/** Printable ASCII of at most maxLength characters; anything else becomes `?`, and a truncated string ends in `~`. */
+/**
+ * Converts a string to printable ASCII of at most `maxLength` characters. Other characters become `?`, and a truncated
+ * string ends in `~`.
+ */
 function toPlain(text: string, maxLength: number): string {
   const cut = text.length > maxLength ? `${text.slice(0, maxLength - 1)}~` : text;
   return cut.replace(/[^\x20-\x7e]/g, '?');

@@ -1,8 +1,9 @@
-// The text of a denial, for people and models. It states what happened, whether the call ran, and what to do next. It
-// contains no text from the caller, except for a member of a list claim, which the identity provider has signed.
+// Builds the text of a denial, for people and models. It states what happened, whether the call ran, and what to do
+// next. The only caller-supplied text that it may contain is a list claim member, which the identity provider has
+// signed.
 //
-// Frameworks act on this text. LangChain.js waits on "Please try again in 3.2s", and gives up on "billing" or "quota
-// exhausted". LangGraph appends "Please fix your mistakes.".
+// Frameworks act on this text. LangChain.js waits when it sees "Please try again in 3.2s", and gives up when it sees
+// "billing" or "quota exhausted". LangGraph appends "Please fix your mistakes.".
 
 import type { Unit } from '../call/unit.ts';
 import { periodWords } from '../common/calendar.ts';
@@ -35,10 +36,10 @@ const MAX_NAMED = 3;
 const STOP_WORDS = /billing|quota|credit|reset at/i;
 
 /**
- * The text of a denial: one line, in printable ASCII if the names and the detail are.
+ * Returns the denial message as one line. It is printable ASCII as long as the names and the detail are.
  *
- * THROTTLED and UNAVAILABLE end in `Please try again in <seconds>s.`, rounded up to a tenth, so obeying the text is
- * enough. No other class has the words "try again".
+ * THROTTLED and UNAVAILABLE messages end in `Please try again in <seconds>s.`. The wait is rounded up to a tenth of a
+ * second, so a client that follows the text waits long enough. No other class uses the words "try again".
  */
 export function toMessage(denial: Denial): string {
   return [
@@ -49,8 +50,8 @@ export function toMessage(denial: Denial): string {
 }
 
 /**
- * The text in at most `maxLength` characters, for a client that drops longer ones. It drops the explanations and the
- * details of the advice first, and then truncates names.
+ * Returns the denial message in at most `maxLength` characters, for clients that drop longer messages. It first omits
+ * the explanations and the detailed advice, and then truncates names.
  */
 export function toShortMessage(denial: Denial, maxLength: number): string {
   const whole = toMessage(denial);
@@ -86,8 +87,8 @@ export type ShortLimit = Pick<Violation, 'limit' | 'unit' | 'remaining' | 'reque
   WaitCauses & { readonly burst?: number | undefined };
 
 /**
- * Returns one sentence for each cause that the limit, remaining and requested amounts do not explain. `flyball explain`
- * prints the same sentences.
+ * Explains causes of the denial that are not evident from the limit and its remaining and requested amounts. Returns
+ * one sentence per cause. `flyball explain` prints the same sentences.
  */
 export function explainNumbers(short: ShortLimit): string[] {
   const { limit, unit, remaining, requested, burst, ahead = 0, debt = 0, reserved = 0 } = short;
@@ -118,7 +119,10 @@ function toOtherCause(denyClass: DenyClass, violation: Violation): string {
   return `${toAheadWords(ahead)} under ${subject}${remaining < requested ? ', where too little is left too' : ''}.`;
 }
 
-/** ` for claim:groups "team-a"`, if the call has several buckets under the limit; otherwise empty. */
+/**
+ * Returns a phrase such as ` for claim:groups "team-a"` if the call has several buckets under the limit. Otherwise
+ * returns an empty string.
+ */
 function toMemberWords(denyClass: DenyClass, { members = {} }: Violation): string {
   const words = Object.entries(members)
     .map(([part, member]) => `${part} ${JSON.stringify(member)}`)
@@ -136,9 +140,10 @@ function toAheadWords(ahead: number): string {
   return `${ahead === 1 ? '1 other call is' : `${toBoundedInteger(ahead)} other calls are`} ahead of this one`;
 }
 
-/** Describes the cause of a denial that is unrelated to a limit's amounts. */
+/** Describes the cause of a denial in cases where no limit ran out of capacity. */
 function toPlainCause(denial: Denial): string {
-  // The detail comes from other code. Agents parse retry messages, so those may only contain details vetted here.
+  // Agents parse retry messages, and the detail is produced by other code. Retry messages may therefore include only
+  // the details that are vetted here.
   const isChecked =
     (denial.reason === 'PROVIDER_REFUSES' ||
       denial.reason === 'LOOPING' ||
@@ -152,7 +157,7 @@ function toLimitCause(denyClass: DenyClass, violation: Violation): string {
   const { unit } = violation;
   const name = limitName(violation.policy.name, violation.limit);
   const requestedText = `requested ${unit === 'ArgumentSum' ? 'more' : toWords(unit, Math.ceil(violation.requested))}`;
-  // A pause's amounts are internal milliseconds, not values from a policy.
+  // For a pause, the amounts are internal millisecond counts rather than values from a policy.
   const isPause = violation.limit.endsWith(PAUSED);
   const rate = isPause ? '' : ` (${toRateWords(violation)})`;
   const subject = name + rate;
@@ -173,7 +178,10 @@ function toLimitCause(denyClass: DenyClass, violation: Violation): string {
   }
 }
 
-/** `output tokens per 60 s`, `dollars per month` for a budget, or only the unit if there is no window or period. */
+/**
+ * Describes what a limit counts, such as `output tokens per 60 s` or, for a budget, `dollars per month`. Returns only
+ * the unit if the limit has no window or period.
+ */
 function toRateWords({ unit, windowSeconds, period }: Violation): string {
   const seconds = toBoundedInteger(windowSeconds);
   const { words } = UNIT_LABELS[unit];

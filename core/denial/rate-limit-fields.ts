@@ -1,12 +1,12 @@
-// The response fields `RateLimit-Policy` and `RateLimit` (draft-ietf-httpapi-ratelimit-headers-10), and our own
-// `flyball-warning`: lists of strings with parameters (RFC 9651).
-// Every response carries them, so the constant part of a limit is formatted once, and the rest is concatenated.
+// Formats the response header fields `RateLimit-Policy` and `RateLimit` (draft-ietf-httpapi-ratelimit-headers-10), and
+// Flyball's `flyball-warning`. Each is a list of strings with parameters (RFC 9651). Every response carries them, so
+// the constant part for each limit is formatted only once, and the rest is concatenated.
 
 import type { Unit } from '../call/unit.ts';
 import { toBoundedInteger } from './amount.ts';
 import { UNIT_LABELS } from './unit-label.ts';
 
-/** A limit as the fields describe it. */
+/** The properties of a limit that appear in the RateLimit header fields. */
 export type LimitDescription = {
   /** Unique within one response. Use `limitName`, so that a limit has the same name in successes and denials. */
   readonly name: string;
@@ -20,7 +20,7 @@ export type LimitDescription = {
 export type LimitText = {
   /** The name as an RFC 9651 string, quotes included. */
   readonly name: string;
-  /** The whole member of `RateLimit-Policy`. */
+  /** This limit's complete list item in the `RateLimit-Policy` header. */
   readonly policy: string;
 };
 
@@ -42,7 +42,7 @@ export type RateLimitFields = {
   readonly warning: string;
 };
 
-/** The constant text of a limit. Characters of the name that are not printable ASCII become `?`. */
+/** Formats the constant header text for a limit. Any character in the name that is not printable ASCII becomes `?`. */
 export function toLimitText(limit: LimitDescription): LimitText {
   const name = toStructuredString(limit.name);
   const windowSeconds = toBoundedInteger(limit.windowSeconds);
@@ -54,8 +54,8 @@ export function toLimitText(limit: LimitDescription): LimitText {
 }
 
 /**
- * The fields for these limits, in the given order. Put the tightest first, and omit limits that are not worth the
- * bytes.
+ * Builds the header fields for these limits, in the given order. Callers should put the tightest limit first, and omit
+ * limits that do not justify the extra header size.
  */
 export function toRateLimitFields(states: readonly RateLimitState[]): RateLimitFields {
   let policy = '';
@@ -74,7 +74,7 @@ export function toRateLimitFields(states: readonly RateLimitState[]): RateLimitF
   return { policy, rateLimit, warning };
 }
 
-/** RFC 9651, 4.1.6: printable ASCII between quotes, `"` and `\` escaped. */
+/** Formats an RFC 9651 string (section 4.1.6): quoted printable ASCII, with `"` and `\` escaped. */
 function toStructuredString(text: string): string {
   return `"${text.replace(/[^\x20-\x7e]/g, '?').replace(/["\\]/g, '\\$&')}"`;
 }

@@ -18,18 +18,24 @@ export type RetryAfter = {
   readonly ms: number;
 };
 
-/** A wait rounded up to both forms, from 1 ms to 2^31 - 1 s. NaN becomes 1 ms. */
+/**
+ * Rounds a wait up to whole seconds and to whole milliseconds. The wait is clamped to the range 1 ms to 2^31 - 1 s. NaN
+ * becomes 1 ms.
+ */
 export function toRetryAfter(waitMs: number): RetryAfter {
   const ms = waitMs > 1 ? Math.ceil(Math.min(waitMs, MAX_WAIT_MS)) : 1;
   return { seconds: Math.ceil(ms / 1000), ms };
 }
 
-/** THROTTLED if the announced whole seconds are at most 59, otherwise DEFERRED. */
+/** Returns THROTTLED if the wait, rounded up to whole seconds, is at most 59 s. Otherwise returns DEFERRED. */
 export function classOfWait(waitMs: number): 'THROTTLED' | 'DEFERRED' {
   return toRetryAfter(waitMs).seconds <= MAX_THROTTLED_SECONDS ? 'THROTTLED' : 'DEFERRED';
 }
 
-/** The wait that a denial announces, within the bounds of its class; undefined if its class announces none. */
+/**
+ * Returns the Retry-After value for a denial, clamped to the bounds of the denial's class. Returns undefined if the
+ * class does not announce a wait.
+ */
 export function announcedWait(denial: Pick<Denial, 'class' | 'waitMs'>): RetryAfter | undefined {
   const rule = DENY_CLASS_RULES[denial.class].retryAfter;
   if (rule.kind === 'none') return undefined;

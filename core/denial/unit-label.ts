@@ -2,7 +2,9 @@
 
 import type { Unit } from '../call/unit.ts';
 
-/** The three names of a unit. Amounts shown with them are in the smallest denomination, except in sentences. */
+/**
+ * The three names of a unit. Amounts are shown in the unit's smallest denomination, except in human-readable sentences.
+ */
 export type UnitLabel = {
   /** The name in the Backpressure object. It includes the denomination: `cost_micros`, `compute_ms`. */
   readonly wire: string;

@@ -1,4 +1,4 @@
-// Helpers that all renderings of a violated limit share.
+// Helpers shared by all code that renders a violated limit.
 
 import type { Unit } from '../call/unit.ts';
 import { toBoundedInteger } from './amount.ts';
@@ -6,11 +6,14 @@ import type { Denial, Violation, WaitCauses } from './denial.ts';
 import { REASON_RULES } from './deny-class.ts';
 import { UNIT_LABELS } from './unit-label.ts';
 
-/** Suffixes of the names of limits that `adaptive` adds. Configured names cannot contain a colon. */
+/**
+ * Name suffixes for the limits that `adaptive` generates. They cannot collide with configured names, which may not
+ * contain a colon.
+ */
 export const SHRUNK = ':shrunk';
 export const PAUSED = ':paused';
 
-/** The units in which a call reserves an estimate, and is charged its actual usage when it ends. */
+/** The units for which a call first reserves an estimate. The actual usage is charged when the call ends. */
 export const ESTIMATED_UNITS: ReadonlySet<Unit> = new Set<Unit>([
   'InputTokens',
   'OutputTokens',
@@ -28,7 +31,10 @@ export function waitCausesOf({ ahead = 0, debt = 0, reserved = 0 }: WaitCauses):
   };
 }
 
-/** The burst of a rate, if it differs from the rate's limit. The remaining amount is relative to the burst. */
+/**
+ * Returns a rate's burst size if it differs from the rate's limit. In that case, the remaining amount is relative to
+ * the burst.
+ */
 export function burstOf({ quota, maxPerCall = quota, windowSeconds, period }: Violation): number | undefined {
   return period === undefined && windowSeconds > 0 && maxPerCall !== quota ? maxPerCall : undefined;
 }
@@ -49,8 +55,8 @@ export function maxPerCallOf(violation: Violation): number {
 }
 
 /**
- * The numbers of a violated limit in one line, for `google.rpc.QuotaFailure`: `200 of 50000 output_tokens left in 60 s,
- * 900 asked for`.
+ * Formats a violated limit's amounts as one line for `google.rpc.QuotaFailure`, such as `200 of 50000 output_tokens
+ * left in 60 s, 900 asked for`.
  */
 export function toReadingWords({ unit, quota, remaining, requested, windowSeconds }: Violation): string {
   const { wire } = UNIT_LABELS[unit];

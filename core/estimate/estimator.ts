@@ -1,9 +1,10 @@
 // Estimates the cost of model calls, and learns from their actual cost.
 //
-// Input is a weighted sum of the body's features, learned per model family (input-model.ts). Output
-// (response-lengths.ts), the cached fraction of input, and input that the body only references are learned per agent and
-// model (pair-history.ts). Only `learn` stores state, so an invented model name uses no memory until an upstream has
-// served it.
+// Input is a weighted sum of the body's features, learned per model family (input-model.ts). Three more quantities are
+// learned per agent and model (pair-history.ts): the output length (response-lengths.ts), the cached fraction of input,
+// and the size of input that the body only references.
+//
+// Only `learn` stores state, so an invented model name uses no memory until an upstream has served it.
 
 import { MAX_ID_LENGTH } from '../call/call.ts';
 import { type CountedTokens, type InputTokens, totalInputTokens } from '../call/counted-tokens.ts';
@@ -17,10 +18,10 @@ import { COLD_UNSEEN_TOKENS, PairHistory } from './pair-history.ts';
 import { type LearnedLengths, ResponseLengths } from './response-lengths.ts';
 import { createFeatureVector, readFeatures } from './token-weights.ts';
 
-/** Maximum number of model families that learn separately; all further ones share one input model. */
+/** Maximum number of model families with their own input model. All further families share one. */
 export const MOST_FAMILIES = 64;
 
-/** Maximum number of pairs of agent and model that are kept. The least recently updated pair is evicted. */
+/** Maximum number of (agent, model) pairs to keep. The least recently updated pair is evicted. */
 export const MOST_PAIRS = 1_024;
 
 /** The assumed output speed of a model that has not been timed yet. */
@@ -39,12 +40,15 @@ const SPEED_WEIGHT = 0.1;
 const REST_FACTOR = 2;
 
 /**
- * A strict limit reserves at least this multiple of the expected input. It exceeds the estimation error of a known
- * family.
+ * A strict limit reserves at least this multiple of the expected input. This margin exceeds the estimation error for a
+ * known model family.
  */
 export const INPUT_MARGIN = 1.15;
 
-/** Output reserved in strict mode if neither a cap nor the model's maximum is known, and no longer output was seen. */
+/**
+ * The output tokens reserved in strict mode when the call has no output cap and the model's maximum is unknown. A
+ * larger amount is reserved if longer output has been observed.
+ */
 export const UNBOUNDED_OUTPUT_TOKENS = 4_096;
 
 /** The information available about a call before it runs. */
@@ -53,7 +57,7 @@ export type EstimateInput = {
   /** The model name as sent by the caller. */
   readonly model: string;
   /**
-   * The id of provider-side state that the call continues: a conversation, which the call extends, or an earlier
+   * The id of the provider-side state that this call continues. It identifies either a conversation or an earlier
    * response.
    */
   readonly conversation?: string | undefined;
@@ -61,7 +65,7 @@ export type EstimateInput = {
   /** The body's features. Undefined if it was too large to scan, in which case all of `bodyBytes` counts as code. */
   readonly features: InputFeatures | undefined;
   readonly bodyBytes: number;
-  /** The caller's cap times the number of choices; undefined when there is none. */
+  /** The caller's output cap multiplied by the number of choices, or undefined if the caller set no cap. */
   readonly maxOutputTokens: number | undefined;
   /** The model's maximum output, or undefined if unknown. */
   readonly modelMaxOutputTokens: number | undefined;
@@ -84,15 +88,15 @@ type Pair = { readonly history: PairHistory; learnedAt: number };
 const PUBLISHED = /^(?:chatgpt|deepseek|gemini|gpt|o\d|qwen|text-embedding)/;
 
 /**
- * The longest token in each published vocabulary is a run of 128 spaces. No token is longer even with every character
- * above 0x7F escaped as \uXXXX (the longest is then 121 bytes, a Thai phrase in o200k).
+ * The longest token in each published vocabulary is a run of 128 spaces. This holds even if every character above 0x7F
+ * is escaped as \uXXXX. The longest token with such escapes is a 121-byte Thai phrase in o200k.
  */
 const PUBLISHED_BYTES_PER_TOKEN = 128;
 
 /**
- * The longest token in any known vocabulary. The one published for older Claude models has tokens of 1,024 NULs and of
- * 1,024 spaces, and normalizes an ideographic space to a space. Escaped as \u0000 or \u3000, each character takes 6
- * bytes in the body.
+ * The size of the longest token in any known vocabulary. The vocabulary published for older Claude models has tokens of
+ * 1,024 NULs and of 1,024 spaces, and it normalizes an ideographic space to a space. When escaped as \u0000 or \u3000,
+ * each of these characters takes 6 bytes in the body.
  */
 const LONGEST_BYTES_PER_TOKEN = 6_144;
 
@@ -103,16 +107,19 @@ const LONGEST_BYTES_PER_TOKEN = 6_144;
 export class Estimator {
   readonly #families = new Map<string, InputModel>();
   readonly #otherFamilies = new InputModel();
-  /** Never updated: the prior for a family that was not seen yet. */
+  /** The prior for model families that have not been seen yet. It is never updated. */
   readonly #unseenFamily = new InputModel();
   readonly #models = new Map<string, ModelEntry>();
   readonly #conversations = new ConversationLengths();
   readonly #vector = createFeatureVector();
   #pairs = 0;
   #learned = 0;
-  /** The largest p99 of any evicted pair. A strict estimate for a pair without history is never lower. */
+  /**
+   * The largest p99 output length among evicted (agent, model) pairs. It is the minimum strict estimate for a pair
+   * without history.
+   */
   #forgottenOutput = 0;
-  /** Never updated: the prior for a pair that was not seen yet. */
+  /** The prior for (agent, model) pairs that have not been seen yet. It is never updated. */
   readonly #priorLengths = new ResponseLengths();
 
   /** A snapshot of the response lengths by agent and model, most recently updated first. */
@@ -131,9 +138,9 @@ export class Estimator {
   }
 
   /**
-   * Estimates a call's tokens, without side effects. All amounts are integers and `known <= learned <= strict` for the
-   * input. `learned.input` excludes what the pair usually reads from a cache, as InputTokens does; `strict.input` does
-   * not. Amounts are not clamped to any limit: that is the engine's job.
+   * Estimates a call's tokens, without side effects. All amounts are integers, and `known <= learned <= strict` for the
+   * input. Like InputTokens, `learned.input` excludes the tokens that this agent and model usually read from a cache.
+   * `strict.input` includes them. Amounts are not clamped to any limit, because the engine does that.
    */
   estimate(call: EstimateInput): TokenEstimate {
     const entry = this.#models.get(call.model);
@@ -173,8 +180,8 @@ export class Estimator {
   }
 
   /**
-   * The output tokens to reserve for a call that has generated `seen` tokens so far: `seen` plus twice the expected
-   * remainder. An integer, capped at the call's maximum output.
+   * Returns the output tokens to reserve for a call that has generated `seen` tokens so far. This is `seen` plus twice
+   * the expected remainder, as an integer capped at the call's maximum output.
    */
   outputToReserve(call: EstimateInput, seen: number): number {
     const rest = this.#responseLengthsOf(call).expected(seen) - seen;
@@ -213,7 +220,10 @@ export class Estimator {
     entry.tokensPerS += SPEED_WEIGHT * ((1_000 * outputTokens) / ranMs - entry.tokensPerS);
   }
 
-  /** Expected input tokens, cached or not: the point prediction behind the quantiles. Not rounded. */
+  /**
+   * Returns the expected input tokens, whether cached or not. This is the unrounded point prediction on which the
+   * quantiles are based.
+   */
   expectedInput(call: EstimateInput): number {
     const entry = this.#models.get(call.model);
     const model = entry?.input ?? this.#knownFamily(modelFamily(call.model));
@@ -224,9 +234,9 @@ export class Estimator {
   }
 
   /**
-   * Learns from a settled call. Returns predicted / actual input tokens from before learning, for the error histogram.
-   * Ignores a usage without input, or with a negative or non-finite count, and returns undefined. `isCut`: Flyball's
-   * output cap cut the response short.
+   * Learns from a settled call. `isCut` is true if Flyball's output cap truncated the response. Returns the ratio of
+   * predicted to actual input tokens, computed before learning, for the error histogram. If the usage has no input, or
+   * has a negative or non-finite count, it is ignored and the result is undefined.
    */
   learn(call: EstimateInput, usage: Usage, isCut = false): number | undefined {
     if (!isLearnable(usage)) return undefined;
@@ -242,14 +252,17 @@ export class Estimator {
     else entry.input.learn(this.#vector, Math.max(1, actual - exact));
     history.learn(usage, isCut);
     const keptAs = call.conversation ?? usage.id;
-    // Tokens of compaction or of an advisor are not part of the conversation.
+    // Tokens used by compaction or by an advisor model are not part of the conversation.
     const [message = usage] = usage.parts ?? [];
     if (keptAs !== undefined && keptAs.length <= MAX_ID_LENGTH)
       this.#conversations.learn(keptAs, totalInputTokens(message) + message.outputTokens);
     return predicted / actual;
   }
 
-  /** Tokens that the model reads in addition to the `shown` ones, at the quantile `share`. */
+  /**
+   * Estimates how many tokens the model reads in addition to the `shown` tokens in the request body. `share` selects
+   * the quantile of the estimate.
+   */
   #unseenTokens(call: EstimateInput, shown: number, pair: PairHistory | undefined, share: number): number {
     const references = call.features?.references ?? 0;
     if (references === 0) return 0;
@@ -268,7 +281,7 @@ export class Estimator {
     return Math.max(UNBOUNDED_OUTPUT_TOKENS, pair?.p99 ?? 0, this.#forgottenOutput);
   }
 
-  /** The input model of a family, without creating one. */
+  /** Looks up the input model for a model family. It never creates one. */
   #knownFamily(family: string): InputModel {
     const full = this.#families.size >= MOST_FAMILIES;
     return this.#families.get(family) ?? (full ? this.#otherFamilies : this.#unseenFamily);
@@ -324,7 +337,7 @@ export class Estimator {
   }
 }
 
-/** Splits these input tokens, at least `known`, into cached and uncached ones. */
+/** Splits `tokens` into cached and uncached input. `known` is a lower bound on the input. */
 function toCounted(tokens: number, known: number, uncachedShare: number, output: number): CountedTokens {
   const whole = Math.max(known, Math.ceil(tokens));
   const input = uncachedShare === 1 ? whole : Math.max(known, Math.ceil(tokens * uncachedShare));
@@ -353,8 +366,9 @@ function hasReferences({ features }: EstimateInput): boolean {
 }
 
 /**
- * A lower bound on the input tokens. It is 0 for an agent and model that read from caches, which may be charged almost
- * nothing, and for an unscanned body, which may consist entirely of inline data.
+ * Returns a lower bound on the input tokens. The bound is 0 if this agent and model read from a prompt cache, because
+ * such calls may be charged almost nothing. It is also 0 if the body was not scanned, because the body may consist
+ * entirely of inline data.
  */
 function leastKnown(
   features: InputFeatures | undefined,
@@ -366,8 +380,8 @@ function leastKnown(
 }
 
 /**
- * A lower bound on the tokens of an ordinary prompt, capped at the estimate `most` in case the model has proved
- * cheaper.
+ * Returns a lower bound on the tokens in an ordinary prompt. It is capped at the estimate `most`, because the model may
+ * have turned out to use fewer tokens.
  */
 function plainPrompt(
   features: InputFeatures | undefined,
@@ -406,15 +420,15 @@ class ConversationLengths {
   }
 }
 
-/** Maximum number of bytes of a request body that can be one token in this model family. */
+/** Returns the maximum number of request body bytes per token for this model family. */
 export function mostBytesPerToken(family: string): number {
   return PUBLISHED.test(family) ? PUBLISHED_BYTES_PER_TOKEN : LONGEST_BYTES_PER_TOKEN;
 }
 
 /**
- * A lower bound on the input tokens of a body with these features, before any is read from a cache. An integer. Real
- * text has three to five bytes a token, so this is far too low as an estimate. It is meant to find bodies that cannot
- * fit a limit with any tokenization. It assumes that the client escapes no letter that JSON allows unescaped.
+ * Returns an integer lower bound on a body's input tokens, ignoring any cache. Real text has three to five bytes per
+ * token, so this is far too low as an estimate. Its purpose is to detect bodies that cannot fit a limit under any
+ * tokenization. It assumes that the client escapes letters only where JSON requires it.
  */
 export function leastInputTokens(features: InputFeatures, bytesPerToken: number): number {
   const bytes = features.proseBytes + features.codeBytes + features.nonAsciiBytes;
@@ -422,9 +436,9 @@ export function leastInputTokens(features: InputFeatures, bytesPerToken: number)
 }
 
 /**
- * A lower bound on the input tokens of ordinary text with these features. An integer. Prose, code and JSON have at most
- * 5.2 bytes a token in the recorded corpus. Other scripts have up to 5.5 there, and more if they are escaped. Only long
- * runs of one character cost less.
+ * Returns an integer lower bound on the input tokens, assuming ordinary text. In the recorded corpus, prose, code and
+ * JSON have at most 5.2 bytes per token. Other scripts have up to 5.5, and more if they are escaped. Only long runs of
+ * one character need fewer tokens.
  */
 export function ordinaryInputTokens(features: InputFeatures): number {
   const { proseBytes, codeBytes, digitBytes = 0, nonAsciiBytes, tokens = 0 } = features;

@@ -1,8 +1,8 @@
 // The features of a request body that the estimator uses. They are counts only, and contain no text.
 
 /**
- * Features of the input of one LLM call. Bytes are those of the UTF-8 body inside string values that reach the model,
- * without JSON unescaping.
+ * Features of one LLM call's input. Byte counts cover only the JSON string values that reach the model. They are
+ * measured in the raw UTF-8 body, without unescaping.
  */
 export type InputFeatures = {
   /** Bytes of natural-language ASCII text. */
@@ -10,8 +10,9 @@ export type InputFeatures = {
   /** Bytes of code or JSON-like ASCII text (tool schemas, tool results, code blocks). */
   readonly codeBytes: number;
   /**
-   * ASCII digits among `proseBytes` and `codeBytes` (counted there too). Tokenizers cut numbers, ids and hashes into
-   * many short tokens: without this count the error on JSON is three times as large. Absent counts as 0.
+   * The number of ASCII digits, which are also included in `proseBytes` and `codeBytes`. Defaults to 0. Digits are
+   * counted separately because tokenizers split numbers, ids and hashes into many short tokens. Without this count, the
+   * error on JSON is three times as large.
    */
   readonly digitBytes?: number;
   /** Bytes above 0x7F. A character written as an escape (`\u4e2d`) counts as the three bytes that it represents. */
@@ -29,8 +30,8 @@ export type InputFeatures = {
    */
   readonly references?: number | undefined;
   /**
-   * Bytes of instructions and tools in a body with references. Each call of a conversation repeats them, and the
-   * provider does not store them. Absent counts as 0.
+   * Bytes of instructions and tool definitions, counted only if the body has `references`. Each call in a conversation
+   * repeats these bytes, because the provider does not store them. Defaults to 0.
    */
   readonly repeatedBytes?: number | undefined;
 };

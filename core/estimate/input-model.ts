@@ -4,9 +4,9 @@ import { QuantileSketch } from './quantile-sketch.ts';
 import { dot, type FeatureVector, GROUPS, TokenWeights, WEIGHT_RULES } from './token-weights.ts';
 
 /**
- * The ratio of actual to predicted tokens is learned separately for each feature group. When a family also serves prose
- * and JSON, the p90 of a single shared ratio covers only 77 % of CJK calls, whereas four ratios cover 90 %. Ratios are
- * bounded to [1/4, 4], in steps of 3 %.
+ * The ratio of actual to predicted tokens is learned separately for each feature group. With a single shared ratio, the
+ * p90 covers only 77 % of CJK calls when the family also serves prose and JSON. With four ratios, it covers 90 %.
+ * Ratios are bounded to [1/4, 4], in steps of 3 %.
  */
 const RATIO_SHAPE = { lowest: 1 / 4, octaves: 4, bucketsPerOctave: 24, memory: 200 };
 
@@ -32,8 +32,8 @@ type InputPrediction = {
 };
 
 /**
- * Learns tokens per feature and the spread of its own error. Each group of features carries its own p90 and p99 factor,
- * so every estimate is a sum with positive weights: more text never means a smaller estimate.
+ * Learns the tokens per feature and the distribution of the prediction error. Each feature group has separate p90 and
+ * p99 factors. Every estimate is therefore a sum with positive weights, so more text never yields a smaller estimate.
  */
 export class InputModel {
   readonly #weights = new TokenWeights();

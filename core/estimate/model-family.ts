@@ -39,10 +39,10 @@ const MAX_WORDS = 3;
 const MAX_LENGTH = 40;
 
 /**
- * The family of a model as callers write it: `gpt-4o-mini-2024-07-18` -> `gpt-4o`,
- * `us.anthropic.claude-3-5-sonnet-20241022-v2:0` -> `claude-sonnet`, `openai/gpt-5-nano` -> `gpt-5`. Pure, and defined
- * for every input: an unrecognized name is its own family (at most 40 characters), an empty one is `unknown`. Model
- * names are client-supplied, so bound the number of families that you keep.
+ * Returns the family for a model name: `gpt-4o-mini-2024-07-18` -> `gpt-4o`,
+ * `us.anthropic.claude-3-5-sonnet-20241022-v2:0` -> `claude-sonnet`, `openai/gpt-5-nano` -> `gpt-5`. The function is
+ * pure and accepts any input. An unrecognized name becomes a family of its own, truncated to 40 characters. An empty
+ * name becomes `unknown`. Model names are client-supplied, so bound the number of families that you keep.
  */
 export function modelFamily(model: string): string {
   const name = bareName(model);
@@ -58,7 +58,7 @@ export function modelFamily(model: string): string {
 }
 
 /**
- * Suffixes that providers append to the name of the same model: a date, a release, `latest`, or Bedrock's date and
+ * Release suffixes that providers append to a model name: a date, a release number, `latest`, or Bedrock's date and
  * revision.
  */
 const RELEASE = /-(?:latest|\d{4}-\d{2}-\d{2}|\d{2}-\d{4}|\d{2}-\d{2}|\d{8}(?:-v\d+)?|\d{3,4})$/;

@@ -5,12 +5,15 @@ import type { Usage } from '../call/usage.ts';
 import { QuantileSketch } from './quantile-sketch.ts';
 import { ResponseLengths } from './response-lengths.ts';
 
-/** The sketch for output tokens + 1: from 1 to 2^20, in steps of 19 %. It takes 650 bytes per agent and model. */
+/**
+ * The shape of the sketch that records the output token count plus 1. It ranges from 1 to 2^20 in steps of 19 %, and
+ * takes 650 bytes per agent and model.
+ */
 const OUTPUT_SHAPE = { lowest: 1, octaves: 20, bucketsPerOctave: 4, memory: 200 };
 
 /**
- * The sketch for referenced input tokens (those not in the body) + 1: from 1 to 2^22, in steps of 19 %. Allocated only
- * when needed.
+ * The shape of the sketch that records the referenced input token count plus 1. Referenced input is input that is not
+ * in the body. The sketch ranges from 1 to 2^22 in steps of 19 %, and is allocated only when needed.
  */
 const UNSEEN_SHAPE = { lowest: 1, octaves: 22, bucketsPerOctave: 4, memory: 50 };
 
@@ -62,28 +65,31 @@ export class PairHistory {
     return this.#readsCache;
   }
 
-  /** An upper bound on a call's cached tokens: the length of the longest call, if any call has read from the cache. */
+  /**
+   * An upper bound on a call's cached tokens. Once any call has read from the cache, this is the length of the longest
+   * call.
+   */
   get mostCached(): number {
     return this.#readsCache ? this.#longest : 0;
   }
 
   /**
-   * The number of referenced input tokens (those not in the body) at the quantile `share`, among calls that have any.
-   * An integer.
+   * Returns the quantile `share` of referenced input tokens (input that is not in the body), as an integer. Only calls
+   * with such input are considered.
    */
   unseen(share: number): number {
     return this.#unseen === undefined ? COLD_UNSEEN_TOKENS : Math.ceil(this.#unseen.quantile(share)) - 1;
   }
 
-  /** Records that a call had `tokens` more input than its body contains. Must not be negative. */
+  /** Records that a call had `tokens` input tokens beyond those in its body. `tokens` must not be negative. */
   learnUnseen(tokens: number): void {
     this.#unseen ??= new QuantileSketch(UNSEEN_SHAPE);
     this.#unseen.add(tokens + 1, 1);
   }
 
   /**
-   * Learns from one call whose `usage` has whole, non-negative counts and some input. `isCut`: its response was cut
-   * off.
+   * Learns from one call. `usage` must have non-negative integer counts and at least one input token. `isCut` is true
+   * if the response was truncated.
    */
   learn(usage: Usage, isCut: boolean): void {
     this.responseLengths.learn(usage.outputTokens, isCut);

@@ -77,8 +77,8 @@ export class QuantileSketch {
 const EDGES = new WeakMap<SketchShape, Float64Array>();
 
 /**
- * The upper edge of each bucket. Cached because every call needs several, and exponentiation costs as much as the
- * search.
+ * Returns the upper edge of each histogram bucket. The edges are cached, because every call needs several of them and
+ * exponentiation costs as much as the search.
  */
 function edgesOf(shape: SketchShape): Float64Array {
   const { lowest, octaves, bucketsPerOctave } = shape;

@@ -12,8 +12,9 @@ const STEPS = Math.log2(MAX_RESPONSE_TOKENS) * STEPS_PER_OCTAVE + 1;
 const MEMORY = 200;
 
 /**
- * The prior: as if this many calls had reached each step, and a fraction 1 / (1 + x / median) of them exceeded x
- * tokens. The tail is heavy, so a response that is already longer than any earlier one is expected to continue.
+ * The prior distribution. It assumes that `calls` calls have reached each step, and that a fraction 1 / (1 + x /
+ * median) of them exceeded x tokens. The tail is heavy, so a response is expected to continue even if it is already
+ * longer than any earlier one.
  */
 const PRIOR = { calls: 3, medianTokens: 400 };
 
@@ -101,7 +102,7 @@ export class ResponseLengths {
     this.#median = this.quantile(0.5);
   }
 
-  /** The fraction of the responses reaching a step that end at that step. */
+  /** Returns the probability that a response ends at this step, given that it has reached the step. */
   #endingShare(step: number): number {
     // The cast is safe because `step` is below STEPS.
     return (this.#ended[step] as number) / (this.#reached[step] as number);

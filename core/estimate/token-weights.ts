@@ -11,7 +11,10 @@
 
 import type { InputFeatures } from './features.ts';
 
-/** The groups of features that each learn their own ratio of actual to predicted: the classes of text, and the rest. */
+/**
+ * The feature groups: one for each class of text, and one for everything else. Each group learns a separate ratio of
+ * actual to predicted tokens.
+ */
 export const GROUPS = ['prose', 'code', 'nonAscii', 'overhead'] as const;
 export type FeatureGroup = (typeof GROUPS)[number];
 

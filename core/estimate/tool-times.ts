@@ -4,7 +4,10 @@ import type { ToolTime } from '../call/cost.ts';
 import { BoundedMap } from '../common/bounded-map.ts';
 import { QuantileSketch } from './quantile-sketch.ts';
 
-/** Maximum number of tools that are kept. The tool whose last call ended longest ago is evicted. */
+/**
+ * Maximum number of tools to track. When it is exceeded, the least recently used tool is evicted, based on when its
+ * last call ended.
+ */
 export const MOST_TOOLS = 1_024;
 
 /** Minimum number of calls before the learned time is used. With fewer, the p95 is just the maximum. */
@@ -23,7 +26,10 @@ export class ToolTimes {
   /** Keyed by tool, least recently finished first. */
   readonly #tools = new BoundedMap<History>(MOST_TOOLS);
 
-  /** The time that a call of this tool reserves. The same object until another call of the tool has ended. */
+  /**
+   * Returns the run time to reserve for a call to this tool. The same object is returned until another call to the tool
+   * ends.
+   */
   expect(tool: string): ToolTime {
     return this.#tools.get(tool)?.time ?? COLD_TOOL_TIME;
   }

@@ -15,8 +15,8 @@ export function toCacheAmounts(usage: Usage, isEstimated: boolean): CacheAmounts
 }
 
 /**
- * The share of input that was read from a cache, rounded down: `83 %`. It is `~83 %` if only part of the input is
- * known, `unknown` if none is, and '' without input.
+ * Formats the percentage of input that was read from a cache, rounded down, such as `83 %`. Returns `~83 %` if the
+ * cache status is known for only part of the input, `unknown` if it is not known at all, and '' if there was no input.
  */
 export function toCachedShare(amounts: CacheAmounts & { readonly inputTokens: number }): string {
   const { inputTokens, cacheReadTokens = 0, cacheUnknownTokens = 0 } = amounts;

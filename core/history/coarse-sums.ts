@@ -1,5 +1,5 @@
-// Fits hourly sums into a row limit by merging rows. No amount is lost, and a namespace within its equal share loses no
-// detail.
+// Merges hourly rows until they fit a row limit. No amount is lost. A namespace keeps its full detail as long as it
+// stays within an equal share of the rows.
 
 import { AMOUNTS, DIMENSIONS, type Dimension, HOUR_MS, type HourSum, OTHERS, toOthers } from './hour-sum.ts';
 
@@ -20,7 +20,7 @@ const GIVEN_UP: readonly (readonly (Dimension | 'hourMs')[])[] = [
 
 const CHARACTERS_OF_ROW = 160;
 
-/** The rows that are processed between two yields. */
+/** The number of rows to process between two yields. */
 const STEP = 500;
 
 export type RowLimit = {
@@ -46,7 +46,10 @@ export function weightOf(sums: readonly HourSum[]): number {
   return weight;
 }
 
-/** The per-party cap under which everything fits, at least 1; Infinity if they already fit. */
+/**
+ * Returns the per-party cap at which all `wants` fit into `room`. The cap is at least 1, and is Infinity if they
+ * already fit.
+ */
 export function equalShare(wants: readonly number[], room: number): number {
   let left = room;
   for (const [at, want] of wants.toSorted((a, b) => a - b).entries()) {
@@ -58,8 +61,8 @@ export function equalShare(wants: readonly number[], room: number): number {
 }
 
 /**
- * Returns the same amounts in rows that fit, merging the cheapest rows first. A dimension in which merged rows differ
- * becomes OTHERS. Yields after about a millisecond of work.
+ * Merges rows until they fit the limit, cheapest rows first. The total amounts are preserved. If merged rows differ in
+ * a dimension, its value becomes OTHERS. Yields after about a millisecond of work.
  */
 export function* coarsenInSteps(sums: readonly HourSum[], room: RowLimit): Generator<undefined, HourSum[]> {
   const distinct: HourSum[] = [];

@@ -7,7 +7,7 @@ import { parseCustomValues } from '../call/custom-parts.ts';
 import { parseJsonText } from '../common/json-text.ts';
 import { type CustomColumn, OTHERS } from './hour-sum.ts';
 
-/** The maximum string length that lib/admin/view-client.ts does not truncate. */
+/** The maximum column length. lib/admin/view-client.ts truncates longer strings. */
 const MAX_COLUMN = 1_024;
 
 export function columnOf(part: string): CustomColumn {
@@ -40,7 +40,10 @@ export function parseColumn(text: string): CustomValues | undefined {
     : undefined;
 }
 
-/** The value of a part in its column: UNKNOWN if the calls had none, OTHERS if their values were merged. */
+/**
+ * Extracts one key part's value from a column. Returns UNKNOWN if the calls had no value, and OTHERS if their values
+ * were merged.
+ */
 export function valueIn(text: string, part: CustomPart): string {
   return text === OTHERS ? OTHERS : (parseColumn(text)?.[part] ?? UNKNOWN);
 }

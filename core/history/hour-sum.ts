@@ -1,4 +1,4 @@
-// One row of the usage history: one caller's usage of one model or tool in one hour.
+// One row of the usage history. It covers one caller, one model or tool, and one hour.
 
 /** The dimensions that every call has. A missing value, such as the model of a tool call, is UNKNOWN. */
 export const NAME_COLUMNS = ['namespace', 'agent', 'user', 'session', 'tool', 'model', 'upstream'] as const;
@@ -52,8 +52,8 @@ export type UsageAmounts = Readonly<Record<(typeof AMOUNTS)[number], number>>;
 export const HOUR_MS = 3_600_000;
 
 /**
- * `hourMs` is the start of the UTC hour. A call counts in the hour of its decision, its tokens and dollars in the hour
- * of its end.
+ * One hourly row. `hourMs` is the start of the UTC hour. A call is counted in the hour in which it was decided. Its
+ * tokens and dollars are counted in the hour in which it ended.
  */
 export type HourSum = Readonly<Record<Dimension, string>> & UsageAmounts & { readonly hourMs: number };
 

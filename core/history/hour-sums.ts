@@ -1,5 +1,5 @@
-// Buffers hourly sums until they are stored. Many names are client-supplied, so the rows are bounded. On overflow,
-// names are dropped but amounts are preserved.
+// Buffers hourly sums until they are stored. The number of rows is bounded, because many names are client-supplied. On
+// overflow, names are dropped but amounts are preserved.
 
 import {
   AMOUNTS,
@@ -44,7 +44,7 @@ export class HourSums {
     for (const name of AMOUNTS) row[name] += sum[name];
   }
 
-  /** The mutable amounts of a row. Valid until the next `take`. */
+  /** Returns a row's mutable amounts. They are valid until the next `drain`. */
   at(names: Names, wallMs: number): { -readonly [Name in keyof UsageAmounts]: number } {
     const hourMs = wallMs - (wallMs % HOUR_MS);
     if (this.#last?.hourMs !== hourMs || !isSame(this.#last, names)) this.#last = this.#find(names, hourMs);

@@ -12,8 +12,8 @@ export type TimeStep = (typeof TIME_STEPS)[number];
 export type Now = { readonly wallMs: number; readonly timeZone: string };
 
 /**
- * Labels sort in time order: `2026-12-26T14:00+01:00`, `2026-12-26` (also a week, by its Monday), `2026-12`, `2026-Q4`,
- * `2026`.
+ * A time span with a label. Labels sort in time order. Examples are `2026-12-26T14:00+01:00`, `2026-12-26`, `2026-12`,
+ * `2026-Q4` and `2026`. A week is labeled with the date of its Monday.
  */
 export type NamedSpan = Span & { readonly label: string };
 
@@ -59,7 +59,10 @@ function spanOf(step: keyof typeof LENGTHS, date: Temporal.PlainDate, timeZone: 
 export const SPAN_HINT =
   '24h, 7d, today, yesterday, week, month, quarter, year, last-month, 2026-12-01, 2026-12, 2026-Q4 or 2026';
 
-/** `7d` is today and the six days before it, `24h` this hour and the 23 before it. Undefined for an invalid span. */
+/**
+ * Parses a time span, or returns undefined if it is invalid. `7d` means today and the previous six days. `24h` means
+ * the current hour and the previous 23.
+ */
 export function parseSpan(text: string, now: Now): Span | undefined {
   const words = text
     .toLowerCase()

@@ -1,4 +1,4 @@
-// The port for the usage history, which stores hourly usage totals per caller.
+// The storage interface for the usage history, which contains hourly usage totals per caller.
 
 import type { Dimension, HourSum, UsageAmounts } from './hour-sum.ts';
 
@@ -24,11 +24,14 @@ export type HistoryRow = UsageAmounts & Partial<Pick<HourSum, Dimension | 'hourM
  * if (revision !== cachedRevision) rows = await history.query(query);
  */
 export interface HistoryReader {
-  /** Returns unordered rows, and none for groups without usage. Every grouping of one span has the same total. */
+  /**
+   * Returns the matching rows in no particular order. Groups without usage are omitted. For a given span, the total is
+   * the same under every grouping.
+   */
   query(query: HistoryQuery): Promise<HistoryRow[]>;
   /**
-   * For each span, a number that changes whenever its sums do; 0 if it never had any. Cheap, so it can validate a
-   * cache.
+   * Returns a revision number for each span. The number changes whenever the span's sums change, and is 0 if the span
+   * never had any. This call is cheap, so it can be used to validate a cache.
    */
   revisions(spans: readonly Span[]): Promise<number[]>;
 }

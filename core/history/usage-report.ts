@@ -58,7 +58,7 @@ function bySpend(a: ReportRow, b: ReportRow): number {
   return more || (a.values.join() < b.values.join() ? -1 : 1);
 }
 
-/** Returns a function that labels rows. They must come in time order. */
+/** Returns a function that labels rows. Rows must be passed to it in time order. */
 function labelReader(step: TimeStep, timeZone: string): (row: HistoryRow) => string {
   let span: NamedSpan | undefined;
   return ({ hourMs: wallMs = 0 }) => {

@@ -16,15 +16,15 @@ import { RecentUsage } from './recent-usage.ts';
 import type { SavedBooks } from './saved-books.ts';
 
 /**
- * Identifies a bucket of a rule: a key's own bucket, an overflow bucket, or the catch-all bucket that is used when no
- * more overflow buckets can be created.
+ * Identifies one of a rule's buckets. It is a per-key bucket, an overflow bucket, or the catch-all bucket. The
+ * catch-all bucket is used when no more overflow buckets can be created.
  */
 export type BucketName = {
   readonly ruleId: string;
   readonly kind: 'key' | 'overflow' | 'last-resort';
   /** The key, in the format of key-name.ts. */
   readonly key: readonly string[];
-  /** For a client-supplied key, the identity whose key quota it counts against; '' for other keys. */
+  /** The identity whose key quota is charged for this key. It is '' unless the key is client-supplied. */
   readonly payer: string;
 };
 
@@ -32,8 +32,8 @@ export type BucketName = {
 export type UsageRecord = BucketName &
   SavedUsage & {
     /**
-     * For a budget shared by several processes: units that this process's open calls may refund; undefined if none is
-     * open.
+     * Units that this process's open calls may refund. Set only if several processes share the budget and this process
+     * has an open call.
      */
     readonly held?: number | undefined;
     /** For a budget: the breakdown of `used`. Earlier versions did not save it. */
@@ -71,19 +71,19 @@ export type DueUsage = {
   readonly records: readonly UsageRecord[];
   /** The bucket of each record, in the same order. */
   readonly rows: readonly BucketIndex[];
-  /** The write covers every charge made while `DurableUsage.version` was lower. */
+  /** The write includes every charge made before `DurableUsage.version` reached this value. */
   readonly version: number;
 };
 
 type TrackedBucket = {
   readonly name: BucketName;
-  /** True if the bucket began with saved usage. */
+  /** True if the bucket was initialized from saved usage. */
   isResumed: boolean;
   /** The saved usage, if any. */
   saved: SavedUsage | undefined;
-  /** The saved amount that this process's open calls may refund. */
+  /** The refundable amount of this process's open calls, as last saved. */
   held: number | undefined;
-  /** The version at the last `rewrite`, until a later write has succeeded. */
+  /** The value of `version` when `rewrite` was last called. It is cleared once a later write succeeds. */
   rewriteAt?: number | undefined;
   /** The lowest usage sent in any write since the last confirmed one. Any of those writes may have replaced `saved`. */
   lowestSent?: SavedUsage | undefined;
@@ -93,8 +93,8 @@ type TrackedBucket = {
 export type FindUsage = (name: BucketName) => SharedUsage | undefined;
 
 /**
- * True if the usage of such buckets must persist across restarts. Active sessions are not saved, so none is active
- * after a restart.
+ * True if buckets of this shape must persist their usage across restarts. Active sessions are not saved, so no session
+ * is active after a restart.
  */
 export function isDurable({ capacity, limit, windowMs, calendar, side }: BucketShape): boolean {
   if (side === 'Sessions') return false;
@@ -109,14 +109,18 @@ export function isRemembered(shape: BucketShape): boolean {
   return isDurable(shape) || shape.windowMs === 0 || shape.side === 'Sessions';
 }
 
-/** The maximum by which saved usage exceeds actual usage, and therefore the most that a crash can cost. */
+/**
+ * Returns the save-ahead step: the maximum amount by which saved usage may exceed actual usage. This is also the most
+ * that a crash can cost.
+ */
 export function saveStepOf(capacity: number): number {
   return Math.ceil(capacity / SAVE_STEPS);
 }
 
 /**
- * Tracks each bucket's saved usage to determine which writes are due. If processes share the storage, only budgets are
- * saved, with their exact usage: units saved ahead by one process would be unavailable to the others.
+ * Tracks each bucket's saved usage to determine which writes are due. If several processes share the storage, only
+ * budgets are saved. Their exact usage is then saved, because any margin saved ahead by one process would be
+ * unavailable to the others.
  */
 export class DurableUsage {
   readonly #buckets: BucketTable;
@@ -167,8 +171,8 @@ export class DurableUsage {
   }
 
   /**
-   * Call when the bucket is evicted. It was full, so its record can be deleted. A shared record stays, because another
-   * process may use the budget before the deletion is written.
+   * Call when the bucket is evicted. An evicted bucket is full, so its record can be deleted. A shared record is kept,
+   * because another process may use the budget before the deletion is written.
    */
   forget(row: BucketIndex): void {
     this.#names.delete(row);
@@ -266,7 +270,10 @@ export class DurableUsage {
     return extras !== undefined && extras !== this.#tracked.get(row)?.saved?.extras;
   }
 
-  /** True if this budget's chunk, or its accounts of chunks, differ from the saved ones. */
+  /**
+   * True if this budget's hub lease state differs from what is saved. That state is the chunk in a cluster, or the
+   * per-cluster accounts at the hub.
+   */
   hasUnsavedChunks(row: BucketIndex): boolean {
     const saved = this.#tracked.get(row)?.saved;
     return (
@@ -285,7 +292,7 @@ export class DurableUsage {
     for (const row of this.#touched) if (!this.#isDue(row, nowMs)) this.#touched.delete(row);
     if (this.#touched.size + this.#forgotten.length === 0) return undefined;
     const rows = [...this.#touched].filter((row) => !this.#unknown.has(row));
-    // A copy, because buckets that are evicted during the write must stay due.
+    // Copy the list, because a bucket that is evicted during the write must still be deleted by a later write.
     const forgotten = [...this.#forgotten];
     const records = rows.map((row) => this.#ahead(row, nowMs));
     return { forgotten, records, rows, version: ++this.#version };
@@ -382,7 +389,10 @@ export class DurableUsage {
     return used !== savedNow || (this.#sharing.refundableOf(row) === undefined) !== (held === undefined);
   }
 
-  /** True if every value that the storage may contain is at least `used`, and the saved usage is not too far ahead. */
+  /**
+   * True if no write is needed to cover `used`. Every value that may be in storage must be at least `used`, and the
+   * saved usage must not be too far ahead.
+   */
   #isCovered(row: BucketIndex, { saved, lowestSent }: TrackedBucket, used: number, nowMs: number): boolean {
     if (saved === undefined || isStale(this.#buckets, row, saved, nowMs)) return used <= 0;
     if (lowestSent !== undefined && used > usedSince(this.#buckets, row, lowestSent, nowMs)) return false;
@@ -391,8 +401,8 @@ export class DurableUsage {
   }
 
   /**
-   * The maximum save-ahead margin. It limits a cluster's loss in a crash to a fraction of its unused chunk. The hub
-   * needs no margin, because it writes on every lease anyway.
+   * Returns the maximum save-ahead margin. For a cluster, the margin ensures that a crash loses only a fraction of the
+   * units still leased from the hub. The hub needs no margin, because it writes on every lease anyway.
    */
   #mostAhead(row: BucketIndex): number {
     const buckets = this.#buckets;
@@ -406,14 +416,17 @@ export class DurableUsage {
 
   /**
    * True if the clock was set back and the budget's period end differs from the saved one. The new end must be saved
-   * even without a call. Otherwise each later process would move it into its own period, and the budget would never
-   * reset.
+   * even if no call is made. Otherwise every later process would move the end again, based on its own current period,
+   * and the budget would never reset.
    */
   #isMoved(row: BucketIndex, saved: SavedUsage): boolean {
     return wasSetBack(this.#buckets, row) && saved.periodEndMs !== this.#buckets.periodEndMs(row);
   }
 
-  /** The usage plus half a step, so that neither the next charge nor the next refund needs a write. */
+  /**
+   * Returns a record of the usage plus half a save-ahead step. With this margin, neither the next charge nor the next
+   * refund needs a write.
+   */
   #ahead(row: BucketIndex, nowMs: number): UsageRecord {
     // The cast is safe because only tracked buckets are touched.
     const tracked = this.#tracked.get(row) as TrackedBucket;

@@ -1,15 +1,13 @@
-// One rule's buckets for either verified or unverified keys: the per-key buckets and the overflow buckets.
+// A pool contains one rule's per-key buckets and overflow buckets. Verified and unverified keys have separate pools.
 
 import type { BucketIndex } from '../bucket/bucket-shape.ts';
 import type { KeyPart } from '../call/call.ts';
 import { keyText, type OwnKey, type Sharer, sharerText, type Trust } from './key.ts';
 import type { BucketAddress } from './key-name.ts';
 
-/** A bucket and the key that it is for. */
+/** A bucket and its key. */
 export type KeyEntry = {
-  /**
-   * The values of `per`. An overflow bucket has the values that all its keys have in common, and OVERFLOW for the rest.
-   */
+  /** The key's `per` values. For an overflow bucket, values that differ between its keys are replaced by OVERFLOW. */
   readonly key: readonly string[];
   readonly row: BucketIndex;
   readonly trust: Trust;
@@ -26,7 +24,7 @@ type OverflowBucket = { readonly sharer: Sharer; readonly row: BucketIndex };
 /** Tries to evict a bucket, and returns true on success. */
 type Forget = (row: BucketIndex) => boolean;
 
-/** Stores buckets by key. key-table.ts decides which keys get one. */
+/** Stores buckets by key. key-table.ts decides which keys get a dedicated bucket. */
 export class KeyPool {
   readonly #trust: Trust;
   readonly #own = new Map<string, { readonly key: OwnKey; readonly row: BucketIndex }>();
@@ -34,7 +32,7 @@ export class KeyPool {
   readonly #overflow = new Map<string, OverflowBucket>();
   /** An iterator positioned where the last sweep stopped. */
   #swept = this.#own.values();
-  /** The bucket for all further keys once no more overflow buckets may be created. */
+  /** The catch-all bucket. All new keys use it once no more overflow buckets may be created. */
   lastResort: BucketIndex | undefined;
 
   constructor(trust: Trust) {
@@ -85,7 +83,7 @@ export class KeyPool {
     if (this.lastResort !== undefined) yield [{ kind: 'last-resort', trust }, this.lastResort];
   }
 
-  /** The number of this payer's keys that have their own bucket. */
+  /** Returns how many keys with a dedicated bucket count against this identity's key quota. */
   keysOf(payer: string): number {
     return this.#keysOf.get(payer) ?? 0;
   }
@@ -102,8 +100,8 @@ export class KeyPool {
   }
 
   /**
-   * Drops the buckets that `forget` evicts. Visits all overflow buckets, and the next `most` keys in round-robin order.
-   * Returns the number of keys dropped.
+   * Offers buckets to `forget` and removes those that it evicts. Each sweep visits all overflow buckets, and the next
+   * `most` keys in round-robin order. Returns the number of keys removed.
    */
   sweep(forget: Forget, most: number): number {
     const before = this.#own.size;

@@ -4,7 +4,8 @@
 // - If there is no room, a key shares an overflow bucket. If it gets its own bucket later, the new bucket inherits the
 //   level.
 // - Verified and unverified keys (key.ts) have separate pools, so a flood of one kind does not affect the other.
-// - A bucket has the amount of its key (overrides.ts). An overflow bucket has the lowest amount above 0.
+// - A key's bucket uses that key's limit, including overrides (overrides.ts). An overflow bucket uses the rule's lowest
+//   nonzero limit.
 
 import { allocateBucket, isForgettable, reshapeBucket } from '../bucket/bucket-lifecycle.ts';
 import { type BucketIndex, type BucketShape, isSameShape } from '../bucket/bucket-shape.ts';
@@ -23,31 +24,34 @@ import { WithheldSlots } from './withheld-slots.ts';
 /** Bounds of the key table. */
 export type KeyBounds = {
   /**
-   * Maximum number of buckets for unverified keys, over all limits. Verified keys may have as many again. Overflow
-   * buckets do not count.
+   * Maximum number of buckets for unverified keys, across all limits. Verified keys have a separate allowance of the
+   * same size. Overflow buckets do not count.
    */
   readonly maxBuckets: number;
   /**
-   * Maximum number of client-supplied keys per agent and limit. Further keys share an overflow bucket. It also caps the
-   * overflow buckets in each pool of a limit, at no more than 1,000 plus one catch-all bucket.
+   * Maximum number of client-supplied keys per agent and limit. Further keys share an overflow bucket. This value also
+   * caps the number of overflow buckets in each pool. That cap never exceeds 1,000, plus one catch-all bucket.
    */
   readonly maxKeysPerAgent: number;
   /** Buckets of other tables in this process, which count towards `maxBuckets`. */
   readonly bucketsElsewhere?: ((trust: Trust) => number) | undefined;
-  /** Maximum number of keys of one pool that a periodic sweep visits. Default: SWEEP_BATCH_SIZE. */
+  /** A periodic sweep visits at most this many keys in each pool. Defaults to KEYS_PER_SWEEP. */
   readonly sweptAtOnce?: number;
 };
 
 /**
- * Maximum number of client-supplied sessions, tools and models of one verified user in one limit, unless
- * `maxKeysPerAgent` is lower.
+ * Maximum number of client-supplied keys (sessions, tools and models) per verified user and limit. `maxKeysPerAgent`
+ * applies instead if it is lower.
  */
 const MAX_KEYS_PER_USER = 100;
 
 /** The number of keys that an agent may have in one limit, regardless of how few buckets are free. */
 const KEYS_FOR_ALL = 1_000;
 
-/** Above KEYS_FOR_ALL, an agent may have at most this many keys per bucket that remains free for other agents. */
+/**
+ * Above KEYS_FOR_ALL, an agent's key count is capped at this multiple of the number of free buckets. This leaves room
+ * for other agents.
+ */
 const KEYS_PER_FREE = 4;
 
 /**
@@ -79,21 +83,22 @@ export type InheritedState = {
   /** The usage of other buckets, if a predecessor handed it over. It is not persisted. */
   readonly handedOver?: readonly UsageRecord[] | undefined;
   /**
-   * The time at which unsaved refilling buckets count as empty, possibly in the future. If undefined, they start full.
+   * Refilling buckets without saved usage start as if they were empty at this time, which may be in the future. If it
+   * is undefined, they start full.
    */
   readonly emptyAtMs?: number | undefined;
 };
 
 /**
- * Maximum number of overflow buckets in one pool. Each verified user may have one, and each agent if `per` has the
- * agent.
+ * Maximum number of overflow buckets in one pool. There can be one per verified user, and one per agent if `per`
+ * includes the agent.
  */
 const MAX_SHARERS = 1_000;
 
 /** The minimum time between sweeps, so that a flood of new keys cannot cause a scan for each key. */
 const SWEEP_INTERVAL_MS = 1_000;
 
-/** The keys of one pool that a sweep visits: about two milliseconds of work. */
+/** The number of keys that a sweep visits in each pool. This takes about two milliseconds. */
 const KEYS_PER_SWEEP = 8_192;
 
 /** A bucket's usage in an earlier run, and its saved usage. */
@@ -117,9 +122,9 @@ export class KeyTable {
   readonly #bounds: KeyBounds;
   readonly #hooks: RowHooks;
   readonly #rules = new Map<string, RuleKeys>();
-  /** Usage of an earlier run, by rule, until the rule is applied. */
+  /** Usage from an earlier run, keyed by rule id. An entry is kept until its rule is applied. */
   readonly #earlier = new Map<string, EarlierUsage[]>();
-  /** Keys with their own bucket, over all rules. */
+  /** The number of keys with a dedicated bucket, across all rules. */
   readonly #sizes: Record<Trust, number> = { trusted: 0, claimed: 0 };
   readonly #overflowRows = new Set<BucketIndex>();
   /** For each bucket with an override: the index of that override in its rule. */
@@ -170,8 +175,9 @@ export class KeyTable {
   }
 
   /**
-   * Activates a new set of rules. A rule with an unchanged id keeps its buckets and their usage. A rate whose window was
-   * edited, now or since the earlier run, takes over the usage under the old window.
+   * Activates a new set of rules. A rule with an unchanged id keeps its buckets and their usage. If a rate's window was
+   * edited, the new rate inherits the usage recorded under the old window. This includes edits made since the previous
+   * run.
    */
   apply(rules: readonly LimitRule[], nowMs: number): void {
     const before = [...this.#rules.values()].filter(({ live }) => live);
@@ -202,7 +208,7 @@ export class KeyTable {
     return keys?.live ? keys.rule : undefined;
   }
 
-  /** Returns the variant of the active `rule` that has this bucket's limit. */
+  /** Returns the variant of the active `rule` that applies to this bucket, taking overrides into account. */
   ruleAt(rule: LimitRule, row: BucketIndex): LimitRule {
     if (rule.overrides === undefined) return rule;
     // A view may still read a rule that an edit has replaced.
@@ -227,7 +233,10 @@ export class KeyTable {
     return keys.pools[address.trust].find(address);
   }
 
-  /** The overflow bucket of a key that has no room for its own. Returns undefined unless `name` identifies a key. */
+  /**
+   * Returns the overflow bucket that a key uses when there is no room for a dedicated bucket. Returns undefined unless
+   * `name` identifies a key.
+   */
   overflowOfName(rule: LimitRule, name: BucketName, nowMs: number): BucketIndex | undefined {
     const [keys, address] = [this.#rules.get(rule.id), fromBucketName(name)];
     if (keys === undefined || address.kind !== 'key') return undefined;
@@ -241,9 +250,9 @@ export class KeyTable {
     if (known !== undefined) return known;
     if (this.#isFull(pool, key)) this.sweep(nowMs, KEYS_PER_SWEEP);
     if (this.#isFull(pool, key)) return undefined;
-    // The agent may have been added to or removed from the listed agents since an earlier run, which moves its key to
-    // the other pool. Carry its usage over, except for gauges: their usage may be idle slots leased under the old key,
-    // which would be unavailable to the new key until that lease ends.
+    // If the agent was added to or removed from the listed agents since an earlier run, its key has moved to the other
+    // pool. Carry its usage over. Gauges are excluded, because their usage may be idle slots leased under the old key.
+    // The new key could not use those slots until that lease ends.
     const other = keys.pools[key.trust === 'trusted' ? 'claimed' : 'trusted'];
     const earlier = keys.rule.shape.windowMs === 0 ? undefined : other.own(key);
     const from = [pool.overflow(key.sharer), pool.lastResort, earlier];
@@ -267,7 +276,10 @@ export class KeyTable {
     if (this.#buckets.size < before) this.generation += 1;
   }
 
-  /** Every bucket of a rule with its key values, or only those that `call` could use. For views: creates no bucket. */
+  /**
+   * Yields each of a rule's buckets with its key values. If `call` is given, only the buckets that it could use are
+   * included. This is meant for views, so it never creates a bucket.
+   */
   *entriesOf(rule: LimitRule, call?: Call): Iterable<KeyEntry> {
     const pools = this.#rules.get(rule.id)?.pools;
     const only = call && keyOf(rule, call);
@@ -317,7 +329,7 @@ export class KeyTable {
     return row;
   }
 
-  /** The highest level that a bucket with unknown history can have. */
+  /** Returns the highest level that a bucket may start at when its earlier usage is unknown. */
   #mostOf(shape: BucketShape, nowMs: number): number {
     if (this.#emptyAtMs === undefined || isRemembered(shape)) return shape.capacity;
     return regained({ wallMs: this.#emptyAtMs }, shape, nowMs).units;
@@ -356,7 +368,7 @@ export class KeyTable {
     this.#earlier.delete(rule.id);
   }
 
-  /** `added`: the ids of the new rules, each with the time of its own saved usage. */
+  /** `added` maps the id of each new rule to the time at which that rule's usage was saved. */
   #inheritAll(added: ReadonlyMap<string, number>, removed: ReplacedRates, nowMs: number): void {
     const unclaimed = new ReplacedRates(this.#earlier.keys());
     // The cast is safe because only the sweep deletes rules.
@@ -445,7 +457,7 @@ export class KeyTable {
   }
 }
 
-/** True if every key has the same amount under both revisions of a rule. */
+/** True if the two revisions of a rule give every key the same limit. */
 function hasSameAmounts(a: LimitRule, b: LimitRule): boolean {
   const textOf = ({ overrides = [] }: LimitRule): string =>
     JSON.stringify(overrides.map(({ key, rule }) => [key, rule.shape]));
@@ -481,7 +493,10 @@ class ReplacedRates {
     }
   }
 
-  /** The replaced rates of the same limit as rate `id`, closest window first. */
+  /**
+   * Returns the removed rates that belonged to the same limit as the rate `id`. The rate with the closest window comes
+   * first.
+   */
   of(id: string): string[] {
     if (this.#byLimit.size === 0) return [];
     const { limit = '', windowMs } = RATE_ID.exec(id)?.groups ?? {};
@@ -492,7 +507,10 @@ class ReplacedRates {
   }
 }
 
-/** The usage that a bucket of this capacity takes over. As with a lowered limit, the edit adds no debt. */
+/**
+ * Returns the usage that a bucket with this capacity inherits. The usage is capped so that the policy edit adds no
+ * debt, as when a limit is lowered.
+ */
 function fitUsage(use: SavedUsage, capacity: number): SavedUsage {
   return { ...use, used: Math.min(use.used, capacity + Math.max(0, use.used - use.mostAllowed)) };
 }

@@ -9,7 +9,7 @@ import { valueOfPart } from '../call/custom-parts.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import { keyValueOf } from './member-rules.ts';
 
-/** The fixed parts whose values are client-supplied, except for a listed agent and a verified user. */
+/** The built-in key parts that clients supply. A listed agent and a verified user are exceptions. */
 const CLIENT_SUPPLIED_PARTS: ReadonlySet<KeyPart> = new Set([
   'agent',
   'user',
@@ -30,19 +30,27 @@ export type Trust = (typeof TRUSTS)[number];
 
 /** The group of keys that share an overflow bucket. */
 export type Sharer = {
-  /** The agent, or undefined if `per` has none, in which case keys of all agents share the bucket. */
+  /**
+   * The agent. It is undefined if `per` does not include the agent, in which case all agents' keys share the bucket.
+   */
   readonly agent: string | undefined;
   /** Set if the bucket is only for the keys of this verified user. */
   readonly verifiedUser: string | undefined;
 };
 
-/** A key within its pool: among the verified, or the unverified, keys of its rule. */
+/** Identifies a key within its pool. Each rule has one pool for verified keys and one for unverified keys. */
 export type OwnKey = {
   /** The values of `rule.per`. */
   readonly values: readonly string[];
-  /** The verified user, if `per` has the user or the session. A verified user's sessions belong to that user alone. */
+  /**
+   * The verified user. Set only if `per` includes the user or the session. A verified user's sessions belong to that
+   * user alone.
+   */
   readonly verifiedUser: string | undefined;
-  /** The identity whose key quota this key counts against; undefined if none of its values is client-supplied. */
+  /**
+   * The identity whose key quota is charged for this key. It is undefined if none of the key's values is
+   * client-supplied.
+   */
   readonly payer: string | undefined;
 };
 
@@ -53,7 +61,10 @@ export type Key = OwnKey & {
   readonly sharer: Sharer;
 };
 
-/** The key of this call under this rule. If the call may have lists, take the rule from `memberRulesOf` or a chain. */
+/**
+ * Returns the call's key under this rule. If the call may have list claims, the rule must come from `memberRulesOf` or
+ * from a chain.
+ */
 export function keyOf(rule: LimitRule, call: Call): Key {
   const { per } = rule;
   const values = per.map((part) => keyValueOf(rule, call, part));
@@ -84,7 +95,8 @@ export function toWholeKey({ per }: LimitRule, trust: Trust, key: OwnKey): Key {
 }
 
 /**
- * A missing value is not client-supplied: it is always UNKNOWN, or the pod for a session, so it cannot multiply keys.
+ * A missing value does not count as client-supplied, because it cannot be used to create extra keys. It always becomes
+ * UNKNOWN or, for a session, the pod name.
  */
 function isClientSupplied(part: KeyPart, call: Call): boolean {
   const isChosen = CLIENT_SUPPLIED_PARTS.has(part) || part.startsWith('tag:');
@@ -99,7 +111,7 @@ export function keyText({ verifiedUser, values }: OwnKey): string {
   return textOf([verifiedUser, ...values]);
 }
 
-/** A string that identifies the group of an overflow bucket. */
+/** Returns a string that identifies the group of keys sharing an overflow bucket. */
 export function sharerText({ agent, verifiedUser }: Sharer): string {
   return textOf([agent, verifiedUser]);
 }

@@ -1,4 +1,4 @@
-// Expands a rule whose `per` names a list claim into one rule per member, each with its own bucket.
+// Expands a rule into one rule per member if its `per` includes a list claim. Each member has a separate bucket.
 //
 // A call is charged to the buckets of all its members. If only one bucket were charged, a user could escape an
 // exhausted bucket by joining another group.
@@ -12,8 +12,9 @@ import { matchesValue } from '../policy/value/glob.ts';
 const UNREADABLE = new ClaimList([], 'unreadable', UNKNOWN);
 
 /**
- * Returns a copy of the rule for each bucket of this call, with `members` set; the rule itself if its `per` names no
- * list. Members that `match.keys` does not select are omitted. `match.when` is not evaluated: see `toMemberCall`.
+ * Returns one copy of the rule for each bucket that this call uses, with `members` set. Returns only the rule itself if
+ * its `per` includes no list claim. Members that `match.keys` does not select are omitted. `match.when` is not
+ * evaluated (see `toMemberCall`).
  */
 export function memberRulesOf(rule: LimitRule, { keys }: Pick<Call, 'keys'>): readonly LimitRule[] {
   const lists = rule.per.flatMap((part) => {
@@ -37,7 +38,10 @@ export function memberRulesOf(rule: LimitRule, { keys }: Pick<Call, 'keys'>): re
   return [{ ...rule, members, keyProblem: isOmitted ? 'omitted' : 'too-many' }];
 }
 
-/** The call as the `when` expression of a member's rule sees it: with that member in place of the list. */
+/**
+ * Returns the call with each list claim replaced by the rule's single member. The rule's `when` expression is evaluated
+ * against this call.
+ */
 export function toMemberCall({ members = {}, keyProblem }: LimitRule, call: Call): Call {
   if (keyProblem !== undefined) return call;
   const values = Object.entries(members).map(([part, member]) => [
@@ -55,7 +59,10 @@ export function keyValueOf(rule: Pick<LimitRule, 'members'>, call: Call, part: K
   return (isFixedPart(part) ? undefined : rule.members?.[part]) ?? UNKNOWN;
 }
 
-/** Identifies a rule among those of one call: its id, followed by its members if it has any. */
+/**
+ * Returns an id that is unique among one call's rules. It is the rule id, followed by the rule's list members if it has
+ * any.
+ */
 export function memberIdOf({ id, members }: Pick<LimitRule, 'id' | 'members'>): string {
   return members === undefined ? id : [id, ...Object.values(members)].join('\n');
 }

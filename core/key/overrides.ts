@@ -6,14 +6,17 @@ import type { LimitRule } from '../policy/plan.ts';
 import { matchesValue } from '../policy/value/glob.ts';
 import type { BucketAddress } from './key-name.ts';
 
-/** The position of the first override that matches these values of `per`; -1 for none. Ignores `untilMs`. */
+/** Returns the index of the first override that matches these `per` values, or -1 if none does. Ignores `untilMs`. */
 export function overrideOf({ per, overrides = [] }: LimitRule, values: readonly string[]): number {
   return overrides.findIndex(({ key }) =>
     per.every((part, at) => key[part] === undefined || matchesValue(key[part], values[at] ?? UNKNOWN)),
   );
 }
 
-/** The position of the override for overflow buckets, which have the lowest amount above 0; -1 for the base amount. */
+/**
+ * Returns the index of the override that overflow buckets use, or -1 if they use the base amount. Overflow buckets use
+ * the lowest nonzero amount.
+ */
 function overflowOverrideOf(rule: LimitRule): number {
   const quotas = variantsOf(rule).map(({ quota }) => quota || Number.POSITIVE_INFINITY);
   return quotas.indexOf(Math.min(...quotas)) - 1;
@@ -38,7 +41,7 @@ export function ruleFor(rule: LimitRule, values: readonly string[]): LimitRule {
   return rule.overrides?.[overrideOf(rule, values)]?.rule ?? rule;
 }
 
-/** The rule itself, then its variant for each override. */
+/** Returns the rule itself, followed by one variant for each override. */
 export function variantsOf(rule: LimitRule): readonly LimitRule[] {
   return [rule, ...(rule.overrides ?? []).map((override) => override.rule)];
 }

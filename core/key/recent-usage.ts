@@ -1,5 +1,5 @@
-// Each budget's usage in the last few minutes. It bounds the save-ahead margin, and therefore the cost of a crash.
-// Invariant: nothing that was used more than two windows ago is counted, provided that `advance` is called regularly.
+// Tracks each budget's usage in the last few minutes. This usage bounds the save-ahead margin, and therefore the cost
+// of a crash. Invariant: usage older than two windows is never counted, provided that `advance` is called regularly.
 
 import type { BucketIndex } from '../bucket/bucket-shape.ts';
 

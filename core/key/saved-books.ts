@@ -1,11 +1,11 @@
-// The breakdown of the usage in a budget's saved record. With it, the next owner can tell what was spent from what was
-// only saved ahead, leased or reserved. See core/lease/owner/reconciliation.ts.
+// A breakdown of the usage in a budget's saved record. It lets the next owner distinguish spent units from units that
+// were only saved ahead, leased or reserved. See core/lease/owner/reconciliation.ts.
 
 import { isMap, isNonNegativeInteger } from '../common/plain-value.ts';
 
 /**
- * The state of one sidecar's share when the record was written: its number, the `settled` of its last report, and the
- * units that it had leased or reserved.
+ * The state of one sidecar's share when the record was written. It contains the share's number, the `settled` value
+ * from the sidecar's last report, and the units that the sidecar had leased or reserved.
  */
 export type ShareMark = readonly [sidecar: string, share: number, settled: number, held: number];
 
@@ -16,7 +16,10 @@ export type SavedBooks = {
   readonly marks?: readonly ShareMark[] | undefined;
   /** Set if nothing was saved ahead, and the sidecars in `marks` can account for all units beyond `settled`. */
   readonly isComplete?: true | undefined;
-  /** Units that a restore has set aside until all sidecars have reported what they hold. */
+  /**
+   * Units that were set aside during a restore. They stay set aside until all sidecars have reported their leased
+   * units.
+   */
   readonly margin?: number | undefined;
   /** The portion of `settled` that a restore has just written off. The next owner reports it as a write-off. */
   readonly restored?: number | undefined;

@@ -1,7 +1,9 @@
-// Tracks the slots withheld from a new gauge because calls for its key may still be running in an overflow bucket.
-// Those calls are settled there, so nothing else would release the slots.
-// Invariant: a slot is released only when the gauge's overflow buckets have fewer running calls than it has withheld
-// slots.
+// Tracks slots that are withheld from a new gauge (concurrency bucket). They are withheld because calls for the gauge's
+// key may still be running in an overflow bucket. Those calls are settled against the overflow bucket, so nothing else
+// would release the slots.
+//
+// Invariant: a slot is released only when the gauge has more withheld slots than its overflow buckets have running
+// calls.
 
 import type { BucketIndex } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
