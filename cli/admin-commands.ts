@@ -1,5 +1,5 @@
-// Commands shared by `flyball` and `kubectl flyball`, in help order. `budget` is also shared, but each program lists it
-// separately because `flyball` places other commands before it.
+// The commands that `flyball` and `kubectl flyball` share, in the order in which the help lists them. `budget` is
+// shared too, but each program lists it separately because `flyball` places other commands before it.
 
 import { approvals, approve, deny } from './approvals/commands.ts';
 import { resume, stop, stops } from './stops/commands.ts';

@@ -20,7 +20,7 @@ const COMMANDS = {
   doctor: async () => (await import('./doctor/laptop/command.ts')).doctor,
   top: async () => (await import('./top/top.ts')).top,
   page: async () => (await import('./page/command.ts')).page,
-  // A group of commands, loaded for any name that has no entry in this table.
+  // The admin commands. They are loaded for any command name that has no entry in this table.
   admin: async () => (await import('./admin-commands.ts')).ADMIN_COMMANDS,
   forget: async () => (await import('./control/forget.ts')).forget,
   usage: async () => (await import('./history/usage.ts')).usage,

@@ -21,8 +21,8 @@ const PACKAGE_ROOT = new URL('../../', import.meta.url);
 const KUBE = 'kube';
 
 /**
- * In a pod, messages go to the JSON log. A pod is detected by an environment variable, which injection sets for a
- * sidecar and Kubernetes sets for an operator.
+ * Opens the terminal. In a pod, messages go to the JSON log. A pod is detected from an environment variable: injection
+ * sets one for a sidecar, and Kubernetes sets one for an operator.
  */
 async function openTerminal(command: string | undefined): Promise<Terminal> {
   const { FLYBALL_POD_STATE, KUBERNETES_SERVICE_HOST } = process.env;

@@ -14,7 +14,8 @@ import { describeApproval } from './approval-lines.ts';
 type ApprovalAdmin = Pick<Admin, 'approvals' | 'approvalHistory' | 'answer'>;
 
 /**
- * Manages the approval requests of every `flyball run` and `serve` that has no control plane.
+ * Manages the approval requests of all local `flyball run` and `flyball serve` processes. Processes that use a control
+ * plane are not included.
  *
  * @throws Problem (as a rejection) from any method. The message includes the fix.
  */

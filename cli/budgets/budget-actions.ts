@@ -84,7 +84,7 @@ type Flags = SettingsOf<typeof BUDGET_FLAGS>;
 
 const FORMS = { add: 'add LIMIT AMOUNT', reset: 'reset LIMIT', undo: 'undo LIMIT ID', history: 'history' };
 
-/** Returns the usage lines of the command, each followed by the flags in `place`. */
+/** Returns the command's usage lines. `place` contains the flags to append to each line. */
 export function toUsage(place: string): string[] {
   return Object.values(FORMS).map((form) => `budget ${form}${form === 'history' ? '' : ' [KEY]'} ${place}`);
 }
@@ -113,7 +113,7 @@ export type BudgetActor = {
 /**
  * Parses the arguments.
  *
- * @throws Problem (INVALID) if they match none of the usage lines.
+ * @throws Problem (INVALID) if the arguments do not match any usage line.
  */
 export function readBudgetArguments(words: readonly string[], { id, reason = '' }: Flags): BudgetArguments {
   const [word, limit = '', value = ''] = words;
@@ -224,7 +224,10 @@ function chooseBucket(
   throw new Problem('INVALID', toPrintable(message, 2_048));
 }
 
-/** Returns an error message if `limit` omits the policy and matches several of these rules, otherwise undefined. */
+/**
+ * Returns an error message if `limit` is ambiguous, meaning that it has no policy prefix and matches several of these
+ * rules. Otherwise returns undefined.
+ */
 export function describeAmbiguity(rules: readonly string[], limit: string): string | undefined {
   const names = ambiguousNames(rules, limit).slice(0, 20).join(', ');
   return names === ''

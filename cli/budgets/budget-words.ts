@@ -51,7 +51,7 @@ export function describeDone({ bucket, kind, id }: BudgetAction, done: BudgetDon
   return `${first}\n${partsOfRule(bucket.ruleId).unit}: limit ${limit}, extra ${extra}, spent ${spent}, left ${left}`;
 }
 
-/** Like `describeDone`, in one line and with the user who made the change. */
+/** Like `describeDone`, but returns a single line that also names the user who made the change. */
 export function describeChange(action: BudgetAction, done: BudgetDone): string {
   return toPrintable(`by ${action.by}: ${describeDone(action, done).replace('\n', '; ')}`, MAX_LINE);
 }
@@ -63,7 +63,7 @@ export function describeBucket(bucket: BucketName, form: 'label' | 'name' = 'lab
 
 export const HISTORY_HEAD = ['at', 'by', 'act', 'budget', 'amount', 'id', 'reason'];
 
-/** A row of the history, with the columns of HISTORY_HEAD. */
+/** Converts a history record to a table row. The columns match HISTORY_HEAD. */
 export function toHistoryRow({ act: action, result }: HistoryRecord): string[] {
   const { atMs, by, bucket, id, reason } = action;
   const amount = `${amountOf(bucket, isDone(result) ? result.units : 0)} ${partsOfRule(bucket.ruleId).unit}`;
@@ -73,9 +73,9 @@ export function toHistoryRow({ act: action, result }: HistoryRecord): string[] {
 }
 
 /**
- * Returns the command arguments that refund each write-off, keyed by id. Skips a write-off if it was already refunded,
- * its period is over, or its budget is not among the active `rules`. An edited budget may keep its name but is not
- * affected by the write-off.
+ * Returns the command arguments for refunding each write-off, keyed by write-off id. A write-off is skipped if it was
+ * already refunded, if its period has ended, or if its budget is not among the active `rules`. A write-off does not
+ * affect a budget that has been edited since, even if the budget kept its name.
  */
 export function toGiveBacks(
   records: readonly HistoryRecord[],

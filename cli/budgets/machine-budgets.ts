@@ -1,5 +1,5 @@
-// Access to the current user's budgets on this machine. A budget that a running process enforces is changed by that
-// process, which requires its confirmation code. All other budgets are changed in their state folder.
+// Access to the current user's budgets on this machine. If a running process enforces a budget, changes go through that
+// process and require its confirmation code. All other budgets are changed directly in their state folder.
 
 import { realpathSync } from 'node:fs';
 import type { BudgetAction, BudgetRecord } from '../../core/budgets/budget-action.ts';
@@ -22,13 +22,18 @@ import { postConfirmed } from '../confirm/confirmed-action.ts';
 import { checkResponded, findLocalSidecars, type LocalSidecar } from '../confirm/local-sidecars.ts';
 import { belongsToOtherRun } from './run-budgets.ts';
 
-/** Selects among budgets with the same name, by state directory or by process. */
+/** Disambiguates budgets that have the same name, by state folder or by process id. */
 export type MachineFilter = { readonly state?: string | undefined; readonly pid?: string | undefined };
 
-/** A running process with its budgets. `folder` is where it saves them; '' if it does not save them. */
+/**
+ * A running process and its budgets. `folder` is where the process saves the budgets, or '' if it does not save them.
+ */
 type RunningBudgets = FoundBudgets & { readonly sidecar: LocalSidecar; readonly folder: string };
 
-/** Matching budgets and a way to change them. `place` is their location as shown in messages, such as `in DIR`. */
+/**
+ * The budgets that match a search, and a function that changes them. `place` describes their location for messages,
+ * such as `in DIR`.
+ */
 type BudgetMatches = FoundBudgets & {
   readonly place: string;
   change(action: BudgetAction): Promise<BudgetRecord[]>;
@@ -54,8 +59,8 @@ export function machineBudgets(terminal: Terminal, { state, pid }: MachineFilter
     const named = running.filter(({ rules }) => rules.some((id) => isNamed(id, search.limit)));
     if (named.length > 0) {
       const found = matchInProcesses(named, terminal);
-      // An unqualified name may also match a budget that exists only on disk. A locked folder has no additional
-      // budgets.
+      // Also search the state folder, because an unqualified name may match a budget that exists only on disk. Errors
+      // are ignored, because a locked folder has no additional budgets.
       const saved =
         pid === undefined ? attempt(() => matchInFolder(state ?? home, search, terminal)) : undefined;
       return { ...found, rules: [...found.rules, ...(saved?.rules ?? [])] };
@@ -80,7 +85,8 @@ export function machineBudgets(terminal: Terminal, { state, pid }: MachineFilter
 }
 
 /**
- * Changes budgets saved in this folder, through the process that enforces them or, if there is none, directly on disk.
+ * Changes budgets that are saved in this folder. If a running process enforces them, the change goes through that
+ * process. Otherwise it is made directly on disk.
  *
  * @throws Problem on failure.
  */
@@ -177,7 +183,7 @@ function matchInFolder(folder: string | undefined, search: BudgetSearch, termina
       'failed to locate the state folder: set HOME or XDG_STATE_HOME, or pass --state DIR',
     );
   const saved = listUsage(folder).filter((record) => isRunning(record, Date.now()));
-  // Editing a limit's unit or period leaves records behind under its old id.
+  // A limit may have several ids, because editing its unit or period leaves records behind under the old id.
   const ids = saved.toSorted((a, b) => a.wallMs - b.wallMs).map(({ ruleId }) => ruleId);
   const newest = new Map(ids.map((id) => [partsOfRule(id).name, id]));
   return {

@@ -1,4 +1,5 @@
-// Budgets that belong to one run and have no period: `per: [pod]` with `period: Total`.
+// Per-run budgets, which last for one run instead of a calendar period. They are defined with `per: [pod]` and `period:
+// Total`.
 
 import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
@@ -8,7 +9,7 @@ import { attempt } from '../../core/common/attempt.ts';
 import type { BucketName, UsageRecord } from '../../core/key/durable-usage.ts';
 import { deleteSavedUsage } from '../../sidecar/state/usage-list.ts';
 
-/** The pod name of a run without --pod: see `podName` and `createUniquePodName`. */
+/** Matches the pod name that is generated when --pod is not set. See `podName` and `createUniquePodName`. */
 const RUN_NAME = /^(.*):pid-([1-9]\d{0,9})(-[0-9a-f]{8})?$/;
 
 /** How long to retain the budget of a killed run. */
@@ -32,23 +33,24 @@ export function belongsToRun(record: UsageRecord): boolean {
   return runOfBudget(record) !== undefined;
 }
 
-/** Whether this is the budget of a run whose process no longer exists on this machine. */
+/** Whether this budget belongs to a run that has ended, meaning that its process no longer exists on this machine. */
 export function belongsToEndedRun(record: UsageRecord): boolean {
   const run = runOfBudget(record);
   return run?.host === hostname() && !isAlive(run);
 }
 
-/** Whether this key belongs to a run other than process `pid`, in which case that process never spends from it. */
+/** Whether this bucket belongs to a different run. If so, the process `pid` never spends from it. */
 export function belongsToOtherRun(bucket: BucketName, pid: number): boolean {
   const run = runOf(bucket);
   return run !== undefined && run.pid !== pid;
 }
 
 /**
- * Deletes the budgets of the run `pod` after its sidecar has closed, and stale budgets left by killed runs.
+ * Deletes the budgets of the run `pod`, and any stale budgets left by killed runs. Call it after the sidecar has
+ * closed.
  *
- * Deleting a record resets its budget, so only unique names are deleted. Recent records of other runs are kept, because
- * a run in another pid namespace can appear to have exited while it is still running.
+ * Only records with a unique pod name are deleted, because deleting a record resets its budget. Recent records of other
+ * runs are kept, because a run in another pid namespace can appear to have exited while it is still running.
  */
 export function forgetRunBudgets(folder: string, pod: string, wallMs: number): void {
   const isOver = (record: UsageRecord): boolean => {

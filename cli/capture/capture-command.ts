@@ -1,4 +1,4 @@
-// Sets a command up for capture, and tells the user what is captured and what is not.
+// Sets up traffic capture for a command, and reports to the user which traffic is captured.
 
 import { mkdirSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
@@ -33,7 +33,7 @@ export type CommandCapture = {
   /** Messages for the user, one sentence each. */
   readonly notes: readonly string[];
   readonly warnings: readonly string[];
-  /** The folder where the hooks report calls to other hosts, or undefined if hooks are not used. */
+  /** The folder in which the hooks report calls to hosts that are not captured. Undefined if hooks are not used. */
   readonly reportFolder: string | undefined;
   /** Whether the command's calls to this base URL are captured. */
   reaches(url: URL): boolean;
@@ -51,7 +51,10 @@ const UNHOOKED_REASONS: Partial<Record<Runtime, string>> = {
   'unhooked-node': 'Node is started with --permission or with different NODE_OPTIONS',
 };
 
-/** This folder is on PYTHONPATH, so its name must not collide with a package name. */
+/**
+ * The name of the report folder. It must not collide with a Python package name, because it is inside a folder on
+ * PYTHONPATH.
+ */
 const REPORT_FOLDER = 'host-reports';
 
 const NO_CAPTURE: CommandCapture = {
@@ -127,8 +130,8 @@ function describeUnwritable(error: unknown): string {
 }
 
 /**
- * Whether calls to a URL are intercepted. The hooks cover every captured address; the proxy covers only TLS addresses
- * that are not in NO_PROXY.
+ * Whether calls to a URL are intercepted. The hooks intercept every captured address. The proxy intercepts only TLS
+ * addresses that are not in NO_PROXY.
  */
 function isReached(
   url: URL,
@@ -139,7 +142,8 @@ function isReached(
   const [host, port] = [hostOf(url), portOf(url)];
   if (![host, host.replace(/^[^.]+/, '*')].some((name) => addresses.includes(`${name}:${port}`)))
     return false;
-  // Native agents installed from npm are launched by a Node script.
+  // Known agents are excluded here: a native agent installed from npm is launched by a Node script, so it only appears
+  // to load the hooks.
   if (runtime === 'hooked' && agent === undefined) return true;
   if (runtime === 'java' && java?.kind !== 'found') return false;
   return mode === 'all' && url.protocol === 'https:' && !isInNoProxy(host, port, directHosts(env).no_proxy);
@@ -177,15 +181,16 @@ function findProxyGaps(
 }
 
 /**
- * Returns the variables that load the hooks. Omits the hooks of an enclosing run, which still capture the calls from
- * this run's sidecar.
+ * Returns the environment variables that load the hooks. In a nested run, the outer run's hooks are left out, because
+ * they already capture the calls that this run's sidecar makes.
  */
 function toHookVariables(plan: CommandPlan, env: NodeJS.ProcessEnv, folder: string): NodeJS.ProcessEnv {
   const nodeHook = plan.isNodeConfined ? '' : toNodeHook(folder, HOOK_SOURCES);
   const npmOptions = mayLoseNodeHook(plan, env) ? findNpmNodeOptions(env) : undefined;
   return {
     ...hookVariables(env, folder, nodeHook),
-    // Also add the hook to npm's own Node options, because Node before 22.21 cannot use the proxy instead.
+    // Also add the hook to npm's `node-options`. The proxy is not an alternative, because Node before 22.21 cannot use
+    // it.
     ...(npmOptions && {
       npm_config_node_options: hookVariables({ NODE_OPTIONS: npmOptions }, folder, nodeHook).NODE_OPTIONS,
     }),
@@ -210,7 +215,8 @@ function toProxyVariables(
 }
 
 /**
- * Whether a Node process may start without the hook. A command whose base URLs are not overridden may start npm later.
+ * Whether a Node process may start without the hook. This includes a command that keeps its base URLs, because it may
+ * start npm later, and npm's `node-options` replace NODE_OPTIONS.
  */
 function mayLoseNodeHook({ runtime, keepsBaseUrls }: CommandPlan, env: NodeJS.ProcessEnv): boolean {
   return runtime === 'unhooked-node' || (keepsBaseUrls && findNpmNodeOptions(env) !== undefined);
@@ -238,7 +244,7 @@ function readTrustedRoots(
   ]);
 }
 
-/** Returns the certificates that this trust variable resolves to in the environment. */
+/** Returns the certificates that are trusted through the CA variable `name` in this environment. */
 function readTrusted(env: NodeJS.ProcessEnv, name: TrustVariable): readonly string[] {
   const read = (...paths: readonly (string | undefined)[]): string[] =>
     paths.flatMap((path) => (path ? readCertificates(path) : []));

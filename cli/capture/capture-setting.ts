@@ -1,4 +1,5 @@
-// The `--capture` and `--base-urls` settings of `flyball run`, and the proxy and CA information they require.
+// The `--capture` and `--base-urls` settings of `flyball run`. Also looks up the proxy and CA settings that capture
+// needs.
 
 import { existsSync } from 'node:fs';
 import { delimiter } from 'node:path';
@@ -49,8 +50,8 @@ export function findSystemRoots(): string | undefined {
 }
 
 /**
- * Returns the CA files and folders that the agent trusts. With capture on, the sidecar verifies hosts on the agent's
- * behalf.
+ * Returns the CA files and folders that the agent trusts. The sidecar needs them because, with capture on, it verifies
+ * hosts on the agent's behalf.
  */
 export function findAgentCas(env: NodeJS.ProcessEnv): readonly string[] {
   const paths = [

@@ -1,4 +1,4 @@
-// Chooses the default capture mode for a command, and whether it keeps its base URLs.
+// Chooses the default capture mode for a command, and decides whether to leave the command's base URLs unchanged.
 
 import type { BaseUrlMode } from '../../lib/agent-env/base-urls.ts';
 import type { Client } from '../../lib/agent-env/clients.ts';
@@ -11,14 +11,14 @@ export type CommandPlan = {
   readonly mode: CaptureMode;
   /** Whether the mode was chosen automatically rather than by the user. */
   readonly isDefault: boolean;
-  /** Whether to leave base URLs unchanged for providers whose real address is captured. */
+  /** Whether to leave a provider's base URL unchanged if calls to its real address are captured. */
   readonly keepsBaseUrls: boolean;
-  /** The reason mode `all` is unavailable, if the command needs it. */
+  /** The reason why capture mode `all` is unavailable. Set only if the command needs that mode. */
   readonly proxyProblem: string | undefined;
   /** The known agent that the command starts, if any. */
   readonly agent: Client | undefined;
   readonly runtime: Runtime;
-  /** Whether the command runs Node with the permission model, where loading the hook would crash it. */
+  /** Whether the command runs Node with the permission model enabled. Loading the hook would crash such a process. */
   readonly isNodeConfined: boolean;
   /** The Java trust store. Only set in mode `all`. */
   readonly java: JavaRoots | undefined;
@@ -28,11 +28,11 @@ export type CaptureChoices = {
   /** The user's explicit settings. Each is undefined if it was not specified. */
   readonly capture: CaptureMode | undefined;
   readonly baseUrls: BaseUrlMode | undefined;
-  /** Whether a file configures a base URL, in which case the environment variable is left unset. */
+  /** Whether a file configures a base URL. If so, Flyball leaves the environment variable unset. */
   readonly hasUrlInFile: boolean;
-  /** Whether an env file is unreadable and might therefore configure a base URL. */
+  /** Whether an env file could not be read. Such a file might configure a base URL. */
   readonly hasUnreadFile: boolean;
-  /** Why the sidecar cannot be the command's proxy; undefined if it can. */
+  /** The reason why the sidecar cannot act as the command's proxy, or undefined if it can. */
   readonly proxyProblem: string | undefined;
 };
 
@@ -70,8 +70,8 @@ function findNeeds(
 ): Record<'wantsKeep' | 'needsProxy', boolean> {
   const canTrust = runtime !== 'builtin-roots';
   const wantsKeep = baseUrls === undefined ? isAgent || (hasUnreadFile && canTrust) : baseUrls === 'keep';
-  // If the base URL is not overridden, a child process that cannot load the hooks needs the proxy. `--base-urls
-  // override` gives a known agent the defaults of version 0.3.
+  // A command that keeps its base URLs needs the proxy, because a child process may be unable to load the hooks. With
+  // `--base-urls override`, a known agent gets the default behavior of version 0.3.
   return {
     wantsKeep,
     needsProxy: wantsKeep || (hasUrlInFile && canTrust) || (!isAgent && NEEDING_PROXY.has(runtime)),

@@ -1,4 +1,4 @@
-// Detects a command's runtime, which determines how it can be captured. Does not execute the command.
+// Detects a command's runtime without executing the command. The runtime determines how its traffic can be captured.
 
 import { closeSync, openSync, readSync } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -6,12 +6,14 @@ import { findExecutable, readText } from '../command/local-files.ts';
 import { packageScriptOf, withoutWrappers } from './started-program.ts';
 
 /**
- * - hooked: Node or Python, which load the hooks.
- * - unknown: a shell or the like, which may start anything, or a program that was not examined.
- * - unhooked-node, unhooked-python: started in a way that prevents the hooks from loading.
- * - java: it needs the proxy and a trust store in its own options.
- * - native: it honors HTTPS_PROXY and the trust variables.
- * - builtin-roots: it would reject the sidecar's certificate, as Go on macOS and Rust with built-in roots do.
+ * The runtime of a command:
+ * - hooked: Node or Python, both of which load the hooks.
+ * - unknown: a program that may start anything, such as a shell, or a program that was not examined.
+ * - unhooked-node, unhooked-python: Node or Python, started in a way that prevents the hooks from loading.
+ * - java: a JVM, which needs the proxy and a trust store in its JVM options.
+ * - native: a binary that honors HTTPS_PROXY and the CA variables.
+ * - builtin-roots: a binary that would reject the sidecar's certificate, such as Go on macOS or Rust with built-in
+ *   roots.
  */
 export type Runtime =
   | 'hooked'
@@ -31,10 +33,10 @@ const BY_NAME: readonly (readonly [RegExp, Runtime])[] = [
   [/^(?:(?:ba|da|z|k|fi)?sh|g?make|just)$/, 'unknown'],
 ];
 
-/** Node's permission model denies read access to the hook. */
+/** Matches the flag that enables Node's permission model, which denies read access to the hook file. */
 export const NODE_PERMISSION = /^--(?:experimental-)?permission$/;
 
-/** Linux allows four interpreters in a chain. */
+/** The maximum depth of nested script interpreters. Linux allows four. */
 const MAX_DEPTH = 4;
 
 const READ_BUFFER_BYTES = 2 ** 20;
@@ -42,7 +44,10 @@ const READ_BUFFER_BYTES = 2 ** 20;
 const MAX_SEARCHED_BYTES = 64 * READ_BUFFER_BYTES;
 const TRUST_VARIABLE = 'SSL_CERT_FILE';
 
-/** Markers near the start of a binary that show it honors the CA variable: a library name, or Go's ELF note. */
+/**
+ * Markers that show that a binary honors the CA variable: a library name, or Go's ELF note. They appear near the start
+ * of the file.
+ */
 const TRUSTING_MARKS = ['libssl.so', 'libcurl.so', 'libruby', '\x04\0\0\0Go\0\0'];
 
 /**
@@ -70,7 +75,10 @@ export function runtimeOf(
     : runtimeOf([...wrappers, ...found, file, ...args], env, isTrusting, depth + 1);
 }
 
-/** The `node-options` of npm or pnpm, which replace NODE_OPTIONS in scripts; undefined if there are none. */
+/**
+ * Returns the `node-options` setting of npm or pnpm, or undefined if it is not set. In package scripts, this setting
+ * replaces NODE_OPTIONS.
+ */
 export function findNpmNodeOptions(env: NodeJS.ProcessEnv): string | undefined {
   const texts = ['.npmrc', 'pnpm-workspace.yaml', join(env.HOME ?? '', '.npmrc')].map(readText).join('\n');
   const written = /^\s*(?:node-options\s*=|nodeOptions:)[ \t]*(["']?)(.+?)\1\s*$/m.exec(texts)?.[2];
@@ -96,14 +104,20 @@ function replaces(variable: string, words: readonly string[]): boolean {
   return words.some((word) => word.startsWith(`${variable}=`) && !word.includes('$'));
 }
 
-/** Whether Python's own options, which end at the script, `-c` or `-m`, make it ignore PYTHONPATH or `site`. */
+/**
+ * Whether the interpreter options make Python ignore PYTHONPATH or `site`. Interpreter options end at the script name,
+ * `-c` or `-m`.
+ */
 function ignoresEnvironment([first = '', ...others]: readonly string[]): boolean {
   if (/^-[bBdiOPqRsuvx]*[EIS]/.test(first)) return true;
   if (!/^-[a-zA-Z]/.test(first) || /^-[bBdiOPqRsuvx]*[cm]/.test(first)) return false;
   return ignoresEnvironment(/^-[WX]$/.test(first) ? others.slice(1) : others);
 }
 
-/** Returns the interpreter command line for a script, or the runtime for any other file. */
+/**
+ * Inspects an executable file. For a script, returns the command line of its interpreter. For any other file, returns
+ * its runtime.
+ */
 function inspect(file: string, isTrusting: boolean): readonly string[] | Runtime {
   let fd: number | undefined;
   try {
@@ -111,12 +125,13 @@ function inspect(file: string, isTrusting: boolean): readonly string[] | Runtime
     const buffer = Buffer.allocUnsafe(READ_BUFFER_BYTES);
     const head = buffer.subarray(0, readSync(fd, buffer, 0, READ_BUFFER_BYTES, 0));
     const start = head.toString('utf8', 0, 1_024);
-    // pip starts Python from a shell if its path is long or has a space.
+    // If the path to Python is long or contains a space, pip writes a script that starts Python through a shell.
     const line = /^#!\/bin\/sh\n'''exec' (.*) "\$0"/.exec(start)?.[1] ?? /^#!(.*)/.exec(start)?.[1];
     if (line !== undefined)
       return line.match(/"[^"]*"|'[^']*'|\S+/g)?.map((word) => word.replaceAll(/["']/g, '')) ?? 'unknown';
     if (!start.includes('\0')) return 'unknown';
-    // On non-ELF systems, Go and most other runtimes use the system trust store, whichever strings the binary contains.
+    // On non-ELF systems there is no point in scanning the binary, because Go and most other runtimes use the system
+    // trust store there.
     if (!isTrusting && !start.startsWith('\x7fELF')) return 'builtin-roots';
     return isTrusting || TRUSTING_MARKS.some((name) => head.includes(name)) || namesTrustVariable(fd, buffer)
       ? 'native'
@@ -128,7 +143,7 @@ function inspect(file: string, isTrusting: boolean): readonly string[] | Runtime
   }
 }
 
-/** Whether the binary contains the name of the CA variable, which indicates that it reads the variable. */
+/** Whether the binary contains the name of the CA variable. A binary that does is assumed to read the variable. */
 function namesTrustVariable(fd: number, buffer: Buffer): boolean {
   for (let at = 0; at < MAX_SEARCHED_BYTES; at += buffer.length - TRUST_VARIABLE.length) {
     const length = readSync(fd, buffer, 0, buffer.length, at);

@@ -20,7 +20,7 @@ export function findJavaRoots(words: readonly string[], env: NodeJS.ProcessEnv):
       'its options set a proxy or a trust store: move the trust store to JAVA_TOOL_OPTIONS, and the proxy to HTTPS_PROXY',
     );
   const options = [env.JAVA_TOOL_OPTIONS, env.JDK_JAVA_OPTIONS].join(' ');
-  // An enclosing run also sets its proxy in HTTPS_PROXY.
+  // Reject a JVM proxy that is not also set in HTTPS_PROXY. An enclosing run always sets its proxy in both places.
   if (
     /-D(?:https\.proxyHost|socksProxyHost)=/.test(options) &&
     !options.includes(HOOK_FOLDER_PREFIX) &&

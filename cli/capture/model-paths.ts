@@ -1,6 +1,8 @@
-// Recognizes a model call to an unknown host by its path.
+// Uses the URL path to recognize a model call to an unknown host.
 
-/** Endpoint path patterns for each API, relative to the base URL. The patterns must also be valid in Python. */
+/**
+ * Endpoint path patterns for each API, relative to the base URL. They must also be valid Python regular expressions.
+ */
 const ENDPOINTS = {
   openai: /(?:\/chat\/completions|(?<=\/v\d)\/(?:completions|responses|embeddings))$/,
   anthropic: /\/v1\/messages$/,

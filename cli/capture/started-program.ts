@@ -7,7 +7,7 @@ import { type Client, clientOfWord } from '../../lib/agent-env/clients.ts';
 import { readText } from '../command/local-files.ts';
 
 /**
- * Package runners, each with its subcommands that run a package. The list is empty if the runner needs no subcommand.
+ * Maps each package runner to the subcommands that run a package. The list is empty if the runner needs no subcommand.
  */
 const RUNNERS: ReadonlyMap<string, readonly string[]> = new Map([
   ['npx', []],
@@ -22,7 +22,7 @@ const RUNNERS: ReadonlyMap<string, readonly string[]> = new Map([
   ['pipx', ['run']],
 ]);
 
-/** Programs that run the command in their arguments. */
+/** Matches wrapper programs, which run the command that is given in their arguments. */
 const WRAPPER = /^(?:env|cross-env|exec|nice|nohup|setsid|stdbuf|time|timeout|caffeinate)$/;
 
 /** Matches a wrapper's own arguments: an option, a variable assignment or a number. */
@@ -32,8 +32,8 @@ const WRAPPER_ARGUMENT = /^(?:-|\w+=|[\d.]+[smhd]?$)/;
 const WITH_VALUE = /^(-p|--package|-c|--call|--from|--with|--python|--spec|--env-file)$/;
 
 /**
- * Returns the index of the program, or of the package that a runner starts. Returns undefined if the runner starts
- * nothing, as in `npm install`.
+ * Returns the index of the program in the command line. For a package runner, returns the index of the package. Returns
+ * undefined if the runner starts nothing, as in `npm install`.
  */
 export function programAt(words: readonly string[]): number | undefined {
   const subcommands = RUNNERS.get(basename(words[0] ?? ''));
@@ -61,7 +61,10 @@ export function findAgent(given: readonly string[]): Client | undefined {
   return clientOfWord(words[isModule ? 2 : (programAt(words) ?? -1)] ?? '');
 }
 
-/** Returns the command line of the ./package.json script that the command runs, or an empty list if there is none. */
+/**
+ * If the command runs a script from ./package.json, returns that script's command line. Otherwise returns an empty
+ * list.
+ */
 export function packageScriptOf(given: readonly string[]): readonly string[] {
   const [program = '', ...args] = withoutWrappers(given);
   if (!/^(?:npm|pnpm|yarn|bun)$/.test(basename(program))) return [];

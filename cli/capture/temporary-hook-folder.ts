@@ -19,7 +19,10 @@ const OTHERS_WRITE = 0o022;
 
 const CHECK_MS = 1_000;
 
-/** Temp file cleaners delete files that are days old, so rewriting at this interval usually protects them. */
+/**
+ * The interval at which the files are rewritten. This usually protects them from temp file cleaners, which delete files
+ * that are days old.
+ */
 const REWRITE_MS = 3_600_000;
 
 export type TemporaryHookFolder = {
@@ -29,8 +32,8 @@ export type TemporaryHookFolder = {
 };
 
 /**
- * Creates the folder. `write` fills it, and returns the paths of its files. If a later attempt to restore it fails,
- * `onLost` is called once.
+ * Creates the folder and calls `write`, which fills it and returns the paths of the files. If the folder later cannot
+ * be restored, `onLost` is called once.
  *
  * @throws If a file system operation fails.
  */
@@ -45,9 +48,10 @@ export function openHookFolder(
   let isLost = false;
   const fill = (): void => {
     mkdirSync(path, { recursive: true });
-    // The command may switch to another user.
+    // Make the folders world-readable, because the command may switch to another user.
     for (const folder of [root, path]) chmodSync(folder, 0o755);
-    // coverage.py may start before sitecustomize.py. It skips files that appear to be in a virtual environment.
+    // Make the folder look like a virtual environment, so that coverage.py skips its files. coverage.py may start
+    // before sitecustomize.py.
     writeFileSync(join(root, 'pyvenv.cfg'), '');
     files = write(path);
     writtenMs = Date.now();
@@ -55,7 +59,7 @@ export function openHookFolder(
   const timer = setInterval(() => {
     if (files.every(existsSync) && Date.now() - writtenMs < REWRITE_MS) return;
     try {
-      // Another user may have recreated the parent since it was cleaned up.
+      // Check the parent folder again, because another user may have recreated it after a cleanup.
       findOwnTemporaryFolder();
       fill();
     } catch (error) {
@@ -80,7 +84,10 @@ export function openHookFolder(
   return { path, remove };
 }
 
-/** A process that outlives the run still loads hooks from this path, so other users must not be able to recreate it. */
+/**
+ * Returns the user's temporary folder for hooks. Other users must not be able to recreate it, because a process that
+ * outlives the run still loads hooks from this path.
+ */
 function findOwnTemporaryFolder(): string {
   const usual = resolve(tmpdir());
   const uid = process.getuid?.();

@@ -18,9 +18,9 @@ export type ParsedArguments =
 const BOOLEAN_FORM = boolean().form;
 
 /**
- * Parses `--flag value`, `--flag=value`, positional arguments, and everything after `--`. The values of a repeated flag
- * are joined with the separator of its parser. A value that begins with two dashes needs the second form, so that a
- * flag without its value does not consume the next flag.
+ * Parses `--flag value`, `--flag=value`, positional arguments, and everything after `--`. If a flag is repeated, its
+ * values are joined with its parser's separator. A value that begins with two dashes must use the `--flag=value` form,
+ * so that a flag with a missing value does not consume the next flag.
  */
 export function parseArguments(table: SettingsTable, args: readonly string[]): ParsedArguments {
   const separator = args.indexOf('--');
@@ -95,7 +95,10 @@ export function suggestion(word: string, candidates: readonly string[]): string 
   return nearest === undefined ? '' : ` (did you mean ${nearest}?)`;
 }
 
-/** Returns the only candidate that differs from the word just in its ending, such as `--policies` for `--policy`. */
+/**
+ * Finds the candidate that differs from the word only in its ending, such as `--policies` for `--policy`. The match
+ * must be unique.
+ */
 function otherEnding(word: string, candidates: readonly string[]): string | undefined {
   const stem = word.slice(0, -1);
   const alike = stem.length < 5 ? [] : candidates.filter((candidate) => candidate.startsWith(stem));

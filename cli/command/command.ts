@@ -1,4 +1,4 @@
-// The types of a command, its invocation and its terminal, and the exit codes.
+// Defines the `Command`, `Invocation` and `Terminal` types, and the exit codes.
 
 import type { LogLevel } from '../../lib/runtime/log.ts';
 import type { SettingsOf, SettingsTable } from '../../lib/runtime/settings.ts';
@@ -18,17 +18,25 @@ export type Terminal = {
   out(text: string, form?: 'prose'): void;
   /** Writes a message for the user. In a pod it becomes a log line, with the level `info` by default. */
   err(text: string, level?: LogLevel): void;
-  /** Writes preformatted log lines unchanged. Defined if `err` wraps each message in a log line. */
+  /**
+   * Writes preformatted log lines unchanged. Defined only on terminals where `err` wraps each message in a log line.
+   */
   writeLog?(lines: string): void;
-  /** Like `err`, for a message that needs the user's attention. Set if `err` may delay messages. */
+  /**
+   * Like `err`, but for a message that needs the user's attention. Defined only on terminals where `err` may delay
+   * messages.
+   */
   alert?(text: string, level?: LogLevel): void;
   /** Whether standard error is a terminal, and not a file or a pipe. */
   isErrOnScreen(): boolean;
-  /** The width of the terminal of standard error: 0 if it is unknown, undefined if there is no terminal. */
+  /**
+   * Returns the terminal width for standard error. Returns 0 if the width is unknown, and undefined if standard error
+   * is not a terminal.
+   */
   errColumns?(): number | undefined;
   /** Reads the next line of standard input, or '' at EOF. The prompt is shown only if the input is a terminal. */
   readLine(question: string): Promise<string>;
-  /** The current size of the terminal of standard output; undefined if it is not a terminal. */
+  /** Returns the current terminal size for standard output, or undefined if standard output is not a terminal. */
   size(): { readonly columns: number; readonly rows: number } | undefined;
 };
 
@@ -40,7 +48,7 @@ export type Invocation<Table extends SettingsTable> = {
   /** Everything after `--`. */
   readonly rest: readonly string[];
   readonly terminal: Terminal;
-  /** The settings that the user set, by name, each with the flag or variable that set it. */
+  /** Maps the name of each explicitly set setting to the flag or environment variable that set it. */
   readonly given: ReadonlyMap<string, string>;
   /** Version of this package. */
   readonly version: string;
@@ -94,8 +102,8 @@ export type Command<Table extends SettingsTable = SettingsTable> = {
   readonly examples: readonly (readonly [line: string, meaning: string])[];
   readonly table: Table;
   /**
-   * The flags that `--help` shows if the full help does not fit on one screen. Defaults to the first flags in the
-   * table.
+   * The flags to show in the short help, which `--help` prints if the full help does not fit on one screen. Defaults to
+   * the first flags in the table.
    */
   readonly commonFlags?: readonly string[];
   /** Omitted if the command validates its arguments itself, for example by subcommand. */

@@ -123,7 +123,7 @@ function exitCodeLines(own: Command['exitCodes'], paint: Paint): string[] {
   );
 }
 
-/** Reflows text, preserving only the line breaks after a sentence and around an indented line. */
+/** Reflows text. A line break is preserved only if it follows a sentence or is next to an indented line. */
 function proseLines(text: string): string[] {
   const paragraphs: string[] = [];
   for (const line of text.split('\n')) {

@@ -8,7 +8,7 @@ type TextFormat = 'bold' | 'dim' | 'cyan' | 'green' | 'yellow' | 'red';
 
 /** How text is laid out for one stream. */
 export type OutputStyle = {
-  /** The width that tables must fit. Infinite for a pipe, whose reader expects one line for each row. */
+  /** The maximum table width. It is infinite for a pipe, because the reading program expects one line per row. */
   readonly columns: number;
   /** Applies a colour or style. Use only on Flyball's own text, never on user- or client-supplied text. */
   paint(format: TextFormat, text: string): string;

@@ -6,11 +6,14 @@ import { join } from 'node:path';
 /** The temporary folder is hard-coded, because the processes that read it may have different environment variables. */
 const TEMP = '/tmp';
 
-/** The rest of the folder name is random, because another user could create a fixed name first. */
+/**
+ * The prefix of the folder name. The rest is random, because another user could create a folder with a predictable name
+ * first.
+ */
 const PREFIX = `flyball-runs-${process.getuid?.()}-`;
 
 /**
- * Returns a temporary folder that only this user can read, for files about running processes.
+ * Returns a temporary folder for files about running processes. Only the current user can read it.
  *
  * @throws If a file system operation fails.
  */

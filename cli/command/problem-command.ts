@@ -5,8 +5,8 @@ import type { SettingsTable } from '../../lib/runtime/settings.ts';
 import { type Command, EXIT, type ExitCode } from './command.ts';
 
 /**
- * Wraps a command so that a thrown Problem is printed as its error. It then exits with `problemExitCode`: by default
- * 2 for INVALID, and 125 for any other Problem.
+ * Wraps a command so that a thrown Problem is printed as an error message. The exit code comes from `problemExitCode`,
+ * which defaults to 2 for INVALID and 125 for any other Problem.
  */
 export function reportingProblems<Table extends SettingsTable>(
   command: Command<Table> & { readonly problemExitCode?: ExitCode },

@@ -1,4 +1,4 @@
-// Quotes a value for a command line that a message tells the user to copy.
+// Shell-quotes values for the commands that messages suggest, so that the user can paste them.
 
 /** Quotes the text as a single POSIX shell argument. */
 export function toShellWord(text: string): string {

@@ -1,4 +1,4 @@
-// The default folder for state that persists across the restarts of one user's Flyball processes.
+// The default state folder, in which a user's Flyball processes persist state across restarts.
 
 import { accessSync, constants } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
@@ -17,8 +17,8 @@ export const SAVED_STATE = {
 } as const;
 
 /**
- * Validates the state folder. The default folder need not exist yet, but an explicitly `given` one must. `folder` is ''
- * if neither is available. `fix` is the hint shown for `--state none`.
+ * Validates the state folder. An explicitly `given` folder must exist, but the default folder may be missing. `folder`
+ * is '' if there is neither a given nor a default folder. `fix` is the hint shown for `--state none`.
  *
  * @throws Problem (INVALID) if the folder is unusable.
  */
@@ -38,7 +38,7 @@ export function checkSavedFolder(folder: string, given: string | undefined, fix:
 }
 
 /**
- * Checks that a command that reads or changes saved state has a state folder.
+ * Checks that the state folder is not disabled. Used by commands that read or change saved state.
  *
  * @throws Problem (INVALID) if `--state` is `none`.
  */

@@ -25,8 +25,9 @@ export type Target = {
   /** The namespace of the current kubectl context, or undefined if the target is not a cluster. */
   namespace(): Promise<string | undefined>;
   /**
-   * Calls `callback` with a control plane client or, for a local target, with the result of `onMachine`. Resolves to the
-   * exit code from `callback`. In a cluster, `namespace` restricts listing and approving to that namespace.
+   * Calls `callback` with an admin client, and resolves to the exit code that it returns. A local target uses the
+   * client from `onMachine`, and other targets use a control plane client. In a cluster, `namespace` restricts listing
+   * and approving to that namespace.
    *
    * @throws Problem if the target cannot be reached or denies the request.
    */
@@ -51,9 +52,15 @@ type Definition<Own extends SettingsTable, Cluster extends SettingsTable> = Pick
 > & {
   readonly positionals?: Positionals<Own | Cluster>;
   readonly flyball: Help<Own>;
-  /** `kubectl flyball` adds the flags that select the cluster, before any `lastFlags` of the table. */
+  /**
+   * The help and flags for `kubectl flyball`. The cluster selection flags are added automatically, before any
+   * `lastFlags`.
+   */
   readonly kubectl: Help<Cluster> & { readonly lastFlags?: Partial<Cluster> };
-  /** Resolves to the exit code. A Problem is printed, and sets the exit code. */
+  /**
+   * Runs the command and resolves to the exit code. If it throws a Problem, the Problem is printed and determines the
+   * exit code.
+   */
   run(invocation: Invocation<Own> | Invocation<Cluster>, target: Target): Promise<number>;
 };
 

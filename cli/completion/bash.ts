@@ -1,4 +1,5 @@
-// The completion script for bash. It needs neither the bash-completion package nor bash 4, which macOS lacks.
+// The completion script for bash. It does not need the bash-completion package, and it works without bash 4, which
+// macOS lacks.
 
 import type { CommandWords, FlagWords } from './command-words.ts';
 

@@ -8,7 +8,7 @@ import type { Command } from '../command/command.ts';
 export type FlagWords = {
   /** The long name, then the short name if any, including the dashes. */
   readonly names: readonly string[];
-  /** The first sentence of its help. */
+  /** The first sentence of the flag's help text. */
   readonly summary: string;
   /** The kind of value. `word` means one of `choices`, or any string if `choices` is empty. */
   readonly value: 'none' | 'file' | 'word';

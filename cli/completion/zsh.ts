@@ -34,7 +34,8 @@ function commandCase({ name, verbs, takesFiles, flags }: CommandWords): string {
   const specs = [
     ...flags.flatMap(flagSpecs),
     ...(verbs.length === 0 ? [] : [`1:argument:(${verbs.join(' ')})`]),
-    // `false` produces no completions. An empty action would show a message, and keep zsh from inserting a flag.
+    // Use `false` as the action, because it produces no completions. With an empty action, zsh would show a message and
+    // would not insert a flag.
     takesFiles ? '*:file:_files' : '*:argument:false',
   ];
   return `  ${name}) _arguments \\\n${specs.map((spec) => `    ${quoted(spec)}`).join(' \\\n')} ;;`;

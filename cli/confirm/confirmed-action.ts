@@ -1,5 +1,5 @@
-// Sends running sidecars a request that needs a confirmation code. The code is read from standard input, because an
-// argument would show in `ps` and in the shell history.
+// Sends requests that need a confirmation code to running sidecars. The code is read from standard input, because an
+// argument would be visible in `ps` and in the shell history.
 
 import { postAction, type ViewResponse } from '../../lib/admin/view-client.ts';
 import { CODE_HEADER } from '../../sidecar/identity/confirmation.ts';
@@ -7,15 +7,17 @@ import type { Terminal } from '../command/command.ts';
 import type { LocalSidecar } from './local-sidecars.ts';
 
 /**
- * `answers` has the responses of the sidecars that accepted. `problems` has one sentence with a fix for each of the
- * others.
+ * `answers` contains the responses of the sidecars that accepted the request. `problems` contains an error message,
+ * including a fix, for each sidecar that did not.
  */
 export type ConfirmedResults = { readonly answers: readonly unknown[]; readonly problems: readonly string[] };
 
 const NO_TERMINAL =
   'has no confirmation code, because it was started without a terminal. Shut it down first. To run it without a terminal, use --confirmation sha256:HASH or --confirmation none: see docs/guides/stops-and-runaways.md#the-confirmation-code';
 
-/** A placeholder that is never a valid code. Only processes that require no code accept it. */
+/**
+ * A placeholder that is never a valid confirmation code. A process accepts it only if that process requires no code.
+ */
 const NO_CODE = '-';
 const MAX_CODE_BYTES = 1_024;
 

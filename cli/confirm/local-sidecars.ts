@@ -1,5 +1,5 @@
-// A registry of this user's `run` and `serve` processes that accept admin actions. Each keeps a file in the state
-// folder while it runs. A process that cannot write there uses a temporary folder.
+// A registry of the user's `run` and `serve` processes that accept admin actions. Each process keeps a file in the
+// state folder while it runs. If the state folder is not writable, the process uses a temporary folder instead.
 
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -33,8 +33,8 @@ const MAX_NAME = 128;
 const FOLDER = 'running';
 
 /**
- * The suffix of the file that stores `books`. The file is separate because earlier versions read the entire entry as
- * the name.
+ * The suffix of the file that stores the `books` field. The field needs a separate file because earlier versions treat
+ * the entire registry entry as the process name.
  */
 const STORAGE_KINDS = '.books';
 
@@ -69,12 +69,18 @@ function writeEntry(makePath: () => string, { name, books }: Registration): () =
   }
 }
 
-/** Returns a file name prefix that separates the entries of different state folders within the temporary folder. */
+/**
+ * Returns a file name prefix for this state folder, so that entries for different state folders can share the temporary
+ * folder.
+ */
 function prefixOf(state: string): string {
   return `running-${hashString(state)}-`;
 }
 
-/** The registered sidecars whose process is alive. `other` is a state folder to search in addition to the default. */
+/**
+ * Returns the registered sidecars that are still running. `other` is a state folder to search in addition to the
+ * default one.
+ */
 export function findLocalSidecars(env: NodeJS.ProcessEnv, other?: string): LocalSidecar[] {
   const listed = [userStateFolder(env), other]
     .filter((state) => state !== undefined)
@@ -86,8 +92,8 @@ export function findLocalSidecars(env: NodeJS.ProcessEnv, other?: string): Local
 }
 
 /**
- * Checks that a sidecar responded in time. An unresponsive process would keep its stops and budgets regardless of
- * changes on disk.
+ * Checks that a sidecar responded in time. A timeout is an error, because an unresponsive process would keep its stops
+ * and budgets even if they were changed on disk.
  *
  * @throws Problem if the request timed out.
  */

@@ -10,7 +10,10 @@ export type ConfirmationSetting = 'code' | 'none' | `sha256:${string}`;
 const HASH_PREFIX = 'sha256:';
 const HINT = 'code, none, or sha256: followed by the hash of your own code (64 hexadecimal digits)';
 
-/** The strings that a shell ends up hashing if the variable containing the code is unset. */
+/**
+ * Codes that result from an unset shell variable. A shell hashes one of these strings if the variable that should
+ * contain the code is unset.
+ */
 const EMPTY_CODES = ['', '\n'];
 
 const parse: SettingParser<ConfirmationSetting>['parse'] = (text) => {
@@ -30,7 +33,10 @@ export const CONFIRMATION = {
   doc: 'How to confirm lifting a stop or allowing more usage: with the code printed to the terminal at startup (code), with the code that has this SHA-256 hash (sha256:HASH, for a service), or not at all, so that any program on this machine can do it (none).',
 } as const;
 
-/** The confirmation that this process will require. A code is created only if a terminal can show it. */
+/**
+ * Chooses how this process confirms actions. A confirmation code is generated only if there is a terminal to display
+ * it.
+ */
 export function chooseConfirmation(
   setting: ConfirmationSetting,
   terminal: Pick<Terminal, 'isErrOnScreen'>,

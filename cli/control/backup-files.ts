@@ -22,8 +22,8 @@ export function save(store: Store, file: string): Promise<string> {
 }
 
 /**
- * Adds a backup to `folder`, and then deletes the oldest beyond `keep`. Files with other names are left alone. Resolves
- * to the text to print.
+ * Adds a backup to `folder`, and then deletes all but the newest `keep` backups. Files with other names are left alone.
+ * Resolves to the text to print.
  *
  * @throws Problem on failure. Nothing is deleted unless the new backup was written.
  */
@@ -62,12 +62,15 @@ export async function readBackup(file: string): Promise<Backup> {
   return parseBackup(text, file);
 }
 
-/** Saves a backup in `file`, unless the first valid backup among `earlier` has a different lineage. */
+/**
+ * Saves a backup in `file`. Fails if the first valid backup in `earlier` has a different lineage, which means that it
+ * comes from another etcd or that etcd has been emptied since.
+ */
 async function saveAfter(store: Store, file: string, earlier: readonly string[]): Promise<string> {
   const { formatBackup, lineageOf, takeBackup } = await import('../../operator/backup/backup.ts');
   const taken = await takeBackup(store, createClock().wallMs());
-  // Scheduled backups continue after etcd has lost its volume. Without this check, they would replace the only good
-  // copies.
+  // Scheduled backups keep running after etcd has lost its volume. Without this check, the new backups would replace
+  // the only good ones.
   for (const previous of earlier) {
     const before = await readBackup(previous).catch(() => undefined);
     if (before === undefined) continue;

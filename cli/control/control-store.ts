@@ -1,4 +1,5 @@
-// Opens the store of `flyball control`: the user's etcd, or the one that the chart installs with a hub.
+// Opens the store for `flyball control`. The store is either the user's own etcd or the etcd that the chart installs
+// for a hub.
 
 import { createClock } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
@@ -19,7 +20,7 @@ export type ControlStore = {
 /**
  * Opens the store.
  *
- * @throws Problem if `ownEtcd` is set and the API server fails to write its Secret.
+ * @throws Problem if `ownEtcd` is set and the etcd Secret cannot be written to the API server.
  */
 export async function openControlStore(
   given: EtcdAddress,

@@ -24,7 +24,7 @@ export const etcdMember: Command<Record<never, never>> = reportingProblems({
     const flags = readMemberFlags(rest);
     // Loaded lazily, to save memory in other commands.
     const { prepareMember } = await import('../../operator/etcd-member/prepare-member.ts');
-    // PID 1 in a container ignores the signals that it does not handle.
+    // Exit explicitly on a stop signal, because PID 1 in a container ignores signals that have no handler.
     void untilStopped().then(() => process.exit(EXIT.failed));
     try {
       const state = await prepareMember(flags, createOperatorLog('operator'));

@@ -66,7 +66,8 @@ export const forget: Command<typeof TABLE> = reportingProblems({
 });
 
 /**
- * Sends the request to the replica at this health address, and prints the result. Resolves to the exit code.
+ * Sends the forget request to a replica and prints the result. `control` is the replica's health address. Resolves to
+ * the exit code.
  *
  * @throws Problem (UNAVAILABLE) if the request fails.
  */
@@ -89,7 +90,7 @@ async function postForget(control: URL, sidecar: string, instance: string | unde
   );
 }
 
-/** Recognizes the response of a replica. The other fields are not validated. */
+/** Checks just enough of the body to identify it as a replica's response. The other fields are not validated. */
 function isForgetReply(body: unknown): body is ForgetReply {
   return isMap(body) && typeof body.outcome === 'string' && Array.isArray(body.sidecars);
 }

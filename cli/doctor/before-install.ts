@@ -1,4 +1,5 @@
-// The checks of `doctor --before-install`: problems that make `helm install` with default values fail or hang.
+// The checks for `doctor --before-install`. They find problems that would make `helm install` fail or hang with the
+// default values.
 
 import type { LabelSet } from '../../core/policy/value/selector.ts';
 import { quoted } from '../../core/stops/target-words.ts';
@@ -8,8 +9,8 @@ import { type CountedQuota, INSTALL_QUOTA_CHECKS } from './install-quota-checks.
 import type { LabelledResource, LimitRange, WebhookConfiguration } from './resources.ts';
 
 /**
- * The oldest Kubernetes that the chart supports is 1.MIN_MINOR: the first whose kubelet restarts a sidecar with a new
- * image, as `kubectl flyball upgrade` needs.
+ * The chart requires Kubernetes 1.MIN_MINOR or later. From that version on, the kubelet restarts a sidecar when its
+ * image changes, which `kubectl flyball upgrade` relies on.
  */
 export const MIN_MINOR = 32;
 
@@ -31,16 +32,14 @@ export type InstallSnapshot = HelmTarget & {
   /** The permissions that the user lacks, such as `create clusterroles`. If there are any, `found` is not read. */
   readonly missingRights: readonly string[];
   readonly found?: {
-    /** Cluster-scoped resources, and the Deployments of operators in all namespaces. */
+    /** The cluster-scoped resources, plus the operator Deployments from all namespaces. */
     readonly resources: readonly FoundResource[];
     /** This field and the next three hold resources of the target namespace. */
     readonly claims: readonly FoundResource[];
     readonly networkPolicies: readonly LabelledResource[];
     readonly quotas: readonly CountedQuota[];
     readonly limitRanges: readonly LimitRange[];
-    /**
-     * The reason the API server rejected a dry-run operator pod in the namespace, if any. Quota rejections are ignored.
-     */
+    /** The API server's reason for rejecting a dry run of an operator pod, if it did. Quota rejections are ignored. */
     readonly podDenial: string | undefined;
   };
 };

@@ -77,8 +77,8 @@ function describeCapture({ spec }: PodResource): string {
 }
 
 /**
- * Returns how long the sidecar has been unused. Returns undefined within the grace period, or if a bypass was detected,
- * which is a more specific finding.
+ * Returns how long the sidecar has been unused. Returns undefined during the grace period. Also returns undefined if a
+ * bypass was detected, because that is reported as a more specific finding.
  */
 function toUnusedMs({ unusedSinceMs, past: bypassing }: PodTraffic, wallMs: number): number | undefined {
   const unusedMs = wallMs - (unusedSinceMs ?? wallMs);
@@ -92,8 +92,8 @@ type WorkloadMatch<Match> = Pick<CheckFinding, 'where'> & {
 };
 
 /**
- * Finds the pods for which `see` returns a value from their report, and groups them by workload. Each group has the
- * value of its first pod.
+ * Calls `see` on each pod's report, and groups the pods that yield a value by workload. Each group uses the value of
+ * its first pod.
  */
 function findPods<Match>(
   cluster: ClusterSnapshot,

@@ -3,13 +3,13 @@
 import type { Diagnosis } from './check.ts';
 
 /**
- * If the `cause` check fails, findings of the `effects` checks are either symptoms of it or cannot be fixed until it
- * is.
+ * A dependency between checks. If the `cause` check fails, the findings of the `effects` checks are either symptoms of
+ * that failure or cannot be fixed before it.
  */
 type Consequence = {
   readonly cause: string;
   readonly effects: readonly string[];
-  /** Restricts the rule to some pairs. By default it applies to all findings in the cluster. */
+  /** Restricts the dependency to certain pairs of findings. By default it applies to all findings in the cluster. */
   readonly when?: (cause: Diagnosis, effect: Diagnosis) => boolean;
 };
 
@@ -20,7 +20,9 @@ const NO_CONTROL_PLANE = [
   'status-unconfirmed',
 ];
 
-/** Restarting these pods would not give them a sidecar either. */
+/**
+ * Checks that report pods without a sidecar. While injection is broken, restarting those pods would not give them one.
+ */
 const NO_INJECTION = ['pods-not-restarted', 'namespace-not-labelled', 'agents-opted-out'];
 
 const INSTALLATION_CHECK_NAMES = [
@@ -61,8 +63,8 @@ export const CONSEQUENCES: readonly Consequence[] = [
 ];
 
 /**
- * Sorts findings: errors, then warnings, then effects of other findings. An effect gets the check of its cause as
- * `cause`. Every chain of causes ends in an error that has no cause.
+ * Sorts findings so that errors come first, then warnings, then symptoms of other findings. A symptom's `cause` field
+ * is set to the check that found its cause. Following `cause` always leads to an error that has no cause itself.
  */
 export function causesFirst(found: readonly Diagnosis[]): readonly Diagnosis[] {
   const causes = new Map<Diagnosis, string>();

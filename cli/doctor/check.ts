@@ -1,4 +1,4 @@
-// Types for the doctor command: a check, the cluster snapshot that it reads, and its findings.
+// Types for the doctor command: checks, cluster snapshots and findings.
 
 import type { ControlView } from '../../operator/control-view.ts';
 import type { Resource } from '../../operator/kube/api/resource.ts';
@@ -21,7 +21,7 @@ export type ReplicaReport = {
   readonly certificate:
     | {
         readonly endsMs: number;
-        /** Why the API server would reject the certificate; undefined if it is valid. */
+        /** The reason why the API server would reject the certificate, or undefined if the certificate is valid. */
         readonly distrust: string | undefined;
       }
     | undefined;
@@ -54,7 +54,8 @@ export type CheckFinding = {
   /** A description of the problem, as a single clause. */
   readonly problem: string;
   /**
-   * A shell command to run in the checkout, with placeholders in capitals. If there is no such command, an instruction.
+   * The fix, as a shell command to run in the checkout. Placeholders are in capitals. If no command can fix the
+   * problem, this is an instruction instead.
    */
   readonly fix: string;
   /** A short caveat to read before running the fix, or an alternative to it. */
@@ -77,6 +78,6 @@ export const SEVERITY_LABELS = { mistake: 'error', risk: 'warning' } as const;
 export type Diagnosis = CheckFinding & {
   readonly check: string;
   readonly severity: Check['severity'];
-  /** The name of the check whose finding caused this one. */
+  /** If this finding is a symptom, the name of the check that found its cause. */
   readonly cause?: string;
 };

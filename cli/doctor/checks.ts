@@ -32,7 +32,7 @@ export function diagnose(cluster: ClusterSnapshot): readonly Diagnosis[] {
   return runChecks(selectChecks(cluster), cluster);
 }
 
-/** All checks, unless the cluster runs only a hub. */
+/** Returns the checks that apply to the cluster. All checks apply unless the cluster runs only a hub. */
 export function selectChecks(cluster: ClusterSnapshot): readonly Check[] {
   // If policies exist without operators, this is a broken installation rather than a hub-only cluster.
   const isOnlyHub = hubsOf(cluster).length > 0 && operatorsOf(cluster).length + cluster.policies.length === 0;

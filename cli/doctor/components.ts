@@ -20,9 +20,9 @@ export const INSTANCE_LABEL = 'app.kubernetes.io/instance';
 export const COMPONENT_LABEL = 'app.kubernetes.io/component';
 
 /**
- * The operator Deployments, one for each installation, the oldest first. Any user who may create a Deployment can give
- * it Flyball's labels, and so pose as an installation. Therefore only Deployments in a namespace that a webhook
- * configuration points to count, if there are any.
+ * Returns the operator Deployments, one per installation, oldest first. Labels alone are not trusted, because any user
+ * who can create a Deployment can give it Flyball's labels. So if some of the Deployments are in a namespace that a
+ * webhook configuration points to, only those are returned.
  */
 export function operatorsOf({
   deployments,
@@ -68,7 +68,7 @@ export function releaseOf({ metadata }: LabelledResource): string {
   return metadata.labels?.[INSTANCE_LABEL] ?? metadata.name;
 }
 
-/** The install command of docs/kubernetes/install.md#the-chart. */
+/** The install command, as documented in docs/kubernetes/install.md#the-chart. */
 export const INSTALL =
   'helm install flyball helm/flyball --namespace flyball --create-namespace --wait ' +
   '--set image.repository=REGISTRY/flyball,etcd.image.repository=REGISTRY/etcd';
@@ -134,8 +134,8 @@ export function byWorkload(pods: readonly PodResource[]): readonly PodGroup[] {
 }
 
 /**
- * The kubectl command that restarts the pods of a workload. A pod without an owner is deleted and created again. Pods
- * of workloads without `rollout restart` are deleted, and their owner replaces them.
+ * Returns the kubectl command that restarts a workload's pods. A pod without an owner is deleted and recreated. If the
+ * workload does not support `rollout restart`, its pods are deleted and their owner replaces them.
  */
 export function restartOf({ namespace, workload, pods }: PodGroup): string {
   if (/^(?:deployment|statefulset|daemonset)\//.test(workload))
@@ -146,8 +146,8 @@ export function restartOf({ namespace, workload, pods }: PodGroup): string {
 }
 
 /**
- * A hint that a NetworkPolicy may block traffic between these namespaces, to append to a note. Empty if they have no
- * NetworkPolicy.
+ * Returns a hint that a NetworkPolicy may be blocking traffic between these namespaces. Returns '' if the namespaces
+ * have no NetworkPolicy. The hint is appended to a finding's note.
  */
 export function orNetworkPolicy(
   { networkPolicies }: Pick<ClusterSnapshot, 'networkPolicies'>,
@@ -164,8 +164,8 @@ export function countPods({ length }: readonly unknown[]): string {
 }
 
 /**
- * Estimates cluster time from the API server's timestamp of the latest node heartbeat, because the local clock may be
- * wrong.
+ * Estimates the current time in the cluster, because the local clock may be wrong. Uses the time at which the API
+ * server recorded the latest node heartbeat.
  */
 export function clusterTimeOf({ nodeLeases, wallMs }: ClusterSnapshot): number {
   const times = nodeLeases.flatMap(({ metadata }) => metadata.managedFields ?? []);

@@ -21,7 +21,8 @@ const missing: Check = {
     POLICY_KINDS.filter((kind) => schemaOf(cluster, kind) === undefined).map((kind) => ({
       where: `crd ${POLICY_PLURALS[kind]}.flyball.dev`,
       problem: 'the CRD is not installed',
-      // Helm does not adopt a definition that another tool created.
+      // Without an installation, suggest installing the chart, because Helm does not adopt a CRD that another tool
+      // created.
       fix: operatorsOf(cluster).length === 0 ? INSTALL : APPLY,
     })),
 };
@@ -29,7 +30,7 @@ const missing: Check = {
 /** An OpenAPI schema from a CustomResourceDefinition. */
 type FieldSchema = Readonly<Record<string, unknown>>;
 
-/** A field that the schema lacks, with the field names that are valid at its position. */
+/** A field that is missing from the schema, and the field names that would be valid in its place. */
 type UnknownField = {
   readonly path: string;
   readonly name: string;
@@ -101,7 +102,10 @@ function readJson(text: unknown): unknown {
   return parseJsonText(String(text));
 }
 
-/** Returns the CRD's schema for this part, or undefined if it has none for our API version. */
+/**
+ * Returns the CRD's schema for this part of the resource, or undefined if the CRD has no such schema for our API
+ * version.
+ */
 function partOf(definition: Readonly<Record<string, unknown>>, part: Part): FieldSchema | undefined {
   const version = listOf(mapOf(definition.spec).versions)
     .map(mapOf)

@@ -1,4 +1,5 @@
-// Checks for multi-cluster budgets: a cluster's link to its hub, and a hub that runs in this cluster.
+// Checks for multi-cluster budgets. They cover this cluster's connection to its hub, and any hub that runs in this
+// cluster.
 
 import { mapOf } from '../../core/common/plain-value.ts';
 import { conditionOf } from '../../operator/kube/api/resource.ts';
@@ -48,7 +49,7 @@ const missing: Check = {
       })),
 };
 
-/** The only check that applies to a cluster which runs a hub and no operator. */
+/** Checks that the hub is ready. If a cluster runs a hub but no operator, this is the only check that applies. */
 export const HUB_NOT_READY: Check = {
   name: 'hub-not-ready',
   title: 'A hub in this cluster is not ready: no cluster can lease budget from it.',

@@ -1,4 +1,4 @@
-// Checks that the pods which should have a sidecar have one.
+// Checks for pods that should have a sidecar but do not.
 
 import { didYouMean } from '../../core/policy/did-you-mean.ts';
 import type { LabelSet } from '../../core/policy/value/selector.ts';
@@ -28,7 +28,7 @@ const LABEL = POD_KEYS.injectLabel.key;
 const REPLACES_PODS =
   'only new pods get a sidecar, so the fix terminates the existing pods; a Job counts that as a failure';
 
-/** The maximum edit distance at which a label key is considered a typo of ours. */
+/** A label key within this edit distance of a Flyball label key is considered a typo. */
 const MAX_EDITS = 4;
 
 const misspelt: Check = {
@@ -191,7 +191,10 @@ function misspeltLabel(labels: LabelSet): string | undefined {
   return Object.keys(labels).find((key) => didYouMean(key, [LABEL], MAX_EDITS) !== undefined);
 }
 
-/** The live pods without a sidecar, except Flyball's own pods and databases, which need none. */
+/**
+ * Returns the live pods that have no sidecar. Flyball's own pods and databases are excluded, because they do not need
+ * one.
+ */
 function ungoverned(cluster: ClusterSnapshot): readonly PodResource[] {
   const governed = new Set(governedPods(cluster).map(({ pod }) => pod));
   const own = new Set(operatorsOf(cluster).map(({ metadata }) => metadata.namespace));

@@ -1,4 +1,4 @@
-// Checks that the quotas of a namespace have room for the chart with its default values.
+// Checks that a namespace's quotas have room for a default installation of the chart.
 
 import { readAmount } from '../../operator/inject/quantity.ts';
 import type { Check } from './check.ts';
@@ -16,7 +16,10 @@ export const OPERATOR_RESOURCES = {
   limits: { memory: '2Gi' },
 } as const;
 
-/** The resources that two operators and etcd need, by quota resource name. A test compares it with the chart. */
+/**
+ * The total resources needed by two operators and etcd, keyed by quota resource name. A test compares these values with
+ * the chart.
+ */
 export const CHART_NEEDS: Readonly<Record<string, string>> = {
   'requests.cpu': '300m',
   'requests.memory': '704Mi',
@@ -86,7 +89,10 @@ const cpuLimit: Check<Quotas> = {
 
 export const INSTALL_QUOTA_CHECKS: readonly Check<Quotas>[] = [tooSmall, cpuLimit];
 
-/** Whether the quota's scopes match Flyball's pods, which have requests, no deadline and no priority class. */
+/**
+ * Whether the quota's scopes match Flyball's pods. Those pods have resource requests, no deadline and no priority
+ * class.
+ */
 function countsOurPods({ spec: { scopes = [], scopeSelector } }: CountedQuota): boolean {
   return (
     scopes.every(isOurScope) &&

@@ -186,7 +186,8 @@ const etcdNotPersistent: Check = {
         problem: 'etcd stores its data in an emptyDir',
         note: 'the fix starts with an empty etcd: budget usage and the audit record are lost, and agents must be restarted, unless you save a backup first and restore it afterwards (docs/kubernetes/production.md#backup-and-restore)',
         // A volume cannot be added to an existing StatefulSet, and running operators reject an etcd that is suddenly
-        // empty. Their pods are deleted, because a rollout would hang while an old operator stays the publisher.
+        // empty. The fix deletes the operator pods instead of rolling them, because a rollout would hang as long as an
+        // old operator remains the publisher.
         fix: [
           `kubectl delete statefulset ${etcd.metadata.name} -n ${etcd.metadata.namespace} --cascade=foreground`,
           helmUpgrade(etcd, 'etcd.persistence.enabled=true'),

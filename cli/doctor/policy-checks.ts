@@ -173,7 +173,10 @@ function findIdleRules(
 
 type Typo = { readonly key: string; readonly meant: readonly [key: string, value: string] };
 
-/** Finds the first selector requirement that matches no pod but closely resembles an existing pod label. */
+/**
+ * Finds the first likely typo in a selector. A requirement is a likely typo if it matches no pod but closely resembles
+ * an existing pod label.
+ */
 function findTypo(selector: Selector, pods: readonly LabelSet[]): Typo | undefined {
   for (const requirement of selector) {
     if (

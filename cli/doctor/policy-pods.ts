@@ -27,8 +27,8 @@ export function selectablePods({ pods, namespaces }: ClusterSnapshot): Selectabl
 }
 
 /**
- * The valid policies with their pods. Pending and terminated pods count too, because an agent may run only once an
- * hour.
+ * Returns the valid policies and the pods that they select. Pending and terminated pods are included, because an agent
+ * may run only once an hour.
  */
 export function selectingPolicies(cluster: ClusterSnapshot): readonly SelectingPolicy[] {
   const view = selectablePods(cluster);

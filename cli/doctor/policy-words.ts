@@ -13,8 +13,8 @@ export function whereOf({ kind, metadata }: Resource): string {
 }
 
 /**
- * The arguments that name the policy for `kubectl edit` or `patch`. The kind is qualified, because other projects use
- * the same name.
+ * Returns the arguments that identify the policy to `kubectl edit` or `kubectl patch`. The kind is fully qualified,
+ * because other projects define a kind with the same name.
  */
 export function wordsOf({ kind, metadata }: Resource): string {
   const { namespace, name } = mapOf(metadata);

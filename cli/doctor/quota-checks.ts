@@ -69,7 +69,10 @@ type PlannedPods = {
 
 type Workload = Pick<PlannedPods, 'workload' | 'count' | 'surges'> & { readonly pod: PodResource };
 
-/** The planned pods of the namespaces that have one of these objects. Empty if Flyball is not installed. */
+/**
+ * Returns the planned pods in every namespace that contains one of these LimitRanges or ResourceQuotas. Returns an
+ * empty list if Flyball is not installed.
+ */
 function plannedIn(
   cluster: ClusterSnapshot,
   objects: ClusterSnapshot['limitRanges' | 'resourceQuotas'],
@@ -83,7 +86,7 @@ function plannedIn(
   return [...namespaces].flatMap((namespace) => plannedPods(cluster, namespace, read.settings));
 }
 
-/** Returns a single finding that lists every quota resource exceeded because of sidecars. */
+/** Finds the quota resources that sidecars would push over their limit, and reports them all in one finding. */
 function findShortage(
   quota: ResourceQuota,
   planned: readonly PlannedPods[],
@@ -115,7 +118,7 @@ function findShortage(
   ];
 }
 
-/** The total demand of all pods: in the steady state, and with the one extra pod of a rolling update. */
+/** Returns the total demand of all pods, both in the steady state and during a rolling update, which adds one pod. */
 function demandOf(planned: readonly PlannedPods[], amountOf: (pods: PlannedPods) => number) {
   const steady = planned.reduce((sum, pods) => sum + pods.count * amountOf(pods), 0);
   return { steady, rolling: steady + Math.max(0, ...planned.filter(({ surges }) => surges).map(amountOf)) };

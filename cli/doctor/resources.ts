@@ -19,7 +19,7 @@ export type PodResource = LabelledResource & Pod & Json<Pick<k8s.V1Pod, 'status'
 
 export type ContainerStatus = Json<k8s.V1ContainerStatus>;
 
-/** The values of `state.waiting.reason` with which the kubelet reports that it cannot pull an image. */
+/** The `state.waiting.reason` values that mean that the kubelet failed to pull an image. */
 export const PULL_FAILURES: ReadonlySet<string> = new Set([
   ...['ErrImagePull', 'ImagePullBackOff', 'ErrImageNeverPull', 'InvalidImageName', 'ImageInspectError'],
   ...['RegistryUnavailable', 'SignatureValidationFailed'],
@@ -41,7 +41,7 @@ export type WebhookConfiguration = LabelledResource & {
 
 export type { LimitRange, ResourceQuota } from '../../operator/inject/namespace-bounds.ts';
 
-/** The heartbeat of a node, which it renews every 10 seconds. */
+/** A node's heartbeat Lease. The node renews it every 10 seconds. */
 export type NodeLease = NamedResource & {
   readonly metadata: { readonly managedFields?: readonly { readonly time?: string }[] };
   readonly spec: { readonly renewTime?: string };

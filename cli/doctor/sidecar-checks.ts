@@ -137,7 +137,8 @@ const outdated: Check = {
   severity: 'risk',
   find: (cluster) => {
     const operators = operatorsOf(cluster);
-    // Until the operators run the new image, it may not exist or not start, and an upgrade would break sidecars.
+    // Do not suggest an upgrade until the operators run the new image. The image may not exist or may fail to start, in
+    // which case upgrading would break the sidecars.
     if (!operators.some((operator) => isRolledOut(cluster, operator))) return [];
     const images = operators.map((operator) => variableOf(operator, 'FLYBALL_SIDECAR_IMAGE'));
     return toFindings(
@@ -189,7 +190,7 @@ function steadyPods(cluster: ClusterSnapshot): readonly GovernedPod[] {
   );
 }
 
-/** Returns the pods whose sidecars are known to be disconnected from all operators. */
+/** Returns the pods whose sidecar is known not to be connected to any operator. */
 export function unconnectedPods(cluster: ClusterSnapshot): readonly GovernedPod[] {
   const views = cluster.replicas.flatMap(({ control }) => control ?? []);
   const responding = new Set(views.map(({ replica }) => replica));
@@ -207,8 +208,8 @@ function toUpgrade({ namespace }: PodGroup): Fix {
 }
 
 /**
- * NAMESPACE/NAME of the pods whose connected sidecars do not track label changes and therefore enforce the wrong
- * policies.
+ * Finds connected sidecars that enforce the wrong policies because they do not track label changes. Returns their pods
+ * as NAMESPACE/NAME.
  */
 function findMisselectedPods(cluster: ClusterSnapshot): ReadonlySet<string> {
   const sidecars = cluster.replicas.flatMap(({ control }) => control?.sidecars ?? []);
@@ -226,7 +227,7 @@ function findMisselectedPods(cluster: ClusterSnapshot): ReadonlySet<string> {
   );
 }
 
-/** True if every pod of an operator has the image of its Deployment, and one is ready. */
+/** Whether the operator's rollout is complete: every pod runs the Deployment's image, and at least one pod is ready. */
 function isRolledOut(cluster: ClusterSnapshot, operator: WorkloadResource): boolean {
   const pods = operatorPods(cluster, operator);
   const image = operator.spec.template.spec.containers[0]?.image;
@@ -267,7 +268,7 @@ function toFindings(
   }));
 }
 
-/** The status of a Flyball container in this pod whose image cannot be pulled. */
+/** Finds a Flyball container in this pod that failed to pull its image, and returns the container's status. */
 function unpulled(pod: PodResource): ContainerStatus | undefined {
   const { initContainerStatuses = [], containerStatuses = [] } = pod.status ?? {};
   const own = pod.metadata.labels?.['app.kubernetes.io/name'] === 'flyball' ? containerStatuses : [];

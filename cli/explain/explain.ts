@@ -106,8 +106,8 @@ export const explain: Command<typeof TABLE> = reportingProblems({
 });
 
 /**
- * Finds the last denial in the `from` logs if given, otherwise in the sidecar at `base`, otherwise locally. Rejects
- * with a Problem.
+ * Finds the last denial. Searches the `from` logs if they are given, or else the sidecar at `base`. With neither,
+ * searches this machine. Rejects with a Problem on failure.
  */
 function findLastDenial(
   from: readonly string[] | undefined,
@@ -125,8 +125,8 @@ function describeNoDenial(from: readonly string[] | undefined, base: URL | undef
 }
 
 /**
- * Looks up a decision in the saved decisions of finished runs and at the running sidecar. Rejects with a Problem if it
- * is not saved and no sidecar responds.
+ * Looks up a decision among those saved by finished runs, and in the running sidecar. Rejects with a Problem if the
+ * decision was not saved and no sidecar responds.
  */
 async function findAnywhere(base: URL, id: string, env: NodeJS.ProcessEnv): Promise<LogEntry | undefined> {
   const saved = await findSavedDecision(userStateFolder(env), id);
@@ -273,7 +273,8 @@ function describeLimit(limit: LimitLine, { priceGuessed }: DecisionLine): string
   if (limit.limit.endsWith(PAUSED)) return `limit ${name}: calls to the upstream are paused`;
   const bound = `limit ${name}: ${amount(limit.quota)} ${windowWords(limit)} (${key})`;
   if (unit === 'ArgumentSum') return `${bound}; arguments and their sums are not recorded`;
-  // The limit counts a unit that is unknown for this call, so its remaining amount was not read.
+  // Omit the amounts if both are 0. In that case the call's cost in this unit was unknown, so the remaining amount was
+  // not read.
   return limit.requested === 0 && limit.remaining === 0
     ? bound
     : `${bound}, left ${amount(limit.remaining)}, requested ${priceGuessed && unit === 'USD' ? '~' : ''}${amount(limit.requested)}`;

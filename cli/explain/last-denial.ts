@@ -8,7 +8,7 @@ import { checkResponded, findLocalSidecars } from '../confirm/local-sidecars.ts'
 import { savedDecisionFiles } from '../serve/saved-decisions.ts';
 
 /**
- * Returns the last denial in these decision logs. Each is read once, so it may be a pipe.
+ * Returns the last denial in these decision logs. Each log is read only once, so it may be a pipe.
  *
  * @throws Problem on failure.
  */
@@ -22,9 +22,9 @@ export async function lastDenialIn(files: readonly string[]): Promise<LogEntry |
 }
 
 /**
- * Returns the last denial of this user's running processes and finished runs.
+ * Returns the most recent denial among the user's running processes and finished runs.
  *
- * @throws Problem if a process does not respond in time, because it may have a later denial.
+ * @throws Problem if a process does not respond in time, because that process may have a more recent denial.
  */
 export async function lastDenialHere(env: NodeJS.ProcessEnv): Promise<LogEntry | undefined> {
   const running = findLocalSidecars(env).map(async (sidecar) => {

@@ -3,7 +3,7 @@
 
 import { toPrintable } from '../../lib/runtime/printable.ts';
 
-/** The maximum cell length, which exceeds the combined length of all names in a row. */
+/** The maximum length of a cell. It is larger than all the names in a row combined. */
 const MAX_CELL = 8_192;
 
 /** Formats rows as CSV with CRLF line endings. */
@@ -13,6 +13,6 @@ export function toCsv(rows: readonly (readonly string[])[]): string {
 
 function toCell(given: string): string {
   const text = toPrintable(given, MAX_CELL).replace(/^(?=\s*[=+\-@])/, "'");
-  // Some spreadsheets split at semicolons.
+  // Also quote cells that contain a semicolon, because some spreadsheets treat it as a separator.
   return /[",;]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
 }

@@ -9,7 +9,7 @@ import { type Now, parseSpan } from '../../core/history/time-span.ts';
 import type { ReportGroup, ReportRow } from '../../core/history/usage-report.ts';
 import { toCsv } from './csv.ts';
 
-/** There is one charge for each combination of these groups. */
+/** The dimensions by which usage is grouped. Each combination of values becomes one FOCUS charge. */
 export const FOCUS_GROUPS: readonly ReportGroup[] = [
   'day',
   'namespace',

@@ -38,14 +38,20 @@ export function describeOpenJobs(jobs: readonly OpenJob[], style: OutputStyle): 
   return ['', ...wrapLine(intro, style.columns), '', ...table, ...more, ''].join('\n');
 }
 
-/** Returns the message printed when a process exits with unfinished jobs, whose cost is missing from its summary. */
+/**
+ * Returns the message to print when a process exits with unfinished jobs. The usage summary does not include the cost
+ * of those jobs.
+ */
 export function describeLeftOpen(jobs: readonly OpenJob[]): string {
   const count = new Set(jobs.map(({ id }) => id)).size;
   const subject = count === 1 ? '1 new job is' : `${count} new jobs are`;
   return `${subject} still open at the provider. The estimate is $${totalOf(jobs)}; the actual cost is recorded when a later run fetches the results. See flyball usage`;
 }
 
-/** One line for each budget whose saved usage is outdated, because a job was settled by a run without its policy. */
+/**
+ * Returns one line for each budget with outdated saved usage. Saved usage becomes outdated when a job is settled by a
+ * run that does not have the budget's policy.
+ */
 export function describeCorrections(corrections: readonly Correction[]): string {
   const lines = [...Map.groupBy(corrections, ({ bucket }) => bucket.ruleId)].map(([ruleId, own]) => {
     const { label, unit = 'USD' } = partsOfRule(ruleId);

@@ -52,7 +52,7 @@ export async function showHistory(
   const { now } = request;
   const query = { ...request.span, by: toHistoryGroups(request.groups), where };
   const found = await source.query(query).catch((error: unknown) => {
-    // Older versions reject these columns, but still report complete charges without them.
+    // Older versions reject these columns. Retry without them, because the charges are still complete.
     if (request.form !== 'focus' || toProblem(error).code !== 'INVALID') throw error;
     return source.query({
       ...query,
@@ -85,8 +85,7 @@ export async function showHistory(
 }
 
 /**
- * Finds the unfinished jobs that started before the end of the queried period. If the lookup fails, it only prints a
- * warning.
+ * Finds the unfinished jobs that started before the end of the queried period. A failed lookup only prints a warning.
  */
 function findOpenJobs(
   source: HistorySource,

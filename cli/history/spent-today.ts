@@ -56,8 +56,8 @@ export function withSpentToday(lines: readonly string[], today: SpentToday | und
 }
 
 /**
- * Formats an agent's name, qualified because agents in different namespaces may share a name. On a laptop the only
- * namespace is `default`.
+ * Formats an agent's name with its namespace, because agents in different namespaces may have the same name. On a
+ * laptop the only namespace is `default`.
  */
 function nameOf({ namespace, agent }: SpentToday['agents'][number]): string {
   const name = toPrintable(agent, MAX_NAME);

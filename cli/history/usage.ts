@@ -98,7 +98,7 @@ export const usage: Command<typeof TABLE> = {
   },
 };
 
-/** One line for each running process whose usage is not in the user's state folder. */
+/** Returns one line for each running process that does not save its usage in the user's state folder. */
 function describeLeftOut(env: NodeJS.ProcessEnv): string {
   return findLocalSidecars(env)
     .filter(({ books }) => books !== 'shared')
@@ -153,7 +153,10 @@ async function showBudgets(folder: string, settings: Settings, terminal: Termina
   return EXIT.ok;
 }
 
-/** The budgets of the current period that have usage or a top-up since their last reset. */
+/**
+ * Returns the budgets for the current period. A budget is omitted if it has had no usage and no top-up since its last
+ * reset.
+ */
 function budgetsIn(folder: string): UsageRecord[] {
   return listUsage(folder).filter((record) => {
     const { units = 0, resetUnits = 0 } = record.extras ?? {};
@@ -206,7 +209,7 @@ function describeEnd(record: UsageRecord): string {
   return belongsToRun(record) ? 'end of run' : 'forever';
 }
 
-/** The first two values of a key record how it was verified, and are not shown. */
+/** The first two values of a key are not shown, because they only record how the key was verified. */
 function keyOf({ kind, key }: UsageRecord): string {
   return kind === 'key' ? key.slice(2).join(', ') || 'all' : 'others';
 }

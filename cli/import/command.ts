@@ -1,4 +1,4 @@
-// `flyball import FILE`: writes policies from the limits in another program's configuration.
+// `flyball import FILE`: generates policies from the limits in another program's configuration.
 
 import { writeFileSync } from 'node:fs';
 import { basename, extname } from 'node:path';

@@ -1,4 +1,4 @@
-// Translates the duration of a LiteLLM budget, as `litellm_core_utils/duration_parser.py` reads it.
+// Translates a LiteLLM budget duration, following LiteLLM's `litellm_core_utils/duration_parser.py`.
 
 import type { PeriodName } from '../../core/common/calendar.ts';
 import { toDurationText } from '../../core/common/spelling.ts';
@@ -24,7 +24,10 @@ const SECONDS: Readonly<Record<string, number>> = {
   mo: 30 * DAY_SECONDS,
 };
 
-/** LiteLLM also resets `7d` on Mondays, and `30d` on the first of a month. */
+/**
+ * The durations that correspond to calendar periods. These include `7d` and `30d`, which LiteLLM resets on Mondays and
+ * on the first of the month.
+ */
 const PERIODS: ReadonlyMap<number, PeriodName> = new Map([
   [3_600, 'Hour'],
   [DAY_SECONDS, 'Day'],

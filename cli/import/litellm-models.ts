@@ -1,5 +1,5 @@
-// Translates the limits in LiteLLM's `model_list`. Flyball does not choose among deployments, so the limit of a model
-// is the sum of the limits of its deployments.
+// Translates the limits in LiteLLM's `model_list`. Flyball does not route among deployments, so a model's limit is the
+// sum of its deployments' limits.
 
 import type { Unit } from '../../core/call/unit.ts';
 import { hasWildcard, matchesGlob } from '../../core/policy/value/glob.ts';
@@ -17,7 +17,7 @@ const UPSTREAMS: ReadonlyMap<string, readonly string[]> = new Map([
   ['ollama_chat', ['ollama']],
 ]);
 
-/** Parts of a model's name that choose an API within a provider. */
+/** Matches a model name prefix that selects one of a provider's APIs. */
 const ROUTE = /^(?:converse|invoke|responses)\//;
 
 type Measure = {
@@ -42,7 +42,7 @@ const MEASURES: readonly Measure[] = [
   { key: 'default_api_key_tpm_limit', limit: { per: ['agent'], unit: 'TotalTokens' }, bound: perMinute },
 ];
 
-/** The deployments that serve the calls of one `match`. */
+/** A group of deployments that share one `match` clause. */
 export type DeploymentGroup = {
   readonly name: string;
   /** The model names as they appear in calls, or a single wildcard pattern. */
@@ -51,7 +51,7 @@ export type DeploymentGroup = {
   readonly deployments: readonly SourceValue[];
 };
 
-/** The upstreams of one of LiteLLM's providers; undefined if Flyball has none. */
+/** Returns the Flyball upstreams for a LiteLLM provider, or undefined if there are none. */
 export function upstreamsOf(provider: string): readonly string[] | undefined {
   return (
     UPSTREAMS.get(provider) ?? (PROVIDERS.some(({ name }) => name === provider) ? [provider] : undefined)
@@ -73,7 +73,7 @@ export function translateModels(config: SourceValue, translation: Translation): 
   }
 }
 
-/** Returns a deployment setting from the first of its three possible locations that defines it. */
+/** Returns a deployment setting. The setting can be defined in three places, and the first definition wins. */
 export function settingOf(deployment: SourceValue, key: string): SourceValue {
   const places = [deployment, deployment.field('litellm_params'), deployment.field('model_info')];
   return places.map((place) => place.field(key)).find(({ isSet }) => isSet) ?? deployment.field(key);
@@ -87,7 +87,10 @@ function limitOf(deployment: SourceValue, key: string, atOnce: SourceValue): Sou
   return usesDefault ? atOnce : settingOf(deployment, key);
 }
 
-/** A call may specify LiteLLM's alias or the provider's model. Names with the same deployments share their limits. */
+/**
+ * Groups model names by their deployments. A call may use either LiteLLM's alias or the provider's model name, so names
+ * that have the same deployments share their limits.
+ */
 export function groupModels(deployments: readonly SourceValue[]): DeploymentGroup[] {
   const byAlias = Map.groupBy(deployments, (deployment) => toName(deployment.field('model_name').text));
   const byModel = Map.groupBy(deployments, (deployment) => modelOf(deployment).model);

@@ -20,7 +20,7 @@ const MILLION = 1_000_000;
 /** A deployment's price and its source settings. `price` is undefined if it is missing or invalid. */
 type OwnPrice = { readonly price: DraftPrice | undefined; readonly from: readonly SourceValue[] };
 
-/** Adds a price for each model name whose deployments all have the same price. */
+/** Adds a price for each model name, provided that all of its deployments have the same price. */
 export function translatePrices(config: SourceValue, translation: Translation): void {
   for (const group of groupModels(config.field('model_list').children)) {
     const prices = group.deployments.map((deployment) => priceOf(deployment, translation));

@@ -14,7 +14,7 @@ const SECTIONS = ['model_list', 'litellm_settings', 'router_settings', 'general_
 const LIMITING =
   /budget|(?:^|_)[io]?[rt]p[md](?:_|$)|parallel_requests|rate_limit|priority_reservation|max_iterations|reset_time|_size_mb$|_requests_per_worker|_per_(?:minute|day)$|cost_per|token_cost|cost_(?:discount|margin)|pricing|base_model/;
 
-/** Reasons for skipping a setting. The first pattern that matches its keys applies. */
+/** Reasons for skipping a setting. The first pattern that matches the setting's keys is used. */
 const REASONS: readonly (readonly [RegExp, string])[] = [
   [
     /cost_(?:discount|margin)/,
@@ -66,7 +66,8 @@ export function translateLiteLlm(root: SourceValue, translation: Translation): v
   translateModels(config, translation);
   translatePrices(config, translation);
   translation.leaveOut([config.field('include')], 'included files are not read: import each one separately');
-  // Other top-level keys only define YAML anchors, whose values are handled where they are referenced.
+  // Other top-level keys are ignored, because they only define YAML anchors. Anchored values are handled where they are
+  // referenced.
   for (const name of [...SECTIONS, 'agents', 'agent_list', 'mcp_servers'])
     translation.leaveOutRest(config.field(name), reasonOf);
 }
@@ -118,8 +119,8 @@ function scopesOf(config: SourceValue, translation: Translation): (readonly [Sco
 }
 
 /**
- * LiteLLM reads the global budget only from `litellm_settings`, but users also put it in `general_settings` with the
- * same intent.
+ * Users sometimes put the global budget in `general_settings`, although LiteLLM reads it only from `litellm_settings`.
+ * The intent is the same, so both are accepted.
  */
 function generalBudget(own: SourceValue, general: SourceValue, translation: Translation): ScopeSettings {
   const [first, second] = own.field('max_budget').isSet ? [own, general] : [general, own];

@@ -30,7 +30,10 @@ const GROUPS: Readonly<Record<string, string>> = {
 
 const NOT_IN_OPENCLAW_GROUP = `${GROUPS.fs} exec process canvas`.split(' ');
 
-/** The tools that each name expands to. A renamed tool has both names, because older gateways use the old one. */
+/**
+ * Maps each name to the tools that it expands to. A renamed tool expands to both its old and new name, because older
+ * gateways use the old one.
+ */
 const TOOLS: ReadonlyMap<string, readonly string[]> = new Map([
   ...Object.entries(GROUPS).map(([name, tools]) => [`group:${name}`, tools.split(' ')] as const),
   [
@@ -46,7 +49,10 @@ const TOOLS: ReadonlyMap<string, readonly string[]> = new Map([
   ['image', ['view_image', 'image']],
 ]);
 
-/** Reasons for skipping a setting that limits model or tool calls. The first pattern that matches its keys applies. */
+/**
+ * Reasons for skipping a setting that limits model or tool calls. The first pattern that matches the setting's keys is
+ * used.
+ */
 const REASONS: readonly (readonly [RegExp, string])[] = [
   [/\$include$/, 'included files are not read: import each one separately, wrapped in its parent sections'],
   [
@@ -101,8 +107,8 @@ function reasonOf(value: SourceValue): string | undefined {
 }
 
 /**
- * A run makes one model call at a time. Each kind of run has its own concurrency limit, and Flyball sees only their
- * sum.
+ * Translates OpenClaw's limits on concurrent runs. A run makes one model call at a time. OpenClaw limits each kind of
+ * run separately, but Flyball can see only the total.
  */
 function limitRuns(root: SourceValue, translation: Translation): void {
   const defaults = root.field('agents').field('defaults');

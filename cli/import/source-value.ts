@@ -1,11 +1,11 @@
-// A value in another program's configuration, with its line number. All scalars are read as strings, so that `no` and
-// `007` stay names.
+// A value in another program's configuration, with its line number. All scalars are read as strings, so that names such
+// as `no` and `007` are not converted to booleans or numbers.
 
 import { isMap, listOf } from '../../core/common/plain-value.ts';
 
 const NULL = /^(?:|~|null|Null|NULL|None)$/;
 
-/** Only keys that look like the name of a setting are shown: any other may be a credential. */
+/** Matches keys that look like setting names. Other keys are never shown, because they may be credentials. */
 const SETTING_NAME = /^(?=.{1,64}$)\$?[a-z][A-Za-z]{0,23}(?:_(?:[a-z]{1,16}|\d{1,3}(?:k|hr)))*$/;
 
 /** Bounds recursion through circular YAML aliases. */

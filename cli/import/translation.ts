@@ -7,10 +7,10 @@ import { parseQuantity } from '../../core/policy/value/quantity.ts';
 import { type DraftRule, findRuleProblem, MAX_ENTRIES, toHardCap } from '../policy/policy-draft.ts';
 import type { SourceValue } from './source-value.ts';
 
-/** A setting that was not imported. `reason` quotes no value that could be a credential. */
+/** A setting that was not imported. `reason` never quotes a value that could be a credential. */
 export type LeftOutSetting = { readonly line: number; readonly path: string; readonly reason: string };
 
-/** An entry of a price table: its fields, or the name of a model that costs the same. */
+/** An entry in a price table. It is either a set of price fields or the name of another model with the same price. */
 export type DraftPrice = string | Readonly<Record<string, number | string>>;
 
 /** A value that LiteLLM or OpenClaw takes from the environment. */
@@ -47,8 +47,8 @@ export class Translation {
   }
 
   /**
-   * Adds a rule, preceded by a comment that lists its sources. Its rates become hard caps. If `check` would reject it,
-   * the sources are skipped instead.
+   * Adds a rule, with a comment that lists its source settings. The rule's rates become hard caps. If `flyball check`
+   * would reject the rule, the source settings are recorded as skipped instead.
    */
   add(rule: DraftRule, from: readonly SourceValue[]): void {
     const sources = [...new Set(from)].filter(({ isSet }) => isSet);
@@ -58,7 +58,7 @@ export class Translation {
       return;
     }
     this.markHandled(...sources);
-    // A policy may list a tool only once, and groups of tools overlap.
+    // Skip duplicates, because tool groups overlap and a policy may list a tool only once.
     if (this.rules.some(({ entry }) => entry === rule.entry)) return;
     const origins = sources.map(({ line, path }) => `line ${line}: ${path}`);
     const hard = toHardCap({ ...rule, comments: [...origins, ...rule.comments] });
@@ -102,7 +102,10 @@ export class Translation {
       if (value.isSet && !this.#reasons.has(value)) this.#reasons.set(value, reason);
   }
 
-  /** Walks the tree from `value` and skips each outermost unread setting for which `reasonOf` returns a reason. */
+  /**
+   * Walks the tree from `value`, outermost settings first. An unread setting is recorded as skipped if `reasonOf`
+   * returns a reason for it.
+   */
   leaveOutRest(value: SourceValue, reasonOf: (value: SourceValue) => string | undefined): void {
     if (this.#isSettled(value)) return;
     const reason = reasonOf(value);
@@ -127,15 +130,15 @@ export class Translation {
   }
 
   /**
-   * The amount in whole units, or `count` times the amount in micro-dollars. Returns undefined if the value is unset or
-   * invalid; an invalid value is recorded as skipped.
+   * Parses an amount in whole units. A USD amount is multiplied by `count` and returned in micro-dollars. Returns
+   * undefined if the value is unset or invalid. An invalid value is also recorded as skipped.
    */
   amountOf(value: SourceValue, unit: Unit, count = 1): number | undefined {
     const text = value.text?.trim() ?? '';
     const number = NUMBER.test(text) ? Number(text.replaceAll('_', '') || Number.NaN) : parseQuantity(text);
     if (unit === 'USD' && number !== undefined && Number.isFinite(number))
       return number === 0 ? 0 : Math.max(1, Math.round(number * count * MICROS_PER_USD));
-    // `10.000` is ten thousand in many countries.
+    // Reject values such as `10.000`, which means ten thousand in many countries.
     if (Number.isSafeInteger(number) && !/\.\d{3}$/.test(text)) return number;
     this.leaveOut([value], describeNoAmount(text, unit));
     return undefined;

@@ -27,7 +27,7 @@ export type InjectedYaml =
 /** A pod or a pod template, with its path in the resource. */
 type FoundPod = {
   readonly path: readonly (string | number)[];
-  /** For a template, includes the owner reference that its pods will have. */
+  /** The pod. If it comes from a template, it includes the owner reference that the real pods will have. */
   readonly pod: Pod;
   /** The resource's kind and name, such as `Deployment coder`. */
   readonly resource: string;
@@ -114,7 +114,7 @@ function isFlush(text: string): boolean {
   return /^( *)[^\s#-][^\n]*:[ \t]*\n\1- /m.test(text);
 }
 
-/** Whether the document contains an alias or a merge key. Paths cannot be resolved through either. */
+/** Whether the document contains an alias or a merge key. A path lookup cannot follow either of them. */
 function hasAlias(document: Document): boolean {
   let found = false;
   visit(document, {

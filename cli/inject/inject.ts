@@ -90,7 +90,8 @@ export type InjectionTarget = {
 };
 
 /**
- * Prints the workloads of a file with sidecars, as in a labelled namespace. Returns the exit code.
+ * Prints the workloads in a file with sidecars injected, as if their namespace were labelled for injection. Returns the
+ * exit code.
  *
  * @throws Problem (INVALID) if the file cannot be read.
  */
@@ -142,7 +143,10 @@ function describe({ found: { resource }, injection }: InjectedPod): string[] {
   }
 }
 
-/** Replaces Markdown links with plain documentation paths, in text written for docs/reference/pods.md. */
+/**
+ * Replaces Markdown links with plain documentation paths. The text has links because it was written for
+ * docs/reference/pods.md.
+ */
 function withoutLinks(text: string): string {
   return text.replaceAll(
     /\[(.+?)\]\((.+?)\)/g,

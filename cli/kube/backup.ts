@@ -84,8 +84,8 @@ async function findMember(kubectl: Kubectl, namespace: string): Promise<string> 
 }
 
 /**
- * Reads the TLS certificate of the etcd members. They use it as a client certificate with each other, so etcd also
- * accepts it from this command.
+ * Reads the TLS certificate of the etcd members. The members also use it as their client certificate, so this command
+ * can authenticate with it too.
  */
 async function readTls(kubectl: Kubectl, namespace: string, secret: string): Promise<TlsFiles> {
   const text = await kubectl.run('get', 'secret', secret, '--namespace', namespace, '-o', 'json');

@@ -23,8 +23,9 @@ const NAMESPACE_SCOPE_FLAGS = {
 };
 
 /**
- * Wraps a command: a thrown Problem is printed, and sets the exit code. Every command gets -n and -A. A command that
- * declares neither applies to the whole installation, and one that declares only -n works on one namespace.
+ * Wraps a command so that a thrown Problem is printed and determines the exit code. Every command accepts -n and -A. If
+ * a command declares neither flag, it applies to the entire installation. If it declares only -n, it works on one
+ * namespace.
  */
 export function clusterCommand<Table extends SettingsTable>(command: Command<Table>): Command<Table> {
   const has = (short: string): boolean => Object.values(command.table).some((row) => row.short === short);

@@ -1,5 +1,5 @@
-// `kubectl flyball doctor`: finds the problems of an installation, or those that would prevent one, and prints their
-// fixes.
+// `kubectl flyball doctor`: finds problems in an installation, or problems that would prevent installing, and prints
+// the fixes.
 
 import { Problem } from '../../lib/runtime/problem.ts';
 import { boolean, string } from '../../lib/runtime/setting-parsers.ts';

@@ -93,8 +93,8 @@ async function findMissingRights(kubectl: Kubectl, { namespace }: HelmTarget): P
     ...CHART_TYPES.cluster.map((type) => toRight('create', type)),
     // Helm keeps its release in a Secret.
     ...[...CHART_TYPES.namespaced, 'secrets'].map((type) => toRight('create', type, namespace)),
-    // Without these verbs, users can grant only permissions that they already have, and before installation no user has
-    // permissions on Flyball's policies.
+    // The `escalate` and `bind` verbs are required. Without them, users can grant only permissions that they already
+    // have, and no user has permissions on Flyball's policies before installation.
     ...['escalate', 'bind'].map((verb) => toRight(verb, `clusterroles.${RBAC}`)),
   ];
   const items = rights.map((resourceAttributes) => ({
@@ -121,14 +121,18 @@ function toRight(verb: string, type: string, namespace?: string) {
 const ANY_IMAGE = 'image-of-flyball';
 
 /**
- * Denials to ignore. Quotas are checked for all pods together. The permissions, image and service account differ from
- * the real pods'.
+ * Dry-run denials to ignore. Quota denials are ignored because quotas are checked for all pods together. The other
+ * denials are ignored because the dry run uses different permissions, a different image and a different service account
+ * than the real pods.
  */
 const IGNORED_DENIALS = new RegExp(
   `quota: |cannot create resource|${ANY_IMAGE}|serviceaccount "default" not found`,
 );
 
-/** Creates a pod like an operator's in a dry run. Resolves to the reason if it is denied; otherwise undefined. */
+/**
+ * Dry-runs the creation of a pod that resembles an operator pod. Resolves to the denial reason, or to undefined if the
+ * pod is accepted.
+ */
 async function tryPod(kubectl: Kubectl, namespace: string): Promise<string | undefined> {
   const labels = { 'app.kubernetes.io/name': 'flyball', 'flyball.dev/inject': 'disabled' };
   const pod = {
@@ -146,7 +150,7 @@ async function tryPod(kubectl: Kubectl, namespace: string): Promise<string | und
   }
 }
 
-/** The fields of an operator's container that admission checks. A test compares them with the chart. */
+/** The operator container fields that matter to admission control. A test compares them with the chart. */
 export const OPERATOR_CONTAINER = {
   resources: OPERATOR_RESOURCES,
   securityContext: {
@@ -159,6 +163,7 @@ export const OPERATOR_CONTAINER = {
 } as const;
 
 function create(kubectl: Kubectl, resource: object, ...words: readonly string[]): Promise<string> {
-  // To validate, kubectl would list CustomResourceDefinitions, and the user may lack that permission.
+  // Disable validation, because kubectl would need to list CustomResourceDefinitions, and the user may lack that
+  // permission.
   return kubectl.runWith(JSON.stringify(resource), ['create', '--validate=false', '-f', '-', ...words]);
 }

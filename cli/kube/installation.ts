@@ -34,7 +34,7 @@ export async function findInstallation(kubectl: Kubectl): Promise<Installation> 
     deployments: found.filter(({ kind }) => kind === 'Deployment'),
     pods: found.filter(({ kind }) => kind === 'Pod'),
   };
-  // If the user may not list webhook configurations, only the labels identify the operator.
+  // If the user lacks permission to list webhook configurations, the operator is identified by its labels alone.
   const webhookConfigurations = await kubectl.list<WebhookConfiguration>([WEBHOOKS]).catch(() => []);
   const [operator, another] = operatorsOf({ deployments, webhookConfigurations });
   if (operator === undefined || another !== undefined) {
@@ -48,7 +48,7 @@ export async function findInstallation(kubectl: Kubectl): Promise<Installation> 
 }
 
 /**
- * Returns the settings with which the installation injects sidecars.
+ * Returns the installation's sidecar injection settings.
  *
  * @throws Problem (INVALID) if a setting is missing.
  */

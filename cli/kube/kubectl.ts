@@ -71,7 +71,7 @@ export class Kubectl {
     });
   }
 
-  /** Resources of these types in all namespaces, each with its `kind`. */
+  /** Lists the resources of these types in all namespaces. Each item includes its `kind`. */
   async list<Item>(types: readonly string[], ...words: readonly string[]): Promise<readonly Item[]> {
     const text = await this.run('get', types.join(','), '--all-namespaces', '-o', 'json', ...words);
     // The cast is safe: the API server returns this type.

@@ -8,7 +8,7 @@ const DENIAL = /cannot (\w+) resource "([^"]+)"/g;
 /** The denied operations, such as `list pods, leases`. Returns undefined for any other error. */
 export function describeMissingRights(error: unknown): string | undefined {
   const { message, cause } = toProblem(error);
-  // The message may be truncated, but its cause has all of kubectl's output.
+  // Prefer the error's cause, because it has kubectl's full output, whereas the message may be truncated.
   const denials = [...(cause instanceof Error ? cause.message : message).matchAll(DENIAL)];
   const byVerb = Map.groupBy(denials, ([, verb]) => verb);
   const operations = [...byVerb].map(

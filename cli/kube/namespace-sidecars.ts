@@ -75,7 +75,10 @@ export class NamespaceSidecars {
   }
 }
 
-/** The names of pods with a running sidecar: the first pod of each workload, then the second of each, and so on. */
+/**
+ * Returns the names of the pods that have a running sidecar. Workloads are interleaved: the first pod of each workload
+ * comes first, then the second pod of each, and so on.
+ */
 function toRunning(pods: readonly PodResource[]): readonly string[] {
   const running = governedPods({ pods }).filter(({ status }) => status?.state?.running !== undefined);
   return byWorkload(running.map(({ pod }) => pod))

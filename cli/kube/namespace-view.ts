@@ -18,8 +18,8 @@ export type NamespaceView = SidecarView & {
 };
 
 /**
- * Sums agents with the same name. For a key that several sidecars have, takes the highest usage. Version and revision
- * come from the sidecar with the oldest revision.
+ * Merges the sidecars' views. Agents with the same name are summed. If several sidecars report the same key, the
+ * highest usage is shown. The version and revision come from the sidecar with the oldest revision.
  */
 export function toNamespaceView(
   namespace: string,
@@ -32,8 +32,8 @@ export function toNamespaceView(
   );
   const fullestLast = views.flatMap(({ limits }) => limits).sort((a, b) => a.usedPercent - b.usedPercent);
   const keys = [...new Map(fullestLast.map((limit) => [idOf(limit, limit.key), limit])).values()];
-  // A sidecar lists a limit without a key until a call has created one. Drop such rows if another sidecar has a key for
-  // the limit.
+  // Until a call creates a key for a limit, a sidecar lists the limit in a placeholder row. Drop that row if another
+  // sidecar has a key for the limit.
   const met = new Set(keys.filter(hasKey).map((limit) => idOf(limit, {})));
   const [oldest] = views.toSorted((a, b) => a.revision - b.revision);
   return {

@@ -1,5 +1,5 @@
-// Forwards pod ports to this machine with `kubectl port-forward`. A user with that permission can then read the views
-// that are served only inside the pod.
+// Forwards pod ports to this machine with `kubectl port-forward`. This lets a user with port-forward permission read
+// views that are served only inside the pod.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { constants } from 'node:os';
@@ -7,7 +7,10 @@ import { toPrintable } from '../../lib/runtime/printable.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import type { Kubectl } from './kubectl.ts';
 
-/** A pod, or TYPE/NAME of a workload, and its ports. The namespace defaults to the current context's namespace. */
+/**
+ * The target of a port forward, and its ports. The target is a pod name, or a workload as TYPE/NAME. The namespace
+ * defaults to the current context's namespace.
+ */
 export type ForwardTarget = {
   readonly namespace: string | undefined;
   readonly name: string;
@@ -129,8 +132,8 @@ function killChildrenOnExit(): Set<ChildProcess> {
   process.on('exit', () => {
     for (const child of running) child.kill();
   });
-  // Node emits no `exit` event when a signal terminates the process, so handle signals too. A command that has its own
-  // signal listener is responsible for exiting.
+  // Node emits no `exit` event when a signal terminates the process, so handle signals too. If the command has its own
+  // signal listener, that listener is responsible for exiting.
   for (const signal of SIGNALS)
     process.on(signal, () => {
       if (process.listenerCount(signal) === 1) process.exit(128 + constants.signals[signal]);

@@ -7,8 +7,8 @@ import type { Kubectl } from './kubectl.ts';
 import { PortForward } from './port-forward.ts';
 
 /**
- * Calls `callback` with a ready operator's health address and NAMESPACE/NAME. If the user lacks permission to find or reach
- * one, `ifForbidden` is called instead.
+ * Finds a ready operator, and calls `callback` with its health address and NAMESPACE/NAME. If the user lacks permission
+ * to find or reach an operator, `ifForbidden` is called instead.
  *
  * @throws Problem (UNAVAILABLE) if no operator is ready.
  */

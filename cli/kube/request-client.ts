@@ -1,5 +1,5 @@
-// An `Admin` client for users without permission to port-forward to an operator. Each call creates an AdminRequest
-// through their own kubectl, so their credentials are sent only to the API server.
+// An `Admin` client for users who lack permission to port-forward to an operator. Each call creates an AdminRequest
+// with the user's kubectl, so the user's credentials are sent only to the API server.
 
 import { randomBytes } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -23,7 +23,7 @@ import {
 } from '../../operator/kube/admin/admin-request.ts';
 import type { Kubectl } from './kubectl.ts';
 
-/** The response timeout, which is shorter than the operator's retention time for requests. */
+/** The response timeout. It is shorter than the time for which the operator retains a request. */
 const WAIT_MS = 50_000;
 const MAX_PAUSE_MS = 1_000;
 const MAX_MESSAGE = 1_024;

@@ -1,4 +1,4 @@
-// Reads the cluster snapshot for the checks of the doctor. It changes nothing.
+// Reads the cluster snapshot that the doctor checks use. It makes no changes to the cluster.
 
 import { connect } from 'node:tls';
 import { getView } from '../../lib/admin/view-client.ts';
@@ -37,7 +37,10 @@ const LEASES = '/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases';
 
 const GROUP = '.flyball.dev';
 
-/** `skipped` has a message for each group of checks whose input could not be read. */
+/**
+ * A snapshot reading. If the input for a group of checks could not be read, `skipped` contains a message about that
+ * group.
+ */
 export type SnapshotReading = { readonly cluster: ClusterSnapshot; readonly skipped: readonly string[] };
 
 /**
@@ -87,14 +90,14 @@ export async function readSnapshot(kubectl: Kubectl): Promise<SnapshotReading> {
     // Report only missing permissions here. If an operator is down, other checks explain why.
     if (describeMissingRights(error) !== undefined) skip('etcd, certificates and connected sidecars', error);
   });
-  // A pod that has finished since it was listed would look disconnected.
+  // If a pod looks disconnected, list the pods again, because it may simply have finished since the first listing.
   const isSuspect = unconnectedPods({ ...cluster, replicas }).length > 0;
   const pods = isSuspect ? await kubectl.list<PodResource>(['pods']) : cluster.pods;
   return { cluster: { ...cluster, pods, replicas }, skipped: [...skipped] };
 }
 
 async function readNodeLeases(kubectl: Kubectl): Promise<readonly NodeLease[]> {
-  // Only the raw response has `managedFields`, with the API server's times.
+  // Use the raw response, because only it includes `managedFields`, which contains the API server's timestamps.
   const text = await kubectl.run('get', '--raw', LEASES);
   return (JSON.parse(text) as { readonly items: readonly NodeLease[] }).items;
 }
@@ -142,7 +145,10 @@ type Trust = { readonly ca: string; readonly servername: string };
 
 const TIMEOUT_MS = 5_000;
 
-/** Does a TLS handshake for each webhook, as the API server does. Without a webhook, only the expiry is read. */
+/**
+ * Performs a TLS handshake for each webhook, as the API server would. If there is no webhook, only the certificate's
+ * expiry is read.
+ */
 async function judgeCertificate(
   forwarded: URL,
   trusts: readonly Trust[],

@@ -57,7 +57,10 @@ export const clusterUninstall = clusterCommand({
   },
 });
 
-/** Checks helm and its release first. Otherwise the uninstall would fail only after every agent was restarted. */
+/**
+ * Checks that helm works and that the release contains only Flyball. Without this early check, the uninstall would fail
+ * only after every agent had been restarted.
+ */
 async function checkRelease(kubectl: Kubectl, release: string, namespace: string): Promise<void> {
   const printed = await runHelm(kubectl, 'get', 'metadata', release, '--namespace', namespace, '-o', 'json');
   const { chart } = JSON.parse(printed) as { readonly chart: string };

@@ -8,7 +8,7 @@ import type { GovernedPod } from '../doctor/components.ts';
 import { type ContainerStatus, type PodResource, PULL_FAILURES } from '../doctor/resources.ts';
 import type { Kubectl } from './kubectl.ts';
 
-/** Maximum polls until the image is pulled and the sidecar is ready. */
+/** The maximum number of polls while waiting for the image to be pulled and the sidecar to become ready. */
 const MAX_POLLS = 120;
 const POLL_MS = 1_000;
 
@@ -37,11 +37,11 @@ export async function upgradePod(
   const warnedBefore = await sidecar.warningsAbout(image);
   await sidecar.setImage(image);
   const isUnpulled = async (now: ContainerStatus): Promise<boolean> => {
-    // An init container that exited with 0 stays "completed" even if its new image cannot be pulled. So check the
-    // events.
+    // Check the pod's events, because an init container that exited with 0 stays "completed" even if its new image
+    // cannot be pulled.
     if (now.state?.terminated !== undefined)
       return (await sidecar.warningsAbout(image)).some((warning) => !warnedBefore.includes(warning));
-    // If the old image could not be pulled either, that status remains until the kubelet has tried the new image.
+    // A pull failure may refer to the old image, because that status remains until the kubelet has tried the new image.
     return PULL_FAILURES.has(reasonOf(now)) && (!PULL_FAILURES.has(reasonOf(status)) || now.image === image);
   };
   const seen = await sidecar.until((now) => isUpgraded(now) || isUnpulled(now));
@@ -90,8 +90,8 @@ class PodSidecar {
   }
 
   /**
-   * Returns the pod's warning events that mention this image, as strings that change when an event recurs. Returns an
-   * empty list if the user may not list events.
+   * Returns the pod's warning events that mention this image. Each event is returned as a string, which changes when
+   * the event recurs. Returns an empty list if the user lacks permission to list events.
    */
   async warningsAbout(image: string): Promise<readonly string[]> {
     const [, name, ...namespace] = this.#pod;
@@ -103,7 +103,7 @@ class PodSidecar {
     return printed.split('\n').filter((line) => line.includes(`"${image}"`));
   }
 
-  /** Polls until a status matches, and resolves to it; undefined after a timeout. */
+  /** Polls until the container status matches, and resolves to that status. Resolves to undefined on timeout. */
   async until(
     isWanted: (status: ContainerStatus) => boolean | Promise<boolean>,
   ): Promise<ContainerStatus | undefined> {

@@ -1,5 +1,5 @@
-// Identifies the build of a bundle. Files of different builds are incompatible, and an upgrade may replace them before
-// a running process has loaded them all.
+// Identifies which build a bundle belongs to. This is needed because files from different builds are incompatible, and
+// an upgrade may replace the files before a running process has loaded them all.
 
 import { readFileSync } from 'node:fs';
 

@@ -1,5 +1,5 @@
-// Loads the files of the bundle with the V8 code cache from the build. Node's own cache holds only the code that is
-// compiled before a file runs, and so none of its functions.
+// Loads the bundle's files using the V8 code cache created at build time. Node's own cache is not enough, because it
+// contains only the code compiled before a file runs, which excludes the file's functions.
 
 import { closeSync, fstatSync, openSync, readSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -10,8 +10,8 @@ import { pinBuild } from './build-id.ts';
 export const WRAPPER = { start: '(function (exports, require, module, __filename, __dirname) {', end: '})' };
 
 /**
- * The code cache folder inside the bundle. With a different Node version or architecture it does not exist, and the
- * files are compiled from source.
+ * The code cache folder inside the bundle. It exists only for the Node version and architecture of the build. On any
+ * other, the files are compiled from source.
  */
 export const COMPILED_FOLDER = `compiled-${process.version}-${process.platform}-${process.arch}`;
 
@@ -20,8 +20,9 @@ const OTHER_BUILD = "Flyball's installed files have changed since this process s
 type Module = { exports: unknown };
 
 /**
- * Returns a `require` for the bundle in `folder`. `./NAME` is a file of the bundle, and Node resolves all other ids. If
- * COMPILED_FOLDER exists but lacks the code of a file, this process saves that code at exit.
+ * Returns a `require` function for the bundle in `folder`. An id of the form `./NAME` loads a bundle file, and all
+ * other ids are passed to Node. If COMPILED_FOLDER exists but has no cached code for a file, this process saves that
+ * code at exit.
  *
  * @throws From the returned function, if the build has changed since the process started.
  */

@@ -1,5 +1,5 @@
-// Maps stack frames of bundled code to source files. Node's own source maps stay in memory from the start, whereas
-// these tables are read only when a stack needs them.
+// Maps stack frames in bundled code to source files. Node's own source maps are not used, because they stay in memory
+// from startup. These tables are read only when a stack trace needs them.
 
 import { readFileSync } from 'node:fs';
 
@@ -32,13 +32,13 @@ export function nameSourcesInStacks(folder: string): void {
   };
   const format = Error.prepareStackTrace;
   const prepare: typeof format = (error, frames) => {
-    // A message may contain lines that look like frames, so read tables only for the files of real frames.
+    // Read tables only for the files in real frames, because an error message may contain lines that look like frames.
     const files = new Set(frames.map((frame) => frame.getFileName()));
     return String(format(error, frames)).replace(PLACE, (place, file: string, line: string) =>
       files.has(file) && file.startsWith(folder) ? toSource(place, file, line) : place,
     );
   };
-  // An assignment would throw under --frozen-intrinsics.
+  // Use Reflect.set, because an assignment would throw under --frozen-intrinsics.
   Reflect.set(Error, 'prepareStackTrace', prepare);
 }
 

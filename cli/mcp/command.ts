@@ -1,4 +1,4 @@
-// `flyball mcp`: governs a stdio MCP server, and wraps the servers in the configuration of a client.
+// `flyball mcp`: governs a stdio MCP server. It can also wrap the servers listed in an MCP client's configuration.
 
 import { isMap } from '../../core/common/plain-value.ts';
 import { getView } from '../../lib/admin/view-client.ts';
@@ -55,7 +55,7 @@ export const mcp: Command<typeof MCP_SETTINGS> = {
     const problem = wordsProblem(invocation) ?? flagsProblem(invocation) ?? teamProblem(invocation);
     if (problem !== undefined) return invocation.fail(problem, EXIT.usage);
     if (invocation.words.length === 0) return runServer(invocation);
-    // Loaded lazily: this module reads policies, which a server that joins a sidecar does not need.
+    // Loaded lazily, because this module reads policies, and a server that joins a sidecar does not need them.
     const { editConfigFiles } = await import('./config-files.ts');
     return editConfigFiles(invocation);
   },
@@ -128,9 +128,11 @@ async function runServer(invocation: McpInvocation): Promise<number> {
 }
 
 /**
- * Returns the agent's sidecar (from its run or pod), followed by the sidecar selected by the server's flags, so an
- * additional policy can only tighten limits. If the agent has no sidecar, returns the one at `--join`, a new one with
- * `--policies`, or the one on the default port.
+ * Returns the sidecars that check each call. The agent's sidecar (from its run or pod) comes first, followed by any
+ * sidecar that the server's flags select. An additional policy can therefore only tighten limits.
+ *
+ * If the agent has no sidecar, this returns the sidecar at `--join`, a new sidecar for `--policies`, or the sidecar on
+ * the default port.
  */
 async function findSidecars(invocation: McpInvocation): Promise<FoundSidecars> {
   const { settings, given, terminal } = invocation;

@@ -23,7 +23,10 @@ import { createPolicyDirectory } from '../policy/policy-directory.ts';
 import { type EditedConfig, unwrapConfig, type Wrapper, wrapConfig } from './config-wrap.ts';
 import { type McpInvocation, OWN_STATE } from './settings.ts';
 
-/** The absolute path of the command, found relative to the bundle. Desktop clients do not have the PATH of a shell. */
+/**
+ * The absolute path of the `flyball` command, resolved relative to the bundle. The path must be absolute because
+ * desktop clients do not inherit the shell's PATH.
+ */
 const FLYBALL = fileURLToPath(new URL('../../bin/flyball', import.meta.url));
 
 /** Edits each file atomically, and prints the outcome for each server. Returns the exit code. */

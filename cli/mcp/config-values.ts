@@ -1,5 +1,6 @@
-// Finds the offsets of the values in a configuration file, so that one can be replaced without changing any other
-// character. It parses JSON with comments and TOML, which differ in their tokens and in TOML's table headers.
+// Finds the offset of each value in a configuration file, so that a value can be replaced without changing the rest of
+// the file. Supports TOML and JSON with comments. The two formats differ in their tokens, and TOML also has table
+// headers.
 
 import { oddCharacterHint } from '../../lib/runtime/odd-character.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
@@ -152,8 +153,8 @@ class ValueReader {
 }
 
 /**
- * Decodes a string literal, except for TOML-only escapes. That suffices, because the result is only compared, and
- * literals are moved unchanged.
+ * Decodes a string literal. TOML-only escapes are not decoded. That is sufficient, because the result is only used for
+ * comparisons, and edits copy the original literal.
  */
 function unquote(literal: string): string {
   try {

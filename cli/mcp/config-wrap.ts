@@ -1,6 +1,6 @@
-// Inserts `flyball mcp` before each stdio server in the text of a client's configuration, and removes it again.
-// Unwrapping needs only the file itself, so the file may be edited in between.
-// No backup is kept: it would duplicate the keys in the file.
+// Edits a client's configuration to insert `flyball mcp` before each stdio server command, or to remove it again.
+// Unwrapping needs only the file itself, so the user may edit the file in between. No backup is kept, because it would
+// duplicate the API keys in the file.
 
 import { basename } from 'node:path';
 import { type ConfigFormat, type ConfigValue, readConfigValues } from './config-values.ts';
@@ -25,18 +25,21 @@ type Replacement = { readonly start: number; readonly end: number; readonly text
 type Change = { readonly outcome: string; readonly replacements?: readonly Replacement[] };
 
 /**
- * Matches the path of a server's field, with its keys joined by line breaks. Claude Code also has servers for each
- * project.
+ * Matches the path of a server field, with the keys joined by newlines. This includes Claude Code's per-project
+ * servers.
  */
 const SERVER_FIELD =
   /^(?:(?:projects\n.*\n)?mcpServers|mcp_servers|(?:(?:settings\n|customizations\nvscode\n)?mcp[\n.])?servers)\n.*\n.*$/;
 
-/** Matches a hand-written wrapper behind npx or a shell. Wrapping it again would count each call twice. */
+/**
+ * Matches a hand-written `flyball mcp` wrapper that is started through npx or a shell. Wrapping such a server again
+ * would count each call twice.
+ */
 const WRAPPER_IN_LINE = /(?:^|[\s/"'])flyball(?:@\S+)?["']? mcp(?: .*)? -- /;
 
 /**
- * Prefix that marks an `args` list as added by `wrap`. A list without the space already existed, and `unwrap` keeps it
- * even if empty.
+ * The opening of an `args` list that `wrap` added. The space after the bracket is the marker. A list without the space
+ * existed before wrapping, so `unwrap` keeps it even if it is empty.
  */
 const ADDED_LIST = '[ ';
 
@@ -64,7 +67,7 @@ export function wrapConfig(text: string, format: ConfigFormat, wrapper: Wrapper)
 }
 
 /**
- * Restores the exact original text, and keeps any later edits.
+ * Unwraps each server. The original text is restored exactly, apart from any edits made since wrapping.
  *
  * @throws Problem (INVALID) if the text is not valid in its format.
  */
@@ -84,7 +87,10 @@ export function unwrapConfig(text: string, format: ConfigFormat): EditedConfig {
   });
 }
 
-/** Removes the beginning of a list up to `last`, and the comma after it. A comment before that comma is preserved. */
+/**
+ * Removes the list items up to and including `last`, and the comma that follows. A comment before that comma is
+ * preserved.
+ */
 function removeWords(text: string, list: ConfigValue, last: ConfigValue): Replacement {
   const rest = text.slice(last.end, list.end);
   const [, gap = '', comma = ''] = /^((?:\s|(?:#|\/\/)[^\r\n]*|\/\*.*?\*\/)*)(, ?)?/s.exec(rest) ?? [];
@@ -137,14 +143,17 @@ function obstacleOf(text: string, server: Server): string | undefined {
   return isLine ? 'skipped: move the arguments from command to args' : undefined;
 }
 
-/** The original command among the arguments of a wrapped server; undefined if the server is not wrapped. */
+/** Finds the original command among a wrapped server's arguments. Returns undefined if the server is not wrapped. */
 function originalOf({ command, words }: Server): ConfigValue | undefined {
   const separator = words.findIndex(({ text }) => text === '--');
   const isWrapped = basename(command.text ?? '') === 'flyball' && words[0]?.text === 'mcp' && separator > 0;
   return isWrapped ? words[separator + 1] : undefined;
 }
 
-/** The text between the value of `command` and the value of a new `args`. A TOML key may be dotted. */
+/**
+ * Returns the separator and key that introduce a new `args` field after `command`. If the TOML key for `command` is
+ * dotted, `args` gets the same prefix.
+ */
 function argsKey(text: string, format: ConfigFormat, { keyStart, start, isInline }: ConfigValue): string {
   if (format === 'json') return ', "args": ';
   const lineEnd = text.includes('\r\n') ? '\r\n' : (/[\r\n]/.exec(text)?.[0] ?? '\n');
@@ -155,7 +164,10 @@ function insertion(at: number, text: string): Replacement {
   return { start: at, end: at, text };
 }
 
-/** Converts a server name to the prefix that clients put before its tool names. The result is valid for `--name`. */
+/**
+ * Converts a server name to the prefix that clients add to the server's tool names. The result is a valid `--name`
+ * value.
+ */
 function toName(server: string): string {
   return (
     server

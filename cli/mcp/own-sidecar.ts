@@ -60,8 +60,8 @@ async function readRules(settings: SidecarSettings): Promise<PolicySet> {
 }
 
 /**
- * Chooses where this sidecar keeps budgets. All runs of a user keep budgets in one folder, by name. If both sidecars
- * kept the same budget there, each call would be charged twice.
+ * Chooses where this sidecar stores its budgets. All of a user's runs store budgets by name in one folder. If this
+ * sidecar and the agent's sidecar both stored the same budget there, each call would be charged twice.
  */
 async function placeBudgets(rules: readonly LimitRule[], ofAgent: URL): Promise<BudgetPlace> {
   const budgets = rules.flatMap((rule) =>
@@ -94,7 +94,7 @@ function isSameBudget(own: LimitView, other: Partial<LimitView>): boolean {
     hasSameName(own, other) &&
     fields.every((field) => own[field] === other[field]) &&
     isDeepStrictEqual(Object.keys(own.key), Object.keys(other.key ?? {})) &&
-    // The JSON round trip drops undefined fields, as it did for the other view.
+    // Round-trip through JSON to drop undefined fields, because `other` also came from JSON.
     isDeepStrictEqual(JSON.parse(JSON.stringify(own.match)), other.match)
   );
 }

@@ -32,7 +32,7 @@ export const MCP_SETTINGS = {
   state,
 } as const;
 
-/** The hint on how to make the rate limits of wrapped servers persist across restarts of the client. */
+/** A hint that explains how to persist a wrapped server's rate limits across client restarts. */
 export const OWN_STATE =
   'add "--state", "DIR" before "--" in the args of each wrapped server, with a separate folder for each; or wrap with --join URL';
 

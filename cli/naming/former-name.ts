@@ -29,8 +29,8 @@ export type ChosenName =
   | { readonly kind: 'none'; readonly problems: readonly string[] };
 
 /**
- * What refers to the old name. `rule`: something the user must edit, such as `the policy default/team`. `unknown`:
- * could not be determined.
+ * Something that refers to the old agent name. `rule` is something that the user must edit, such as `the policy
+ * default/team`. `unknown` means that the lookup was inconclusive.
  */
 type NameHolder =
   | { readonly kind: 'rule'; readonly what: string }
@@ -45,8 +45,8 @@ type NamePlaces = {
 };
 
 /**
- * Every field that `namesAgent` reads is nested under one of these keys. Files without a match are skipped, to avoid
- * parsing them twice.
+ * Matches the keys under which a policy can name an agent (see `namesAgent`). Files without a match are skipped, to
+ * avoid parsing them twice.
  */
 const NAMING_FIELDS = /agents["']?\s*:|stops|when|selector/;
 
@@ -85,7 +85,8 @@ async function findHolder(
   folders: { readonly stopFolder: string | undefined; readonly useFolder: string | undefined },
 ): Promise<NameHolder | undefined> {
   if (join !== undefined) return findJoinedHolder(join, change);
-  // A sidecar must be able to start without a replica, so the name cannot depend on replica state.
+  // With a control plane, skip the lookup. A sidecar must be able to start while no replica is available, so its name
+  // cannot depend on replica state.
   return control === undefined ? findOwnHolder({ policies, ...folders }, change) : { kind: 'unknown' };
 }
 
@@ -118,7 +119,7 @@ async function findOwnHolder(places: NamePlaces, change: NameChange): Promise<Na
   const stops = replay(actions);
   const isOldStopped = isStopped(stops, change.from);
   const hasOwnName = useFolder !== undefined && isRecorded(useFolder, change, 'named');
-  // Reverting to the old name would let the script escape its stop.
+  // If only the new name is stopped, keep it. Reverting to the old name would let the script escape the stop.
   if (hasOwnName && !isOldStopped && isStopped(stops, change.to)) return undefined;
   const policy = await findPolicy(policies, change.from);
   if (policy !== undefined) return policy;
@@ -131,7 +132,10 @@ async function findOwnHolder(places: NamePlaces, change: NameChange): Promise<Na
   return isUsed ? { kind: 'use' } : undefined;
 }
 
-/** Queries the `flyball serve` at this address. Rejects if it has no history. */
+/**
+ * Queries the `flyball serve` at this address for references to the old name. Rejects if the server has no usage
+ * history.
+ */
 async function findJoinedHolder(base: URL, { from, to }: NameChange): Promise<NameHolder | undefined> {
   const [old, wanted, stops] = await Promise.all([
     getView(new URL(`/@${from}`, base), '/v1/about'),

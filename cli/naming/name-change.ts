@@ -1,5 +1,6 @@
-// Records which scripts have their own agent name. Later usage under the interpreter's name (such as `python -c`) must
-// not revert that, or the script would switch to a different budget.
+// Records which scripts have been given their own agent name. The record keeps a script from reverting to the
+// interpreter's name when that name is used later, for example by `python -c`. Reverting would switch the script to a
+// different budget.
 
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -52,7 +52,8 @@ export const rename: Command<typeof TABLE> = reportingProblems({
 });
 
 function copy(folder: string, change: NameChange): number {
-  // On a repeated rename, the new name already includes the usage that was copied earlier.
+  // If the rename is repeated, take the maximum instead of the sum, because the new name already includes the usage
+  // that was copied earlier.
   const combine = isRecorded(folder, change, 'copied') ? Math.max : (a: number, b: number) => a + b;
   try {
     const count = copyAgentUsage(folder, change, combine);

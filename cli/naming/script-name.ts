@@ -10,7 +10,7 @@ type Launcher = {
   readonly isDirect?: true;
   /** Options whose value is the next argument. */
   readonly valued?: string;
-  /** Options and subcommands after which no script follows. */
+  /** Options and subcommands that mean that the command line has no script. */
   readonly inline?: string;
   /** Options whose value is the module to run. */
   readonly module?: string;
@@ -153,7 +153,10 @@ function toModule(attached: string, words: readonly string[]): Target | undefine
   return name === undefined ? undefined : { words: [name], isModule: true };
 }
 
-/** Returns the first option that is not a plain switch in a group such as `-uXdev`, along with its attached value. */
+/**
+ * Parses a group of short options such as `-uXdev`. Returns the first option that is not a plain switch, and its
+ * attached value.
+ */
 function readOption(launcher: Launcher, word: string): { readonly option: string; readonly value: string } {
   if (!/^-[^-]/.test(word)) {
     const [option = '', ...value] = word.split('=');

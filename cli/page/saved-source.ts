@@ -39,7 +39,7 @@ export function openSavedSource(
   const readAgents = async (toMs: number): Promise<AgentActivity[]> => {
     const fromMs = toMs - PAST_DAYS * DAY_MS;
     const rows = await history.query({ fromMs, toMs, by: ['namespace', 'agent'] });
-    // Filter by agent, because runs with a different state folder save their denied calls in the same files.
+    // Filter by agent, because these files also contain the denied calls of runs that use a different state folder.
     return (await denials.since(fromMs)).filter(({ namespace, agent }) =>
       rows.some((row) => row.namespace === namespace && row.agent === agent && row.denied + row.held > 0),
     );
@@ -80,7 +80,10 @@ export function openSavedSource(
   };
 }
 
-/** Lists the running processes, which may have waiting calls that this UI cannot show. Returns '' if there are none. */
+/**
+ * Lists the running processes, because this UI cannot show the calls that are waiting in them. Returns '' if there are
+ * none.
+ */
 function describeRunning(env: NodeJS.ProcessEnv): string {
   const names = findLocalSidecars(env).map(({ name, books }) =>
     books === 'shared' ? name : `${name}, which stores its usage elsewhere`,

@@ -5,14 +5,14 @@ import type { Policy } from '../../core/policy/policy.ts';
 import type { ParsedGroup } from '../policy/policy-yaml.ts';
 
 /**
- * A group without its policies, followed by each policy. V8 serialization is used because JSON cannot represent
- * Infinity.
+ * The serialized pieces of one group. The first piece is the group without its policies, and the remaining pieces
+ * contain the policies. V8 serialization is used because JSON cannot represent Infinity.
  */
 type Pieces = readonly [group: Buffer, ...policies: Buffer[]];
 
 const POLICIES_IN_PIECE = 100;
 
-/** Bytes to deserialize per step, which takes a few milliseconds. */
+/** The number of bytes to deserialize in one step. A step takes a few milliseconds. */
 const BYTES_PER_STEP = 128 * 1_024;
 
 /** The bytes to write to standard output. */

@@ -31,7 +31,8 @@ export function createProcessParser(): PolicyParser {
     if (hasFailed) return parseInThisProcess(groups, age);
     try {
       const reply = await parseInChild({ groups, age });
-      // After an upgrade, the child may return policies of a different shape.
+      // Use the reply only if the build is unchanged. After an upgrade, the child may return policies in a different
+      // format.
       if (isSameBuild()) return await inSteps(readParseReply(reply));
     } catch {
       hasFailed = true;

@@ -1,11 +1,11 @@
-// Rejects policy file edits that introduce syntax which only earlier versions accepted. Only newly added syntax is
-// checked, so an existing flaw in one file cannot block an urgent stop in another.
+// Rejects policy file edits that introduce outdated syntax, which only earlier versions accepted. Only newly added
+// syntax is checked, so that an existing flaw in one file cannot block an urgent stop in another.
 
 import type { OutdatedText, PolicyLoad, PolicySource } from '../../core/policy/policy-source.ts';
 
 /**
- * Wraps a source so that a change that adds outdated syntax is reported as broken. Outdated syntax present at startup
- * remains a warning.
+ * Wraps a policy source so that it reports an edit as broken if the edit adds outdated syntax. Outdated syntax that was
+ * already present at startup remains a warning.
  */
 export function withCheckedEdits(source: PolicySource): PolicySource {
   let known = new Set<string>();
@@ -30,7 +30,10 @@ export function withCheckedEdits(source: PolicySource): PolicySource {
   };
 }
 
-/** Identifies a problem without its file, line and path, which unrelated edits may change. */
+/**
+ * Returns a key that identifies a problem. The key omits the file, line and path, because unrelated edits may change
+ * them.
+ */
 function keyOf({ value, message }: OutdatedText): string {
   return `${value} ${message}`;
 }

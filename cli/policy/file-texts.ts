@@ -12,8 +12,8 @@ import type { PolicyFile } from './policy-yaml.ts';
 export const MAX_FILE_BYTES = 1_024 * 1_024;
 
 /**
- * Two edits within one tick of a file system's clock get the same timestamps. FAT's tick is 2 s, a kernel's 10 to 16
- * ms.
+ * The timestamp resolution to allow for. Two edits within one file system clock tick get the same timestamps. A tick is
+ * 2 s on FAT, and 10 to 16 ms for a kernel clock.
  */
 const COARSE_TICK_MS = 2_500;
 const FINE_TICK_MS = 100;
@@ -46,7 +46,10 @@ export const LOCAL_FILE_SYSTEM: FileSystem = {
 type CachedFile = {
   readonly file: PolicyFile;
   readonly stamp: Stamp;
-  /** When this stamp was first seen. The file's own times are not compared with any clock, since they may be skewed. */
+  /**
+   * When this file stamp was first seen. The file's own timestamps are never compared with a clock, because they may be
+   * skewed.
+   */
   readonly seenAtMs: number;
   /** When the last read began. */
   readonly readAtMs: number;
@@ -62,7 +65,10 @@ export class FileTexts {
     this.#system = system;
   }
 
-  /** One result for each name. A file whose text is unchanged is the same object as before. Never rejects. */
+  /**
+   * Reads the files and returns one result per name. If a file's text is unchanged, the same object is returned as
+   * before. Never rejects.
+   */
   async readAll(names: readonly string[]): Promise<PromiseSettledResult<PolicyFile>[]> {
     const results: PromiseSettledResult<PolicyFile>[] = [];
     for (let at = 0; at < names.length; at += MAX_CONCURRENT_READS)
@@ -103,11 +109,11 @@ function isSameStamp(a: Stamp, b: Stamp): boolean {
 }
 
 /**
- * Whether the file could have changed without changing its stamp. A stamp is reliable only after a read that started
- * after its clock tick ended.
+ * Whether the file could have changed without changing its stamp. A stamp becomes reliable once the file has been read
+ * after the end of the stamp's clock tick.
  */
 function mayHideEdit({ stamp, seenAtMs, readAtMs }: CachedFile, nowMs: number): boolean {
-  // Any program can set mtime, as tar does. Only the file system sets ctime.
+  // Check ctime, because only the file system sets it. Any program, such as tar, can set mtime.
   const isCoarse = stamp.ctimeMs % 1_000 === 0;
   const tickMs = isCoarse || stamp.mtimeMs % 1_000 === 0 ? COARSE_TICK_MS : FINE_TICK_MS;
   return readAtMs < seenAtMs + tickMs || (isCoarse && nowMs >= readAtMs + COARSE_REREAD_MS);

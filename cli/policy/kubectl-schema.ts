@@ -1,5 +1,5 @@
-// A YAML schema that parses as kubectl does: numbers of YAML 1.1 and 1.2 (0400 is 256), yes and no as booleans, and no
-// dates. kubectl uses go-yaml 2: https://github.com/yaml/go-yaml/blob/v2/resolve.go
+// A YAML schema that matches kubectl's parsing. It accepts both YAML 1.1 and 1.2 numbers (0400 is 256), treats yes and
+// no as booleans, and does not parse dates. kubectl uses go-yaml 2: https://github.com/yaml/go-yaml/blob/v2/resolve.go
 
 import { Scalar, type ScalarTag, type Tags } from 'yaml';
 import { mapTag, seqTag, stringifyString, stringTag, type ToJSContext, toJS } from 'yaml/util';
@@ -86,7 +86,7 @@ const TAGS: Tags = [
   toTag('float', anyOf(DECIMAL, FRACTION, NOT_FINITE), (value) => typeof value === 'number', toFloat),
 ];
 
-/** Options of `yaml` for documents that are read, changed and written for kubectl. */
+/** Options for the `yaml` library, used when editing documents that kubectl will read. */
 export const KUBECTL_SCHEMA = { schema: 'kubectl', customTags: TAGS, merge: false };
 
 function toTag(

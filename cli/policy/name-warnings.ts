@@ -14,8 +14,8 @@ import { createClock } from '../../lib/runtime/clock.ts';
 import { userStateFolder } from '../command/state-folder.ts';
 
 /**
- * Labels commonly used to partition limits. Outside a cluster, the only known labels are these and the ones in
- * selectors.
+ * Labels that are commonly used to partition limits. Outside a cluster, a label is known only if it is in this list or
+ * appears in a selector.
  */
 const COMMON_LABELS = [
   ...['team', 'tenant', 'project', 'owner', 'department', 'cost-center', 'environment'],

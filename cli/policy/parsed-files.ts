@@ -11,7 +11,8 @@ export type PolicyParser = (
 ) => Promise<ParsedGroup[]>;
 
 /**
- * Caches by the identity of the file objects that `FileTexts` returns. An entry is garbage collected with its object.
+ * A cache of parse results, keyed by the file objects that `FileTexts` returns. An entry is garbage collected together
+ * with its file object.
  */
 export class ParsedFiles {
   readonly #parse: PolicyParser;
@@ -43,7 +44,7 @@ export class ParsedFiles {
     return groups.length === 0 ? [] : this.#parse(groups, 'stored');
   }
 
-  /** Returns the files that define a policy name also defined in another file. */
+  /** Returns the files that define the same policy name as another file. */
   #findClashing(files: readonly PolicyFile[]): ReadonlySet<PolicyFile> {
     const firstFiles = new Map<string, PolicyFile>();
     const clashing = new Set<PolicyFile>();

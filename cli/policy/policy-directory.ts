@@ -12,8 +12,8 @@ import type { ParsedGroup, PolicyFile } from './policy-yaml.ts';
 const POLL_INTERVAL_MS = 250;
 
 /**
- * The additional polling delay per file while nothing changes, so that idle CPU usage does not grow with the file
- * count.
+ * The delay that each file adds to the polling interval while nothing changes. This keeps idle CPU usage from growing
+ * with the number of files.
  */
 const REST_PER_FILE_MS = 1;
 
@@ -28,7 +28,9 @@ export const parseInThisProcess: PolicyParser = async (groups, age) => {
   return parsed;
 };
 
-/** One file or directory, or several whose policies are active together. */
+/**
+ * The path of a policy file or folder, or a list of such paths. The policies from all the paths are active together.
+ */
 type PolicyPaths = string | readonly string[];
 
 /**
@@ -95,8 +97,8 @@ export function createPolicyDirectory(
 }
 
 /**
- * Compares two sets of files. This is cheap for files that were not reread, because their contents are the same string
- * instances.
+ * Compares two sets of files. The comparison is cheap for a file that was not reread, because both sets share the same
+ * string instance.
  */
 function isSame(a: PolicyFiles, b: PolicyFiles): boolean {
   return (

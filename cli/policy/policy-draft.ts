@@ -65,7 +65,7 @@ export function renderPolicies(name: string, rules: readonly DraftRule[]): strin
   ).join('---\n');
 }
 
-/** Why `flyball check` would reject this rule; undefined if it is valid. */
+/** Returns the reason why `flyball check` would reject this rule, or undefined if the rule is valid. */
 export function findRuleProblem(rule: DraftRule): string | undefined {
   const load = parseRule(rule);
   const [problem] = load.kind === 'broken' ? load.problems : [];
@@ -73,7 +73,8 @@ export function findRuleProblem(rule: DraftRule): string | undefined {
 }
 
 /**
- * Makes the rule's rates strict and adds comments on what they allow, or a warning comment if a rate cannot be strict.
+ * Makes the rule's rates strict, and adds comments that explain how much they allow. If a rate cannot be strict, adds a
+ * warning comment instead.
  */
 export function toHardCap(rule: DraftRule): DraftRule {
   if (rule.list !== 'limits' || rule.entry.rates === undefined) return rule;
@@ -93,8 +94,8 @@ export function toHardCap(rule: DraftRule): DraftRule {
 }
 
 /**
- * A strict rate denies calls larger than its burst, and refills only the remainder of the limit. Allow up to half of
- * the limit for a long prompt.
+ * Chooses the burst for a strict token rate. A strict rate denies any call larger than its burst, and its refill amount
+ * is the limit minus the burst. To leave room for a long prompt, the burst may be up to half of the limit.
  */
 function burstOf(unit: Unit, limit: number | string): { readonly burst?: number } {
   if (typeof limit !== 'number' || (unit !== 'InputTokens' && unit !== 'TotalTokens')) return {};
@@ -124,8 +125,8 @@ function withUniqueNames(rules: readonly DraftRule[]): DraftRule[] {
 }
 
 /**
- * Converts a string to a valid name. Truncation preserves the end of a long name, which distinguishes the limits of one
- * model.
+ * Converts a string to a valid name. A long name is truncated in a way that preserves its end, because the end
+ * distinguishes a model's limits from each other.
  */
 function toName(text: string): string {
   const words = text.toLowerCase().replace(/[^a-z0-9]+/g, '-');

@@ -1,4 +1,4 @@
-// Finds the policy resources in a file, and reports any other content in one line.
+// Finds the policy resources in a file. Any other content is reported in a one-line message.
 
 import { isDeepStrictEqual } from 'node:util';
 import { Scalar } from 'yaml';
@@ -25,7 +25,10 @@ type FileResources = {
 /** Matches any policy, even one with a misspelled `apiVersion` or `kind`. */
 const POLICY_PATTERN = /flyball|rate.?limit/i;
 
-/** A file with more errors than this and no policy is assumed not to be YAML, for example a README or a template. */
+/**
+ * If a file has no policy and more than this many errors, it is assumed not to be YAML. It may be a README or a
+ * template, for example.
+ */
 const MAX_ERRORS = 10;
 
 const MOVE = 'move it out of the policies path';
@@ -59,7 +62,7 @@ export function findPolicyResources(text: string): FileResources {
   return { documents, errors: isOtherFormat ? errors.slice(0, 1) : errors };
 }
 
-/** A resource that is not meant as a policy, and the line of its document. */
+/** A resource that is not intended as a policy. `line` is the line number of its document. */
 type OtherResource = { readonly line: number; readonly data: unknown };
 
 function sortResources(
@@ -102,11 +105,11 @@ function describe(data: unknown): string {
 }
 
 // Earlier versions parsed policy files as YAML 1.2, where `010` is 10 and `no` is a string. A document that was valid
-// under those rules keeps its meaning, with a finding wherever kubectl would parse it differently.
+// under those rules keeps its meaning. A finding is reported wherever kubectl would parse it differently.
 
 /**
- * Returns the non-empty documents of a policy file, parsed as kubectl does or, for compatibility, as earlier versions
- * did.
+ * Returns the non-empty documents in a policy file. Documents are parsed with kubectl's rules, except where
+ * compatibility requires the rules of earlier versions.
  */
 function readPolicyDocuments(text: string): readonly ExaminedDocument[] {
   const now = readDocuments(text)

@@ -86,7 +86,7 @@ function toLoad(read: readonly ReadFile[], age: PolicyAge): PolicyLoad {
   };
 }
 
-/** Returns the valid documents, excluding ambiguous ones that share a name with a different document. */
+/** Returns the valid documents. A document is excluded as ambiguous if a different document has the same name. */
 function usableDocuments(data: readonly unknown[], parsed: readonly ParsedPolicy[]): string[] {
   const valid = new Map(
     data.filter((_, i) => parsed[i]?.kind === 'valid').map((one) => [identityOf(one), one]),
@@ -120,7 +120,7 @@ function reportDocument(results: readonly Result[], sources: readonly Source[], 
   return { problems: [...toProblems(name, document.findings.filter(isError)), ...invalid], warnings };
 }
 
-/** Whether the message is only about an invisible character that a YAML finding already reports. */
+/** Whether the message merely repeats a YAML finding about an invisible character. */
 function isAlreadyReported(message: string, document: FileDocument | undefined): boolean {
   const [, code] = /has an invisible character \((U\+\w+)\)(?! and)/.exec(message) ?? [];
   if (code === undefined || document === undefined) return false;
@@ -141,7 +141,7 @@ function toProblems(name: string, findings: readonly YamlFinding[]): SourceProbl
   return bounded(findings).map(({ line, message }) => fileProblem(`${name}:${line}`, message));
 }
 
-/** Truncates to MAX_PROBLEMS findings, plus one with the number omitted. */
+/** Truncates the list to MAX_PROBLEMS findings, and appends a finding that says how many were omitted. */
 function bounded(findings: readonly YamlFinding[]): readonly YamlFinding[] {
   const next = findings[MAX_PROBLEMS];
   if (next === undefined) return findings;

@@ -1,4 +1,4 @@
-// Describes how much a rate allows in one window, which for most rates is more than their `limit`.
+// Describes how much a rate allows in one window. Most rates allow more than their `limit`.
 
 import { METERED_UNITS, type Unit } from '../../core/call/unit.ts';
 import { toDurationText } from '../../core/common/spelling.ts';
@@ -6,7 +6,7 @@ import { describeAmount } from '../../core/page/sentences.ts';
 import type { Limit, Rate } from '../../core/policy/policy.ts';
 import { isLogged } from '../../core/policy/strict.ts';
 
-/** Returns the refilling rates of a limit, which excludes session limits and limits of 0. */
+/** Returns a limit's refilling rates. Session limits and limits of 0 do not refill, so they are excluded. */
 export function refillingRates({ unit, bound }: Limit): readonly Rate[] {
   return bound.kind === 'rates' && unit !== 'Sessions' ? bound.rates.filter(({ limit }) => limit > 0) : [];
 }

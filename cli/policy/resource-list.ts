@@ -3,8 +3,8 @@
 import { isMap } from '../../core/common/plain-value.ts';
 
 /**
- * Returns the items of a `List` or a typed list; undefined for any other value. As in kubectl, an item of a `PodList`
- * that has neither `apiVersion` nor `kind` is a `Pod`.
+ * Returns the items of a `List` or a typed list such as `PodList`, or undefined for any other value. As in kubectl, an
+ * item with neither `apiVersion` nor `kind` inherits its type from a typed list.
  */
 export function itemsOf(resource: unknown): unknown[] | undefined {
   if (!isMap(resource)) return undefined;

@@ -9,7 +9,7 @@ export function localTimeZone(): string {
   return findRuleProblem({ list: 'limits', entry, comments: [] }) === undefined ? timeZone : 'UTC';
 }
 
-/** A hard cap on each agent's model calls in any minute. `count` is not validated. */
+/** Returns a rule that caps each agent at `count` model calls in any minute. `count` is not validated. */
 export function callRateRule(count: string): DraftRule {
   const rates = [{ limit: /^\d{1,15}$/.test(count) ? Number(count) : count, window: '1m' }];
   return toHardCap({
@@ -19,7 +19,7 @@ export function callRateRule(count: string): DraftRule {
   });
 }
 
-/** One rule for each glob of a list that is separated by commas or spaces. The globs are not validated. */
+/** Returns one deny rule per glob. The globs are separated by commas or spaces, and are not validated. */
 export function deniedToolRules(globs: string): DraftRule[] {
   const tools = globs.split(/[\s,]+/).filter((tool) => tool !== '');
   return [...new Set(tools)].map((entry) => ({ list: 'restrictedTools', entry, comments: [] }));

@@ -19,7 +19,10 @@ export type YamlDocument = {
   readonly parsed: Document.Parsed;
   /** The text that the ranges of `parsed` refer to. In YAML, all documents of a file share the same string. */
   readonly text: string;
-  /** The part of `text` from the end of the previous document to the end of this one, or of the text. */
+  /**
+   * This document's range in `text`. It starts where the previous document ends, and extends to the end of this
+   * document or the end of the text.
+   */
   readonly span: readonly [start: number, end: number];
   /** Converts an offset in `text` to a position in the file. */
   positionAt(at: number): { readonly line: number; readonly col: number };
@@ -49,7 +52,8 @@ export function parseDocuments(text: string, options: ParseOptions, linesBefore 
     const { line, col } = lineCounter.linePos(at);
     return { line: linesBefore + line, col };
   };
-  // The library makes an Error for each unknown tag. Their stacks and excerpts would take most of the time.
+  // The library creates an Error for each unknown tag. Building their stack traces and source excerpts would take most
+  // of the parsing time.
   const { stackTraceLimit } = Error;
   Error.stackTraceLimit = 0;
   try {

@@ -14,12 +14,12 @@ const MAX_ALIASES = 1_000;
 const MAX_NAME = 64;
 
 /**
- * A finding, of one of these kinds:
+ * A finding. Its kind is one of:
  * - `error`: the document cannot be read.
- * - `outdated`: syntax that only an earlier version accepted. It is an error in a new policy. In a stored policy it is
- *   a warning, which ends with the text in `meanwhile`. If `misleads` is set and the policy is invalid, the finding is
- *   reported as the cause, and the other problems are hidden.
- * - `warning`: valid, but possibly unintended.
+ * - `outdated`: syntax that only an earlier version accepted. In a new policy, this is an error. In a stored policy, it
+ *   is a warning, and `meanwhile` is appended to the message. If `misleads` is set and the policy is invalid, this
+ *   finding is reported as the cause, and the other problems are hidden.
+ * - `warning`: the syntax is valid, but may be unintended.
  */
 export type YamlFinding = { readonly line: number; readonly message: string } & (
   | { readonly kind: 'error' | 'warning' }
@@ -43,7 +43,7 @@ type Nodes = {
   readonly prose: ReadonlySet<unknown>;
 };
 
-/** Reads the data of a document that was parsed without the library's check for repeated keys. */
+/** Reads a document's data. The document must have been parsed with the library's duplicate key check disabled. */
 export function examineDocument(document: YamlDocument): ExaminedDocument {
   const nodes = nodesOf(document);
   const { scalars } = nodes;
@@ -56,7 +56,8 @@ export function examineDocument(document: YamlDocument): ExaminedDocument {
   const read = toData(nodes);
   if ('data' in read)
     return { document, scalars, data: read.data, findings: [...findings, ...mergeFindings(nodes)] };
-  // After an unquoted tag or an invisible character, the parser's other errors would only mislead.
+  // If there is an unquoted tag or an invisible character, report only that, because the parser's other errors would be
+  // misleading.
   const causes = findings.filter(isCause);
   const errors = (causes.length > 0 ? causes : read.errors).map(
     ({ line, message }): YamlFinding => ({ kind: 'error', line, message }),
@@ -100,7 +101,7 @@ function toData(nodes: Nodes): { readonly data: unknown } | { readonly errors: r
     const errors = find(nodes);
     if (errors.length > 0) return { errors };
   }
-  // JSON has no bigint, and no field of a policy needs one.
+  // Convert bigints, because JSON cannot represent them and no policy field needs one.
   for (const scalar of nodes.scalars)
     if (typeof scalar.value === 'bigint') scalar.value = Number(scalar.value);
   try {
@@ -135,7 +136,7 @@ function keyErrors({ document, all }: Nodes): Located[] {
 /** Finds invalid aliases. For example, YAML reads an unquoted `*_delete` as an alias of the anchor `&_delete`. */
 function aliasErrors({ document, all }: Nodes): Located[] {
   const errors: Located[] = [];
-  // `alias.resolve` would go through the whole document for each alias.
+  // Track anchors here, because `alias.resolve` would scan the entire document for each alias.
   const anchors = new Set<string | undefined>();
   for (const node of all) {
     if (!isAlias(node)) anchors.add(node.anchor);
@@ -232,7 +233,8 @@ function mergeFindings({ document, scalars }: Nodes): YamlFinding[] {
 }
 
 /**
- * Characters that kubectl rejects or treats as line breaks, and undecodable bytes. Others are harmless in free text.
+ * Matches characters that are reported even in free text: undecodable bytes, and characters that kubectl rejects or
+ * treats as line breaks. Other characters are harmless there.
  */
 const NOT_IN_PROSE = new RegExp(`[\\p{Cc}\\p{Zl}\\p{Zp}${NOT_UTF8}]`, 'u');
 

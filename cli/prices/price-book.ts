@@ -8,7 +8,10 @@ import { NO_STATE, userStateFolder } from '../command/state-folder.ts';
 
 export type BookSettings = { readonly prices?: string | undefined; readonly state?: string | undefined };
 
-/** The folders in which a sidecar with this `--state` looks for saved prices. It saves into the first. */
+/**
+ * Returns the folders that a sidecar searches for saved prices, given its `--state` value. New prices are saved in the
+ * first folder.
+ */
 export function priceFolders(state: string | undefined, env: NodeJS.ProcessEnv): readonly string[] {
   return [state === NO_STATE ? undefined : state, userStateFolder(env)].filter(
     (folder) => folder !== undefined,

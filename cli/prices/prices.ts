@@ -44,7 +44,7 @@ const TABLE = {
 
 type PrintContext = Pick<Invocation<typeof TABLE>, 'settings' | 'terminal'> & { readonly wallMs: number };
 
-/** Prints the prices that a sidecar with the same settings uses; exit code 1 for a model without a price. */
+/** Prints the prices that a sidecar with the same settings would use. Exits with 1 if the model has no price. */
 export const prices: Command<typeof TABLE> = reportingProblems({
   name: 'prices',
   summary: 'show or update model prices',
@@ -230,8 +230,8 @@ function lines(head: readonly string[], rows: readonly (readonly string[])[], st
 }
 
 /**
- * Converts a price to JSON, with amounts as decimal USD strings and inapplicable fields omitted. A price file supports
- * only the input price of a tier, and one long-context threshold.
+ * Converts a price to JSON. Amounts are decimal USD strings, and fields that do not apply are omitted. The price file
+ * format supports only one long-context threshold, and only the input price for each tier.
  */
 function toPriceJson(price: Price): object {
   const { unitMicros, maxInputTokens, maxOutputTokens } = price;
@@ -289,7 +289,10 @@ function sellerIn(word: string): SellingProvider | undefined {
   return SELLERS.find(({ name }) => word.startsWith(`${name}/`));
 }
 
-/** Explains how calls are counted for a `MODEL` or `PROVIDER/MODEL` that has no price, and what to do. */
+/**
+ * Explains how calls to an unpriced model are counted, and what the user can do about it. The model is given as `MODEL`
+ * or `PROVIDER/MODEL`.
+ */
 function explainMissingPrice(
   word: string,
   book: PriceBook,

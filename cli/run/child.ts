@@ -1,4 +1,4 @@
-// Runs the governed command: its output is untouched, its exit code and signals pass through.
+// Runs the governed command. Its output, exit code and signals are passed through unchanged.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -58,8 +58,8 @@ export async function runChild(
 }
 
 /**
- * Kills the child if this process is killed. MCP clients end a hanging server with SIGKILL, which cannot be forwarded.
- * So a shell waits for EOF on a pipe from this process, and then sends the signal.
+ * Kills the child if this process is killed. MCP clients terminate a hanging server with SIGKILL, which cannot be
+ * forwarded. Instead, a watcher shell waits for EOF on a pipe from this process, and then signals the child.
  */
 function killOnParentDeath(child: ChildProcess): void {
   if (child.pid === undefined) return;
@@ -73,7 +73,10 @@ function killOnParentDeath(child: ChildProcess): void {
   child.once('exit', () => watcher.kill('SIGKILL'));
 }
 
-/** Closes the output once it is read. A process that the command left behind could keep it open forever. */
+/**
+ * Closes the output stream once it has been drained. Otherwise a process that the command left behind could keep it
+ * open forever.
+ */
 function closeWhenRead(output: Readable): void {
   const check = (): unknown => (output.readableLength === 0 ? output.destroy() : closeWhenRead(output));
   if (!output.destroyed) setTimeout(check, LAST_OUTPUT_MS).unref();

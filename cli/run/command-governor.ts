@@ -1,4 +1,4 @@
-// Finds the sidecar for the command of `flyball run`: starts one, or joins a running `flyball serve`.
+// Provides the sidecar for `flyball run`, either by starting one or by joining a running `flyball serve`.
 
 import { agentUrl, RUN_ID } from '../../lib/agent-env/base-urls.ts';
 import { CALL_PORT, HEALTH_PORT } from '../../lib/agent-env/ports.ts';
@@ -14,7 +14,10 @@ import { SavedDecisions } from '../serve/saved-decisions.ts';
 import type { CommandGovernor, GovernorOptions } from './governor-types.ts';
 import { runStateOf } from './run-state.ts';
 
-/** Joins the sidecar that the settings name, or starts one. Until `leave`, a descendant `flyball mcp` can find it. */
+/**
+ * Joins the sidecar specified in the settings, or starts a new one. A descendant `flyball mcp` process can find the
+ * sidecar until `leave` is called.
+ */
 export async function findGovernor(options: GovernorOptions, agent: string): Promise<CommandGovernor> {
   const governor = await joinOrStart(options, agent);
   if (governor.kind === 'none') return governor;
@@ -22,7 +25,10 @@ export async function findGovernor(options: GovernorOptions, agent: string): Pro
   return { ...governor, leave: () => governor.leave().finally(removeAddress) };
 }
 
-/** Like `findGovernor`, for the agent of this command line. Prints a note if the agent keeps its interpreter's name. */
+/**
+ * Like `findGovernor`, but derives the agent name from the command line. Prints a note if the agent stays named after
+ * its interpreter.
+ */
 export async function findGovernorOf(
   options: GovernorOptions,
   words: readonly string[],
@@ -106,7 +112,10 @@ function workloadOf(settings: SidecarSettings, agent: string): StandaloneOptions
   };
 }
 
-/** Returns startup notes on possible surprises: the run has no limits, or it uses a non-default port. */
+/**
+ * Returns startup notes for situations that may surprise the user, such as a run without limits or on a non-default
+ * port.
+ */
 function startNotes({ settings, flagPolicy }: GovernorOptions, actualPort: number): string[] {
   const { policies, control, port } = settings;
   const isUnlimited = (policies ?? control ?? flagPolicy) === undefined;
@@ -124,8 +133,8 @@ function startNotes({ settings, flagPolicy }: GovernorOptions, actualPort: numbe
 }
 
 /**
- * Returns the ports to try, starting with the requested ones. The second choice replaces default ports with free ones,
- * since other runs may use them.
+ * Returns the port pairs to try, starting with the requested ports. The second pair replaces any default port with a
+ * free one, because another run may be using the default.
  */
 function portChoices({
   port,

@@ -43,7 +43,10 @@ type Governor = Extract<CommandGovernor, { kind: 'found' }>;
 
 export type CommandSetup = {
   readonly plan: CommandPlan;
-  /** A capturing sidecar connects on the agent's behalf, so it needs the agent's additional hosts and CAs. */
+  /**
+   * The settings for the sidecar. With capture on, the sidecar connects on the agent's behalf, so it needs the agent's
+   * additional hosts and CAs.
+   */
   readonly settings: Pick<SetupSettings, 'upstreams' | 'podCas'>;
   /** Returns the final command, with notes and warnings about its base URLs. */
   finish(governor: Governor, capture: CommandCapture): StartedCommand & Remarks;
@@ -52,7 +55,7 @@ export type CommandSetup = {
 /** Notes and warnings for the user, one sentence each. */
 export type Remarks = { readonly notes: readonly string[]; readonly warnings: readonly string[] };
 
-/** Reads the command's files and program. Nothing is started or written. */
+/** Plans the setup by reading the command's files and inspecting its program. Does not start or write anything. */
 export function setUpCommand(
   words: readonly string[],
   settings: SetupSettings,
@@ -94,14 +97,17 @@ export function setUpCommand(
         ...capture.variables,
       };
       const command = apply({ words, env: governed }, { url: governor.url, capture: capture.mode, keeps });
-      // A variable that Flyball has set takes precedence over a file.
+      // Ignore an address if Flyball has set its variable, because the variable takes precedence over a file.
       const inUse = addresses.filter(({ variable }) => command.env[variable] === env[variable]);
       return { ...command, ...describeAddresses(inUse, pipe, capture, isJoined) };
     },
   };
 }
 
-/** Finds the command's own base URLs, and the capture that it needs. `pipe` is an env file that cannot be read. */
+/**
+ * Finds the base URLs that the command configures itself, and the capture mode that it needs. `pipe` is an env file
+ * that cannot be read because it is a named pipe.
+ */
 function examine(
   words: readonly string[],
   { upstreams: named, capture, baseUrls, clientLimits, join, forwardProxy }: SetupSettings,
@@ -142,13 +148,16 @@ const setUpClients: ClientSetup = (request) => {
   };
 };
 
-/** The files and folders of the CAs that the command trusts; none without capture. */
+/** Returns the CA files and folders that the command trusts. Returns none if capture is off. */
 function findCas({ mode, runtime, java }: CommandPlan, env: NodeJS.ProcessEnv): readonly string[] {
   if (mode === 'off') return [];
   return [...findAgentCas(env), ...(runtime === 'java' && java?.kind === 'found' ? [java.file] : [])];
 }
 
-/** Whether the base URL variables of a provider that the user has not named stay as they are. */
+/**
+ * Whether to leave a provider's base URL variables unchanged. Applies to providers that the user has not configured
+ * explicitly.
+ */
 function keepsBaseUrl(
   { name, baseUrlVariables, isCapturedAsOther }: ProviderAddress,
   env: NodeJS.ProcessEnv,

@@ -12,8 +12,8 @@ export type EnvFile = {
   readonly path: string;
   readonly variables: Readonly<Record<string, unknown>>;
   /**
-   * Whether the command may load this file. False if it is merely in the working directory of an agent known to ignore
-   * it.
+   * Whether the command may load this file. False if the file merely happens to be in the working directory and the
+   * agent is known to ignore it.
    */
   readonly isOfCommand: boolean;
 };
@@ -39,14 +39,17 @@ export function readEnvFiles(words: readonly string[], env: NodeJS.ProcessEnv): 
 }
 
 /**
- * Returns the first env file that is a named pipe, as created by password managers. Only the command itself may read
- * it.
+ * Returns the first env file that is a named pipe. Password managers create such files. Flyball must not read one,
+ * because that would consume the data meant for the command.
  */
 export function findPipe(files: readonly EnvFile[]): string | undefined {
   return files.find(({ path }) => attempt(() => statSync(path))?.isFIFO())?.path;
 }
 
-/** Where the command sets its own proxy or CAs, as in `.env sets HTTPS_PROXY`; undefined if it does not. */
+/**
+ * Describes where the command sets its own proxy or CAs, such as `.env sets HTTPS_PROXY`. Returns undefined if it sets
+ * neither.
+ */
 export function findOwnProxySetting(words: readonly string[], files: readonly EnvFile[]): string | undefined {
   const assigned = words
     .slice(0, -withoutWrappers(words).length)

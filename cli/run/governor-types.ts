@@ -17,15 +17,15 @@ export type CommandGovernor =
       readonly origin: string;
       /** The command's FLYBALL_URL, which identifies the agent and this run. */
       readonly url: string;
-      /** The address of its gRPC API; undefined if it serves none. */
+      /** The address of the sidecar's gRPC API, or undefined if the sidecar does not serve gRPC. */
       readonly grpcTarget: string | undefined;
-      /** The URL of its forward proxy; undefined unless the command is to use it. */
+      /** The URL of the sidecar's forward proxy, or undefined if the command should not use the proxy. */
       readonly proxy: string | undefined;
       /** The providers whose base URLs point at the sidecar. */
       readonly providers: readonly ProviderAddress[];
       /**
-       * Warnings about a joined sidecar: where prompts are sent, and which of the command's providers it does not
-       * govern.
+       * Warnings about a joined sidecar. They say where prompts are sent, and which of the command's providers are not
+       * governed.
        */
       readonly warnings: string;
       readonly heading: string;

@@ -24,7 +24,10 @@ const OTHER_KEY_VARIABLES: Readonly<Record<string, readonly string[]>> = {
   azure: ['AZURE_API_KEY'],
 };
 
-/** Matches other credentials that can probably pay for calls. They are not held, because other tools may need them. */
+/**
+ * Matches other credentials that can probably be used for paid calls. They stay in the command's environment, because
+ * other tools may need them.
+ */
 const OTHER_CREDENTIAL =
   /_(?:API_?KEY|API_TOKEN|ADMIN_KEY|O?AUTH_TOKEN)$|^(?:AWS_SECRET_ACCESS_KEY|(?:HF|DATABRICKS|VERCEL_OIDC)_TOKEN)$/;
 
@@ -36,7 +39,10 @@ export type KeyHolding =
       readonly keys: readonly StoredKey[];
       /** The user's environment, with the keys replaced by placeholders. */
       readonly env: NodeJS.ProcessEnv;
-      /** Reports which keys are held, and which ones the command can still read or cannot use. */
+      /**
+       * Reports which API keys were moved to the sidecar, which keys the command can still read, and which it cannot
+       * use.
+       */
       describe(capture: CaptureMode): Remarks;
     }
   | { readonly kind: 'invalid'; readonly problem: string };
@@ -92,7 +98,7 @@ export function holdKeys(
   };
 }
 
-/** Every variable from which a provider's key is read. Several providers may share one. */
+/** Returns every environment variable that can contain a provider's API key. Several providers may share a variable. */
 function findKeyVariables(): readonly KeyVariable[] {
   const pairs = PROVIDERS.flatMap((provider) =>
     [provider.catalog?.keys ?? provider.keyVariable ?? [], OTHER_KEY_VARIABLES[provider.name] ?? []]
@@ -106,16 +112,16 @@ function findKeyVariables(): readonly KeyVariable[] {
 }
 
 /**
- * Whether the value is a real key. A placeholder from an outer run or a pod is not, because that sidecar must still
- * receive it.
+ * Whether the value is a real API key. A placeholder from an outer run or a pod does not count, because it must reach
+ * the sidecar that issued it unchanged.
  */
 function isSecret(value: unknown): boolean {
   return typeof value === 'string' && value !== '' && !value.endsWith(KEY_PLACEHOLDER);
 }
 
 /**
- * The placeholder is random because other users of the machine can reach the sidecar's port. Its last 20 characters are
- * constant because Claude Code remembers an approved key by them.
+ * Creates a placeholder key. It is random because other users of the machine can reach the sidecar's port. Its last 20
+ * characters are constant because Claude Code uses them to remember that a key was approved.
  */
 function createPlaceholder(): string {
   return `${randomBytes(16).toString('hex')}-${KEY_PLACEHOLDER}`;

@@ -17,7 +17,10 @@ import { ownUpstreams } from '../serve/environment.ts';
 const OWN_MACHINE = new URL('http://localhost');
 const OWN_MACHINES_PAGE = 'docs/guides/agents-and-providers.md#local-models';
 
-/** Returns one warning line per ineffective rule, given the providers in `used`, or '' if there are none. */
+/**
+ * Returns one warning line for each rule that has no effect with the providers in `used`. Returns '' if there are no
+ * such rules.
+ */
 export function describeIdleToolRules(
   policies: readonly Policy[],
   settings: SidecarSettings,
@@ -47,7 +50,7 @@ export function describeIdleToolRules(
   return lines.join('');
 }
 
-/** An upstream that may be a model server on this machine, and the flag that would declare it as one. */
+/** An upstream that may be a local model server. `flag` is the flag that would declare it as a model server. */
 type UnnamedServer = { readonly name: string; readonly flag: string };
 
 function findUnnamedServer(
@@ -63,7 +66,7 @@ function findUnnamedServer(
   return undefined;
 }
 
-/** Warns about each ComputeSeconds limit that seems intended for this server but does not count its calls. */
+/** Warns if a ComputeSeconds limit seems intended for this server but would not count calls to it. */
 function warnAboutUntimedModels(
   { limits }: Policy,
   { name, flag }: UnnamedServer,
@@ -78,7 +81,10 @@ function warnAboutUntimedModels(
   });
 }
 
-/** Warns about each ComputeSeconds limit that matches an API name instead of the upstream that uses that API. */
+/**
+ * Warns if a ComputeSeconds limit matches on an API name when it should match on the name of the upstream that serves
+ * the API.
+ */
 function warnAboutOtherNames({ limits }: Policy, named: SidecarSettings['upstreams']): string[] {
   return limits.flatMap(({ unit, match: { upstreams = [] } }, at) =>
     [...(unit === 'ComputeSeconds' ? (named ?? []) : [])]
@@ -120,8 +126,9 @@ function toolServersOf(upstreams: SidecarSettings['upstreams']): string[] {
 }
 
 /**
- * Lists the fields that have no effect if none of the `given` upstreams is a tool server. `unless` describes how tool
- * calls could still arrive, and is undefined if they are expected. Such calls never become tasks.
+ * Lists the policy fields that have no effect because none of the `given` upstreams is a tool server. `unless`
+ * describes another way for tool calls to arrive, and is undefined if they are expected to arrive that way.
+ * `longRunning` has no effect in either case, because such calls never become tasks.
  */
 export function findIdleFields(
   policy: Policy,
@@ -136,7 +143,10 @@ export function findIdleFields(
   ];
 }
 
-/** Lists the upstreams in the policy's limits that are neither providers nor `given`. */
+/**
+ * Lists the unknown upstreams that the policy's limits refer to. An upstream is unknown if it is neither a provider nor
+ * in `given`.
+ */
 export function findUnknownUpstreams(policy: Policy, given: readonly string[]): string[] {
   return warnAboutUpstreams(policy, [...given, ...PROVIDERS.map(({ name }) => name)]);
 }

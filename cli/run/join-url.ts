@@ -19,7 +19,7 @@ export function loopbackUrl(): SettingParser<URL> {
       const problem = `is not a local address, and prompts and keys must stay on this machine: use ${hint}`;
       return { kind: 'invalid', problem };
     }
-    // Accept a FLYBALL_URL from which the agent was removed: it still has the run id.
+    // Also accept a path that contains only a run id, which results from removing the agent name from a FLYBALL_URL.
     const isOfRun =
       pathname.startsWith(RUN_PREFIX) && RUN_ID.test(pathname.slice(RUN_PREFIX.length).replace(/\/$/, ''));
     const isBare = (pathname === '/' || isOfRun) && search === '' && hash === '';

@@ -1,6 +1,8 @@
-// `flyball run --join URL`: uses the sidecar of a `flyball serve`. That sidecar receives the command's prompts and API
-// keys, so it must be on this machine or behind a relay, must be Flyball, and must forward to the upstreams that the
-// command would otherwise call.
+// `flyball run --join URL`: uses the sidecar of a running `flyball serve`. That sidecar receives the command's prompts
+// and API keys, so it must meet three conditions:
+// - It is on this machine or behind a relay.
+// - It is a Flyball sidecar.
+// - It forwards to the same upstreams that the command would otherwise call.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { isMap } from '../../core/common/plain-value.ts';
@@ -13,13 +15,16 @@ import type { AboutView, UsageView } from '../../sidecar/observe/views/own-views
 import { isSidecarAt } from '../../sidecar/upstream/forwarding-loop.ts';
 import { joinedProviders, ownUpstreams } from '../serve/environment.ts';
 
-/** Maximum polls until the calls that the command left open are settled: 2 s, or longer if the sidecar is slow. */
+/**
+ * The maximum number of polls while waiting for the command's open calls to be settled. The polls take 2 s in total, or
+ * longer if the sidecar is slow.
+ */
 const MAX_POLLS = 100;
 const POLL_MS = 20;
 
 /** A sidecar that this process joined under one agent name. */
 export type JoinedSidecar = {
-  /** The providers for which the sidecar uses the same upstream as the command would. */
+  /** The providers whose upstream is the same for the sidecar and for the command. */
   readonly providers: readonly ProviderAddress[];
   /** The sidecar's upstream URLs, by name. */
   readonly upstreams: AboutView['upstreams'];
@@ -27,8 +32,8 @@ export type JoinedSidecar = {
   /** One warning line for each provider that the command uses but the sidecar does not govern. */
   readonly warnings: string;
   /**
-   * Resolves to the agent's usage since it joined, including other processes with the same agent name, or to undefined
-   * if the sidecar is unavailable.
+   * Resolves to the agent's usage since it joined, or to undefined if the sidecar is unavailable. The usage includes
+   * other processes with the same agent name.
    */
   usage(): Promise<readonly UsageRow[] | undefined>;
 };
@@ -42,7 +47,7 @@ type JoinOptions = {
   readonly env: NodeJS.ProcessEnv;
   readonly version: string;
   readonly needsProxy?: boolean;
-  /** The team server for which `base` is the relay. */
+  /** If `base` is a relay, the team server that it forwards to. */
   readonly server?: URL | undefined;
 };
 
@@ -52,7 +57,7 @@ export async function join(
   agent: string,
   { env: given, version, needsProxy, server = base }: JoinOptions,
 ): Promise<JoinResult> {
-  // A base URL that `serve` printed already points at this sidecar, and is not an upstream.
+  // A base URL that `serve` printed already points at this sidecar, so it must not be treated as an upstream.
   const isJoined = (variable: string): boolean =>
     isSidecarAt(URL.parse(given[variable] ?? ''), Number(base.port));
   const env = Object.fromEntries(Object.entries(given).filter(([variable]) => !isJoined(variable)));
@@ -77,7 +82,8 @@ export async function join(
       `the sidecar at ${server.origin} runs flyball ${about.flyball}, but this is version ${version}: ${fix}`,
     );
   }
-  // All builds between two releases have the same version, so also check that run ids are understood.
+  // Also check that the sidecar supports run ids. The version check is not enough, because all builds between two
+  // releases report the same version.
   if ((await getView(new URL(agentUrl(base.origin, agent, 'any')), '/v1/about')).kind === 'rejected')
     return rejected(
       `the sidecar at ${server.origin} runs an older build of flyball: restart it with this build`,
@@ -155,7 +161,7 @@ async function usageSince(
   before: UsageView | undefined,
 ): Promise<readonly UsageRow[] | undefined> {
   let now = await readUsage(asAgent);
-  // The sidecar aborts and settles the calls that the command left open once it sees their connections close.
+  // Wait for the command's open calls. The sidecar aborts and settles them once it sees their connections close.
   for (let polls = 0; now !== undefined && now.openCalls > 0 && polls < MAX_POLLS; polls++) {
     await pause(POLL_MS);
     now = await readUsage(asAgent);

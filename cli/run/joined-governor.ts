@@ -8,7 +8,7 @@ import { logOf } from '../serve/in-process-sidecar.ts';
 import type { CommandGovernor, GovernorOptions } from './governor-types.ts';
 import { join } from './join.ts';
 
-/** Joins the sidecar at `url` as this agent. An https URL is that of a team server. */
+/** Joins the sidecar at `url` as this agent. An https URL refers to a team server. */
 export function joinGovernor(url: URL, options: GovernorOptions, agent: string): Promise<CommandGovernor> {
   return (url.protocol === 'https:' ? joinTeam : joinSidecar)(url, options, agent);
 }

@@ -1,7 +1,8 @@
-// Base URLs that a command may load itself, from env files or client-specific variables.
+// Base URLs that a command may load by itself, from env files or client-specific variables.
 //
-// Invariant: such a URL never becomes the provider's upstream, because a program that does not read it must not have
-// its key sent there. It is registered as an additional provider address instead, so that its host is captured.
+// Invariant: such a URL never becomes the provider's upstream. Otherwise a program that does not load the URL would
+// have its API key sent there. Instead, the URL is registered as an additional address for the provider, so that calls
+// to its host are captured.
 
 import { addressOf, type NamedUpstreams, providersBeside } from '../../lib/agent-env/base-urls.ts';
 import { CLIENTS, type Client } from '../../lib/agent-env/clients.ts';
@@ -30,9 +31,9 @@ const VARIABLES = [
 ];
 
 /**
- * Finds the base URLs in these files and in the agent-specific variables of `env`. Skips providers that the user
- * configured explicitly, and the default address of a provider that is always overridden, since the key is sent there
- * anyway.
+ * Finds the base URLs in these files and in the agent-specific variables of `env`. Providers that the user configured
+ * explicitly are skipped. A provider's default address is also skipped if Flyball always overrides that provider's base
+ * URL, because the API key is sent to that address anyway.
  */
 export function findOwnAddresses(
   files: readonly EnvFile[],
@@ -67,8 +68,9 @@ export function findOwnAddresses(
 }
 
 /**
- * Returns `upstreams` with an additional address for each URL. A host in `named` keeps its name, because policies rely
- * on it. `isSidecar` identifies URLs that must not be forwarded to.
+ * Returns `upstreams` with an additional address for each URL. A host that is already in `named` keeps its name,
+ * because policies rely on that name. URLs for which `isSidecar` returns true are skipped, because calls must not be
+ * forwarded to them.
  */
 export function withOwnAddresses(
   upstreams: NamedUpstreams | undefined,

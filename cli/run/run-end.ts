@@ -86,7 +86,7 @@ function findRequireFailure(coverage: Coverage, usage: EndedRun['usage']): strin
 }
 
 function toCoverage({ usage = [], hosts, unmatchedPolicies }: EndedRun, hasTunnels: boolean): Coverage {
-  // The forward proxy counts a tunnel under the name of its host, but cannot read the model calls in it.
+  // The forward proxy counts a tunnel under its host name, but cannot see the model calls inside the tunnel.
   for (const { upstream, admitted } of hasTunnels ? usage : [])
     if (admitted > 0 && providerAtHost(upstream) !== undefined) hosts.seen({ host: upstream, port: 443 });
   return { governedCalls: countGovernedCalls(usage), ...hosts.lists(), unmatchedPolicies };

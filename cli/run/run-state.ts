@@ -13,13 +13,19 @@ import { hasBudget } from '../serve/policy-notes.ts';
 import { SERVE_NAME, sharedBudgetFolder } from '../serve/shared-state.ts';
 
 type RunState = {
-  /** The user's state folder, or undefined with --state or --control, which decide where budgets are kept. */
+  /**
+   * The user's state folder. Undefined if --state or --control is set, because those flags determine where budgets are
+   * stored.
+   */
   readonly budgets: BudgetFolder | undefined;
-  /** How a top-up reaches this run's budgets, or undefined if a control plane has them. */
+  /** The information needed to top up this run's budgets, or undefined if a control plane manages them. */
   readonly topUps: TopUpRoute | undefined;
   /** Deletes the budgets that end with this run. Call it after the sidecar has closed. */
   forgetBudgets(): Promise<void>;
-  /** Returns a warning for each `flyball serve` whose spending does not count toward these policies' budgets. */
+  /**
+   * Returns a warning for each `flyball serve` process that tracks its spending separately from these policies'
+   * budgets.
+   */
   describeSeparate(policies: readonly Policy[]): string[];
 };
 

@@ -190,7 +190,7 @@ async function start(invocation: RunInvocation, flagPolicy: PolicyFile | undefin
   if (!settings.holdKeys) return govern(invocation, flagPolicy, undefined);
   const held = (await import('./hold-keys.ts')).holdKeys(rest, terminal.env, settings.upstreams);
   if (held.kind === 'invalid') return fail(`${given.get('holdKeys')}: ${held.problem}`, EXIT.usage);
-  // From here on, no variable or helper process can inherit a key.
+  // From here on, use the environment without API keys, so that no variable or helper process can inherit a key.
   return govern({ ...invocation, terminal: { ...terminal, env: held.env } }, flagPolicy, held);
 }
 
@@ -275,7 +275,8 @@ function usageProblem({ settings, given, rest, terminal }: RunInvocation): strin
     return '--forward-proxy cannot be used with a team server, which does not act as a proxy for other machines';
   if (settings.join !== undefined && settings.forwardProxy && settings.capture === 'all')
     return `${given.get('capture')}: all cannot be combined with --forward-proxy when --join is set`;
-  // An empty variable is more likely a mistake in a script than a request to run without limits.
+  // If the policies variable is set but empty, require policies. An empty value is more likely a mistake in a script
+  // than a request to run without limits.
   const needsPolicies = terminal.env[TABLE.policies.env] === '';
   if (settings.join === undefined)
     return settingsProblem(given, needsPolicies) ?? pageProblem(settings.open ? '--open' : undefined, given);

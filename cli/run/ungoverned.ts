@@ -52,8 +52,8 @@ export function describeUngoverned(command: EndedCommand, usage: readonly UsageR
 }
 
 /**
- * Whether Ollama clients were not redirected from the default address. If a variable is set, a separate warning
- * applies.
+ * Whether Ollama clients still use their default address instead of the sidecar. The case in which an Ollama variable
+ * is set has a separate warning.
  */
 function isOllamaLeftOut({ env, upstreams }: EndedCommand): boolean {
   return PROVIDERS.some(

@@ -1,5 +1,5 @@
-// The environment of a governed command. Its base URLs point at the sidecar, and their earlier values become the
-// upstreams.
+// Builds the environment for a governed command. The base URLs are pointed at the sidecar, and their original values
+// become the sidecar's upstreams.
 
 import { catalogApisAt } from '../../core/providers/hosts.ts';
 import {
@@ -49,7 +49,9 @@ export function ownUpstreams(env: NodeJS.ProcessEnv): OwnUpstreams {
   return problems.length > 0 ? { kind: 'invalid', problems } : { kind: 'found', urls };
 }
 
-/** The providers whose base URLs are overridden for a command: the standard ones, and those that it uses. */
+/**
+ * Returns the providers whose base URLs are overridden: the standard providers, plus any others that the command uses.
+ */
 export function overriddenProviders(env: NodeJS.ProcessEnv, named?: NamedUpstreams): ProviderAddress[] {
   return providersBeside(PROVIDERS, named).filter(
     (provider) =>
@@ -59,7 +61,10 @@ export function overriddenProviders(env: NodeJS.ProcessEnv, named?: NamedUpstrea
   );
 }
 
-/** Like `overriddenProviders`, for a command that joins a sidecar, which may not have the command's AWS keys. */
+/**
+ * Like `overriddenProviders`, but for a command that joins a sidecar. AWS keys are ignored, because the joined sidecar
+ * may not have them.
+ */
 export function joinedProviders(env: NodeJS.ProcessEnv): ProviderAddress[] {
   return overriddenProviders(withoutAwsKeys(env));
 }
@@ -89,12 +94,13 @@ export function describeUnclearProviders(
   return lines.join('') + describePlainUpstreams(named);
 }
 
-/** One warning line for each upstream that has the name of a provider, but not its API. */
+/** Returns a warning line for each upstream that is named after a provider but does not use that provider's API. */
 export function describePlainUpstreams(named: NamedUpstreams | undefined): string {
   const plain = PROVIDERS.filter(({ name, usedIfSet, catalog }) => {
     const url = named?.get(name);
     if (!usedIfSet || url === undefined || url.api) return false;
-    // The catalog has generic names such as `echo`, so a name match on a different host is a coincidence.
+    // Require the host to be in the catalog too. The catalog has generic names such as `echo`, so a matching name alone
+    // may be a coincidence.
     return catalog === undefined || catalogApisAt(url.hostname).length > 0;
   });
   const hints = plain.map(
@@ -148,8 +154,8 @@ function joinedFix({ name, baseUrlVariables }: ProviderAddress, url: string): st
 }
 
 /**
- * Returns a hint on governing the command's Bedrock calls, or undefined if its variables or flags already mention
- * Bedrock.
+ * Returns a hint that explains how to govern the command's Bedrock calls. Returns undefined if the command's variables
+ * or flags already mention Bedrock.
  */
 export function findBedrockFix(
   env: NodeJS.ProcessEnv,
@@ -181,7 +187,8 @@ function likelyUrl({ name }: ProviderAddress, env: NodeJS.ProcessEnv): string {
 
 /** Parses the value of a base URL variable into an upstream URL. Returns undefined if it is invalid. */
 export function parseBaseUrl(provider: ProviderAddress, value: string): URL | undefined {
-  // Treat a value with `$` as invalid: how variable references expand depends on the program that reads the env file.
+  // Treat a value that contains `$` as invalid, because programs that read env files expand variable references in
+  // different ways.
   const found = value.includes('$')
     ? undefined
     : urlOf(provider, { [provider.baseUrlVariables[0] ?? '']: value });
@@ -224,8 +231,9 @@ function baseUrlOf(provider: ProviderAddress, env: NodeJS.ProcessEnv): BaseUrl {
 }
 
 /**
- * The upstreams that the environment of this process sets. `containers` is the number of containers in the pod whose
- * environments were passed to it. Each of them has its own address for each provider (`openai.1`).
+ * Returns the upstreams that are configured in this process's environment. In a pod, that environment includes
+ * variables from the agent containers, and `containers` is their number. Each container gets its own address for each
+ * provider, such as `openai.1`.
  */
 export function allUpstreams(env: NodeJS.ProcessEnv, containers: number): OwnUpstreams {
   const urls = new Map<string, URL>();
@@ -242,8 +250,8 @@ export function allUpstreams(env: NodeJS.ProcessEnv, containers: number): OwnUps
 }
 
 /**
- * Builds the command's environment: sets base URLs under `base`, adds loopback to NO_PROXY, and removes the notice
- * secrets.
+ * Builds the command's environment. Points the base URLs at `base`, adds loopback addresses to NO_PROXY, and removes
+ * the secrets used for sending notices.
  */
 export function governedEnvironment(
   env: NodeJS.ProcessEnv,
@@ -258,7 +266,10 @@ export function governedEnvironment(
   };
 }
 
-/** A `governedEnvironment` whose calls to all other hosts go through the forward proxy at this URL. */
+/**
+ * Extends the result of `governedEnvironment` so that calls to all other hosts go through the forward proxy at this
+ * URL.
+ */
 export function withForwardProxy(env: NodeJS.ProcessEnv, proxy: string | undefined): NodeJS.ProcessEnv {
   if (proxy === undefined) return env;
   const direct = {
@@ -268,7 +279,10 @@ export function withForwardProxy(env: NodeJS.ProcessEnv, proxy: string | undefin
   return { ...env, ...proxyVariables(proxy), ...direct };
 }
 
-/** The variable with the gRPC address of the sidecar; empty if it serves no gRPC. */
+/**
+ * Returns the environment variable for the sidecar's gRPC address. The result is empty if the sidecar does not serve
+ * gRPC.
+ */
 export function grpcEnvironment(target: string | undefined): NodeJS.ProcessEnv {
   return target === undefined ? {} : { FLYBALL_GRPC: target };
 }

@@ -80,12 +80,12 @@ export type StandaloneOptions = {
 };
 
 export type StandaloneStart =
-  /** `policies` come from the policy files; empty under a control plane. */
+  /** `policies` contains the policies from the policy files. It is empty when a control plane is used. */
   | { readonly kind: 'started'; readonly sidecar: Sidecar; readonly policies: readonly Policy[] }
   /** One entry for each problem. */
   | { readonly kind: 'failed'; readonly problems: readonly string[] };
 
-/** The pod name of this process. The default stays the same across restarts only if the port is fixed. */
+/** Returns the pod name for this process. The default name is stable across restarts only if the port is fixed. */
 export function podName({ pod, port }: Pick<SidecarSettings, 'pod' | 'port'>): string {
   return pod ?? `${hostname()}:${port === 0 ? `pid-${process.pid}` : port}`;
 }
@@ -164,7 +164,10 @@ function confirmationOf({
     : chooseConfirmation(confirmation, terminal);
 }
 
-/** Shows the confirmation code, and registers the sidecar for this user's commands until it is closed. */
+/**
+ * Shows the confirmation code, and registers the sidecar so that the user's other commands can find it until it is
+ * closed.
+ */
 function offer(sidecar: Sidecar, confirmation: Confirmation, standalone: StandaloneOptions): Sidecar {
   const { terminal, name } = standalone;
   terminal.err(describeCode(confirmation));

@@ -1,4 +1,4 @@
-// Terminal messages about held and denied calls: at most one line a minute for each limit and each restricted tool.
+// Terminal messages about held and denied calls. Each limit and each restricted tool is reported at most once a minute.
 
 import { toKeyFlags } from '../../core/budgets/budget-search.ts';
 import { UNKNOWN } from '../../core/call/call.ts';
@@ -24,7 +24,7 @@ const MIN_HOLD_MS = 1_000;
 
 const MAX_COMMAND = 1_024;
 
-/** How `flyball budget` reaches the budgets of a run. */
+/** The information that `flyball budget` needs to top up a run's budgets. */
 export type TopUpRoute = {
   /** The flags that `flyball budget` needs to find the budgets. */
   readonly flags: string;
@@ -83,8 +83,8 @@ export class LimitNotes {
   }
 
   /**
-   * Describes the budget note sent to a model. Each outcome is reported once per budget, and again after a note was
-   * withdrawn.
+   * Describes the budget note that was sent to a model. Each outcome is reported once per budget. After a note is
+   * withdrawn, the outcomes can be reported again.
    */
   #nameNote({ budgetNote: note }: LimitedCall): string | undefined {
     if (note === undefined) return undefined;
@@ -126,7 +126,7 @@ function describe({ outcome, waitMs, heldMs, reason }: LimitedCall, cause: strin
     : undefined;
 }
 
-/** Names the limit, the policy that forbids a tool, or Flyball itself. */
+/** Returns the name of whatever held or denied the call: a limit, a policy that forbids the tool, or Flyball itself. */
 function causeOf({ binding }: LimitedCall): string {
   if (binding === undefined) return 'flyball';
   const { policy, limit } = binding;

@@ -1,5 +1,5 @@
-// Finds the other sidecars of this user that a new sidecar's calls will pass through. That happens in a shell that has
-// the base URLs of `flyball serve`, and in a nested run.
+// Finds the user's other sidecars that lie between a new sidecar and its upstreams. Sidecars are chained in a nested
+// run, and when the shell's base URLs point at `flyball serve`.
 
 import type { NamedUpstreams } from '../../lib/agent-env/base-urls.ts';
 import { isSidecarAt } from '../../sidecar/upstream/forwarding-loop.ts';
@@ -12,7 +12,10 @@ import { SERVE_NAME } from './shared-state.ts';
  */
 export type OuterSidecar = LocalSidecar & { readonly upstreams: readonly string[] };
 
-/** The registered sidecars that are an upstream, or that govern this process. `named` upstreams replace `builtIn` ones. */
+/**
+ * Returns the registered sidecars that this process's calls pass through, because they are one of its upstreams or
+ * govern it. `named` upstreams take precedence over `builtIn` ones.
+ */
 export function findOuterSidecars(
   env: NodeJS.ProcessEnv,
   builtIn: ReadonlyMap<string, URL>,
@@ -27,7 +30,10 @@ export function findOuterSidecars(
   });
 }
 
-/** Explains in one line the effect of passing through this sidecar. `serve` only has budgets from policy files. */
+/**
+ * Returns a one-line note that calls also pass through this outer sidecar. If it is `flyball serve`, double charging is
+ * mentioned only with policy files, because `serve` gets budgets only from those.
+ */
 export function describeOuter({ name, origin }: OuterSidecar, hasPolicyFiles: boolean): string {
   const twice =
     hasPolicyFiles || !name.startsWith(SERVE_NAME)

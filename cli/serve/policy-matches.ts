@@ -18,9 +18,12 @@ import type { ConcludedCall } from '../../sidecar/call/call-observer.ts';
 type Matcher = (call: Call) => boolean;
 
 /**
- * Tracks which policies have matched a call. A policy must select the call's agent. It then matches if one of its
- * limits applies to the call or to an alternative model that the call can use, or if it has tool rules and the call is
- * a tool call. A policy with session limits, or with neither limits nor tool rules, matches every call.
+ * Tracks which policies have matched a call. A policy matches if it selects the call's agent and any of the following
+ * is true:
+ * - One of its limits applies to the call, or to an alternative model that the call can use.
+ * - It has tool rules, and the call is a tool call.
+ * - It has session limits.
+ * - It has neither limits nor tool rules.
  */
 export class PolicyMatches {
   readonly #matched = new Set<string>();

@@ -25,8 +25,8 @@ type PolicyNotesOptions = {
 };
 
 /**
- * Returns the callback that reports each load of policies. A second start attempt reads revision 1 again, which is
- * reported only once. `agent` has the labels from a control plane, if they replace the configured labels.
+ * Returns a callback that reports each policy load. Revision 1 is reported only once, even though a second start
+ * attempt loads it again. `agent` is set if labels from a control plane replace the configured labels.
  */
 export function announcePolicies({
   settings,
@@ -70,7 +70,10 @@ function describeBroken(load: Extract<PolicyLoad, { kind: 'broken' }>, revision:
   return `flyball: ${what}:\n${describeProblems(load)}`;
 }
 
-/** Maximum number of warnings and non-matching policies printed on each change, because terminal writes block calls. */
+/**
+ * The maximum number of warnings and non-matching policies to print on each change. The output is limited because
+ * writing to the terminal blocks calls.
+ */
 const MAX_LINES_AGAIN = 100;
 
 const MAX_WARNING = 1_024;
@@ -89,8 +92,8 @@ function describeUnread(problems: readonly SourceProblem[]): string {
 }
 
 /**
- * Describes the policies received from a control plane: counts, plus new warnings for those that apply to this sidecar.
- * Most apply to other sidecars.
+ * Describes the policies received from a control plane. Most of them apply to other sidecars, so this reports only
+ * counts, plus any new warnings for the policies that apply to this sidecar.
  */
 function describeReceived(
   { policies, warnings }: Extract<PolicyLoad, { kind: 'loaded' }>,
@@ -129,7 +132,7 @@ function describeLoaded(
   ].join('');
 }
 
-/** The labels that the policy requires and this sidecar lacks, with the flags that set them. */
+/** Lists the labels that this sidecar would need in order to match the policy, and the flags that set them. */
 function missing(policy: Policy, { labels, namespaceLabels }: Selectable): string[] {
   const wanted = (selector: Selector, given: LabelSet): string =>
     toSelectorText(selector.filter((requirement) => !matchesLabels([requirement], given)));

@@ -1,14 +1,13 @@
-// Lets a descendant of `flyball run` find its sidecar without FLYBALL_URL. MCP clients pass on little more than PATH
-// and HOME, so each run writes its address to a file that is named after its process id.
+// Lets a descendant of `flyball run` find the run's sidecar without FLYBALL_URL. This is needed because MCP clients
+// pass little more than PATH and HOME to their servers. Each run writes its address to a file named after its process
+// id.
 
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { openOwnFolder, ownFolders } from '../command/own-temp-folder.ts';
 
-/**
- * `started` distinguishes a process from an earlier one with the same id, which was killed and left its file behind.
- */
+/** `started` is the process start time. It guards against pid reuse, because a killed run leaves its file behind. */
 type ProcessFacts = { readonly parent: number; readonly started: string };
 
 /** Writes the address of this run, if possible. Returns a function that removes it. */
@@ -23,7 +22,10 @@ export function publishRunAddress(url: string, temp?: string): () => void {
   }
 }
 
-/** The FLYBALL_URL of the nearest run among the process `first` and its ancestors; undefined if there is none. */
+/**
+ * Searches the process `first` and its ancestors for the nearest run, and returns that run's FLYBALL_URL. Returns
+ * undefined if there is none.
+ */
 export function findRunAddress(first = process.ppid, temp?: string): string | undefined {
   try {
     const folders = ownFolders(temp);

@@ -1,6 +1,6 @@
-// Saves the held and denied decisions of `flyball run`, so that `flyball explain` finds them after the run. They go
-// into two files of bounded size in the user's state folder. The files have the format of a decision log: no prompts,
-// arguments or keys.
+// Saves the decisions for held and denied calls, so that `flyball explain` can find them after `flyball run` has ended.
+// They are stored in two size-limited files in the user's state folder. The files use the decision log format, so they
+// contain no prompts, arguments or keys.
 
 import { appendFileSync, existsSync, renameSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -17,7 +17,10 @@ const MAX_FILE_BYTES = 4 * 2 ** 20;
 const MAX_PENDING = 100;
 const WRITE_MS = 500;
 
-/** Maximum number of allowed calls whose settle lines are written when the command ends. The newest are kept. */
+/**
+ * The maximum number of allowed calls to track. Their settle lines are written when the command ends. If there are
+ * more, the newest are kept.
+ */
 const MAX_OPEN = 1_000;
 
 /** Saves the decisions of one run. Write errors are ignored. */
@@ -81,7 +84,7 @@ export async function findSavedDecision(
   return undefined;
 }
 
-/** The files of saved decisions that exist, the newer one first. */
+/** Returns the saved decision files that exist, newest first. */
 export function savedDecisionFiles(folder: string | undefined): string[] {
   return folder === undefined ? [] : FILES.map((name) => join(folder, name)).filter(existsSync);
 }

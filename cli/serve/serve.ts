@@ -117,7 +117,7 @@ async function start({
       pod: podName(settings),
     },
     ports: [{ port: settings.port, healthPort: settings.healthPort }],
-    // A server's piped or redirected output usually goes to a log collector.
+    // If a server's output is piped or redirected, it usually goes to a log collector.
     logForm:
       settings.summary !== 'json' && settings.podState === undefined && terminal.isErrOnScreen()
         ? 'text'

@@ -13,8 +13,9 @@ const FOR_TOKENS: ReadonlySet<string> = new Set([
 const FOR_CONTROL: ReadonlySet<string> = new Set(['controlCa', 'controlCert', 'controlKey', 'controlToken']);
 
 /**
- * The problem and its fix in one sentence; undefined if there is none. `given` maps each setting that the user set to
- * its flag or variable. Without `needsPolicies`, policies and a control plane are both optional.
+ * Returns a one-sentence description of the problem and its fix, or undefined if there is no problem. `given` maps each
+ * explicitly set setting to its flag or variable. Unless `needsPolicies` is set, neither policies nor a control plane
+ * are required.
  */
 export function settingsProblem(
   given: ReadonlyMap<string, string>,
@@ -42,8 +43,8 @@ function controlProblem(given: ReadonlyMap<string, string>): string | undefined 
 }
 
 /**
- * Returns an error if user token settings are given without --user-keys, because they would wrongly suggest that users
- * are verified.
+ * Returns an error if user token settings are given without --user-keys. Accepting them would wrongly suggest that
+ * users are being verified.
  */
 function tokenProblem(given: ReadonlyMap<string, string>): string | undefined {
   const ineffective = originsOf(given, FOR_TOKENS);

@@ -1,4 +1,4 @@
-// The budgets and the history that all of a user's runs share, and that `flyball serve` can share too.
+// The budgets and usage history shared by all of a user's runs. `flyball serve` can share them too.
 
 import { boolean } from '../../lib/runtime/setting-parsers.ts';
 import type { BudgetFolder } from '../../sidecar/state/persistent-usage.ts';
@@ -15,7 +15,10 @@ export const SHARED_STATE = {
 /** The name of `flyball serve` in the registry of running processes. */
 export const SERVE_NAME = 'flyball serve';
 
-/** The user's state folder. If it cannot be used, one warning says that budgets are reset at each `occasion`. */
+/**
+ * Returns the user's state folder for budgets. If the folder is unusable, a single warning says that budgets are reset
+ * on every run or start, depending on `occasion`.
+ */
 export function sharedBudgetFolder(terminal: Terminal, occasion: 'run' | 'start'): BudgetFolder {
   let isReported = false;
   return {
@@ -28,7 +31,9 @@ export function sharedBudgetFolder(terminal: Terminal, occasion: 'run' | 'start'
   };
 }
 
-/** Why --shared-state conflicts with the other `given` settings; undefined if it does not. */
+/**
+ * Returns an error message if --shared-state conflicts with the other `given` settings, or undefined if it does not.
+ */
 export function sharedStateProblem(given: ReadonlyMap<string, string>): string | undefined {
   if (given.has('listen'))
     return `${SHARED_STATE.flag} cannot be combined with ${given.get('listen')}: use --state DIR for a team server`;

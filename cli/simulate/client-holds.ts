@@ -1,4 +1,5 @@
-// How long simulated calls may be held. A decision log does not record the client of a call or its timeout.
+// Determines how long simulated calls may be held. This has to be assumed, because a decision log records neither a
+// call's client nor its timeout.
 
 import type { Call } from '../../core/call/call.ts';
 import type { HoldPolicy } from '../../core/chain/hold-policy.ts';
@@ -11,8 +12,8 @@ import { MCP_HOLD } from '../../sidecar/mcp/protocol.ts';
 export const SDK_TIMEOUT_MS = 600_000;
 
 /**
- * Returns a function that gives each call's hold policy. Model clients declare `timeoutMs` (0 for none). Tool calls use
- * the hold policy of the MCP SDKs.
+ * Returns a function that gives the hold policy for a call. Model clients are assumed to declare a timeout of
+ * `timeoutMs`, where 0 means no timeout. Tool calls use the hold policy for the MCP SDKs.
  */
 export function createClientHolds(timeoutMs: number): (call: Call) => HoldPolicy {
   const modelHold = holdOf(

@@ -46,13 +46,15 @@ export type Replay = {
   readonly firstMs: number;
   readonly lastMs: number;
   /**
-   * The scope in which policies apply. It is `process`, as under `flyball run`, if the logs have a single namespace and
-   * no policy is in that namespace.
+   * The scope in which policies apply. If the logs have a single namespace and no policy is in that namespace, the
+   * scope is `process`, as it is for `flyball run`.
    */
   readonly reach: LimitScope;
 };
 
-/** Tolerance for out-of-order calls. A call within it is replayed late, and any other is skipped. */
+/**
+ * The tolerance for out-of-order calls. A call that is at most this late is still replayed. A later call is skipped.
+ */
 const MAX_LATE_MS = 60_000;
 
 const NO_ARGUMENTS = {};
@@ -109,8 +111,8 @@ class Replayer {
   readonly #holdOf: ReturnType<typeof createClientHolds>;
   readonly #clusterReplay: Reading;
   /**
-   * A second replay in which policies apply regardless of namespace. It is maintained as long as the logs could come
-   * from a single `flyball run`.
+   * A second replay, in which policies apply regardless of namespace. It is dropped once it is clear that the logs
+   * cannot come from a single `flyball run`.
    */
   #processReplay: Reading | undefined;
   #lastMs: number;
@@ -166,7 +168,7 @@ class Replayer {
 
 function toCall(line: DecisionLine): Call {
   const { kind, tenant, agent, user, userVerified, session, tool, model, upstream, pod } = line;
-  // The log does not record whether an HTTP tool call was an MCP call, so the call gets the names of both kinds.
+  // The log does not record whether an HTTP tool call used MCP, so the call gets both its HTTP and its MCP names.
   const server = kind === 'HTTP' ? upstream : undefined;
   return {
     kind,

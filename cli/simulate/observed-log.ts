@@ -19,14 +19,14 @@ export type ObservedLog = {
 };
 
 /**
- * Bounds on open calls that wait for their settle line. Each takes about 1 KiB. `maxMs` exceeds the default call
- * timeout.
+ * Limits on the open calls that are waiting for their settle line. Each call takes about 1 KiB. `maxMs` is longer than
+ * the default call timeout.
  */
 const JOIN_BOUNDS = { maxCalls: 65_536, maxMs: 30 * 60_000 };
 
 const MAX_TENANTS = 16;
 
-/** Whether the line's timestamp is in range. It may not be in a corrupt line. */
+/** Whether the line's timestamp is in the valid range. A corrupt line may have an out-of-range timestamp. */
 export function hasTime({ ts }: LogLine): boolean {
   return ts >= 0 && ts < Date.UTC(9000, 0);
 }

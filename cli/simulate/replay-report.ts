@@ -68,7 +68,9 @@ function toVerdict({ calls, denied, held, changed }: Figures): string {
   return `Of ${counted(calls, 'call')}, ${toCount(denied)} would have been denied${others}`;
 }
 
-/** A table of agents, and a table of the limits that held, denied or changed each agent's calls. */
+/**
+ * Builds two tables. The first lists the agents. The second lists the limits that held, denied or changed their calls.
+ */
 function tablesOf({ sums: { agents, total } }: Replay): ReportBlock[] {
   const isAlone = agents.every(({ namespace }) => namespace === agents[0]?.namespace);
   const nameOf = ({ namespace, agent }: SimulatedAgent): string =>

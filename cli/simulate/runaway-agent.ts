@@ -36,17 +36,17 @@ export type Runaway = {
 };
 
 /**
- * `repeats`: each call has the same tool result as the one before, which `anomaly` detects. `varies`: each has a new
- * result.
+ * The kind of loop. With `repeats`, every call has the same tool result, which the `anomaly` rule detects. With
+ * `varies`, every call has a new result.
  */
 export type Loop = 'repeats' | 'varies';
 
-/** How long the agent has run, and the calls that were allowed by then with their cost. */
+/** A point in the simulation: the elapsed time, the number of calls allowed so far, and their total cost. */
 export type RunawaySpend = { readonly afterMs: number; readonly calls: number; readonly costMicros: number };
 
 export type RunawayEvent = RunawaySpend & OutcomeCause;
 
-/** The first time of each event in the simulated month; undefined if the event never happens. */
+/** When each event first happens in the simulated month. A field is undefined if its event never happens. */
 export type RunawayTimeline = {
   readonly loop: Loop;
   /** The first alert from `anomaly`. */
@@ -55,11 +55,14 @@ export type RunawayTimeline = {
   readonly changed: RunawayEvent | undefined;
   readonly denied: RunawayEvent | undefined;
   /**
-   * The denial after which no call is allowed within the month. `resumesAfterMs` is set if the denial includes a later
+   * The denial that stops the agent for the rest of the month. `resumesAfterMs` is set if the denial includes a later
    * retry time.
    */
   readonly stopped: (RunawayEvent & { readonly resumesAfterMs: number | undefined }) | undefined;
-  /** If the agent is not stopped: the first long-term budget that it would exhaust at its rate so far. */
+  /**
+   * The long-term budget that the agent would exhaust first if it kept spending at the same rate. Applies only if the
+   * agent is not stopped.
+   */
   readonly outlook: (OutcomeCause & { readonly afterMs: number }) | undefined;
   /** Cumulative spend at each of HORIZONS_MS. */
   readonly spent: readonly RunawaySpend[];
@@ -75,12 +78,15 @@ const MONTH_MS = 30 * DAY_MS;
 const HORIZONS_MS = [HOUR_MS, DAY_MS, MONTH_MS] as const;
 
 /**
- * A time in a year that begins on a Monday, and is after the end of every timed stop. Fixed, so that results are
- * comparable.
+ * A time within the simulated year. The year begins on a Monday, and is late enough that every timed stop has expired.
+ * It is fixed so that results are comparable.
  */
 const IN_THE_YEAR_MS = Date.UTC(2080, 5);
 
-/** An exhausted budget with one of these periods counts as stopping the agent. Shorter periods reset soon. */
+/**
+ * Long budget periods. Exhausting a budget with one of these periods counts as stopping the agent, whereas budgets with
+ * shorter periods reset soon.
+ */
 const LONG_PERIODS: readonly (PeriodName | undefined)[] = ['Month', 'Quarter', 'Year', 'Total'];
 
 /** The name of the agent, its session and its pod. */
@@ -121,14 +127,20 @@ export function toRunawayCall(
   return { call, use: { usage, costMicros: costMicros(price, usage), durationMs: callMs, isSent: true } };
 }
 
-/** The time zone of the first calendar budget. The agent starts at New Year in this zone, when every period begins. */
+/**
+ * Returns the time zone of the first calendar budget. The simulation starts at New Year in this zone, because every
+ * period begins then.
+ */
 export function timeZoneOf(policies: readonly Policy[]): string {
   const bounds = policies.flatMap(({ limits }) => limits.map(({ bound }) => bound));
   const calendars = bounds.flatMap((bound) => (bound.kind === 'budget' ? [bound.calendar] : []));
   return calendars.find(({ period }) => period !== 'Total')?.timeZone ?? 'UTC';
 }
 
-/** Simulates a month of the agent under these policies, once for each kind of loop that they distinguish. */
+/**
+ * Simulates the agent for a month under these policies. If the policies treat the kinds of loop differently, each kind
+ * is simulated separately.
+ */
 export function simulateRunaway(
   policies: readonly Policy[],
   runaway: Runaway,
@@ -147,7 +159,10 @@ type Behaviour = { readonly given: SimulatedCall; readonly hold: HoldPolicy; rea
 
 type FirstEvents = { -readonly [Name in 'noticed' | 'held' | 'changed' | 'denied']: RunawayTimeline[Name] };
 
-/** Builds the conversation turn after `calls` calls, each of which added a tool call and its result. */
+/**
+ * Builds the conversation turn that follows `calls` earlier calls. Each earlier call added one tool call and its
+ * result.
+ */
 function turnAfter(calls: number, loop: Loop): ConversationTurn {
   const result = loop === 'repeats' ? 1 : calls;
   const news = [{ call: result, same: result, alike: result, failure: 0, wording: 0, lines: 0 }];
@@ -217,7 +232,7 @@ class RunawayAgent {
   #outlook(): RunawayTimeline['outlook'] {
     const ends = [...this.#limits.values()].flatMap((rule) => {
       const { calendar } = rule.shape;
-      // A paced budget is not exhausted before the end of its period.
+      // Skip a paced budget, because it cannot be exhausted before its period ends.
       if (
         calendar === undefined ||
         rule.headStartPercent !== undefined ||
@@ -253,7 +268,8 @@ class RunawayAgent {
       this.#firstEvents.held ??= this.#moment(heldBy, this.#nowMs - heldMs);
     if (outcome.kind === 'denied') {
       const { denial } = outcome;
-      // A quarantine's denial has no `policy`, unlike a denial from a stop defined in a policy.
+      // A denial without a `policy` comes from a quarantine. If the stop is defined in a policy, the denial names that
+      // policy.
       if (denial.reason === 'STOPPED' && denial.policy === undefined && this.#anomaly !== undefined)
         this.#denied(this.#moment(this.#anomaly), undefined, QUARANTINE_MS);
       else

@@ -22,16 +22,22 @@ import { ToolMeter } from '../../sidecar/protocol/meter/tool-meter.ts';
 export type SimulatedCharge = Pick<DecideRequest, 'call' | 'cost' | 'metering' | 'output'> & {
   /** The cost of the call with at most `cap` output tokens. */
   costMicros(cap: number | undefined): number;
-  /** The progress of a model call that has run for `ranMs` under this cap, without any output yet. */
+  /**
+   * Returns the progress of a model call after `ranMs`, given the output cap. The call is assumed to have produced no
+   * output yet.
+   */
   readonly progress?: (ranMs: number, cap: number | undefined) => MeteredProgress;
-  /** Ends the call under this cap and returns its charge. The estimator learns from it. */
+  /** Ends the call with the given output cap and returns its charge. The token estimator learns from the result. */
   end(cap: number | undefined): CostVector;
 };
 
-/** The request body is assumed to be prose. The estimator learns the difference, as in a sidecar. */
+/**
+ * The assumed request size per token, which is typical for prose. The token estimator corrects for any difference over
+ * time, as it does in a real sidecar.
+ */
 const BYTES_PER_TOKEN = 4;
 
-/** A request for one completion, whose output cap a strict limit may lower. */
+/** A request for a single completion. A strict limit may lower its output cap. */
 const REQUEST: MeterRequestFacts = {
   stream: false,
   background: false,
@@ -51,7 +57,9 @@ export class SimulatedMeter {
     this.#prices = prices;
   }
 
-  /** Meters a call. With a different `model`, the call uses the same tokens at the price of that model. */
+  /**
+   * Meters a call. If `model` differs from the call's model, the same token counts are charged at the price of `model`.
+   */
   open({ call, use }: SimulatedCall, model = call.model): SimulatedCharge {
     if (call.kind === 'LLM' && model !== UNREADABLE_MODEL) return this.#openModel(call, use, model);
     const { usage, costMicros, durationMs, isSent } = use;
@@ -87,7 +95,7 @@ export class SimulatedMeter {
     return {
       call: { ...call, model, inputTokens: metered.cost[LEARNED + UNIT_INDEX.InputTokens] ?? 0 },
       cost: metered.cost,
-      // For a call without usage, it is unknown whether its model had a price.
+      // Treat a call without usage as completely metered, because it is unknown whether its model had a price.
       metering: usage === undefined ? 'complete' : metered.metering,
       output: metered.output,
       progress: (ranMs, cap) => metered.progress(0, ranMs, cap),

@@ -1,5 +1,5 @@
-// Runs a sidecar's governor and admission steps in virtual time. This file only takes the place of the HTTP front end:
-// it submits calls, and tops up and settles the allowed ones. It makes no decisions itself.
+// Runs a sidecar's governor and admission steps in virtual time. This file replaces only the HTTP front end. It submits
+// calls, extends the reservations of allowed calls, and settles them. It makes no decisions itself.
 
 import { UNKNOWN } from '../../core/call/call.ts';
 import { actualOf } from '../../core/decide/settlement.ts';
@@ -32,7 +32,10 @@ import { createSteps } from '../../sidecar/steps/steps.ts';
 import { type SimulatedCharge, SimulatedMeter } from './simulated-meter.ts';
 import { VirtualTime } from './virtual-time.ts';
 
-/** The client of a call: how long the call may be held, how its retry is recognized, and its conversation. */
+/**
+ * The client that makes a call. It determines how long the call may be held, how a retry is recognized, and which
+ * conversation the call belongs to.
+ */
 export type Caller = Pick<CallRequest, 'hold' | 'toRepeatable'> & { readonly turn?: ConversationTurn };
 
 export type SimulationOptions = {
@@ -51,7 +54,8 @@ type RunningCall = {
 };
 
 /**
- * The decider's bounds. A simulated week has 120,000 sweeps, so each sweep visits fewer keys than in a real sidecar.
+ * The decider's bounds. Each sweep visits fewer keys than in a real sidecar, because a simulated week has 120,000
+ * sweeps.
  */
 const BOUNDS = { ...DECIDER_BOUNDS, sweptAtOnce: 512 };
 
@@ -72,7 +76,7 @@ export class SimulatedSidecar {
   readonly #running = new Set<RunningCall>();
   /** The running calls that are charged for their time. */
   #timedCalls = 0;
-  /** The wait of the most recently denied call, which its result does not include. */
+  /** How long the most recently denied call waited. It is stored here because the denial result does not include it. */
   #deniedAfter = NO_WAIT;
 
   constructor(options: SimulationOptions) {
@@ -106,7 +110,7 @@ export class SimulatedSidecar {
     clock.every(TOP_UP_INTERVAL_MS, () => this.#topUp());
   }
 
-  /** The largest fraction of this limit that one key has used or reserved. */
+  /** Returns the highest utilization of this limit among all keys, as a fraction. Reserved units count as used. */
   usedShare(rule: LimitRule): number {
     const { views } = this.#context.governor;
     const written = views.rules.find(({ id }) => id === rule.id) ?? rule;

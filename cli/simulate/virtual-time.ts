@@ -18,8 +18,8 @@ export class VirtualTime implements Clock, Timers {
   #nowMs = 0;
 
   /**
-   * The wall clock begins at `startMs`. A month has millions of ticks, so between two other events an interval fires
-   * only its first and last tick, unless `needsEveryTick`.
+   * Starts the wall clock at `startMs`. To save time, an interval timer fires only its first and last tick between two
+   * other events, because a month has millions of ticks. If `needsEveryTick` returns true, no ticks are skipped.
    */
   constructor(startMs: number, needsEveryTick: () => boolean) {
     this.#startMs = startMs;

@@ -235,7 +235,7 @@ async function readSubject(
   return { target: namespace === undefined ? named : { ...named, namespace }, by };
 }
 
-/** The command line that lifts the stop of a target. */
+/** Returns the command line that lifts the stop on a target. */
 function toResume(target: StopTarget, program: string, { kind, control }: Target): string {
   const isEverywhere = kind === 'cluster' && target.namespace === undefined && Object.keys(target).length > 0;
   const place = control === undefined ? '' : ` --control ${control.origin}`;

@@ -71,7 +71,8 @@ export function machineStops(terminal: Terminal): StopAdmin {
 }
 
 /**
- * The running processes with a stop that this action would lift or shorten. They require the user's confirmation for that.
+ * Finds the running processes in which this action would lift or shorten a stop. Those processes require the user's
+ * confirmation.
  */
 async function findHolders(action: StopAction, { env }: Terminal): Promise<LocalSidecar[]> {
   const isLoosened = ({ target, untilMs }: StopAction): boolean =>

@@ -104,10 +104,11 @@ function readKey(globs: Iterable<readonly [string, string]> = []): string {
 }
 
 /**
- * Checks the flags for pasted typographic characters, which would make the stop match nothing. Applies only to new
- * stops, so that stops created by earlier versions can still be lifted. Users and sessions may contain any character.
+ * Checks the flags for pasted typographic characters, which would make the stop match nothing. User and session names
+ * are exempt, because they may contain any character. Only new stops are checked, so that stops created by earlier
+ * versions can still be lifted.
  *
- * @throws Problem (INVALID) if it finds such a character.
+ * @throws Problem (INVALID) if a flag contains such a character.
  */
 export function checkTyping(flags: SettingsOf<typeof TARGET_FLAGS>): void {
   for (const part of ['namespace', 'agent', 'tool'] as const) {
@@ -118,7 +119,10 @@ export function checkTyping(flags: SettingsOf<typeof TARGET_FLAGS>): void {
   }
 }
 
-/** Rejects a glob that cannot match what the user meant. A repeated flag arrives joined with a comma. */
+/**
+ * Parses a glob, and rejects it if it cannot match what the user meant. The values of a repeated flag arrive joined by
+ * commas.
+ */
 function readGlob(part: string, glob = ''): string {
   if (glob.length > MAX_ID_LENGTH)
     throw new Problem('INVALID', `--${part} must be at most ${MAX_ID_LENGTH} characters`);

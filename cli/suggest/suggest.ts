@@ -91,7 +91,10 @@ export const suggest: Command<typeof SUGGEST_SETTINGS> = reportingProblems({
   },
 });
 
-/** The decision logs, the name of the command, and its message if the logs have no allowed call. */
+/**
+ * The input for a suggestion: the decision logs, the command name, and the message to print if the logs contain no
+ * allowed calls.
+ */
 type SuggestionSource = {
   readonly paths: readonly string[];
   readonly command: string;
@@ -211,8 +214,8 @@ function lossWarnings({ unsettled, keysLeftOut }: ProfileCounts): string[] {
 }
 
 /**
- * The threshold for detecting timestamps in seconds. As a Unix time in seconds it falls in 2001, and ten times this
- * value is later than any real log.
+ * The threshold for detecting timestamps that are in seconds instead of milliseconds. Read as Unix time in seconds,
+ * this value is in 2001, and ten times this value is later than any real log.
  */
 const LEAST_SECONDS = 1e9;
 
@@ -279,7 +282,10 @@ function units(): SettingParser<readonly Unit[]> {
   };
 }
 
-/** The usage behind each suggested number of one namespace. `windowSeconds` is null for concurrency limits. */
+/**
+ * Converts the observed usage behind a namespace's suggested limits to JSON. `windowSeconds` is null for concurrency
+ * limits.
+ */
 function toObservedJson(namespace: string, limits: readonly SuggestedLimit[]): object[] {
   return limits.flatMap(({ name, unit, bound }) => {
     const windows = bound.kind === 'max' ? [{ windowMs: undefined, seen: bound.seen }] : bound.rates;

@@ -1,4 +1,4 @@
-// Renders suggested limits as a YAML policy, with a comment on the origin of each number.
+// Renders suggested limits as a YAML policy, with comments that explain how each number was derived.
 
 import { stringify } from 'yaml';
 import type { Unit } from '../../core/call/unit.ts';
@@ -72,7 +72,7 @@ function rateLines(unit: Unit, { windowMs, limit, burst, seen }: SuggestedRate):
 
 function seenText(unit: Unit, seen: UsageDistribution): string {
   const write = (steps: number): string => writeAmount(unit, steps).replaceAll('"', '');
-  // A percentile is accurate to 4 %, so more digits would mislead.
+  // Round the amount, because a percentile is only accurate to 4 % and more digits would be misleading.
   const amount = (steps: number): string => write(Math.min(roundUp(steps), seen.max));
   const keys = `${seen.keys}${seen.keys >= 100 ? ' or more' : ''} ${seen.keys === 1 ? 'key' : 'keys'}`;
   const thin = isThin(seen) ? ' (thin)' : '';

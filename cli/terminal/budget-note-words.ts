@@ -11,7 +11,7 @@ const WHY_NOT: Readonly<Record<string, string>> = {
   'no-room': 'the remaining budget was too small for another response; lower tellModelAtPercent',
 };
 
-/** Returns the rest of a sentence whose subject is the caller. */
+/** Describes the budget note as a sentence fragment. The calling code prepends a subject, such as the agent name. */
 export function describeBudgetNote({ outcome, policy, limit, isSigned }: BudgetNote): string {
   const nearEnd = `that the budget ${limitLabel(policy, limit)} is nearly spent`;
   if (outcome === 'resumed') return 'was notified that the earlier note about its budget no longer applies';

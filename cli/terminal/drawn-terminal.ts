@@ -1,14 +1,17 @@
-// A terminal that is shared with a child command. Messages are buffered while the command draws a full-screen UI, which
-// they would corrupt.
+// A terminal that is shared with a child command. Messages are buffered while the command shows a full-screen UI,
+// because printing them would corrupt the display.
 
 import { spawnSync } from 'node:child_process';
 
-/** Maximum messages buffered while the command draws. Later ones are dropped and counted. */
+/**
+ * The maximum number of messages to buffer while the command shows a full-screen UI. Further messages are dropped and
+ * counted.
+ */
 const MAX_BUFFERED = 100;
 
 /**
- * How long to cache the result that the command is drawing, because querying the terminal starts a process. A negative
- * result is never cached, because the command may begin to draw at any time.
+ * How long to cache a positive check for a full-screen UI. The result is cached because querying the terminal starts a
+ * process. A negative result is never cached, because the command may open its UI at any time.
  */
 const REUSE_MS = 200;
 
@@ -16,7 +19,7 @@ const REUSE_MS = 200;
 const RING =
   '\x1b]9;flyball: a call is waiting for your approval. In another terminal, run: flyball approvals\x07\x07';
 
-/** Writes messages immediately, or buffers them while the command draws. */
+/** Writes messages immediately, or buffers them while the command shows a full-screen UI. */
 export class DrawnTerminal {
   readonly #write: (text: string) => void;
   readonly #isDrawnNow: () => boolean;
@@ -43,7 +46,10 @@ export class DrawnTerminal {
     else this.#dropped += 1;
   }
 
-  /** Like `say`, for a call that waits for the user. If the text is buffered, rings the terminal bell. */
+  /**
+   * Like `say`, but for a message about a call that is waiting for the user. If the message has to be buffered, rings
+   * the terminal bell.
+   */
   alert(text: string): void {
     this.say(text);
     if (this.#isDrawn) this.#write(RING);
@@ -59,8 +65,8 @@ export class DrawnTerminal {
 }
 
 /**
- * Whether the terminal of standard error is in non-canonical mode. Full-screen programs set that mode; shells and
- * programs that print lines do not. Returns true if the mode cannot be read.
+ * Whether standard error is a terminal in non-canonical mode. Full-screen programs enable that mode, whereas shells and
+ * line-oriented programs do not. Returns true if the mode cannot be read.
  */
 function readsSingleKeys(): boolean {
   if (!process.stderr.isTTY) return false;

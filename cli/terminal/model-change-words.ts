@@ -3,7 +3,10 @@
 import type { ModelChange } from '../../core/decide/cheaper-models.ts';
 import { limitLabel } from '../../core/denial/denial.ts';
 
-/** Returns the rest of a sentence whose subject is the caller: `gets B in place of A: why`. */
+/**
+ * Describes the model change as a sentence fragment: `gets B in place of A: why`. The calling code prepends a subject,
+ * such as the agent name.
+ */
 export function describeModelChange(change: ModelChange): string {
   const { from, to, policy, limit, fromSpentPercent, spentPercent = 0, isShadow } = change;
   const budget = `the budget ${limitLabel(policy, limit)}`;

@@ -10,7 +10,9 @@ import { writerOf } from './terminal-writer.ts';
 
 const MAX_MESSAGE = 4_096;
 
-/** Removed from messages, because a log line has fields for the process and the level. */
+/**
+ * The message prefix to strip. It is redundant in a log line, which has separate fields for the process and the level.
+ */
 const PREFIX = /^flyball(?: \w+)?: (?:warning: )?/;
 
 /**

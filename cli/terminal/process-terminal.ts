@@ -7,14 +7,15 @@ import { EXIT, type Terminal } from '../command/command.ts';
 import { errStyle } from '../command/output-style.ts';
 import { linkPages } from '../command/page-links.ts';
 
-/** Error codes of a write to a pipe or socket that its reader has closed. */
+/** The error codes that a write returns after the reader has closed the pipe or socket. */
 const READER_LEFT: ReadonlySet<string | undefined> = new Set(['EPIPE', 'ECONNRESET']);
 
 const PREFIX = /(?<=^\n?)(?:kubectl )?flyball(?: [a-z-]+)?:(?: warning:)?/;
 
 /**
- * Output to a closed pipe is dropped, and a closed terminal has no size. Any other failure to write results, such as a
- * full disk, is reported and makes the exit code non-zero. `packageRoot` is the folder that contains the manual, if there is one.
+ * Creates a Terminal for this process's standard streams. Output to a closed pipe is dropped, and a closed terminal has
+ * no size. If writing to standard output fails for any other reason, such as a full disk, the error is reported and the
+ * exit code is non-zero. `packageRoot` is the folder that contains the manual, if there is one.
  */
 export function createProcessTerminal(packageRoot?: URL): Terminal {
   let isOutBroken = false;
@@ -70,8 +71,8 @@ function paintMessage(text: string, level: LogLevel | undefined): string {
 }
 
 /**
- * Adds the error listener only at the first write. Node opens a standard stream at its first use, and that changes the
- * mode of a pipe which other processes share.
+ * Writes to a stream, and adds the error listener on the first write. The listener is not added earlier because Node
+ * opens a standard stream on first access, which changes the mode of a pipe that other processes share.
  */
 function write(stream: NodeJS.WriteStream, text: string, failed: (error: Error) => void): void {
   if (stream.listenerCount('error', failed) === 0) stream.on('error', failed);

@@ -34,8 +34,8 @@ export function enterAlternateScreen({ out, size }: Pick<Terminal, 'out' | 'size
 }
 
 /**
- * Renders a line. A full-width line is not followed by a clear sequence, because the cursor stays on the last character
- * and would erase it.
+ * Renders a line. A full-width line gets no clear sequence, because the cursor stays on the last character and the
+ * sequence would erase that character.
  */
 function drawLine(line: string, columns: number): string[] {
   const text = stripVTControlCharacters(line);

@@ -9,7 +9,7 @@ const MAX_CELL = 256;
 
 const GAP = '  ';
 
-/** Minimum width to which the first column shrinks to make room for other columns. */
+/** The minimum width of the first column when it shrinks to make room for other columns. */
 const MIN_FIRST_WIDTH = 24;
 
 /**
@@ -33,8 +33,9 @@ type Column = {
 type Row = readonly string[];
 
 /**
- * Renders the header, separator and rows, without trailing spaces. If the table is too wide, headers wrap first, then
- * columns move below their row as `title: value`, and a long first cell gets its own line.
+ * Renders the header, separator and rows, without trailing spaces. If the table is too wide, the headers are wrapped
+ * first. If it is still too wide, columns are moved below their row as `title: value`, and a long first cell gets its
+ * own line.
  */
 export function tableLines(shape: TableShape, written: readonly Row[], style: OutputStyle = PLAIN): string[] {
   const rows = written.map((row) => row.map((text) => toPrintable(text, MAX_CELL)));
@@ -63,7 +64,7 @@ function widestCell(rows: readonly Row[], at: number): number {
   return rows.reduce((widest, row) => Math.max(widest, row[at]?.length ?? 0), 0);
 }
 
-/** The columns that stay in the grid, with their widths. The first always stays. */
+/** Returns the columns that fit in the grid, with their widths. The first column is always included. */
 function fitColumns(grid: readonly Column[], rows: readonly Row[], columns: number): readonly Column[] {
   if (widthOf(grid) <= columns) return grid;
   const narrow = grid.map((column) => {

@@ -34,7 +34,7 @@ const NUMBERS: readonly Column[] = [
 ];
 
 const WORDS = ['agent', 'upstream', 'model or tool'];
-/** Columns about the last call that was denied, or that a Shadow policy would have denied. */
+/** The columns that describe the last denied call. A call that a Shadow policy would have denied also counts. */
 const LAST_WORDS = ['last reason', 'flyball explain'];
 
 /** Maximum number of models listed in a footnote. */
@@ -112,8 +112,8 @@ export function renderUsageTable(rows: readonly UsageRow[], style = PLAIN): stri
 }
 
 /**
- * The cells and footnotes, with a row of totals if there is more than one row. The columns for Shadow denials, for
- * cached input and for the last denial appear only if they have values.
+ * Builds the table's cells and footnotes. A totals row is added if there is more than one row. The columns for Shadow
+ * denials, cached input and the last denial are omitted if they are empty.
  */
 export function toUsageTable(rows: readonly UsageRow[]): {
   readonly shape: TableShape;

@@ -35,7 +35,10 @@ const MAX_ROWS = 15;
  */
 const DISCONNECTED_MS = { calls: 3_000, share: 12_000 };
 
-/** Renders the page. `control` is the address to put into `flyball forget` commands; undefined in Kubernetes. */
+/**
+ * Renders the page. `control` is the address to use in suggested `flyball forget` commands. It is undefined in
+ * Kubernetes.
+ */
 export function controlPlanePage(view: ControlPlaneView, control?: URL, style = PLAIN): string[] {
   const { revision, replicas, ownerless } = view;
   return [
@@ -48,7 +51,7 @@ export function controlPlanePage(view: ControlPlaneView, control?: URL, style = 
   ];
 }
 
-/** One line if etcd is unavailable. It comes first, because it explains all other problems. */
+/** Returns a warning line if etcd is unavailable. The line is shown first, because it explains all other problems. */
 function etcdLines({ withoutEtcd, ownerless }: ControlPlaneView): string[] {
   if (withoutEtcd.length === 0) return [];
   const silentMs = Math.min(...withoutEtcd.map((each) => each.silentMs ?? 0));
@@ -79,7 +82,7 @@ function holderLines(view: ControlPlaneView, style: OutputStyle): string[] {
     : table(HOLDERS, holders, [view.omittedShares + view.omittedLeases, 'smaller shares'], style);
 }
 
-/** Renders the table of clusters, which a hub has instead of sidecars. */
+/** Renders the table of clusters. A hub shows this table instead of the table of sidecars. */
 function clusterLines(
   { clusters = [], omittedClusters = 0 }: ControlPlaneView,
   style: OutputStyle,
@@ -148,8 +151,9 @@ function rateOf({ windowSeconds, period, usedPerSecond = 0 }: KeyView): string {
 }
 
 /**
- * Builds the rows of leases and shares. Leases come first, because leased units are unavailable to other sidecars.
- * Calls are counted per limit and not per key, so a lease's row shows them only if the limit has no keys.
+ * Builds the table rows for leases and shares. Leases come first, because leased units are unavailable to other
+ * sidecars. A lease's row includes call counts only if the limit has no keys, because calls are counted per limit, not
+ * per key.
  */
 function holderRows({ shares, leases }: ControlPlaneView): string[][] {
   const callsByHolder = Map.groupBy(shares, holderOf);
@@ -173,8 +177,8 @@ function holderRows({ shares, leases }: ControlPlaneView): string[][] {
 }
 
 /**
- * Formats the sidecar that has a lease or share. A restarted sidecar keeps its name, so only the time since its last
- * report distinguishes it from its dead predecessor.
+ * Returns a grouping key for the sidecar that has a lease or share. The key includes whether the sidecar reported
+ * recently, because a restarted sidecar has the same name as its dead predecessor.
  */
 function holderOf(leased: LeaseView | ShareView): string {
   return JSON.stringify([...nameCells(leased), leased.silentMs < DISCONNECTED_MS.calls]);

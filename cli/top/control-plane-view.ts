@@ -14,7 +14,7 @@ type ReplicaViews = { readonly control: ControlView; readonly shares: SharesView
 export type ReplicaRow = ControlView['replicas'][number] & {
   /** Whether the replica responded. If not, the limits that it owns are unknown. */
   readonly answers: boolean;
-  /** The number of shards that it serves or, if it is unavailable, that it owns. */
+  /** The number of shards that the replica serves. For an unavailable replica, the number of shards that it owns. */
   readonly shards: number;
   /** The number of connected sidecars; undefined if the replica is unavailable. */
   readonly sidecars: number | undefined;
@@ -24,9 +24,12 @@ export type ReplicaRow = ControlView['replicas'][number] & {
 export type MissingRow = {
   readonly sidecar: string;
   readonly missingMs: number;
-  /** The replicas that report it as missing. */
+  /** The replicas that report the sidecar as missing. */
   readonly replicas: readonly string[];
-  /** Whether it has kept shares of a limit for a minute or more. If it is dead, `flyball forget` frees them. */
+  /**
+   * Whether the missing sidecar has kept shares of a limit for a minute or more. If the sidecar is dead, `flyball
+   * forget` frees the shares.
+   */
   readonly isHolding: boolean;
 };
 
@@ -34,7 +37,7 @@ export type ControlPlaneView = Pick<SharesView, 'clusters' | 'omittedClusters' |
   /** The revision of the active policies; 0 before the first one. */
   readonly revision: number;
   readonly replicas: readonly ReplicaRow[];
-  /** Replicas that cannot reach etcd, and for how long, if they report it. */
+  /** The replicas that cannot reach etcd. `silentMs` is the duration of the outage, if the replica reports it. */
   readonly withoutEtcd: readonly { readonly replica: string; readonly silentMs: number | undefined }[];
   /** The number of shards that no replica serves. */
   readonly ownerless: number;
@@ -64,7 +67,8 @@ export async function fetchControlPlane(given: readonly URL[]): Promise<ControlP
 /** Merges the views of several replicas. */
 export function toControlPlaneView(responses: readonly ReplicaViews[]): ControlPlaneView {
   const replicas = membersOf(responses).map((member) => toReplica(member, responses));
-  // A replica that serves no shard receives no reports. Its data is stale, and every sidecar would look disconnected.
+  // Ignore replicas that serve no shard. They receive no reports, so their data is stale and would make every sidecar
+  // look disconnected.
   const owners = responses.filter(({ control }) => control.shards.some(({ state }) => state === 'serving'));
   const views = owners.map(({ shares }) => shares);
   const controls = responses.map(({ control }) => control);
@@ -77,7 +81,8 @@ export function toControlPlaneView(responses: readonly ReplicaViews[]): ControlP
       .filter(({ store }) => store === 'silent')
       .map(({ replica, storeSilentMs }) => ({ replica, silentMs: storeSilentMs })),
     ownerless: Math.max(0, SHARDS - replicas.reduce((total, { shards }) => total + shards, 0)),
-    // An owner also reserves a fallback allowance for a sidecar that it has never seen.
+    // Include sidecars that have been missing for a long time, because an owner reserves a fallback allowance even for
+    // a sidecar that it has never seen.
     missing: missingAt(controls, new Set([...views.flatMap(staleHolders), ...longMissing(controls).keys()])),
     limits: owners
       .flatMap(({ control, shares }) => shares.limits.map((limit) => ({ ...limit, owner: control.replica })))
@@ -111,7 +116,7 @@ async function fetchReplica(address: URL): Promise<ReplicaViews | undefined> {
   return { control: control.body, shares: shares.body };
 }
 
-/** Recognizes the response of a replica. The other fields are not validated. */
+/** Checks just enough of the body to identify it as a replica's response. The other fields are not validated. */
 function isControlView(body: unknown): body is ControlView {
   return isMap(body) && typeof body.replica === 'string' && Array.isArray(body.replicas);
 }
@@ -126,7 +131,10 @@ function membersOf(responses: readonly ReplicaViews[]): ControlView['replicas'] 
   return [...new Map(members.map((member) => [member.name, member])).values()];
 }
 
-/** Takes the shards from the replica's own view or, if it is unavailable, from the view of another replica. */
+/**
+ * Builds a replica's row. The shards come from the replica's own view, or from another replica's view if this one is
+ * unavailable.
+ */
 function toReplica(member: ControlView['replicas'][number], responses: readonly ReplicaViews[]): ReplicaRow {
   const own = responses.find(({ control }) => control.replica === member.name)?.control;
   const shards = (own ?? responses[0]?.control)?.shards ?? [];
@@ -139,7 +147,7 @@ function toReplica(member: ControlView['replicas'][number], responses: readonly 
   };
 }
 
-/** One row for each sidecar, the longest missing first. */
+/** Returns one row per missing sidecar, sorted by how long it has been missing, longest first. */
 function missingAt(controls: readonly ControlView[], holders: ReadonlySet<string>): MissingRow[] {
   const rows = new Map<string, MissingRow>();
   for (const { replica, missing } of controls) {
@@ -155,7 +163,10 @@ function missingAt(controls: readonly ControlView[], holders: ReadonlySet<string
   return [...rows.values()].sort((a, b) => b.missingMs - a.missingMs);
 }
 
-/** Sidecars that hold slots or shares and have not reported for LONG_MS. A live sidecar may have the same name. */
+/**
+ * Returns the sidecars that still have slots or shares but have not reported for LONG_MS. A live sidecar may have the
+ * same name as one of them.
+ */
 function staleHolders({ shares, leases }: SharesView): string[] {
   const holders = [
     ...shares.filter(({ running }) => running > 0),

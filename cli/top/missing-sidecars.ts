@@ -6,8 +6,8 @@ import type { ControlView } from '../../operator/control-view.ts';
 export const LONG_MS = 60_000;
 
 /**
- * The sidecars that all of these replicas have reported as missing for LONG_MS or more. Maps NAMESPACE/NAME to the time
- * since any replica last saw the sidecar.
+ * Finds the sidecars that every replica has reported as missing for at least LONG_MS. The result maps NAMESPACE/NAME to
+ * the time since any replica last saw the sidecar.
  */
 export function longMissing(views: readonly Pick<ControlView, 'missing'>[]): ReadonlyMap<string, number> {
   const byReplica = views.map(({ missing }) => {

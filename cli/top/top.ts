@@ -87,7 +87,8 @@ export async function showTop(
   const first = await watch(outStyle(terminal));
   if (first.kind === 'unavailable') return false;
   if (once || terminal.size() === undefined) {
-    // Sidecars report to the control plane once a second, so the second poll has every call from before the first.
+    // Poll twice. Sidecars report to the control plane once a second, so the second poll includes every call made
+    // before the first poll.
     await pause(REFRESH_MS);
     const second = await watch(outStyle(terminal));
     terminal.out(`${(second.kind === 'seen' ? second : first).lines.join('\n')}\n`);
@@ -136,7 +137,7 @@ function watchCluster(addresses: readonly URL[], asJson: boolean): TopWatch {
   return (style) => pollControlPlane(addresses, asJson, style, addresses[0]);
 }
 
-/** Polls the replicas at these addresses once. For `control` see `controlPlanePage`. */
+/** Polls the replicas at these addresses once. See `controlPlanePage` for the meaning of `control`. */
 export async function pollControlPlane(
   addresses: readonly URL[],
   asJson: boolean,
@@ -160,7 +161,7 @@ function noReplica(addresses: readonly URL[]): string {
   return `no control replica responded at ${origins}; check that it is running, and use its --health address, not its address for sidecars`;
 }
 
-/** Recognizes the response of a sidecar. The other fields are not validated. */
+/** Checks just enough of the body to identify it as a sidecar's response. The other fields are not validated. */
 function isTopView(body: unknown): body is TopView {
   return (
     isMap(body) &&

@@ -8,7 +8,7 @@ export type AgentRate = { readonly callsPerSecond: number; readonly tokensPerMin
 /** Rates are averaged over this time. */
 const SPAN_MS = 60_000;
 
-/** The views of the last minute. */
+/** Computes rates from the sidecar views received in the last minute. */
 export class UsageRates {
   readonly #views: TopView[] = [];
 
@@ -23,8 +23,8 @@ export class UsageRates {
   }
 
   /**
-   * Returns the agent's rates over the last minute, including denied calls. Older sidecars do not report these, so the
-   * fallback is the usage since the oldest view, without extrapolation.
+   * Returns the agent's rates over the last minute, including denied calls. Older sidecars do not report per-minute
+   * figures. For those, the usage since the oldest view is used instead, without extrapolation.
    */
   of(agent: string): AgentRate {
     const newest = this.#views.at(-1);

@@ -30,8 +30,8 @@ export interface PageAccess {
   /** Authenticates a write request, which may require additional credentials. */
   actor(request: IncomingMessage): Promise<Viewer | AccessDenial>;
   /**
-   * Defined if sign-in is supported. Returns the `Set-Cookie` value for this token; without a token, the value that
-   * signs out.
+   * Returns the `Set-Cookie` value that signs in with this token. Without a token, returns the value that signs out.
+   * Defined only if sign-in is supported.
    */
   signIn?(request: IncomingMessage, token: string | undefined): Promise<string | AccessDenial>;
 }

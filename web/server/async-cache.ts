@@ -9,7 +9,10 @@ type CacheEntry<T> = {
   readonly weight: number;
 };
 
-/** A cached result is reused if it has this `version`, and was started at `notBeforeMs` or later. */
+/**
+ * The conditions for reusing a cached result. The result must have this `version`, and its computation must have
+ * started at or after `notBeforeMs`.
+ */
 export type Freshness = { readonly version?: string; readonly nowMs?: number; readonly notBeforeMs?: number };
 
 /** A cache in which concurrent requests for a key share one computation. Failures are not cached. */
@@ -17,7 +20,10 @@ export class AsyncCache<T> {
   readonly #entries: BoundedMap<CacheEntry<T>>;
   readonly #weigh: (result: T) => number;
 
-  /** Beyond `maxWeight`, the least recently used entries are evicted. The newest stays regardless of its weight. */
+  /**
+   * When the total weight exceeds `maxWeight`, the least recently used entries are evicted. The newest entry is always
+   * kept, regardless of its weight.
+   */
   constructor(maxWeight: number, weigh: (result: T) => number = () => 1) {
     this.#entries = new BoundedMap(maxWeight, ({ weight }) => Math.min(weight, maxWeight));
     this.#weigh = weigh;

@@ -35,7 +35,10 @@ const FAILURES: Readonly<Record<BudgetFailure, readonly [ProblemCode, string]>> 
 /** An applied top-up, identified by its action id. */
 export type AddedAmount = { readonly id: string; readonly bucket: BucketName };
 
-/** Adds a top-up for the current period. `limit` is undefined if the viewer sees no limit with the requested id. */
+/**
+ * Adds a top-up for the current period. `limit` is undefined if no limit with the requested id is visible to the
+ * viewer.
+ */
 export async function allowMore(
   acting: ActionContext,
   limit: ShownLimit | undefined,

@@ -1,5 +1,5 @@
-// Reads the limits of this process for the web UI, and samples its budgets in the background, so that the first viewer
-// already gets a forecast.
+// Reads this process's limits for the web UI. Budgets are sampled in the background, so that a forecast is ready for
+// the first viewer.
 
 import { walkBudgets } from '../../core/notices/budget-keys.ts';
 import type { PageLimits } from '../../core/page/page-source.ts';

@@ -12,7 +12,7 @@ const FILES: ReadonlyMap<string, readonly [name: string, type: string]> = new Ma
   ['/page.css', ['page.css', 'text/css']],
 ]);
 
-/** dist/dashboard as seen from dist/web/server, from dist/bundle, and from the sources. */
+/** The possible relative paths to dist/dashboard: from dist/web/server, from dist/bundle, and from the source tree. */
 const FOLDERS = ['../../dashboard/', '../dashboard/', '../../dist/dashboard/'];
 
 /**

@@ -26,7 +26,8 @@ const LATEST_MS = Date.UTC(9999, 0);
  */
 export function parseContext({ reads, acts }: Viewer, query: URLSearchParams, wallMs: number): ViewerContext {
   const [namespace, timeZone] = [query.get('namespace') || undefined, query.get('timeZone') || 'UTC'];
-  // Temporal also accepts offsets and full timestamps, which would let a day start at any minute.
+  // Accept only time zone names. Temporal also accepts offsets and full timestamps, which would let a day start at any
+  // minute.
   if (!/^[A-Za-z][\w/+-]{0,63}$/.test(timeZone) || !isTimeZone(timeZone))
     throw invalid('timeZone', 'the name of a time zone, such as Europe/Berlin');
   if (namespace !== undefined && !reaches(reads, namespace))

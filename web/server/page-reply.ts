@@ -40,8 +40,8 @@ export function withTag(reply: PageReply, content = reply.body): PageReply {
 }
 
 /**
- * Builds a JSON response for a view. The ETag excludes the server timestamp `at`, because the browser advances the
- * timestamp that it already has.
+ * Builds a JSON response for a view. The ETag excludes the server timestamp `at`, because the browser advances its
+ * cached timestamp by itself.
  */
 export function toViewReply(view: object): PageReply {
   return withTag(toJsonReply(view), JSON.stringify({ ...view, at: undefined }));
@@ -49,7 +49,7 @@ export function toViewReply(view: object): PageReply {
 
 export function sendReply(request: IncomingMessage, response: ServerResponse, reply: PageReply): void {
   const { etag } = reply.headers;
-  // A compressing proxy turns the ETag into a weak one.
+  // Also accept the weak form of the ETag, because a compressing proxy converts strong ETags to weak ones.
   const isKnown = etag !== undefined && request.headers['if-none-match']?.includes(etag) === true;
   const length = isKnown ? {} : { 'content-length': Buffer.byteLength(reply.body) };
   response.writeHead(isKnown ? 304 : reply.status, { ...HEADERS, ...reply.headers, ...length });

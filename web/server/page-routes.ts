@@ -96,7 +96,8 @@ export class PageRoutes {
     if (action === undefined) throw toUnknownRoute();
     const actor = await access.actor(request);
     if ('status' in actor) return toProblemReply(actor);
-    // Reject read-only viewers early: every action, even a failed one, queues behind the others and clears the caches.
+    // Reject read-only viewers early, because every action waits in the action queue and clears the caches, even if it
+    // fails.
     if (actor.acts !== 'all' && actor.acts.size === 0)
       throw new Problem(
         'FORBIDDEN',
@@ -120,7 +121,7 @@ export class PageRoutes {
     const { access } = this.#parts;
     const viewer = await access.viewer(request);
     if ('status' in viewer && viewer.status !== 401) {
-      // Sign the user out: a session without permissions would keep them from reaching the sign-in form.
+      // Sign the user out, because a session without permissions would prevent them from reaching the sign-in form.
       const cookie = viewer.status === 403 ? await access.signIn?.(request, undefined) : undefined;
       return toProblemReply(viewer, typeof cookie === 'string' ? { 'set-cookie': cookie } : {});
     }
@@ -166,8 +167,8 @@ async function undo(acting: ActionContext, body: Body): Promise<ActionReply> {
   return { ...(await undoStop(acting, token)), undo: null };
 }
 
-// CSRF protection: a write request must come from the web UI itself. Another site can make a browser send one, with its
-// cookies.
+// CSRF protection. A write request must come from the web UI itself, because another site could make a browser send one
+// with the user's cookies.
 
 /**
  * Checks the origin of a request. Non-browser clients send neither Origin nor Sec-Fetch-Site. Throws a Problem
@@ -186,7 +187,8 @@ function checkOrigin({ headers }: IncomingMessage): void {
 /** The JSON object of a POST; an empty object for other methods. Rejects with a Problem. */
 async function readBody(request: IncomingMessage): Promise<Body> {
   if (request.method !== 'POST') return {};
-  // A form cannot send this type, and a cross-origin script needs a preflight for it.
+  // Require a JSON content type. An HTML form cannot send it, and a cross-origin script can send it only after a CORS
+  // preflight.
   if (!/^application\/json\s*(;|$)/i.test(request.headers['content-type'] ?? ''))
     throw new Problem('INVALID', 'Content-Type must be application/json.');
   const text = await readText(request);

@@ -31,7 +31,7 @@ const MAX_NAMESPACES = 200;
 /** Every time zone offset is a multiple of this, so day boundaries always fall on a quarter hour. */
 const QUARTER_MS = 15 * 60_000;
 
-/** Above this number of agents, daily totals are expensive enough that they are recomputed only every ten seconds. */
+/** With more agents than this, daily totals become expensive, so they are recomputed only every ten seconds. */
 const MANY_AGENTS = 1_000;
 
 /** Accepts cached results that are younger than this many seconds. */
@@ -40,7 +40,7 @@ export function cachedFor(clock: Clock, seconds = 1): Freshness {
   return { nowMs, notBeforeMs: nowMs - seconds * REUSE_MS + 1 };
 }
 
-/** A cache key that is equal for contexts that see the same data. */
+/** Returns a cache key. Two viewer contexts get the same key if they see the same data. */
 export function keyOfContext({ reads, acts, shown, timeZone }: ViewerContext): string {
   return [...[reads, acts, shown].map(keyOfReach), timeZone].join('\n');
 }

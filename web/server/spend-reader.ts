@@ -1,5 +1,5 @@
-// Reads the usage history for the web UI. The totals for a time span are recomputed only if its revision has changed.
-// It yields to the event loop between steps, so that calls are not delayed.
+// Reads the usage history for the web UI. The totals for a time span are recomputed only if that span's revision has
+// changed. The reader yields to the event loop between steps, so that it does not delay calls.
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { HOUR_MS, sumAmounts, type UsageAmounts } from '../../core/history/hour-sum.ts';
@@ -54,7 +54,7 @@ export class SpendReader {
       ...days,
     ]);
     const hourOf = (ms: number): number => Math.floor((ms - today.fromMs) / HOUR_MS);
-    // The clock of a sidecar may be ahead.
+    // Rows may be later than `wallMs`, because a sidecar's clock may be ahead.
     const last = Math.max(hourOf(wallMs), ...rows.map(({ hourMs = 0 }) => hourOf(hourMs)));
     const hours = new Array<number>(last + 1).fill(0);
     for (const { hourMs = 0, spendMicros } of rows) hours[hourOf(hourMs)] = spendMicros;
@@ -62,7 +62,10 @@ export class SpendReader {
     return { past: ofDays.map(([row]) => row?.spendMicros ?? 0), hours, guessed };
   }
 
-  /** Returns totals for each name with usage this month or in the last 14 days, keyed by `toPlace`. */
+  /**
+   * Returns the totals for each name, keyed by `toPlace`. Only names with usage in this month or in the last 14 days
+   * are included.
+   */
   async tallies(selection: Selection, grouping: Grouping, days: Days): Promise<ReadonlyMap<string, Tally>> {
     const question: SpendQuery = {
       ...selection,
@@ -116,8 +119,8 @@ export class SpendReader {
 }
 
 /**
- * A cache key for a set of namespaces. It stays short regardless of the size of the set, because thousands of keys are
- * kept.
+ * Returns a cache key for a set of namespaces. The key is short even for a large set, because thousands of keys are
+ * kept in memory.
  */
 export function keyOfReach(reach: NamespaceScope): string {
   return reach === 'all' ? reach : toId(JSON.stringify([...reach].sort()));
@@ -127,7 +130,10 @@ function keyOf({ reach, agent, by }: SpendQuery, { fromMs, toMs }: Span): string
   return JSON.stringify([keyOfReach(reach), agent, by, fromMs, toMs]);
 }
 
-/** The days that a row shows, plus one span for the part of the month before them. */
+/**
+ * Returns the past time spans to query. There is one span for each day shown in a table row, and one more for the
+ * earlier part of the month.
+ */
 function toPastSpans({ past, month }: Days) {
   const days = past
     .slice(-PAST_DAYS)

@@ -11,7 +11,7 @@ import { Problem } from '../../lib/runtime/problem.ts';
 import { type ActionContext, toConflict } from './action-context.ts';
 import { toUndoToken, type UndoToken } from './undo-token.ts';
 
-/** Creates a stop. Fails with a conflict if one with the same target is active. */
+/** Creates a stop. Fails with a conflict if an active stop has the same target. */
 export async function stop(acting: ActionContext, wanted: Omit<Stop, 'by'>): Promise<ActionReply> {
   const { source, context, by } = acting;
   const action: StopAction = { ...wanted, kind: 'stop', by, atMs: context.wallMs };

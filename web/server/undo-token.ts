@@ -1,5 +1,5 @@
-// The token that undoes an action. It grants no permissions: the sender must be authorized to perform the undo itself.
-// Any replica can read it.
+// The token that undoes an action. It grants no permissions, so the sender still needs permission for the undo
+// operation. Any replica can read the token.
 
 import { ACTION_ID } from '../../core/budgets/budget-action.ts';
 import { parseBucketName } from '../../core/budgets/budget-name.ts';

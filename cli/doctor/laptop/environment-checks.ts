@@ -15,8 +15,8 @@ import { fromMessage, type Laptop, type LaptopCheck } from './laptop.ts';
 const PROXIES = ['https_proxy', 'HTTPS_PROXY', 'http_proxy', 'HTTP_PROXY'];
 
 /**
- * CA variables read by Python and curl. Flyball connects on their behalf, but reads these variables only when capture
- * is enabled.
+ * CA variables that Python and curl read. Flyball connects on behalf of those clients, but it reads these variables
+ * only when capture is enabled.
  */
 const CAS_OF_OTHERS = ['SSL_CERT_FILE', 'REQUESTS_CA_BUNDLE', 'CURL_CA_BUNDLE'];
 
@@ -53,7 +53,10 @@ export const ENVIRONMENT_CHECKS: readonly LaptopCheck[] = [
   { name: 'ca-doubtful', severity: 'risk', find: findDoubtfulCas },
 ];
 
-/** The upstreams configured by the environment or a flag, or whose provider has a key in the environment. */
+/**
+ * Returns the upstreams in use. An upstream is in use if a flag or environment variable configures it, or if its
+ * provider's API key is in the environment.
+ */
 export function usedUpstreams({ env, settings }: Laptop): Map<string, URL> {
   const own = ownUpstreams(env);
   const used = overriddenProviders(env, settings.upstreams).flatMap(({ name, baseUrlVariables }) => {
@@ -90,7 +93,8 @@ function findDoubtfulUrls(laptop: Laptop): CheckFinding[] {
 }
 
 function findUngoverned({ env, settings }: Laptop): CheckFinding[] {
-  // An invalid base URL is reported separately, and makes `run` exit before it prints these warnings.
+  // Skip these warnings if a base URL is invalid. That problem is reported separately, and `run` would exit before
+  // printing them.
   if (ownUpstreams(env).kind === 'invalid') return [];
   const lines =
     describeUnclearProviders(env, settings.upstreams, captureOf(env)).match(/(?<=^flyball: warning: ).+/gm) ??

@@ -20,7 +20,8 @@ import { fromMessage, type Laptop, type LaptopCheck } from './laptop.ts';
 
 const DAY_MS = 86_400_000;
 /**
- * List prices go stale quickly because new models ship every few weeks. A custom table changes only with a contract.
+ * List prices are considered stale after this many days, because new models ship every few weeks. A custom price table,
+ * by contrast, changes only when a contract does.
  */
 const OLD_LIST_DAYS = 14;
 const OLD_TABLE_DAYS = 90;

@@ -43,7 +43,10 @@ export type LaptopCheck = {
   find(laptop: Laptop): readonly CheckFinding[] | Promise<readonly CheckFinding[]>;
 };
 
-/** Converts a Flyball error message to a finding, using its last clause as the fix. `otherwise` is the fallback fix. */
+/**
+ * Converts a Flyball error message to a finding. The message's last clause becomes the fix, with `otherwise` as the
+ * fallback.
+ */
 export function fromMessage(where: string, message: string, otherwise: string): CheckFinding {
   const [, problem = message, fix = otherwise] =
     /^(.+?); (.+)$/.exec(message) ?? /^(.+): (.+)$/.exec(message) ?? [];

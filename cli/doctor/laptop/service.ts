@@ -1,4 +1,5 @@
-// Recognizes a shell whose base URLs point at a `flyball serve`, as in docs/guides/recipes.md#always-on.
+// Detects whether the shell's base URLs point at a `flyball serve` process, as set up in
+// docs/guides/recipes.md#always-on.
 
 import { join } from 'node:path';
 import { CALL_PORT } from '../../../lib/agent-env/ports.ts';
@@ -8,9 +9,9 @@ import { findOuterSidecars } from '../../serve/outer-sidecars.ts';
 import { SERVE_NAME } from '../../serve/shared-state.ts';
 
 type Service = {
-  /** The service's address, or its expected address if the recipe's service is down. */
+  /** The address of the service. If the service from the always-on recipe is down, this is its expected address. */
   readonly origin: URL;
-  /** The policy path used by the recipe, or undefined for any other service. */
+  /** The policy path from the always-on recipe, or undefined if the service was not set up with that recipe. */
   readonly policies: string | undefined;
 };
 

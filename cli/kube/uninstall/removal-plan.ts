@@ -39,8 +39,8 @@ export type RemovalPlan = {
   /** Each namespace with the keys of the labels to remove. */
   readonly namespaces: readonly { readonly name: string; readonly labels: readonly string[] }[];
   /**
-   * Names of the webhook configurations. They are deleted before the restarts, so that pods with their own inject label
-   * are not injected again.
+   * The names of the webhook configurations. They are deleted before any pod restarts, so that a pod with its own
+   * injection label does not get a sidecar again.
    */
   readonly webhookConfigurations: readonly string[];
   readonly restarts: readonly Restart[];
@@ -55,13 +55,14 @@ export type RemovalPlan = {
 };
 
 /**
- * The labels to remove. `flyball.dev/enforce` would reject pods without a sidecar. Opt-out labels are kept for a later
- * installation.
+ * The namespace labels to remove. `flyball.dev/enforce` is included because it would reject pods without a sidecar.
+ * Opt-out labels are kept for a later installation.
  */
 const LABELS: LabelSet = { 'flyball.dev/enforce': 'true', [POD_KEYS.injectLabel.key]: 'enabled' };
 
 /**
- * Annotations that make a pod depend on its sidecar: without it, the containers would lack an API key or an address.
+ * Annotations that make a pod depend on its sidecar. Without the sidecar, the pod's containers would lack an API key or
+ * an address.
  */
 const NEEDS_SIDECAR = [POD_KEYS.providerKeys.key, POD_KEYS.upstreams.key];
 

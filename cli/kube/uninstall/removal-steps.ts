@@ -1,5 +1,5 @@
-// Converts a removal plan to steps, each with a description and an action, so that a dry run shows exactly what a real
-// run does.
+// Converts a removal plan to a list of steps. Each step has a description and an action, so that a dry run shows
+// exactly what a real run does.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { mapOf } from '../../../core/common/plain-value.ts';
@@ -53,7 +53,8 @@ function toUninstall({ installation }: RemovalPlan, kubectl: Kubectl, timeoutMs:
   const words = ['uninstall', installation.release, '--namespace', installation.namespace];
   const run = async (): Promise<void> => {
     await runHelm(kubectl, ...words, '--wait', `--timeout=${timeoutMs}ms`);
-    // An operator may have overwritten the status, if it has an earlier version or a skewed clock.
+    // Mark the policies again, because an operator with an older version or a skewed clock may have overwritten their
+    // status.
     await markPolicies(kubectl);
   };
   return [{ words: `helm ${words.join(' ')}`, run }];

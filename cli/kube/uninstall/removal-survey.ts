@@ -34,7 +34,10 @@ export async function surveyCluster(kubectl: Kubectl): Promise<RemovalSurvey> {
   return { namespaces, pods, controllers, webhookConfigurations, policies };
 }
 
-/** The policies whose status does not yet say that Flyball is uninstalled. The CRDs may already be deleted. */
+/**
+ * Finds the policies that have not yet been marked as uninstalled in their status. The CRDs may already have been
+ * deleted.
+ */
 export async function findStalePolicies(kubectl: Kubectl): Promise<readonly Resource[]> {
   const types = Object.values(POLICY_PLURALS).map((plural) => `${plural}.flyball.dev`);
   const defined = await kubectl.run(

@@ -1,13 +1,13 @@
-// The setup for Claude Code. `flyball run --client-limits` makes it show the limits itself, which is opt-in because it
-// changes how Claude Code works.
+// The setup for Claude Code. With `flyball run --client-limits`, Claude Code displays the limits in its own UI. This is
+// opt-in because it changes how Claude Code works.
 
 import { CLAUDE_CODE } from '../../../lib/agent-env/clients.ts';
 import { CLIENT_LIMITS } from '../../../sidecar/identity/header-roles.ts';
 import type { ClientSetup } from './client-setup.ts';
 
 /**
- * Applies `--client-limits`, and warns about cloud providers whose calls are not governed through a base URL or the
- * proxy.
+ * Applies `--client-limits`. Also warns if calls to a cloud provider would go through neither a base URL nor the proxy,
+ * and so would not be governed.
  */
 export const claudeCode: ClientSetup = ({ terminal, clientLimits }) => ({
   apply: ({ words, env }, { capture }) => {

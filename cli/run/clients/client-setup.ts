@@ -1,4 +1,5 @@
-// Extra setup in `flyball run` for the clients in lib/agent-env/clients.ts that need more than base URL variables.
+// Client-specific setup for `flyball run`. Some of the clients in lib/agent-env/clients.ts need more than base URL
+// variables.
 
 import type { NamedUpstreams } from '../../../lib/agent-env/base-urls.ts';
 import type { CommandCapture } from '../../capture/capture-command.ts';
@@ -12,7 +13,7 @@ export type RunRequest = {
   readonly words: readonly string[];
   readonly terminal: Terminal;
   readonly upstreams: NamedUpstreams | undefined;
-  /** Whether the run joins an existing sidecar, whose upstreams cannot be changed. */
+  /** Whether the run joins an existing sidecar. A joined sidecar's upstreams cannot be changed. */
   readonly isJoined: boolean;
   readonly isCaptured: boolean;
   readonly clientLimits: boolean;

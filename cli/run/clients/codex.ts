@@ -14,15 +14,21 @@ import { findExecutable, readText } from '../../command/local-files.ts';
 import { ownUpstreams } from '../../serve/environment.ts';
 import type { ClientSetup, StartedCommand } from './client-setup.ts';
 
-/** Contains a `codex` shim that redirects the real Codex when a shell or another program starts it. */
+/**
+ * The folder that contains the `codex` shim. The shim points Codex at the sidecar when a shell or another program
+ * starts it.
+ */
 // The path is relative to the bundle, dist/bundle/.
 const SHIMS = fileURLToPath(new URL('../../bin/clients', import.meta.url));
 
 const OPENAI = 'openai';
-/** The sidecar's address for the upstream of Codex, used if that differs from the OpenAI upstream of other programs. */
+/**
+ * A second OpenAI address on the sidecar. Codex uses it when its upstream differs from the OpenAI upstream that other
+ * programs use.
+ */
 const OWN_ADDRESS = addressOf(OPENAI, 1);
 
-/** Points Codex at the sidecar, unless its own base URL is kept. */
+/** Points Codex at the sidecar, unless the run leaves Codex's base URL unchanged. */
 export const codex: ClientSetup = ({ words, terminal, upstreams, isJoined }) => {
   const { env } = terminal;
   const none: ReturnType<ClientSetup> = { apply: (command) => command };
@@ -56,8 +62,8 @@ export const codex: ClientSetup = ({ words, terminal, upstreams, isJoined }) => 
 };
 
 /**
- * The position of Codex in a command that names it by path or package. Undefined for plain `codex`, which the shim
- * handles.
+ * Returns the index of Codex in the command line, if it is given as a path or a package name. Returns undefined for
+ * plain `codex`, because the shim handles that case.
  */
 function codexWordOf(words: readonly string[]): number | undefined {
   if (words[0] === 'codex') return undefined;
@@ -84,8 +90,8 @@ function withAddress(
 const STATUS_MS = 5_000;
 
 /**
- * Whether Codex is signed in with a ChatGPT account. Such calls go to a separate service, and the API rejects them.
- * Runs `program` if the files of Codex do not show the sign-in.
+ * Whether Codex is signed in with a ChatGPT account. Calls from such an account go to a separate service, and the
+ * OpenAI API rejects them. If Codex's files do not show how it is signed in, this runs `program` to find out.
  */
 function isChatGpt(program = '', env: NodeJS.ProcessEnv): boolean {
   if (env.CODEX_API_KEY) return false;
@@ -98,7 +104,7 @@ function isChatGpt(program = '', env: NodeJS.ProcessEnv): boolean {
 
 /** Whether the contents of Codex's `auth.json` indicate a ChatGPT account. */
 function isChatGptSignIn(auth: string): boolean {
-  // Earlier versions write no `auth_mode`. They prefer an API key to an account.
+  // Earlier Codex versions do not write `auth_mode`. They use an API key if there is one, and the account otherwise.
   return /"auth_mode"\s*:\s*"chatgpt/.test(auth) || !/"(auth_mode|OPENAI_API_KEY)"\s*:\s*"/.test(auth);
 }
 

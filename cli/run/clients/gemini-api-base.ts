@@ -1,4 +1,5 @@
-// LiteLLM (and therefore aider) reads the Gemini base URL, including the API version, from its own variable.
+// The setup for LiteLLM, which aider also uses. LiteLLM reads the Gemini base URL from its own variable,
+// GEMINI_API_BASE, and expects the URL to include the API version.
 
 import { addressOf, type NamedUpstreams } from '../../../lib/agent-env/base-urls.ts';
 import { parseUpstreamUrl, type UpstreamUrl } from '../../../lib/runtime/name-parsers.ts';
@@ -34,8 +35,8 @@ export function withGeminiApiBase(
 }
 
 /**
- * Returns the command's GEMINI_API_BASE setting, provided that its calls would still reach the same host. `base` is an
- * `agentUrl`.
+ * Returns the GEMINI_API_BASE variable to set for the command. Returns no variable if setting it would send the calls
+ * to a different host. `base` is a result of `agentUrl`.
  */
 export function geminiApiBase(
   base: string,

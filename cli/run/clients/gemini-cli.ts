@@ -1,6 +1,6 @@
-// Keeps Gemini CLI working under `flyball run`. It exits immediately if it finds a base URL but no sign-in in its
-// settings, although an API key alone works without a base URL. In that case no base URL is set, and only capture
-// governs it.
+// Keeps Gemini CLI working under `flyball run`. Gemini CLI exits immediately if a base URL is set but its settings
+// select no sign-in method. Without a base URL, an API key alone is enough. So in that case Flyball sets no base URL,
+// and relies on capture to govern the calls.
 
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -9,7 +9,10 @@ import { findAgent } from '../../capture/started-program.ts';
 import { findExecutable, readText } from '../../command/local-files.ts';
 import type { ClientSetup } from './client-setup.ts';
 
-/** Contains a `gemini` shim that removes the base URL when a shell or another program starts Gemini CLI. */
+/**
+ * The folder that contains the `gemini` shim. The shim removes the base URL when a shell or another program starts
+ * Gemini CLI.
+ */
 // The path is relative to the bundle, dist/bundle/.
 const SHIMS = fileURLToPath(new URL('../../bin/gemini-cli', import.meta.url));
 
@@ -18,7 +21,7 @@ const URL_VARIABLE = 'GOOGLE_GEMINI_BASE_URL';
 /** Variables that select a sign-in method, and take precedence over the base URL. */
 const CHOICES = ['GOOGLE_GENAI_USE_GCA', 'GOOGLE_GENAI_USE_VERTEXAI'] as const;
 
-/** Removes the base URL that Flyball has set, for Gemini CLI alone. */
+/** Removes the base URL that Flyball has set. This affects only Gemini CLI. */
 export const geminiCli: ClientSetup = ({ terminal: { env: own, err }, isCaptured }) => ({
   apply: ({ words, env }) => {
     if (own[URL_VARIABLE] || !env[URL_VARIABLE] || hasSignIn(own, process.cwd())) return { words, env };

@@ -18,8 +18,8 @@ const MAX_PROBLEM = 1_024;
 type LimitFlags = SettingsOf<typeof LIMIT_FLAGS>;
 
 /**
- * Returns the policy as file contents, or an error that names the invalid flag. At least one flag must be set. `pod`
- * identifies this run if it has a per-run budget.
+ * Returns the text of the policy file, or an error that names the invalid flag. At least one flag must be set. `pod`
+ * identifies this run in a per-run budget.
  */
 export function toFlagPolicy({
   budget = {},

@@ -64,7 +64,9 @@ export function givenLimitFlags(given: ReadonlyMap<string, string>): string[] {
   return Object.keys(LIMIT_FLAGS).flatMap((name) => given.get(name) ?? []);
 }
 
-/** Why the limit flags conflict with the other `given` settings; undefined if they do not. */
+/**
+ * Returns an error message if the limit flags conflict with the other `given` settings, or undefined if they do not.
+ */
 export function limitFlagsProblem(given: ReadonlyMap<string, string>): string | undefined {
   const [flag] = givenLimitFlags(given);
   const shared = given.get('join') ?? given.get('control');

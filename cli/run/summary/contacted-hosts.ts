@@ -1,4 +1,4 @@
-// Collects the hosts that a command reached without being governed, and decides which of them are bypasses.
+// Collects the hosts that a command contacted without being governed, and decides which of those contacts are bypasses.
 //
 // A bypass is a connection to a model provider or to a named upstream, or a request that looks like a model call. Any
 // other host, such as github.com, is only listed.
@@ -60,7 +60,7 @@ export class ContactedHosts implements HostObserver {
     | { readonly folder: string; readonly sidecarPort: number; readonly timer: NodeJS.Timeout }
     | undefined;
 
-  /** `named` are the user's upstreams. A direct connection to one is a bypass too. */
+  /** `named` contains the user's upstreams. A direct connection to any of them also counts as a bypass. */
   constructor(named: NamedUpstreams = new Map()) {
     this.#named = new Map(
       [...named].map(([name, url]) => [formatEndpoint({ address: hostOf(url), port: portOf(url) }), name]),
@@ -171,15 +171,16 @@ function findBypass({
   return { upstream, hint };
 }
 
-/** Only the port is known, so the user must fill in the scheme for a non-standard port. */
+/** Guesses the origin from the port. For a non-standard port the scheme is unknown, so the user must fill it in. */
 function originOf(host: string, port: number): string {
   const scheme = SCHEMES[port] ?? 'SCHEME';
   return `${scheme}://${formatEndpoint({ address: host, port }).replace(/:(?:443|80)$/, '')}`;
 }
 
 /**
- * Names the upstream after its host, and after its API unless that is OpenAI's, so that the flags for several hosts can
- * be combined. A provider's name is avoided, because it would redirect all of that provider's calls.
+ * Builds an `--upstream` flag for this host. The upstream is named after the host, so that flags for several hosts can
+ * be combined. The API is appended to the name unless it is OpenAI's. The name never equals a provider's name, because
+ * that would redirect all calls to the provider.
  */
 function toUpstreamFlag(host: string, url: string): string {
   const labels =

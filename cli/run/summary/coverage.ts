@@ -9,7 +9,7 @@ import type { ContactedHost, HostLists } from './contacted-hosts.ts';
 export type Coverage = HostLists & {
   /** The calls that were allowed or denied. */
   readonly governedCalls: number;
-  /** The policies that no call matched. It is undefined for a joined sidecar, which also serves other commands. */
+  /** The policies that matched no call. Undefined for a joined sidecar, because it also serves other commands. */
   readonly unmatchedPolicies: readonly string[] | undefined;
 };
 
@@ -48,7 +48,7 @@ export function describeCoverage(coverage: Coverage): string {
     .join('');
 }
 
-/** Why `--require-governed` fails the run; undefined if it does not. */
+/** Returns the reason why the run fails `--require-governed`, or undefined if it passes. */
 export function findCoverageFailure({ governedCalls, bypasses }: Coverage): string | undefined {
   if (bypasses.length > 0) return `calls bypassed the sidecar at ${listOf(bypasses.map(labelOf))}`;
   return governedCalls === 0 ? 'no call was governed' : undefined;

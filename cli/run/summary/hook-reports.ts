@@ -1,5 +1,6 @@
-// Reads what the hooks for Node and Python report. Each report is an empty file, whose name is the report with `+` for
-// `/`. Creating it is synchronous, so it survives any exit, and it needs no socket, timer or thread in the agent.
+// Reads the reports from the Node and Python hooks. Each report is encoded in the name of an empty file, with `/`
+// replaced by `+`. The file is created synchronously, so the report survives any kind of exit, and the agent needs no
+// socket, timer or thread.
 
 import { readdirSync, unlinkSync } from 'node:fs';
 import { join } from 'node:path';

@@ -13,7 +13,8 @@ export type SimpleAction = {
   readonly verb: string;
   readonly change: WriteRequest;
   /**
-   * The approval request being decided. The confirmation dialog repeats it, because the dialog hides the request's row.
+   * The approval request being decided. The confirmation dialog shows it again, because the dialog covers the request's
+   * row.
    */
   readonly request?: Pick<Blocked, 'sentence' | 'toolArguments'>;
 };
@@ -26,7 +27,7 @@ export type OpenDialog =
 
 export const dialog = signal<OpenDialog | undefined>(undefined);
 
-/** The result of the last action. `undo`: see `ActionReply`. */
+/** The result of the last action. See `ActionReply` for the meaning of `undo`. */
 export const message = signal<{ readonly text: string; readonly undo: string | null } | undefined>(undefined);
 
 /** Paths of the actions in flight, so that a second click does not repeat one. */
@@ -52,8 +53,8 @@ export async function start(action: SimpleAction): Promise<void> {
 }
 
 /**
- * Sends an action. If it succeeded or conflicted, shows the result and returns ''. Otherwise returns the error, for a
- * retry.
+ * Sends an action. On success or a conflict, shows the result and returns ''. On any other error, returns the error
+ * message so that the user can retry.
  */
 export async function perform(change: WriteRequest, code: string): Promise<string> {
   const reply = await send<ActionReply>(change, code);

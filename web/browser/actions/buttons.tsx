@@ -5,12 +5,15 @@ import type { AgentRef } from '../parts/link.tsx';
 import { counted, exactAmount } from '../words/amounts.ts';
 import { dialog, type OpenDialog, type SimpleAction, start } from './action.ts';
 
-/** The agent's name, or the number of agents. For a stop that matches no agent, its target. */
+/**
+ * Describes who is blocked, as an agent name or a number of agents. For a stop that matches no agent, describes the
+ * stop's target.
+ */
 export function whoIsBlocked({ agents, count, target }: Blocked): string {
   return (count > 1 ? undefined : (agents[0]?.name ?? target)) ?? counted(count, 'agent');
 }
 
-/** The buttons with which the viewer may unblock these agents. */
+/** The buttons that unblock these agents, limited to the actions that the viewer may perform. */
 export function BlockedButtons({ blocked }: { readonly blocked: Blocked }) {
   const { state, asks, limit, mayAct } = blocked;
   const [who, id] = [whoIsBlocked(blocked), encodeURIComponent(blocked.id)];

@@ -14,7 +14,7 @@ type FormProps = {
   readonly children: ComponentChildren;
 };
 
-/** A form that has one submission in flight at a time, and keeps its input if that fails. */
+/** A form that allows only one submission at a time, and keeps its input if the submission fails. */
 export function Form({ verb, onSubmit, onCancel, children }: FormProps) {
   const [problem, setProblem] = useState('');
   const isSending = useRef(false);

@@ -5,7 +5,10 @@ import { message, start } from './action.ts';
 /** The last message that received focus. */
 let focused: unknown;
 
-/** The result of the last action. It stays until dismissed, and takes the focus once, so that Undo is one Tab away. */
+/**
+ * Shows the result of the last action until it is dismissed. The message receives focus once, so that the user can
+ * reach Undo with one Tab press.
+ */
 export function Message() {
   const ref = useRef<HTMLParagraphElement>(null);
   const said = message.value;

@@ -105,7 +105,7 @@ function whenWords({ state, answerBy, until, since }: Blocked, now: number): [st
   return [state === 'stopped' ? 'No expiry' : 'End time unknown', lasted];
 }
 
-/** If there is only one agent, it is shown even while it runs. */
+/** The row shown when there is only one agent. It appears even though the agent is not blocked. */
 function OnlyLine({ agent }: { readonly agent: AgentRef }) {
   const path = `agents/${encodeURIComponent(agent.name)}`;
   const { value } = usePolled<AgentReply>(path, { namespace: agent.namespace }, FAST_MS);

@@ -81,7 +81,7 @@ function dayNow({ from, days }: Month): number {
   return Math.min(days.length, Math.max(days.length - 1, (nowMs.peek() - Date.parse(from)) / DAY_MS));
 }
 
-/** The labels for the ends of the band and for the budget, highest first. */
+/** Returns the labels for the budget and for both ends of the forecast band, highest first. */
 function labelsOf({ budget }: Month, { low, high }: Forecast): Label[] {
   const ends = new Map([low, high].map((curve) => [aboutUsd(endOf(curve)), endOf(curve)]));
   const labels = [...ends].map(([text, micros]) => ({ micros, text, class: 'strong' }));

@@ -107,7 +107,7 @@ function HourChart({ hours }: { readonly hours: readonly number[] }) {
   const [ref, width] = useWidth();
   const most = Math.max(...hours, 0);
   const dearest = hours.indexOf(most);
-  // The day on which clocks go back has 25 hours.
+  // A day has 25 hours when daylight saving time ends.
   const step = width / Math.max(24, hours.length);
   const label =
     most === 0 ? 'Nothing was spent today' : `Hourly spend, peaking at ${dearest}:00: ${usd(most)}`;

@@ -40,8 +40,8 @@ export const titleOf = (by: Grouping): string =>
 const keyOf = ({ namespace, name }: SpendRow): string => `${namespace}/${name}`;
 
 /**
- * `url` is the source of `reply`. The headers are derived from it, so they never appear over the rows of another
- * grouping.
+ * The spend table. `url` is the URL from which `reply` was fetched. The headers are derived from that URL, so that they
+ * always match the grouping of the displayed rows.
  */
 export function SpendTable({
   reply,

@@ -22,7 +22,7 @@ export function Dialog({ kind, title, onClose, children }: DialogProps) {
     dialog?.querySelector('input')?.focus();
     return () => dialog?.close();
   }, []);
-  // The close event also fires, late, for a dialog that is already unmounted.
+  // Check that the dialog is still connected, because the close event can also fire after it has been unmounted.
   const closeByKey = (): void => void (ref.current?.isConnected && onClose());
   const closeByBackdrop = (event: Event): void => {
     if (kind === 'panel' && event.target === ref.current) onClose();

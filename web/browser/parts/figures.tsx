@@ -7,15 +7,18 @@ import { markGuess, toGuessNote } from '../../../core/prices/guess-words.ts';
 import { exactUsd, usd } from '../words/amounts.ts';
 import { isFull, usedWords } from '../words/limits.ts';
 
-/** A rounded dollar amount, with the exact amount as its tooltip. `guessed` is the part whose price is a guess. */
+/**
+ * Shows a rounded dollar amount, with the exact amount as a tooltip. `guessed` is the portion that is based on guessed
+ * prices.
+ */
 export function Usd({ micros, guessed }: { readonly micros: number; readonly guessed: number | undefined }) {
   const title = exactUsd(micros) + (guessed ? `, of which ${exactUsd(guessed)} at a guessed price` : '');
   return <span title={title}>{markGuess(usd(micros), guessed)}</span>;
 }
 
 /**
- * The footnote for amounts that `Usd` marks as guessed. Early in a month, the 7-day amount may exceed the monthly
- * amount.
+ * The footnote for amounts that `Usd` marks as guessed. It shows the larger of the 7-day and monthly amounts, because
+ * the 7-day amount may be larger early in a month.
  */
 export function GuessNote({ guessed }: Pick<SpendRow, 'guessed'>) {
   if (guessed === undefined) return null;
@@ -32,7 +35,7 @@ export function Fact({ name, children }: { readonly name: string; readonly child
   );
 }
 
-/** A limit's name. On a narrow screen it breaks after the policy, not within a word. */
+/** Shows a limit's name. On a narrow screen, the line breaks after the policy name instead of within a word. */
 export function LimitName({ limit: { policy, name } }: { readonly limit: LimitRow }) {
   return (
     <>

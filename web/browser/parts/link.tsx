@@ -26,7 +26,10 @@ export function Link({ to, class: names = 'link', isCurrent, onFollow, children 
   );
 }
 
-/** A client-supplied name: on one line, truncated if long, and unable to change the direction of the text around it. */
+/**
+ * Shows a client-supplied name on one line, truncated if it is long. The name is isolated so that it cannot change the
+ * direction of the surrounding text.
+ */
 export function Name({ text }: { readonly text: string }) {
   return (
     <bdi class="name" title={text}>

@@ -1,4 +1,4 @@
-/** An error line, which screen readers announce when it appears. '' shows nothing. */
+/** An error message that screen readers announce when it appears. Renders nothing if `text` is empty. */
 export function Note({ text }: { readonly text: string }) {
   if (text === '') return null;
   return (

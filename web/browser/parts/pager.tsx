@@ -3,7 +3,10 @@ import { formatInteger } from '../words/amounts.ts';
 
 type PagerProps = { readonly pages: Pages; readonly rows: number; readonly count?: number };
 
-/** Previous and Next, if a list has more than one page. Neither is ever `disabled`, which would drop the focus. */
+/**
+ * Shows Previous and Next buttons if a list has more than one page. The buttons are never `disabled`, because a
+ * disabled button loses keyboard focus.
+ */
 export function Pager({ pages: { skipped, previous, next }, rows, count }: PagerProps) {
   if (previous === undefined && next === undefined) return null;
   return (

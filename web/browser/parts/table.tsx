@@ -6,7 +6,7 @@ export type Column<Row> = readonly [title: string, cell: (row: Row) => Component
 type TableProps<Row> = {
   readonly rows: readonly Row[];
   readonly columns: readonly Column<Row>[];
-  /** Needed if rows contain focusable elements. */
+  /** Returns a stable key for a row. Required if rows contain focusable elements. */
   readonly keyOf?: (row: Row) => string;
   /** Whether column headings are visible only to screen readers. */
   readonly isBare?: boolean;

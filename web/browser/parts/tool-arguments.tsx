@@ -6,7 +6,7 @@ import { Fragment } from 'preact';
 /** Splits before and after each quotation mark. */
 const AT_QUOTES = /(")/;
 
-/** `text`: see `Blocked.toolArguments`. It is never shortened here. */
+/** Shows the tool arguments in full, without truncation. See `Blocked.toolArguments` for the format of `text`. */
 export function ToolArguments({ text }: { readonly text: string | null | undefined }) {
   if (text === null || text === undefined) return null;
   if (text === '') return <p class="caveat">The arguments of this call are not available.</p>;
@@ -14,7 +14,7 @@ export function ToolArguments({ text }: { readonly text: string | null | undefin
     <>
       <code class="arguments" dir="ltr">
         {text.split(AT_QUOTES).map((piece, at) => (
-          // Without isolation, right-to-left text would swap the numbers and names around it.
+          // Isolate each part, because right-to-left text would otherwise reorder the numbers and names around it.
           <Fragment key={at}>
             {/[^ -~]/.test(piece) ? <bdi dir="ltr">{piece}</bdi> : piece}
             {piece.endsWith(',') && <wbr />}

@@ -19,7 +19,7 @@ const VIEWS = [
 /** Data is considered stale if it has not been refreshed for this long. */
 const OLD_MS = 10_000;
 
-/** Shows only the product name if `polled` is omitted, as it is for a user without read access. */
+/** The page header. For a user without read access, `polled` is omitted and only the product name is shown. */
 export function Header({ polled }: { readonly polled?: Polled<Overview> }) {
   return (
     <header>

@@ -62,7 +62,7 @@ export function exactAmount(unit: Unit, steps: number): string {
   return unit === 'USD' ? exactUsd(steps) : `${toField(unit, steps)} ${unitWord(unit, steps)}`.trim();
 }
 
-/** Returns the unit name, such as `tokens`, or '' for an argument sum, whose unit is tool-specific. */
+/** Returns the unit name, such as `tokens`. Returns '' for an argument sum, because its unit depends on the tool. */
 export function unitWord(unit: Unit, steps = 0): string {
   const [word, one] = UNITS[unit];
   return word === '' || steps === one ? word : `${word}s`;

@@ -7,7 +7,10 @@ import { DAY_MS, dateOf, monthOf } from './times.ts';
 
 export type Month = Overview['month'];
 
-/** Noon of the month's day with this index. A daylight saving change cannot move noon to another day. */
+/**
+ * Returns noon on the given day of the month. Noon is used because a daylight saving change cannot move it to another
+ * day.
+ */
 export const noonOf = (month: Month, day: number): number => Date.parse(month.from) + (day + 0.5) * DAY_MS;
 export const daysIn = ({ from, to }: Month): number =>
   Math.round((Date.parse(to) - Date.parse(from)) / DAY_MS);

@@ -19,7 +19,10 @@ export function nextMidnight(nowMs: number): number {
   return new Date(nowMs).setHours(24, 0, 0, 0);
 }
 
-/** Formats a time as `14:50` for today, including the coming midnight, or as `16 Dec, 14:50` otherwise. */
+/**
+ * Formats a time. A time today, up to and including the next midnight, is formatted as `14:50`. Any other time is
+ * formatted as `16 Dec, 14:50`.
+ */
 export function clockTime(at: string, nowMs: number, to: 'minute' | 'second' = 'minute'): string {
   const ms = Date.parse(at);
   const time = to === 'minute' ? minuteOf(ms) : secondOf(ms);
