@@ -38,8 +38,8 @@ type RelayedRequest = {
   readonly a2a: A2aRequest;
   readonly upstream: Upstream;
   /**
-   * Set only for a message. The caller's identity as it appears in its own model calls, then as it appears in the call
-   * that sends the message.
+   * The caller's two identities: first the one used in its own model calls, then the one used to send this message. Set
+   * only if the request is a message.
    */
   readonly callers: readonly [Call, Call] | undefined;
 };
@@ -129,8 +129,8 @@ class AgentRelay implements CallRelay {
   }
 
   /**
-   * Whether a limit of the caller, or of an agent that it acts for, may fail closed when the control plane is
-   * unavailable.
+   * Whether any limit may fail closed when the control plane is unavailable. This covers the caller's limits, and those
+   * of the agents that it acts for.
    */
   #failsClosed({ delegation }: Call): boolean {
     const { rules } = this.#context.governor.views;
@@ -165,7 +165,8 @@ class AgentRelay implements CallRelay {
   #handleUpdate(update: A2aUpdate): void {
     const { a2a, upstream } = this.#request;
     this.#hasResponse = true;
-    // Only a response to a message confirms an A2A endpoint, because non-A2A services also return tasks with a state.
+    // Confirm the endpoint as A2A only if this is the response to a message, because non-A2A services also return tasks
+    // with a state.
     if (update.kind !== 'error' && this.#task === undefined && a2a.operation === 'send')
       ENDPOINTS.confirm(upstream, toEndpoint(a2a.base));
     if (update.kind !== 'task') return;

@@ -20,7 +20,7 @@ type CardRoute = (url: string, tenant: string | undefined) => string | undefined
 
 type RoutedCard =
   | { readonly kind: 'routed'; readonly bytes: Buffer }
-  /** `unrouted`: a valid card, but none of its interfaces is reachable through the sidecar. */
+  /** `unrouted` means that the card is valid, but none of its interfaces is reachable through the sidecar. */
   | { readonly kind: 'unrouted' | 'no-card' };
 
 const BINDINGS: ReadonlySet<string> = new Set(['JSONRPC', 'HTTP+JSON']);
@@ -33,7 +33,7 @@ export function routeCard(bytes: Buffer, route: CardRoute): RoutedCard {
   const value = parseJsonText(bytes.toString());
   if (!isMap(value)) return { kind: 'no-card' };
   const card = isMap(value.result) ? value.result : value;
-  // The manifests of other tools are served as agent.json too.
+  // Other tools also serve their manifests as agent.json, so check that this is an agent card.
   if (!isMap(card.capabilities) || (typeof card.url !== 'string' && !Array.isArray(card.supportedInterfaces)))
     return { kind: 'no-card' };
   const routed = toRouted(card, route);
@@ -97,8 +97,8 @@ export function toCardEdit({ upstreams, log }: CardParts, head: ToolHead): Messa
       const path = pathTo(URL.parse(url), tenant, upstream, upstreams.values());
       return path && `http://${host}${caller}${path}`;
     });
-    // A forward proxy client already reaches every URL through the sidecar, so the card only serves to confirm
-    // endpoints.
+    // Do not rewrite the card for a forward proxy client, because it already reaches every URL through the sidecar. The
+    // card was parsed only to learn its A2A endpoints.
     if (isAbsolute) return bytes;
     if (card.kind === 'unrouted' && !WARNED.has(upstream)) {
       WARNED.add(upstream);

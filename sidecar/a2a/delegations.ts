@@ -40,10 +40,15 @@ const MEMBER = /(?:^|,)[ \t]*flyball\.delegation[ \t]*=[ \t]*([0-9a-f-]{36})/;
 /** How long a control plane lookup is cached. */
 const CACHE_MS = 2_000;
 
-/** Minimum capacity of each cache: closed delegations, and control plane lookups. */
+/**
+ * The minimum capacity of the two caches. One stores closed delegations, and the other stores control plane lookups.
+ */
 const REMEMBERED = 2_000;
 
-/** Maximum number of closed delegations that this process leaves in the store, which is shared by the namespace. */
+/**
+ * Maximum number of closed delegations that this process leaves in the store. The store is shared by the entire
+ * namespace.
+ */
 const MAX_RETAINED = 500;
 
 const UNKNOWN_PAYERS = 'The call is made for another agent, and the control plane cannot say for which.';
@@ -66,7 +71,7 @@ export class Delegations {
     this.#clock = clock;
   }
 
-  /** `ownPolicies` returns the labels of the policies that select the agents of this process. */
+  /** Opens a delegation. `ownPolicies` returns a label for each policy that selects this process's agents. */
   open(delegation: Delegation, ownPolicies: () => readonly string[]): OpenDelegation {
     const id = randomUUID();
     this.#open.set(id, delegation);
@@ -136,8 +141,8 @@ export class Delegations {
 }
 
 /**
- * Adds the names of the policies that apply to this process's callers, because the called agent's sidecar may have
- * different policies.
+ * Adds the names of the callers' policies to the delegation, because the called agent's sidecar may have different
+ * policies.
  */
 function withPolicies({ payers: [first, ...others], depth }: Delegation, own: readonly string[]): Delegation {
   const named = (payer: typeof first): typeof first => ({ ...payer, policies: payer.policies ?? own });

@@ -40,8 +40,8 @@ const WORD = /(?<![a-z])a2a(?![a-z])/i;
 const PUBLIC_CARD = /\/\.well-known\/[^/]+$/;
 
 /**
- * Error codes that mean that the agent did not accept a message. A2A adds codes for an unknown task, and for an
- * unsupported notification, operation, content type, extension or version.
+ * Error codes for a message that the agent did not accept. In addition to the JSON-RPC codes, A2A defines codes for an
+ * unknown task, and for an unsupported notification, operation, content type, extension or version.
  */
 const A2A_UNRUN_CODES = [...RPC_UNRUN_CODES, -32_001, -32_003, -32_004, -32_005, -32_008, -32_009];
 
@@ -60,7 +60,10 @@ export function createA2a(parts: A2aParts): ToolProtocol {
   };
 }
 
-/** A POST to any path may be a message if the upstream's name or URL contains "a2a", or it has a known A2A endpoint. */
+/**
+ * Whether the request might be an A2A message. Any POST qualifies if the upstream has a known A2A endpoint, or if its
+ * name or URL contains "a2a".
+ */
 function mayBeMessage({ request, upstream, target, query }: ToolHead): boolean {
   if (request.method !== 'POST') return false;
   const head = toA2aHead(request, target.path, query);
@@ -68,7 +71,10 @@ function mayBeMessage({ request, upstream, target, query }: ToolHead): boolean {
   return isAgent || head.version !== undefined || readRestRequest(head)?.operation === 'send';
 }
 
-/** Classifies the request as a call to its path with a session, or as a read that may be free. */
+/**
+ * Classifies the request. A message becomes an HTTP call to its path, with a session. A read request may be exempt from
+ * limits.
+ */
 function read(context: RelayContext & CardParts, head: ToolHead, body?: ToolBody): ToolRequest | undefined {
   const request = parse(head, body?.json);
   if (request === undefined) return undefined;
@@ -118,9 +124,10 @@ function parse(
 }
 
 /**
- * Whether the request is exempt from limits. The server must have confirmed the A2A endpoint, and no policy may name or
- * forbid the path. Stops do not block such reads, because the client must be able to see its task end. The public card
- * is exempt without confirmation, but is blocked by stops, because it can be requested from any server.
+ * Whether the request is exempt from limits. A read is exempt if the server has confirmed the A2A endpoint, and no
+ * policy names or forbids the path. Stops do not block such reads, because the client must be able to see its task end.
+ * The public agent card is exempt even at an unconfirmed endpoint. Stops do block it, because it can be requested from
+ * any server.
  */
 function isFree(head: ToolHead, { operation, base, isOfEndpoint }: A2aRequest, facts: CallFacts): boolean {
   const isOwnCard = base === '' && head.query === '' && PUBLIC_CARD.test(head.target.path);

@@ -1,5 +1,5 @@
-// Tracks another agent's task that is still active after the response to its message. The message's call stays open
-// until the agent stops working, and is exposed as a local task.
+// Tracks a task that another agent continues to run after it has responded to a message. The call that sent the message
+// stays open until the agent stops working. It is exposed as a local task.
 
 import { randomUUID } from 'node:crypto';
 import {
@@ -29,7 +29,7 @@ export type RemoteCall = Pick<TaskPlan, 'caller' | 'upstream' | 'tool'> & {
   readonly agent: Pick<RemoteAgent, 'sendRequest'>;
   isStopped(): boolean;
   renew(): void;
-  /** Called once. `isOver`: the remote task is known to be terminal. */
+  /** Settles the call. Called once. `isOver` is true if the remote task is known to have reached a terminal state. */
   settle(isOver: boolean): void;
 };
 
@@ -54,8 +54,8 @@ const LOST: TaskEnding = { state: 'failed', executed: null, reason: 'REMOTE_LOST
 const TOO_OLD: TaskEnding = { state: 'failed', executed: null, reason: 'UPSTREAM_TIMEOUT' };
 
 /**
- * A local task that mirrors a remote one, and may end before its call does. After a cancellation, the call stays open
- * until the agent has stopped, so that cancelling cannot free a slot early.
+ * A local task that mirrors a remote task. If it is cancelled, its call stays open until the remote agent has stopped,
+ * so that cancelling cannot free a concurrency slot early.
  */
 class RemoteTask implements OpenTask {
   readonly unstoredEnd = undefined;
@@ -185,7 +185,7 @@ class RemoteTask implements OpenTask {
       .catch(() => undefined)
       .finally(() => {
         this.#saves -= 1;
-        // Do not wait for the store if the task could never be stored while it was running.
+        // If the task could not be stored while it was running, finish without waiting for the store.
         if (this.#isSettled && (this.#stored.revision === 0 || !isOpen(this.task))) this.#finish();
       });
     return this.#saving;
@@ -206,7 +206,8 @@ class RemoteTask implements OpenTask {
       ending ? end(task, ending, nowMs) : renew(task, 'running', nowMs),
     );
     this.#stored = stored ?? { ...this.#stored, revision: 0 };
-    // Another sidecar cancelled the task. If it only marked the task as lost, let the agent finish.
+    // Another sidecar changed the task. If it cancelled the task, cancel it at the agent too. If it only marked the
+    // task as lost, let the agent finish.
     if (this.task.state === 'cancelled') this.#cancel({ state: 'cancelled', executed: null });
   }
 
@@ -255,8 +256,8 @@ export class RemoteTasks {
   }
 
   /**
-   * Records a state that an agent reports to a client, so that the slot is already free when the client sees the task
-   * finish.
+   * Records the task state that an agent is reporting to a client. This frees the concurrency slot before the client
+   * sees the task finish.
    */
   recordState(endpoint: string, remoteId: string, state: RemoteState): void {
     for (const task of [...(this.#followed.get(`${endpoint}\n${remoteId}`) ?? [])]) task.recordState(state);
@@ -283,8 +284,8 @@ const METHODS = {
 } as const;
 
 /**
- * An A2A client that polls and cancels a task, using the binding and credentials of the message that started it. Its
- * requests are exempt from limits.
+ * An A2A client that polls and cancels a task. It reuses the protocol binding and credentials of the original message.
+ * Its requests are exempt from limits.
  */
 export class RemoteAgent {
   readonly #dispatcher: Dispatcher;

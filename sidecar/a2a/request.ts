@@ -29,11 +29,11 @@ export type A2aRequest = {
   /** Whether the request uses A2A 0.3. */
   readonly isLegacy: boolean;
   /**
-   * The interface URL as a path relative to the upstream. It includes the query for JSON-RPC, and excludes the
-   * operation otherwise.
+   * The interface URL, as a path relative to the upstream. For JSON-RPC it includes the query. For HTTP+JSON it
+   * excludes the operation suffix.
    */
   readonly base: string;
-  /** For reads: whether the server is known to speak A2A at `base`. */
+  /** Whether the server is known to speak A2A at `base`. Set only for read requests. */
   readonly isOfEndpoint?: boolean;
   /** The id of a JSON-RPC request. */
   readonly id: RpcId | null;
@@ -71,7 +71,10 @@ const OPERATIONS = new Map(
   ),
 );
 
-/** The HTTP method and path suffix of each operation. Message paths are matched as leniently as servers route them. */
+/**
+ * The HTTP method and path suffix of each operation. The patterns for message paths are lenient, because servers also
+ * route those paths leniently.
+ */
 const ROUTES: readonly (readonly [method: string, end: RegExp, operation: A2aOperation])[] = [
   ['POST', /\/message(?::|%3a)(?:send|stream)\/?$/i, 'send'],
   ['POST', /\/tasks\/[^/]+:(?:cancel|subscribe)$/, 'task'],
@@ -146,7 +149,10 @@ function isLegacy(version: string | undefined): boolean {
   return !version || version.startsWith('0');
 }
 
-/** Known A2A endpoints: those listed in a server's card, and those that returned an A2A response. */
+/**
+ * The known A2A endpoints. An endpoint becomes known when a server lists it in its agent card, or when it returns an
+ * A2A response.
+ */
 export const ENDPOINTS = new ToolEndpoints();
 
 /** Returns the endpoint for `base`. 0.3 clients append `/v1` to the URL in the card. */

@@ -26,7 +26,7 @@ export type A2aUpdate =
   | { readonly kind: 'task'; readonly id: string; readonly state: RemoteState }
   /** The agent has replied with a message instead of a task. */
   | { readonly kind: 'message' }
-  /** `isTaskUnknown`: the error is TaskNotFound of the JSON-RPC binding. */
+  /** `isTaskUnknown` is true for the JSON-RPC error TaskNotFound. */
   | { readonly kind: 'error'; readonly isTaskUnknown: boolean };
 
 const TASK_NOT_FOUND = -32_001;

@@ -20,7 +20,7 @@ export type PlannedPolicies = PolicySet & {
   readonly stops?: readonly Stop[];
   /** True if no policy selects the agents. */
   readonly isUnselected?: boolean;
-  /** The custom key parts that the policies use, and the labels that supply values for some of them. */
+  /** The custom key parts that the policies use. Some of these parts get their values from `labels`. */
   readonly custom?: { readonly parts: readonly CustomPart[]; readonly labels: Selectable } | undefined;
   /** The runaway detection plan; undefined unless a policy enables it. */
   readonly anomaly?: AnomalyPlan | undefined;
@@ -81,11 +81,11 @@ export class ActiveRules {
   /** Whether an admission step inspects tool calls even if no rule applies to them. Set it before the first call. */
   hasToolStep = false;
   /**
-   * Whether any conversation has a budget note. Later requests of that conversation must include the note, even if the
-   * rules change.
+   * Whether a budget note has been added to any conversation. Later requests in that conversation must repeat the note,
+   * even if the rules change.
    */
   hasKeptNotes = (): boolean => false;
-  /** The listener for problems with the claims of user tokens. Set it before the first call. */
+  /** Called when a user token has a problem with its claims. Set it before the first call. */
   onClaimProblem: ClaimListener | undefined;
   readonly #clock: Pick<Clock, 'wallMs'>;
   readonly #bySource = new Map<StopSource, readonly Stop[]>();
@@ -114,7 +114,9 @@ export class ActiveRules {
     return this.#readKeys;
   }
 
-  /** A fingerprint of the tool and model rules, which determine how front ends parse and rewrite requests. */
+  /**
+   * A fingerprint of the tool rules and model rules. These rules determine how front ends parse and rewrite requests.
+   */
   get readingFingerprint(): string {
     return this.#readingFingerprint;
   }
@@ -124,7 +126,7 @@ export class ActiveRules {
     return this.#policies.hasBudgetNotes || this.hasKeptNotes();
   }
 
-  /** Whether any rule, enforced or Shadow, or a stop can apply to a tool call in a model's response. */
+  /** Whether a stop or a rule can apply to the tool calls in a model's response. Shadow rules are included. */
   get readsToolCallsInResponses(): boolean {
     return this.#policies.toolPolicies.readsToolCallsInResponses || this.#judgesTools();
   }
@@ -134,7 +136,9 @@ export class ActiveRules {
     return this.#policies.toolPolicies.enforcesToolCallsInResponses || this.#judgesTools();
   }
 
-  /** Whether any rule, enforced or Shadow, or a stop distinguishes tools from each other or from other calls. */
+  /**
+   * Whether a stop or a rule treats tools differently from each other, or from other calls. Shadow rules are included.
+   */
   get hasToolRules(): boolean {
     return this.#policies.toolPolicies.hasToolRules || this.#judgesTools();
   }

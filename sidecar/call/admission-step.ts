@@ -50,8 +50,8 @@ export interface AdmissionStep {
   /** Starts the step for one request, or returns undefined to skip it in this pass. */
   begin(admission: OpenAdmission): StepRun | undefined;
   /**
-   * Performs a dry run, for example for gRPC's `Check`. `later` is the result of the following steps; return it, or a
-   * replacement.
+   * Performs a dry run, for example for gRPC's `Check`. `later` is the result of the subsequent steps. Return it
+   * unchanged, or return a replacement.
    */
   preview?(request: UnqueuedRequest, later: Preview): Preview;
 }
@@ -65,16 +65,19 @@ export interface AdmissionStep {
 export interface StepRun {
   /** Evaluates the calls. Called in every pass, unless an earlier step has returned an objection. */
   judge(): Objection | undefined;
-  /** Called once no step's `judge` has objected in this pass. At that point the calls have their reservations. */
+  /**
+   * Called after every step's `judge` has run without an objection in this pass. At that point the calls have their
+   * reservations.
+   */
   confirm?(): Objection | undefined;
   /** Called when a later step denies a call. Can replace that denial, for example with a wait. */
   review?(denied: DenyObjection): Objection | undefined;
   /** Called when a wait that this step requested ends, for any reason. */
   cancel?(): void;
   /**
-   * Releases the resources that the step has acquired, except `kept`, because the calls are not being sent now. It must
-   * be idempotent: it may be called repeatedly, before anything was acquired, and after a denial. It is not called for
-   * a `lookup` wait.
+   * Called when the calls are not being sent now. Releases the resources that the step has acquired, except those named
+   * by `kept`. It must be idempotent, because it may be called repeatedly, before anything was acquired, and after a
+   * denial. It is not called for a `lookup` wait.
    */
   release?(kept: Retained): void;
   /**
@@ -86,7 +89,7 @@ export interface StepRun {
   onResponse?(status: number, fields: Fields): Fields;
 }
 
-/** The resources that calls retain when the steps release them. */
+/** The resources that a call keeps when the steps release everything else. */
 export type Retained = 'reservations' | 'nothing';
 
 export type DenyObjection = {
@@ -128,7 +131,7 @@ export type PendingCall = {
   /** Reservations under the agent's own limits, followed by those of each payer. Only the limit steps modify this. */
   readonly reservations: CallReservation[];
   waited: Waited;
-  /** The denial that a Shadow rule other than a limit would have caused. */
+  /** The denial that a Shadow rule would have caused if it were enforced. Denials by limits are not recorded here. */
   shadow: Denial | undefined;
   modelChange: ModelChange | undefined;
   budgetNote: BudgetNote | undefined;
@@ -137,7 +140,8 @@ export type PendingCall = {
 };
 
 /**
- * The usage of an allowed call, or 'abandoned' if it was never made and its caller never learned that it was allowed.
+ * How an allowed call ended, with its usage. 'abandoned' means that the call was never made, and the caller never
+ * learned that it was allowed.
  */
 export type CallEnd =
   | 'abandoned'
@@ -160,16 +164,19 @@ export function onCallEnd(call: PendingCall, listener: (end: CallEnd) => void): 
         };
 }
 
-/** A reservation granted by the governor, with the request and the policy generation that it was granted for. */
+/** A reservation granted by the governor. It records the request and the policy generation at the time of the grant. */
 type CallReservation = {
   readonly decision: Extract<FinalDecision, { kind: 'allow' }>;
   readonly request: DecideRequest;
   readonly generation: number;
-  /** Set for a call that can run several models, which has a reservation for each group of its buckets. */
+  /**
+   * The group of buckets that this reservation covers. Set only if the call can run several models, because such a call
+   * has one reservation per group.
+   */
   readonly group: ModelGroup | undefined;
 };
 
-/** The parts of a request that steps may read or change, where the front end provides them. */
+/** The parts of a request that admission steps may read or change. A front end need not provide all of them. */
 export type AdmittedContent = {
   /**
    * The request's target and body, used to tell a retry from a different call. Set only if the request has a single
@@ -183,7 +190,10 @@ export type AdmittedContent = {
 
 /** A model call whose body was parsed. */
 export interface EditableModelCall {
-  /** The latest turn of the conversation, if a step needs it and the request has a history. A simulation has no body. */
+  /**
+   * The latest turn of the conversation. Set only if a step needs it and the request has a history. `notes` is absent
+   * in a simulation, which has no request body.
+   */
   readonly turn: (Omit<ReadTurn, 'notes'> & { readonly notes?: NoteWriter }) | undefined;
   /** The smallest output cap that the provider accepts, summed over all requested choices. */
   readonly leastOutputTokens?: number | undefined;
@@ -193,7 +203,7 @@ export interface EditableModelCall {
    * Sets the notes to add to this request and to later requests of the conversation. The step must return `rewritten`.
    */
   keepNotes(notes: readonly PlacedNote[]): void;
-  /** The id of the response, stored at the provider, that the call continues. */
+  /** The id of the earlier response that this call continues. The provider stores that response. */
   readonly previousResponseId?: string | undefined;
   /** The model's price at this upstream, if it has one. */
   priceOf(model: string): Price | undefined;

@@ -32,8 +32,8 @@ export type AdmissionContext = CallContext & { readonly admissions: Admissions }
 
 export type CallsResult =
   /**
-   * `allowed` is in submission order, and each call must be settled. `decisionId` is the first call's, and identifies
-   * the request.
+   * `allowed` lists the calls in submission order, and each must be settled. `decisionId` is the id of the first call's
+   * decision, and identifies the request.
    */
   | { readonly kind: 'allowed'; readonly allowed: readonly AllowedCall[]; readonly decisionId: string }
   | { readonly kind: 'denied'; readonly recorded: RecordedDenial };
@@ -81,7 +81,8 @@ export class Admissions {
     if (steps.some(({ judgesTools }) => judgesTools)) governor.active.hasToolStep = true;
     governor.active.onChange(() => {
       const held = [...this.held];
-      // Requests that must be parsed again first leave their queues, and then rejoin them in their original order.
+      // First remove every request that must be parsed again from its queue, so that the requests rejoin their queues
+      // in the original order.
       for (const admission of held.toReversed()) admission.withdrawIfOutdated();
       for (const admission of held) admission.wake();
     });
@@ -112,7 +113,7 @@ export class Admission implements OpenAdmission {
   #passState: 'idle' | 'passing' | 'due' = 'idle';
   /** The fingerprint of the rules that were active when the front end began to parse the request. */
   #readingFingerprint: string;
-  /** Wait time carried over from a submission that is being parsed again. */
+  /** The time already waited. It is carried over when a request is parsed and submitted again. */
   #carried = NO_WAIT;
   #startedMs = 0;
   #isAbandoned = false;
@@ -255,8 +256,8 @@ export class Admission implements OpenAdmission {
     wait.sinceMs = this.#context.clock.nowMs();
     const ms = wait.sinceMs - sinceMs;
     this.deadline.add(waitsFor, ms);
-    // Waits for a limit are recorded by the governor, which alone can separate hold time from the round trip to an
-    // owner.
+    // The governor records waits for a limit itself, because only it can separate the hold time from the round trip to
+    // an owner.
     if (waitsFor !== 'limit') call.waited = { ...call.waited, heldMs: Math.max(1, call.waited.heldMs + ms) };
   }
 

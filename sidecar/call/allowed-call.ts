@@ -18,7 +18,8 @@ import type { CallOutcome, DecidedCall, SettledCall } from './call-observer.ts';
 /** How a call ended, and what it used. */
 export type CallSettlement = Omit<SettledCall, 'id' | 'call' | 'chain' | 'durationMs'> & {
   /**
-   * Actual usage by unit. NaN means the reserved amount for that unit; undefined means the reserved amounts for all.
+   * The actual usage by unit. A unit that is NaN is charged its reserved amount. If undefined, all units are charged
+   * their reserved amounts.
    */
   readonly actual: CostVector | undefined;
   /** True if the sidecar did not see the target's response, so adaptive limits ignore the call. */
@@ -84,24 +85,25 @@ export class AllowedCall {
         group,
         chain: decision.chain,
         call: reserved.call.args === undefined ? reserved.call : this.call,
-        // A payer may have lowered the cap after this reservation. In a multi-model call, each model has its own cost.
+        // Use the call's final cost, because a payer's limit may have lowered the output cap after this reservation was
+        // made. If the call can run several models, each reservation keeps its own cost.
         cost: own.group === undefined ? cost : (decision.cap ?? reserved).cost,
         rules: decision.chain.rules,
       });
     this.#onEnd = onEnd;
     this.#allowedAtMs = clock.nowMs();
-    // The response says nothing about the health of a model that did not run.
+    // Observe only the requested model, because the response says nothing about the health of models that did not run.
     const watchedChain =
       own.group === undefined ? chain : joinOwnChains(reservations.filter(countsRequestedModel));
     this.watched = governor.adaptive.watch(this.call, watchedChain, cost, this.#allowedAtMs);
   }
 
-  /** Whether the call's limits differ by model, so that settlement depends on which models the response reports. */
+  /** Whether the call's limits differ by model. If so, settlement depends on which models the response reports. */
   get isChargedByModel(): boolean {
     return this.#reservations.some((each) => !countsRequestedModel(each));
   }
 
-  /** Whether an enforced token or dollar limit of the agent or a payer has `reserve: Strict`. */
+  /** Whether any enforced token or dollar limit has `reserve: Strict`. This includes the limits of payers. */
   get isReservedStrictly(): boolean {
     return this.#reservations.some(({ chain }) =>
       (chain.whole ?? chain).rules.some(
@@ -123,13 +125,14 @@ export class AllowedCall {
   }
 
   /**
-   * Reports the usage so far and renews the reservation. `reserved` are the amounts to reserve under limits that use
+   * Reports the usage so far and renews the reservation. `toReserve` is the amount to reserve under limits that use
    * learned estimates.
    */
   topUp(usedSoFar: CostVector, toReserve?: CostVector): void {
     const { governor } = this.#context;
     for (const each of this.#reservations) {
-      // Only the end of the response shows whether another model ran.
+      // Charge only the requested model for now, because whether another model ran is known only at the end of the
+      // response.
       if (countsRequestedModel(each)) governor.topUp(each.id, usedSoFar, toReserve);
       else governor.topUp(each.id, UNSENT);
     }
@@ -150,7 +153,7 @@ export class AllowedCall {
    * this much stays charged after a crash. See `LateCall.details`.
    */
   toLateCall(details: unknown, progress?: CallProgress): LateCall {
-    // A Shadow limit that would have denied the call has not charged it.
+    // If a Shadow limit would have denied the call, that limit has not charged it.
     const parts = this.#reservations.map((part) =>
       this.decided.shadow === undefined
         ? part
@@ -203,7 +206,10 @@ export class AllowedCall {
     });
   }
 
-  /** Ends a call that was never made, and whose caller never learned that it was allowed. Charges nothing. */
+  /**
+   * Ends a call without charging it. Use this if the call was never made, and the caller never learned that it was
+   * allowed.
+   */
   abandon(): void {
     this.watched?.end('left', undefined, this.#context.clock.nowMs());
     for (const { id } of this.#reservations) this.#context.governor.settle(id, UNSENT);

@@ -23,22 +23,25 @@ export type DecidedCall = {
   /** The denial that Shadow policies would have caused for an allowed call, if any. */
   readonly shadow: Denial | undefined;
   readonly waited: Waited;
-  /** The output cap in tokens that a strict limit set; undefined if the call keeps its own cap, or is denied. */
+  /** The output cap in tokens, if a strict limit imposed one. Undefined if the call keeps its own cap, or is denied. */
   readonly outputCap?: number | undefined;
   /** The model substitution; undefined if no policy, enforced or Shadow, changes the model. */
   readonly modelChange?: ModelChange | undefined;
   readonly budgetNote?: BudgetNote | undefined;
-  /** The time from the request's last needed byte to the decision, excluding holds, in fractional milliseconds. */
+  /**
+   * How long the decision took, in fractional milliseconds. It is measured from the arrival of the last request byte
+   * needed to decide, and excludes holds.
+   */
   readonly decidingMs: number;
 };
 
 /**
- * A call that was neither allowed nor denied: its caller disconnected while it was held. Reported instead of a
+ * A call that was never decided, because its caller disconnected while it was held. It is reported instead of a
  * decision.
  */
 export type AbandonedCall = Pick<DecidedCall, 'id' | 'call' | 'revision' | 'waited'>;
 
-/** A decided call, or an abandoned one, which lacks the fields of a decision. */
+/** A decided call or an abandoned call. An abandoned call lacks the decision fields. */
 export type ConcludedCall = AbandonedCall & Partial<DecidedCall>;
 
 /** How an allowed call ended. */
@@ -59,8 +62,8 @@ export type SettledCall = {
   readonly chain: Chain;
   readonly outcome: CallOutcome;
   /**
-   * The HTTP status sent to the caller: the upstream's, or the sidecar's if the upstream failed before responding. 0 if
-   * none was sent.
+   * The HTTP status sent to the caller, or 0 if none was sent. It comes from the upstream, or from the sidecar if the
+   * upstream failed before responding.
    */
   readonly status: number;
   /** Why the upstream failed, if it did. */
@@ -74,7 +77,10 @@ export type SettledCall = {
    * `call`.
    */
   readonly isPriceGuessed?: boolean | undefined;
-  /** `usage` and `spendMicros` by model, if the call could run several and the response reports which did. */
+  /**
+   * `usage` and `spendMicros`, broken down by model. Set if the call could run several models and the response reports
+   * which ones ran.
+   */
   readonly byModel?: readonly ModelUsage[] | undefined;
   /** True when the tokens are our estimate, not the provider's report. */
   readonly estimated: boolean;
@@ -82,7 +88,7 @@ export type SettledCall = {
   readonly estimateError: EstimateError | undefined;
   /** Whether the response was truncated at the output cap set by a strict limit. */
   readonly isCut?: boolean;
-  /** True if the usage is not known yet. It is reported later as an addition, perhaps by another process. */
+  /** True if the usage is not known yet. It is reported later with `isAddition` set, perhaps by another process. */
   readonly isDeferred?: boolean;
   /** True if this is additional usage for a call that was already reported as finished. */
   readonly isAddition?: boolean;

@@ -11,11 +11,14 @@ export type UnqueuedRequest = Omit<DecideRequest, 'callerHash'> & Partial<Pick<D
 export type CallRequest = Omit<DecideRequest, 'callerHash' | 'terms'> & {
   /** Describes the call so that its retry can be recognized. Called only if the call exceeds a limit. */
   toRepeatable(): RepeatableCall;
-  /** A variant of this request for each other model that the call can run; undefined if there are none. */
+  /** One variant of this request for each alternative model. Undefined if the call can run only one model. */
   readonly otherModels?: readonly ModelRequest[] | undefined;
-  /** Set if the call has `otherModels` and this request covers only one group of its buckets. */
+  /**
+   * The group of buckets that this request covers. Set only if the call has `otherModels` and its buckets are split
+   * into groups.
+   */
   readonly group?: ModelGroup | undefined;
-  /** The path and query of a plain HTTP call. They are part of what a person approves. */
+  /** The path and query of a plain HTTP call. An approval of the call covers them too. */
   readonly target?: string | undefined;
   /** See `CallFacts.httpFallbackReason`. */
   readonly httpFallbackReason?: string | undefined;

@@ -26,13 +26,13 @@ type CountedCall = {
   /** The tool's name, in lower case. */
   readonly name: string;
   readonly digest: string;
-  /** The rules that counted the call, and the caller that they charged. */
+  /** The rules that counted the call. `caller` identifies who was charged. */
   readonly rules: readonly CountingRule[];
   readonly caller: Pick<Call, 'user' | 'userVerified' | 'session' | 'keys'>;
   readonly untilMs: number;
 };
 
-/** Reverts `remember` or `take` for a call that was never made. Call it at most once. */
+/** Reverts `remember` or `consume` for a call that was never made. Call it at most once. */
 export type UndoMatch = () => void;
 
 /** The tool calls that were counted in a model's response. One instance is shared by all front ends of a process. */
@@ -77,7 +77,7 @@ export class CountedCalls {
     return { rules: rulesThatCounted(counted, call), undo: () => this.#add(counted) };
   }
 
-  /** Returns the same rules as `take`, without consuming the match. */
+  /** Returns the same rules as `consume`, but leaves the match available. */
   peek(call: Call): readonly string[] | undefined {
     const counted = this.#find(call);
     return counted && rulesThatCounted(counted, call);
@@ -123,8 +123,9 @@ export class CountedCalls {
 }
 
 /**
- * Returns the rules that already counted the call. Excludes rules keyed by a user, session or custom part that differs
- * from the model call's. Also excludes argument sums if the call has no arguments, because its amount may differ.
+ * Returns the rules that already counted the call. A rule is excluded if it is keyed by a user, session or custom part,
+ * and that value differs from the model call's. If the call has no arguments, rules that sum an argument are excluded
+ * too, because the amount may differ.
  */
 function rulesThatCounted({ rules, caller }: CountedCall, call: Call): string[] {
   const isOtherUser =

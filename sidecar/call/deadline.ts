@@ -12,7 +12,7 @@ export const DEFAULT_HOLD: HoldPolicy = { maxHoldMs: MAX_HOLD_MS };
 const DEADLINE_SHARE = 0.25;
 
 /**
- * The part of the client's timeout that a wait for approval must leave for the call itself. It does not shorten a
+ * A wait for approval must leave this much of the client's timeout for the call itself. This margin does not shorten a
  * regular hold.
  */
 const MIN_REMAINING_MS = 60_000;
@@ -39,7 +39,9 @@ export function holdBoundMs(timeoutMs: number): number {
   return Math.max(0, Math.floor(Math.min(MAX_HOLD_MS, timeoutMs * DEADLINE_SHARE)));
 }
 
-/** The timeout assumed for an unknown client that does not send one. All tested clients wait at least this long. */
+/**
+ * The timeout to assume if a client is unknown and announces no timeout. All tested clients wait at least this long.
+ */
 export const ASSUMED_TIMEOUT_MS = 20_000;
 
 /**
@@ -57,8 +59,8 @@ export function longestApprovalWaitMs({ maxHoldMs, maxApprovalWaitMs }: HoldPoli
 }
 
 /**
- * Derives the hold policy for the tool calls in a model's response from the model call's policy. The result prefers
- * holding to denying, and treats an assumed client timeout as known.
+ * Converts a model call's hold policy into the policy for the tool calls in its response. The result prefers holding to
+ * denying, and treats an assumed client timeout as known.
  */
 export function toToolCallHold(hold: HoldPolicy): HoldPolicy {
   const { maxHoldMs, hasKnownTimeout } = hold;
@@ -70,16 +72,16 @@ export function toToolCallHold(hold: HoldPolicy): HoldPolicy {
 /**
  * Tracks the total wait time of a request.
  *
- * Invariant: waits other than for approval add up to at most `maxHoldMs`. Including waits for approval, they add up to
- * at most the larger of `maxHoldMs` and `maxApprovalWaitMs`. Only a reply that is already in flight is awaited beyond
- * that.
+ * Invariant: excluding waits for approval, the total is at most `maxHoldMs`. Including them, it is at most the larger
+ * of `maxHoldMs` and `maxApprovalWaitMs`. The request exceeds these bounds only to wait for a reply that is already in
+ * flight.
  */
 export class Deadline {
   readonly #process: { readonly isDraining: boolean };
   #heldMs = 0;
   #approvalWaitMs = 0;
 
-  /** No request is held once the process starts draining. */
+  /** Once `process.isDraining` is true, requests are no longer held. */
   constructor(process: { readonly isDraining: boolean }) {
     this.#process = process;
   }
@@ -101,7 +103,7 @@ export class Deadline {
     };
   }
 
-  /** How long a rule other than a limit may still hold the request. */
+  /** How much longer a rule may hold the request. This does not apply to limits. */
   remainingForRule(hold: HoldPolicy): number {
     return this.#remainingUnder(longestHoldMs(hold), hold);
   }

@@ -5,8 +5,8 @@ import type { Decider } from '../../core/decide/decider.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 
 /**
- * Reads the clock for a decider, and updates the decider's wall clock time after a clock jump or at the end of a budget
- * period.
+ * Reads the clock for a decider. It also updates the decider's wall clock time when the clock jumps or a budget period
+ * ends.
  */
 export class DeciderClock {
   readonly #clock: Clock;

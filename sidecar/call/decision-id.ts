@@ -16,8 +16,8 @@ export interface DecisionIds {
 }
 
 /**
- * `wallMs` is the process start time. `processPart` is an integer below 2^40, random except in tests. It only
- * distinguishes processes and is not secret, so it does not justify the memory cost of loading node:crypto.
+ * `wallMs` is the process start time. `processPart` is an integer below 2^40, and is random except in tests. It only
+ * distinguishes processes and is not secret, so it is generated without node:crypto to save memory.
  */
 export function createDecisionIds(
   wallMs: number,

@@ -1,4 +1,4 @@
-// Denials that are shared by all front ends and are not caused by a policy.
+// Denials that all front ends share. None of them is caused by a policy.
 
 import { hashString } from '../../core/common/hash-string.ts';
 import { unavailable } from '../../core/decide/deny.ts';

@@ -1,6 +1,6 @@
-// Recognizes the retry of a denied call, so that its caller keeps its position in the retry queue.
-// Few clients count their retries, and many retry on a new connection. So the same call by the same agent after a
-// denial counts as its retry.
+// Recognizes the retry of a denied call, so that its caller keeps its position in the retry queue. Few clients send a
+// retry count, and many retry on a new connection. A call therefore counts as a retry if the same agent was denied an
+// identical call before.
 
 import { hashString } from '../../core/common/hash-string.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
@@ -10,12 +10,12 @@ import type { Clock } from '../../lib/runtime/clock.ts';
  */
 const MAX_REMEMBERED = 4_096;
 
-/** An entry expires if the caller has not retried this long after its retry delay. */
+/** An entry expires if the caller has not retried within this time after the retry delay ends. */
 const EXPIRY_MS = 5_000;
 
 /**
- * Callers that start together are denied in quick succession. Within this time, an identical call may come from a
- * different caller.
+ * An identical call within this time after a denial may come from a different caller, because callers that start
+ * together are denied in quick succession.
  */
 const SIMULTANEOUS_START_MS = 1_000;
 
@@ -98,7 +98,7 @@ export class DeniedCallers {
   }
 }
 
-/** The caller of one call. Lazy, because most callers are never denied: nothing is looked up until `number` is called. */
+/** The caller of one call. Nothing is looked up until `number` is called, because most callers are never denied. */
 export type ReturningCaller = {
   /** A 32-bit number that is the same for a call and its retries. */
   number(): number;
@@ -135,8 +135,8 @@ export function toReturningCaller(
 export type DenialTimes = { readonly nowMs: number; readonly dueMs: number };
 
 /**
- * Finds the denied caller that is retrying: the one on the same connection, or else the first one that could have sent
- * the call.
+ * Finds the denied caller that is now retrying. It prefers a caller on the same connection, and otherwise picks the
+ * first plausible one.
  */
 function findReturning(
   expected: readonly ExpectedCaller[],
@@ -146,7 +146,8 @@ function findReturning(
   if (repeats !== undefined && repeats > 0) return expected[0];
   const isLater = ({ deniedMs }: ExpectedCaller): boolean => nowMs - deniedMs >= SIMULTANEOUS_START_MS;
   const own = expected.find((each) => each.connection.id === connection.id);
-  // A call with a retry count of 0 may come from another caller in a program that pools its connections.
+  // If the retry count is 0, the same connection does not prove that this is the same caller, because a program may
+  // pool its connections.
   if (own !== undefined && (repeats === undefined || isLater(own))) return own;
   return expected.find((each) => !each.connection.isOpen || isLater(each));
 }

@@ -8,8 +8,8 @@ import type { Governor } from './governor.ts';
 import type { Metrics } from './metrics.ts';
 
 /**
- * Connects the gauges to this governor. `runaways` counts the runaway calls, which are held before they reach the
- * governor.
+ * Connects the gauges to this governor. Runaway calls are held before they reach the governor, so `runaways` counts
+ * them separately.
  */
 export function observeGovernor(
   metrics: Metrics,

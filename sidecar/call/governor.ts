@@ -1,7 +1,9 @@
-// Enforces a sidecar's limits: `decide` reserves a call's cost under them, or holds or denies it, and `settle` ends it.
+// Enforces a sidecar's limits. `decide` either reserves a call's cost, holds the call, or denies it. `settle` ends the
+// call.
 //
-// The governor wraps core/decide/decider.ts with a clock, timers and I/O. Holds and reserve requests are in
-// waiting-calls.ts, persistence in usage-persistence.ts. Stops and all other rules are steps before it: see admission.ts.
+// The governor wraps core/decide/decider.ts with a clock, timers and I/O. waiting-calls.ts handles holds and reserve
+// requests, and usage-persistence.ts handles persistence. Stops and all other rules are admission steps that run before
+// the governor (see admission.ts).
 
 import { AdaptiveLimits, STEP_MS } from '../../core/adaptive/adaptive-limits.ts';
 import { type BudgetAction, type BudgetResult, isDone } from '../../core/budgets/budget-action.ts';
@@ -36,8 +38,8 @@ type GovernorPorts = UsageStorage & {
   /** Required if a policy has limits that several sidecars share. */
   readonly shared?: SharedLimits | undefined;
   /**
-   * Leases shares of those limits, instead of reserving each call (docs/project/lease-design.md). It is passed in so that
-   * a sidecar without a control plane does not load it.
+   * The class that leases shares of the shared limits, so that calls need not be reserved one by one
+   * (docs/project/lease-design.md). It is injected so that a sidecar without a control plane does not load it.
    */
   readonly Shares?: typeof SidecarShares | undefined;
   /** Timers on the governor's clock. Default: PROCESS_TIMERS. */
@@ -52,7 +54,7 @@ const CHARGE_INTERVAL_MS = 1_000;
 
 /** Enforces all limits of this process. */
 export class Governor {
-  /** Tool calls that were counted in a model's response, and may still arrive. */
+  /** Tool calls that were counted in a model's response. The agent may still send them through the sidecar. */
   readonly countedCalls: CountedCalls;
   readonly adaptive: Omit<AdaptiveLimits, 'apply' | 'step'>;
   readonly active: ActiveRules;
@@ -110,8 +112,8 @@ export class Governor {
   }
 
   /**
-   * Charges tool calls that have already happened, into debt if necessary. If an owner is unavailable, only the limits
-   * and shares of this process are charged.
+   * Charges tool calls that have already run, even if that puts a bucket into debt. If an owner is unavailable, only
+   * this process's limits and shares are charged.
    */
   charge(request: UnqueuedRequest, calls = 1): void {
     const { call } = request;
@@ -134,7 +136,7 @@ export class Governor {
       );
       this.settle(reservation, actual);
     };
-    // Always reserve at the owners, because a local share would allow a zero-cost call even if it has no bucket yet to
+    // Always reserve at the owners. A local share would allow a zero-cost call even before it has a bucket in which to
     // record the debt.
     const all = this.check(free).chain?.rules ?? [];
     const rules = all.filter(({ shared }) => shared);
@@ -169,7 +171,7 @@ export class Governor {
   }
 
   /**
-   * Reports an open call's usage so far. `held` are the amounts to reserve under limits that use learned estimates.
+   * Reports an open call's usage so far. `toReserve` is the amount to reserve under limits that use learned estimates.
    * Both values are cumulative.
    */
   topUp(reservation: ReservationId, usedSoFar: CostVector, toReserve = usedSoFar): void {
@@ -178,7 +180,9 @@ export class Governor {
     this.#persistence.save();
   }
 
-  /** Moves the deadline of an open reservation to `ttlMs` from now. False if it had already ended. */
+  /**
+   * Moves the deadline of an open reservation to `ttlMs` from now. Returns false if the reservation has already ended.
+   */
   renew(reservation: ReservationId, ttlMs: number): boolean {
     return this.#decider.reservations.renew(reservation, ttlMs, this.#clock.nowMs());
   }
@@ -207,7 +211,9 @@ export class Governor {
     this.#waiting.wake();
   }
 
-  /** Changes a local budget and saves it. Held calls that fit now are decided before this returns. */
+  /**
+   * Changes a local budget and saves it. Any held calls that now fit the budget are decided before this method returns.
+   */
   changeBudget(action: BudgetAction): BudgetResult {
     const { budgets } = this.#decider;
     const result = this.#persistence.locked(() => budgets.change(action, this.#now()));
@@ -224,7 +230,7 @@ export class Governor {
     this.#waiting.wakeIfHeld();
   }
 
-  /** The shares that the owner of this shard leases to this process. */
+  /** Returns the shares that this process has leased from the shard's owner. */
   sharesOf(shard: number): ShareHolder | undefined {
     return this.#decider.shared?.holderOf(shard);
   }
@@ -265,7 +271,7 @@ export class Governor {
   }
 }
 
-/** The units that remain under these rules after `used`, by `memberIdOf`. */
+/** Returns the units that each rule has left after subtracting `used`. The result is keyed by `memberIdOf`. */
 function remainingAfter(
   before: ReadonlyMap<string, number>,
   rules: readonly LimitRule[],
@@ -278,8 +284,8 @@ function remainingAfter(
 }
 
 /**
- * Adds the limits of calling agents to the policies of this process. A policy is activated by the first call on behalf
- * of an agent that it selects, and stays active until it is deleted.
+ * Adds the limits of calling agents to this process's policies. A calling agent's policy is activated by the first call
+ * made on that agent's behalf. It stays active until it is deleted.
  */
 class DelegatedPolicies {
   #own: PlannedPolicies | undefined;

@@ -26,23 +26,24 @@ export type HostProgram = {
   /** The user's state folder, to which `flyball stop` writes. If undefined, no stops are read from disk. */
   readonly stopFolder?: string | undefined;
   /**
-   * The state folder, if this process may write to it: quarantines, stops from the web UI, approval verdicts, budget
-   * changes and sent notices. If undefined, these are lost when the process exits.
+   * The state folder, if this process may write to it. It stores quarantines, stops from the web UI, approval verdicts,
+   * budget changes and sent notices. If undefined, these are lost when the process exits.
    */
   readonly recordFolder?: string | undefined;
   /**
-   * Verifies that a human made a request to lift a stop or to allow more usage. If undefined, those routes are not
-   * served.
+   * Verifies that a request comes from a human. It guards the routes that lift a stop or allow more usage. If
+   * undefined, those routes are not served.
    */
   readonly confirmation?: Confirmation | undefined;
   readonly onEvent: OnEvent;
 };
 
-/** The limit that decided a call, or only the policy if no limit did. */
+/** The policy that decided a call. `limit` is set if one of its limits made the decision. */
 export type Binding = { readonly policy: PolicyName; readonly limit?: string };
 
 /**
- * A call that was held, denied, or given another model or a budget note, or that would have been under a Shadow policy.
+ * A call that a policy affected. It was held, denied, switched to another model, or given a budget note. This includes
+ * calls that a Shadow policy would have affected.
  */
 export type LimitedCall = {
   /** The id of the decision. */
@@ -60,14 +61,14 @@ export type LimitedCall = {
   readonly heldMs: number;
   readonly modelChange?: ModelChange | undefined;
   readonly budgetNote?: BudgetNote | undefined;
-  /** The call's key values in the binding budget. Set only if a top-up would help. */
+  /** The call's key values in the budget that caused the denial. Set only if a top-up would help. */
   readonly budgetKey?: Readonly<Record<string, string>> | undefined;
 };
 
 export type SidecarEvent =
   /**
-   * Emitted after every policy change, including a rejected one. `agent` has the labels that selectors were matched
-   * against.
+   * Emitted after every policy change, including a rejected one. `agent` contains the labels used to match policy
+   * selectors.
    */
   | {
       readonly kind: 'policies-changed';
@@ -79,13 +80,13 @@ export type SidecarEvent =
   | { readonly kind: 'limit-warning'; readonly warning: Warning; readonly call: Call }
   /** A call was not allowed immediately, or a Shadow policy would have limited it. */
   | { readonly kind: 'call-limited'; readonly call: LimitedCall }
-  /** Writing a file started to fail, or saving budgets recovered. */
+  /** Emitted when writing a file starts to fail, and when budgets can be saved again. */
   | { readonly kind: 'saving-changed'; readonly sentence: string; readonly level: LogLevel }
   /** A command created or lifted a stop. Also emitted at startup for each active stop. */
   | { readonly kind: 'stop-changed'; readonly stop: StopAction; readonly isLifted: boolean }
   /** This process has applied a top-up, a reset or an undo. */
   | { readonly kind: 'budget-changed'; readonly act: BudgetAction; readonly done: BudgetDone }
-  /** Emitted at shutdown if the state folder still has open jobs that started during this process's lifetime. */
+  /** Emitted at shutdown if jobs that started during this process's lifetime are still open in the state folder. */
   | { readonly kind: 'jobs-left-open'; readonly jobs: readonly OpenJob[] }
   /** Emitted once for each runaway, and again when it is stopped. */
   | { readonly kind: 'runaway'; readonly sentences: string }

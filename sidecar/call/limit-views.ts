@@ -22,7 +22,7 @@ export class LimitViews {
     return this.#decider.policySet?.revision ?? 0;
   }
 
-  /** The enforced limits of this process's agents, including those added by adaptive limits. */
+  /** The limits enforced on this process's agents. This includes the rules that adaptive limits add. */
   get rules(): readonly LimitRule[] {
     return this.#decider.policySet?.rules.filter(({ isDelegated }) => isDelegated !== true) ?? [];
   }
@@ -44,7 +44,7 @@ export class LimitViews {
     return this.#decider.statuses.ofChain(chain, this.#clock.nowMs());
   }
 
-  /** The limit of an allowed call with the highest usage in percent. */
+  /** Returns the allowed call's tightest limit, which is the one with the highest usage percentage. */
   tightest(chain: Chain): ReturnType<LimitStatusReader['tightest']> {
     return this.#decider.statuses.tightest(chain, this.#clock.nowMs());
   }
@@ -59,7 +59,7 @@ export class LimitViews {
     return this.#decider.statuses.balance(chain, at, granted);
   }
 
-  /** The limits of an allowed call that have just reached a `warnAt` threshold. */
+  /** Returns a warning for each of the call's limits that has just reached a `warnAt` threshold. */
   warnings(chain: Chain): Warning[] {
     return this.#decider.statuses.warnings(chain, this.#clock.nowMs());
   }

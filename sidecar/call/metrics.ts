@@ -1,5 +1,6 @@
-// Every metric of the sidecar in one table. `make generate` writes docs/reference/metrics.md from it.
-// In labels, a policy is `namespace/name` and a cluster policy is `/name`. A model name has no platform, owner or date.
+// Defines all metrics of the sidecar in one table. `make generate` writes docs/reference/metrics.md from it. In metric
+// labels, a policy appears as `namespace/name` and a cluster policy as `/name`. Model names appear without their
+// platform, owner or date.
 
 import { TROUBLES } from '../../core/adaptive/pace.ts';
 import { CALL_KINDS } from '../../core/call/call.ts';

@@ -7,7 +7,7 @@
 import type { Call } from '../../core/call/call.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 
-/** The reason to interrupt a call in flight; undefined if it may continue. */
+/** Returns the denial with which to interrupt a call in flight, or undefined if the call may continue. */
 export type DenialOf = (call: Call) => Denial | undefined;
 
 /** A member of OpenCalls. Only OpenCalls may write `place`, the member's index. */

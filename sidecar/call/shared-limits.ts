@@ -1,4 +1,4 @@
-// The port through which the governor reserves at the owners of shared limits, in the control plane.
+// The interface that the governor uses to reserve shared limits at their owners in the control plane.
 
 import type { CostVector } from '../../core/call/unit.ts';
 import type { DecideRequest } from '../../core/chain/decide-request.ts';
@@ -8,12 +8,12 @@ import type { LimitRule } from '../../core/policy/plan.ts';
 /** The reservations that owners granted for one call. */
 export interface SharedGrant {
   /**
-   * Reports the actual usage when the call ends or is not sent; undefined means the reserved amount. Call it exactly
-   * once.
+   * Reports the actual usage when the call ends or is not sent. If `actual` is undefined, the reserved amount is
+   * charged. Call it exactly once.
    */
   settle(actual: CostVector | undefined): void;
   /**
-   * Reports the usage so far. `held` are the amounts to reserve under limits that use learned estimates. Both values
+   * Reports the usage so far. `toReserve` is the amount to reserve under limits that use learned estimates. Both values
    * are cumulative.
    */
   topUp(usedSoFar: CostVector, toReserve: CostVector): void;
@@ -21,13 +21,13 @@ export interface SharedGrant {
 
 /** The owners' combined reply. Either every owner has granted the call, or nothing is reserved anywhere. */
 export type SharedReply = {
-  /** How long owners held the call because it did not fit, in milliseconds. */
+  /** How long owners held the call while waiting for capacity, in milliseconds. */
   readonly heldMs: number;
 } & (
   | {
       readonly kind: 'granted';
       readonly grant: SharedGrant;
-      /** The remaining units by `memberIdOf`, where owners reported them. */
+      /** The remaining units that owners reported, keyed by `memberIdOf`. */
       readonly remaining: ReadonlyMap<string, number>;
       /** The output cap in tokens that the owners set; Infinity if they did not lower it. */
       readonly outputCap: number;
@@ -36,7 +36,8 @@ export type SharedReply = {
       /** The rules whose owner is currently unavailable. They are enforced locally. */
       readonly alone: readonly LimitRule[];
       /**
-       * The rules in `alone` for which this process may use the full limit. For the others it may use only its share.
+       * The subset of `alone` for which this process may use the full limit. For the other rules in `alone`, it may use
+       * only its share.
        */
       readonly whole: readonly LimitRule[];
     }
@@ -57,7 +58,7 @@ export type SharedReply = {
 export interface SharedLimits {
   /**
    * Reserves the call's cost at the owners of these rules, all or nothing. Owners may hold the call as long as the
-   * request allows. Returns a cancel function. `answered` is called once, never synchronously, and never after a
+   * request allows. Returns a cancel function. `onReply` is called once, never synchronously, and never after a
    * cancellation.
    */
   reserve(

@@ -1,6 +1,7 @@
-// Saves a decider's usage of budgets and slow buckets, and shares budgets with other processes on this machine.
+// Saves the usage of a decider's budgets and slowly refilling buckets. Also shares budgets with other processes on this
+// machine.
 //
-// core/key/durable-usage.ts computes what is due to be saved. `sidecar/state/` implements the two ports.
+// core/key/durable-usage.ts computes which usage must be saved. `sidecar/state/` implements the two storage interfaces.
 
 import type { Decider } from '../../core/decide/decider.ts';
 import type { FinalDecision } from '../../core/decide/decision.ts';
@@ -11,7 +12,7 @@ import type { InheritedState } from '../../core/key/key-table.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import type { ClockedDecider, DeciderClock } from './decider-clock.ts';
 
-/** Storage in which the usage of budgets and slow buckets persists across restarts. */
+/** Persists the usage of budgets and slowly refilling buckets across restarts. */
 export type PersistentStorage = {
   /** The usage saved by the previous run. */
   readonly saved: readonly UsageRecord[];
@@ -34,7 +35,9 @@ export interface SharedSpending {
   end(due: DueUsage | undefined): boolean;
 }
 
-/** Without `saving`, all buckets start full, except for the budgets in `spending`. */
+/**
+ * The storage for usage. If `saving` is absent, all buckets start full, except for the budgets stored in `spending`.
+ */
 export type UsageStorage = {
   readonly saving?: PersistentStorage | undefined;
   readonly spending?: SharedSpending | undefined;
@@ -75,13 +78,17 @@ export class UsagePersistence {
     if (this.#spending?.isOn) this.#decider.remember(this.#spending.load());
   }
 
-  /** Runs `step` under the lock on shared budgets: loads what other processes have used, and saves the result. */
+  /**
+   * Runs `step` while holding the lock on shared budgets. It loads the usage of other processes first, and saves the
+   * result afterwards.
+   */
   locked<T>(step: () => T): T {
     const spending = this.#spending;
     const isLocked = spending?.begin((find, isAll) =>
       this.#decider.adoptUsage(find, isAll, this.#deciderClock.nowMs()),
     );
-    // Without the lock, charges stay unsaved. `onceSaved` then denies every call that spends a budget.
+    // If the lock could not be acquired, charges are not saved. `onceSaved` then denies every call that is charged to a
+    // budget.
     if (spending === undefined || isLocked !== true) return step();
     let due: DueUsage | undefined;
     try {
@@ -95,7 +102,8 @@ export class UsagePersistence {
 
   /** Saves pending usage. Returns false if any of it could not be saved. */
   save(): boolean {
-    // `locked` already saves after each step, and usage that was charged without the lock must not be saved later.
+    // With shared budgets, only check for unsaved usage. `locked` already saves after each step, and usage that was
+    // charged without the lock must not be saved later.
     if (this.#spending?.isOn) return this.#decider.durable?.due(this.#clock.nowMs()) === undefined;
     const due = this.#saving && this.#decider.durable?.due(this.#clock.nowMs());
     if (due === undefined) return true;
@@ -105,8 +113,8 @@ export class UsagePersistence {
   }
 
   /**
-   * Saves an allowed call's usage. Denies the call if its budget usage cannot be saved; other limits continue without
-   * saving.
+   * Saves an allowed call's usage. If budget usage cannot be saved, the call is denied. A failure to save the usage of
+   * other limits is ignored.
    */
   onceSaved(decision: FinalDecision, callerHash: () => number): FinalDecision {
     if (decision.kind !== 'allow' || this.save()) return decision;

@@ -3,14 +3,17 @@
 import type { PolicyName } from '../../core/denial/denial.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 
-/** The policy that held a call for a reason other than a limit, and that reason. */
+/** The policy that held a call, and why. It is not used for calls that are held by a limit. */
 export type HoldCause = { readonly policy: PolicyName; readonly detail: string };
 
 /** A call's wait times, in whole milliseconds. */
 export type Waited = {
-  /** The wait for capacity under limits, here or at their owners. */
+  /** The time spent waiting for capacity under a limit, either locally or at the limit's owner. */
   readonly heldMs: number;
-  /** The wait for replies from the owners of shared limits, excluding time held there. */
+  /**
+   * The time spent waiting for replies from the owners of shared limits. It excludes the time for which they held the
+   * call.
+   */
   readonly askedMs: number;
   /** The limit that first held the call, if it was held in this process. */
   readonly heldBy?: LimitRule | undefined;

@@ -60,7 +60,7 @@ export class WaitingCall {
     this.#stop = stop;
   }
 
-  /** Lowers the call's output cap to the `tokens` that were granted, by owners or here. */
+  /** Lowers the call's output cap to `tokens`, the amount that was granted locally or by owners. */
   lower(tokens: number): void {
     this.#request = lowerOutput(this.#request, tokens);
   }
@@ -93,8 +93,9 @@ export class WaitingCall {
   }
 
   /**
-   * Releases the call's grants because the local limit `heldBy` holds it. Owners count a grant as used immediately, so
-   * using it later would exceed the limit by the units that have refilled in the meantime.
+   * Releases the owners' grants, because the local limit `heldBy` is holding the call. An owner counts a grant as used
+   * immediately, and its bucket starts to refill. Using the grant later would therefore exceed the limit by the
+   * refilled amount.
    */
   releaseGrantsForHold(heldBy: LimitRule | undefined, nowMs: number): void {
     this.#heldBy ??= heldBy;
@@ -106,7 +107,9 @@ export class WaitingCall {
     this.#heldSinceMs = nowMs;
   }
 
-  /** Returns and clears the rules whose grants were released during a hold and must be reserved again. */
+  /**
+   * Returns the rules that must be reserved again because their grants were released during a hold. Clears the list.
+   */
   drainReleasedRules(nowMs: number): readonly LimitRule[] {
     const rules = this.#releasedRules;
     if (rules.length === 0) return rules;

@@ -1,6 +1,8 @@
-// The calls whose decision must wait: for capacity in the admission queue, or for the owners of shared limits.
+// Manages calls that are waiting for a decision. A call waits either for capacity in the admission queue, or for the
+// owners of shared limits.
 //
-// A call may need both. While it is held locally it releases the owners' grants, and it reserves again after the hold.
+// A call may need both. It releases the owners' grants while it is held locally, and reserves them again after the
+// hold.
 
 import type { CostVector } from '../../core/call/unit.ts';
 import type { DecideRequest } from '../../core/chain/decide-request.ts';
@@ -21,7 +23,9 @@ import { WaitingCall } from './waiting-call.ts';
 
 /** A handle for a call that is waiting for a decision. */
 export type Hold = {
-  /** The ids of the rules whose owners the call waits for, or has reserved at. */
+  /**
+   * The ids of the shared rules for which the call has sent a reserve request, whether or not the owner has replied.
+   */
   readonly sharedRules: ReadonlySet<string>;
   /** Cancels the wait if it is still pending, and returns its duration. */
   giveUp(): Waited;
@@ -33,7 +37,7 @@ type WaitDecision = Exclude<Decision, FinalDecision>;
 /** An allowed call's reservation in this process. */
 type LocalReservation = Extract<FinalDecision, { kind: 'allow' }>;
 
-/** How often held calls poll for refunds from calls of other processes. */
+/** How often held calls check whether other processes have refunded any usage. */
 const POLL_INTERVAL_MS = 250;
 
 /** Drives each waiting call to its final decision, and keeps the owners' grants until the call is settled. */
@@ -94,7 +98,7 @@ export class WaitingCalls {
       this.#held.delete(held);
       if (waiting !== undefined) this.#advance(waiting, decision, nowMs);
       else if (decision.kind === 'allow') {
-        // Deciding an earlier call in this loop cancelled this call's wait, so release its reservation.
+        // This call's wait was cancelled while an earlier call in this loop was decided, so release its reservation.
         this.#persistence.locked(() => this.#decider.settle(decision.reservation, UNSENT, nowMs));
         this.#wakeState = 'due';
       }
@@ -131,7 +135,7 @@ export class WaitingCalls {
       return;
     }
     if (decision.kind === 'allow') {
-      // A rule that was removed meanwhile has no owner.
+      // Skip rules that were removed during the hold, because they no longer have an owner.
       const { rules: active } = decision.chain.whole ?? decision.chain;
       const rules = waiting
         .drainReleasedRules(nowMs)
@@ -184,8 +188,8 @@ export class WaitingCalls {
         this.#advance(waiting, { kind: 'deny', denial: reply.denial }, nowMs);
       } else {
         this.#decider.noteShared(waiting.request.call, reply.remaining, nowMs);
-        // The call must be decided again if the rules have changed or an owner is unavailable, because that adds rules
-        // to its local chain.
+        // Decide the call again if the rules have changed. Do the same if an owner is unavailable, because its rules
+        // must then be enforced locally.
         const isSameChain = reply.alone.length === 0 && generation === this.#decider.policySet?.generation;
         if (!isSameChain) releaseLocal();
         const decision =

@@ -18,7 +18,10 @@ const KINDS: readonly ApprovalVerdict['kind'][] = ['open', 'yes', 'no', 'full'];
 export class ControlApprovals implements ApprovalService {
   readonly #streams: () => readonly Stream[];
   readonly #sent = new Map<number, (reply: ApprovalReply | undefined) => void>();
-  /** For each subject, the latest claim that got no verdict. Such a claim may still have consumed an approval. */
+  /**
+   * For each subject, the latest claim that received no verdict. It is tracked because it may still have consumed an
+   * approval.
+   */
   readonly #claimsWithoutVerdict = new BoundedMap<string>(2 * MAX_OPEN);
   #number = 0;
   /** Selects the stream to use. It advances to the next stream after a failure. */
@@ -30,8 +33,8 @@ export class ControlApprovals implements ApprovalService {
   }
 
   /**
-   * Requests the verdict for an approval request. Do not call it concurrently for the same request: a new claim
-   * releases the previous one, on the assumption that no call is waiting for it.
+   * Fetches the verdict for an approval request. Do not call it concurrently for the same request, because a new claim
+   * releases the previous one on the assumption that no call is waiting for it.
    */
   async consult(question: Question, claim: string): Promise<ApprovalVerdict> {
     const subject = subjectOf(question);

@@ -7,7 +7,9 @@ import type { AppliedPolicies } from './control-policies.ts';
 import type { ReplicaCounts } from './link/control-link.ts';
 import type { effectWithoutOwner } from './reserve/owner-unavailable.ts';
 
-/** The file in which policies persist across restarts, and the revision that this process started with (0 for none). */
+/**
+ * The file that persists policies across restarts. `revision` is the revision loaded from it at startup, or 0 for none.
+ */
 export type SavedStart = { readonly file: string; readonly revision: number };
 
 /**
@@ -78,7 +80,7 @@ export function checkOwners(revision: number, ownerless: readonly OwnerlessLimit
     if (rules.length > 0)
       return report(name, false, `No owner is available for ${namesOf(rules)}: ${words}.`);
   }
-  // A replica that has lost etcd stays connected but does not reply.
+  // A replica that has lost its connection to etcd stays connected to the sidecar, but does not reply.
   return report(
     name,
     true,

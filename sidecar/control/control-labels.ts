@@ -1,7 +1,7 @@
 // The pod and namespace labels received from the control plane. They replace the labels set at injection.
 //
-// Invariant: neither set reverts to an older resource version, even across restarts. Each replica has its own watches,
-// and a lagging replica must not lift a stop that a newer label triggered.
+// Invariant: neither label set reverts to an older resource version, even across restarts. Each replica has its own
+// watches, so one may lag behind. Its stale labels must not lift a stop that a newer label triggered.
 
 import { join } from 'node:path';
 import { isMap, mapOf } from '../../core/common/plain-value.ts';
@@ -24,7 +24,7 @@ export type ControlLabelsOptions = {
   readonly folder: string | undefined;
   readonly clock: Pick<Clock, 'wallMs'>;
   readonly log: Log;
-  /** Resolves once the policies that select the `current` labels are active. */
+  /** Called when the labels change. Resolves once the policies selected by the `current` labels are active. */
   changed(): Promise<void>;
 };
 

@@ -101,7 +101,7 @@ export class ControlPlane {
   #link: ControlLink | undefined;
   #startTimer: NodeJS.Timeout | undefined;
   #lock: InstanceLock | undefined;
-  /** Whether an owner outage has been logged and its recovery has not. */
+  /** True from the time an owner outage is logged until its recovery is logged. */
   #isWithoutOwners = false;
 
   constructor(options: ControlPlaneOptions) {
@@ -193,8 +193,8 @@ export class ControlPlane {
   }
 
   /**
-   * The command that lifts the stop with these flags, to run on a replica's machine. `URL` is a placeholder for an
-   * unknown address.
+   * Returns the command that lifts the stop identified by `flags`. It is meant to be run on a replica's machine. If the
+   * replica's address is unknown, the command contains the placeholder `URL`.
    */
   toResume(flags: string): string {
     const { healthPort = 0, isOnCluster = false } = this.#link?.anyStream?.resumeAt ?? {};
@@ -235,8 +235,9 @@ export class ControlPlane {
   }
 
   /**
-   * The revision to report to replicas, or 0 if one of its policies cannot be parsed. With 0, an owner denies calls
-   * under limits that have been removed, and a replica resends the policies and so learns of the problem.
+   * The revision to report to replicas. It is 0 if any policy in the revision cannot be parsed. Reporting 0 has two
+   * effects. Owners deny calls under limits that have been removed. Replicas resend the policies, and so learn about
+   * the problem.
    */
   get #fullyAppliedRevision(): number {
     return this.#policies?.isPartial === true ? 0 : this.#revision;

@@ -22,7 +22,9 @@ export class ControlPolicies {
   #active: { readonly load: PolicyLoad & { readonly kind: 'loaded' }; readonly revision: number } | undefined;
   #isPartial = false;
 
-  /** `changed` is called once for each newer revision, unless it is superseded first, and for `reapply`. */
+  /**
+   * `changed` is called once for each newer revision, unless that revision is superseded first. `reapply` calls it too.
+   */
   constructor(changed: PolicyListener) {
     this.#changed = changed;
   }
@@ -38,8 +40,8 @@ export class ControlPolicies {
   }
 
   /**
-   * The documents to save for the next start: those received, followed by the last valid versions of any unreadable
-   * ones.
+   * Returns the policy documents to save for the next start. The received documents come first, followed by the last
+   * valid version of each unreadable one.
    */
   documentsToSave({ documents }: PolicyRevision): readonly string[] {
     return this.#isPartial
@@ -58,8 +60,9 @@ export class ControlPolicies {
   }
 
   /**
-   * Applies a revision from a replica, if it is newer. All replicas send the same policies, some earlier than others. A
-   * large revision is applied in steps, between which calls are decided. `activated` is called in the last step.
+   * Applies a revision from a replica, if it is newer. All replicas send the same policies, but at different times. A
+   * large revision is applied in steps, so that calls can be decided in between. `activated` is called in the last
+   * step.
    */
   async applyRevision(received: PolicyRevision, activated?: () => void): Promise<AppliedPolicies> {
     this.#newestRevision = Math.max(this.#newestRevision, received.revision);

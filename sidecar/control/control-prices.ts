@@ -1,4 +1,4 @@
-// The list prices that a control plane sends to its sidecars. They persist across restarts, as its policies do.
+// The list prices that the control plane sends to its sidecars. Like policies, they persist across restarts.
 
 import { join } from 'node:path';
 import { decompressPrices, type PriceUpdate, parsePriceUpdate } from '../../lib/prices/price-update.ts';

@@ -50,7 +50,7 @@ export class ControlStops {
     await this.#file?.close();
   }
 
-  /** Returns false if the list is neither newer nor newly signed. */
+  /** Applies the list. Returns false if it is not newer and has no new signature. */
   #apply(text: string): boolean {
     const list = parseStopList(text);
     if (list === undefined) throw new Problem('INVALID', 'invalid list of stops');

@@ -26,8 +26,8 @@ const LONGEST_MS = 60_000;
 const REPEAT_MS = 10_000;
 
 /**
- * The product of decisions per report and the report interval. Replicas with many sidecars request a longer interval,
- * and so get fewer decisions from each.
+ * Dividing this by the report interval gives the number of decisions per report. A replica with many sidecars requests
+ * a longer interval, and so receives fewer decisions from each sidecar.
  */
 const DECISIONS_INTERVAL_PRODUCT_MS = 150_000;
 
@@ -160,7 +160,9 @@ export class UsageOutbox {
     if (this.#open?.seq === seq) this.#open = undefined;
   }
 
-  /** All reports that may not be stored yet. Send them in this order on one stream, and nothing afterwards. */
+  /**
+   * Returns all reports that may not be stored yet. Send them in this order on one stream, and send nothing afterwards.
+   */
   last(wallMs: number): UsageMessage[] {
     const open = this.next(wallMs);
     this.#open = undefined;

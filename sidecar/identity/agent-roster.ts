@@ -1,6 +1,6 @@
-// Which agents a sidecar governs. Each name has its own buckets, so a caller with unlimited names would have unlimited
-// quota. Names are therefore listed, or their number is bounded.
-// Idle names are never evicted, because a caller could then keep registering new ones.
+// The agents that a sidecar governs. Each agent name has its own buckets, so a caller with unlimited names would have
+// unlimited quota. Names must therefore either come from a list, or be limited in number. Idle names are never evicted,
+// because a caller could then keep registering new ones.
 
 import { SharedCapacity } from '../../core/common/member-share.ts';
 
@@ -12,7 +12,10 @@ const FULL = `This sidecar already governs the maximum of ${MAX_UNLISTED_AGENTS}
 const SHARE_USED =
   'You have reached your maximum number of agent names on this team server: reuse an existing name, or ask the administrator to list the names with --agents.';
 
-/** The agents that one sidecar accepts: those in its list or, without a list, the first ones to call. */
+/**
+ * The agents that one sidecar accepts. If it has a list, it accepts the listed agents. Otherwise it accepts the first
+ * agents that call.
+ */
 export class AgentRoster {
   readonly #listed: ReadonlySet<string> | undefined;
   readonly #registered = new Set<string>();

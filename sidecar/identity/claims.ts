@@ -1,4 +1,5 @@
-// Reads a claim of a verified token as identity providers issue it: a string, number, boolean or list, at any depth.
+// Reads a claim from a verified token. Identity providers may issue a claim as a string, number, boolean or list,
+// nested at any depth.
 
 import { CLEAN_ID } from '../../core/call/call.ts';
 import type { ClaimGap } from '../../core/call/claim-list.ts';
@@ -14,8 +15,8 @@ export type Claims = Readonly<Record<string, unknown>>;
 export type ClaimValue = { readonly members: readonly string[]; readonly gap: ClaimGap | undefined };
 
 /**
- * The values of a claim, as strings. A dot in `name` descends into an object, or into each object of a list, unless the
- * token has a claim with exactly that name.
+ * Returns the values of a claim, as strings. If the token has a claim named exactly `name`, that claim is used.
+ * Otherwise each dot in `name` descends into an object, or into each object in a list.
  */
 export function readClaim(claims: Claims, name: string): ClaimValue {
   const found = findClaim(claims, name);
@@ -57,7 +58,10 @@ export function toMember(value: unknown): string | undefined {
   return typeof value === 'boolean' ? String(value) : undefined;
 }
 
-/** Whether the token only refers to the claim (OpenID Connect Core, 5.6.2), or has Entra ID's `hasgroups` instead. */
+/**
+ * Whether the issuer left the claim's values out of the token. The token then has a reference to the claim (OpenID
+ * Connect Core, 5.6.2), or Entra ID's `hasgroups`.
+ */
 function isOmitted(claims: Claims, name: string): boolean {
   if (name === 'groups' && toMember(claims.hasgroups) === 'true') return true;
   return Object.keys(mapOf(claims._claim_names)).some((each) => name === each || name.startsWith(`${each}.`));

@@ -1,6 +1,6 @@
 // The confirmation code, which distinguishes a person from an agent that runs as the same user. The code is never
-// stored in a file or environment variable: either this process creates it and shows it on its terminal, or the process
-// knows only its hash.
+// stored in a file or environment variable. Either this process generates the code and shows it on its terminal, or it
+// knows only the code's hash.
 
 import { hash, randomInt, timingSafeEqual } from 'node:crypto';
 import { ALPHABET } from '../../core/common/base32.ts';
@@ -8,8 +8,8 @@ import { ALPHABET } from '../../core/common/base32.ts';
 export const CODE_HEADER = 'flyball-code';
 
 /**
- * A 50-bit code cannot be guessed, so wrong attempts cause no lockout. An agent could use a lockout to lock out the
- * user.
+ * The code has 50 bits, so it cannot be guessed. Wrong attempts do not trigger a lockout, because an agent could abuse
+ * that to lock out the user.
  */
 const CODE_LENGTH = 10;
 
@@ -32,12 +32,13 @@ export function createCode(): string {
 }
 
 /**
- * A code that the user chose must match exactly. In a generated code, letter case, spaces and dashes are ignored, and
- * O, I and L are read as the digits that they look like. `typed` is the value of `CODE_HEADER`: one character for each
- * byte of its UTF-8.
+ * Whether the entered code is correct. A code that the user chose must match exactly. For a generated code, letter
+ * case, spaces and dashes are ignored, and O, I and L are read as the digits that they look like. `typed` is the value
+ * of `CODE_HEADER`, in which each character represents one UTF-8 byte.
  */
 export function isConfirmed(confirmation: Confirmation, typed: string): boolean {
-  // The hash is not secret, so the comparison need not take constant time. `echo CODE | sha256sum` adds a newline.
+  // The hash is not secret, so the comparison need not take constant time. Also accept a trailing newline, because
+  // `echo CODE | sha256sum` adds one.
   if (confirmation.kind === 'hash')
     return [typed, `${typed}\n`].some(
       (each) => hash('sha256', Buffer.from(each, 'latin1')) === confirmation.sha256,

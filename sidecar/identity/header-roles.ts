@@ -20,8 +20,8 @@ export type Role = 'hop' | 'identity' | 'reading' | 'baggage' | 'accept-encoding
 export const CLIENT_HEADER = 'user-agent';
 
 /**
- * Marks the calls of a client that displays Flyball's limits. Its value is the header in which the upstream expects the
- * key: `x-api-key` or `authorization`.
+ * This header marks calls from a client that displays Flyball's limits itself. Its value names the header in which the
+ * upstream expects the API key: `x-api-key` or `authorization`.
  */
 export const CLIENT_LIMITS = 'flyball-client-limits';
 
@@ -53,7 +53,9 @@ export const FIXED_ROLES: ReadonlyMap<string, Role> = new Map<string, Role>([
 /** The role of a header by its lower-case name. */
 export type HeaderRoles = (name: string) => Role | undefined;
 
-/** The fixed roles, plus those of the headers that clients of these services send. */
+/**
+ * Returns a lookup for header roles. It covers the fixed headers, and the headers that these services' clients send.
+ */
 export function createHeaderRoles(services: readonly Service[]): HeaderRoles {
   const roles = new Map(FIXED_ROLES);
   // Deduplicate first, because hundreds of providers share a few header lists.
@@ -68,7 +70,8 @@ export function createHeaderRoles(services: readonly Service[]): HeaderRoles {
   ];
   for (const name of identifying) if (name !== IN_BODY) roles.set(name, 'identity');
   for (const name of read) roles.set(name, 'reading');
-  // V8 interns the key of each lookup in a Map, which costs more than comparing the few names of one length.
+  // Group the names by length instead of using a Map. V8 interns the key of every Map lookup, which costs more than
+  // comparing the few names that have the same length.
   const byLength: [string, Role][][] = [];
   for (const each of roles) byLength[each[0].length] = [...(byLength[each[0].length] ?? []), each];
   return (name) =>

@@ -41,8 +41,8 @@ export function agentOf(
 }
 
 /**
- * The user of a call. In order of precedence: the user in a verified token, a client-supplied name (unverified), and
- * the user that the process was started with (verified).
+ * Returns the user of a call. A user in a verified token takes precedence. Next comes a client-supplied name, which is
+ * unverified. The fallback is the user that the process was started with, which counts as verified.
  */
 export function userOf(
   workload: Workload,
@@ -54,8 +54,8 @@ export function userOf(
 }
 
 /**
- * Makes an id safe for a key: no control characters, bounded length, `unknown` if empty. Ids that differ only in the
- * removed parts share a bucket, which never loosens a limit.
+ * Sanitizes an id for use in a key. It removes control characters, truncates the id, and replaces an empty id with
+ * `unknown`. Ids that differ only in the removed parts share a bucket, which never loosens a limit.
  */
 export function cleanId(id: string | undefined): string {
   if (id === undefined || id === '') return UNKNOWN;

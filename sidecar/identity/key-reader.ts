@@ -1,4 +1,4 @@
-// Finds the values of custom key parts for a call: in labels, in the claims of its user token, and in its tags.
+// Reads the values of a call's custom key parts. They come from labels, user token claims and tags.
 
 import { type CallKeys, type CustomPart, MAX_ID_LENGTH, UNKNOWN } from '../../core/call/call.ts';
 import { type ClaimGap, ClaimList } from '../../core/call/claim-list.ts';
@@ -29,12 +29,12 @@ export type KeySources = {
  */
 export type KeyReader = (sources: KeySources) => CallKeys;
 
-/** Called if a claim that a policy or stop uses is missing or incomplete in a verified token. */
+/** Called if a policy or stop uses a claim that is missing or incomplete in a verified token. */
 export type ClaimListener = (part: CustomPart, problem: ClaimGap | 'missing') => void;
 
 export type KeyContext = {
   readonly labels: Selectable | undefined;
-  /** The active limits. For a list claim, only the members that some limit selects are recorded. */
+  /** The active limits. If a claim is a list, a member is recorded only if one of these limits selects it. */
   readonly rules: readonly LimitRule[];
   readonly onClaimProblem: ClaimListener;
 };
@@ -75,14 +75,14 @@ function claimReaderOf(part: CustomPart, name: string, { rules, onClaimProblem }
     if (gap === undefined && members.length < 2) return members[0] ?? UNKNOWN;
     return new ClaimList(members, gap, toRecorded(members, globs));
   };
-  // A cached token returns the same object for each of its calls.
+  // Cache by object identity, because a cached token yields the same claims object for every call.
   const known = new WeakMap<Claims, string | ClaimList>();
   return ({ claims }) => (claims === undefined ? UNKNOWN : known.getOrInsertComputed(claims, read));
 }
 
 /**
- * Joins the members that match any of the globs with commas. Returns OTHERS if none match or the result is too long for
- * an id.
+ * Returns a comma-separated list of the members that match any of the globs. Returns OTHERS if none match, or if the
+ * result is too long for an id.
  */
 function toRecorded(members: readonly string[], globs: readonly string[]): string {
   if (members.length === 0) return UNKNOWN;

@@ -38,8 +38,8 @@ export function createLoopbackAccess(confirmation: Confirmation, name: string): 
 }
 
 /**
- * Guards against DNS rebinding, in which a browser sends a site's own name to 127.0.0.1. Any port is accepted, because
- * the port may be forwarded.
+ * Guards against DNS rebinding, in which a website's host name resolves to 127.0.0.1 and the browser sends that name as
+ * the Host. Any port is accepted, because the port may be forwarded.
  */
 function checkHost({ headers: { host = '' } }: IncomingMessage): AccessDenial | undefined {
   const name = host

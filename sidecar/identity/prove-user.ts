@@ -12,8 +12,8 @@ const CONTRADICTION: UserProof = {
 };
 
 /**
- * Calls `proven` once. The call is synchronous if the request has no token or a cached one, so such calls never wait. A
- * new token is verified asynchronously.
+ * Verifies the request's user, and calls `proven` once. The callback is synchronous if the request has no token or a
+ * cached token, so such requests never wait. A new token is verified asynchronously.
  */
 export function proveUser(
   tokens: UserTokens,

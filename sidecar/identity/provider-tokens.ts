@@ -12,7 +12,8 @@ import { createUserTokens, type TokenCheck, type TokenSettings, type UserTokens 
 
 const REFRESH_MS = 300_000;
 /**
- * The minimum interval between key fetches triggered by an unknown key id, because any client can send such a token.
+ * The minimum interval between key fetches that are triggered by an unknown key id. The limit is needed because any
+ * client can send a token with an unknown key id.
  */
 const COOLDOWN_MS = 30_000;
 const TIMEOUT_MS = 5_000;
@@ -40,8 +41,8 @@ export type ProviderContext = {
 };
 
 /**
- * Keeps using the last valid keys while the provider is failing. Only tokens that those keys cannot verify wait for a
- * fetch.
+ * Verifies tokens with a provider's published keys. It keeps using the last valid keys while the provider is failing. A
+ * token waits for a key fetch only if the current keys cannot verify it.
  */
 export class ProviderTokens implements UserTokens {
   readonly header: string;

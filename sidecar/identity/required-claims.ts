@@ -37,8 +37,9 @@ export function requiredClaims(): SettingParser<RequiredClaims> {
 }
 
 /**
- * Returns why these claims do not meet the requirements, as a clause to follow "The user token", or undefined if they
- * do. The text never includes claim values, expected or actual. An unreadable or omitted value meets no requirement.
+ * Returns why these claims do not meet the requirements, or undefined if they do. The result completes a sentence that
+ * starts with "The user token". It never includes claim values, expected or actual. A value that is unreadable or
+ * omitted fails every requirement.
  */
 export function findUnmetClaim(claims: Claims, required: RequiredClaims | undefined): string | undefined {
   for (const [name, globs] of required ?? []) {

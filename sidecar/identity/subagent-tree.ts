@@ -1,11 +1,12 @@
-// Finds which subagent of a session makes a call, from the headers in which clients name their subagents.
+// Identifies the subagent that makes a call. Clients name their subagents in request headers.
 
 import type { Subagent } from '../../core/call/call.ts';
 import { RecentTable } from '../../core/runaways/recent-table.ts';
 import { cleanId } from './identity.ts';
 
 /**
- * The headers in which each client names a subagent and its parent. A request without `marker` is from a main agent.
+ * For each client, the headers that name a subagent and its parent. `marker` selects the header that only subagents
+ * send, so a request without that header is from a main agent.
  */
 const CLIENTS = [
   { id: 'x-claude-code-agent-id', parent: 'x-claude-code-parent-agent-id', marker: 'id' },
@@ -23,16 +24,16 @@ export const REMEMBERED_SUBAGENTS = 5_000;
 export type SessionSubagent = { readonly session: string; readonly subagent: Subagent };
 
 /**
- * The subagents that have called through one process. A client names only the parent, so depth and session come from
- * the parent's earlier calls.
+ * Tracks the subagents that have called through this process. A client sends only the parent's id, so a subagent's
+ * depth and session are taken from the parent's earlier calls.
  */
 export class SubagentTree {
   readonly #members = new RecentTable<SessionSubagent, string>(REMEMBERED_SUBAGENTS);
 
   /**
-   * The subagent of a call; undefined for a main agent. `named` is the session in the request. opencode sends the
-   * parent's id there, so the parent's session is used. The headers are unverified, so they apply only within one
-   * agent.
+   * Returns the subagent that makes a call, or undefined for a main agent. `named` is the session given in the request.
+   * opencode sends the parent's id as the session, in which case the parent's session is used. The headers are
+   * unverified, so they apply only within one agent.
    */
   memberOf(agent: string, named: string, headers: ReadonlyMap<string, string>): SessionSubagent | undefined {
     const names = CLIENTS.find((each) => headers.get(each[each.marker]));

@@ -44,8 +44,8 @@ export async function readUserKeys(file: string): Promise<UserKeys> {
 
 /**
  * Parses the URL of an identity provider's keys. `names` are the names of the two settings, for error messages.
- * @throws Problem (INVALID) if the keys could be tampered with in transit, or if there is no audience, because the
- * provider also signs tokens for other applications.
+ * @throws Problem (INVALID) if the keys could be tampered with in transit, or if there is no audience. An audience is
+ * required because the provider also signs tokens for other applications.
  */
 export function toKeysUrl(text: string, audience: string | undefined, names: readonly [string, string]): URL {
   const url = URL.parse(text);
@@ -98,8 +98,8 @@ export function parseUserKeys(text: string, file: string): UserKeys {
     ? { set: toKeySet(text, file), algorithms: ALL_ALGORITHMS }
     : toPublicKey(text, file);
   let keys: JWTVerifyGetKey | undefined;
-  // Load jose only if keys are configured, but do so immediately, because an upgrade may replace its file. `verify`
-  // reports a failure to load.
+  // jose is loaded only if keys are configured. Load it now and not on first use, because an upgrade may replace its
+  // file. If loading fails, `verify` reports the error.
   const loading = import('jose');
   loading.catch(() => undefined);
   return {
@@ -121,8 +121,8 @@ export function parseUserKeys(text: string, file: string): UserKeys {
 }
 
 /**
- * Tries each of the keys that share an id, such as keys from two issuers. The first key that matches the signature
- * determines the result.
+ * Tries each key with the token's key id. Several keys may share an id, for example if they come from two issuers. The
+ * first key that matches the signature determines the result.
  */
 async function verifyWithAny<Key>(
   candidates: AsyncIterable<Key>,

@@ -181,7 +181,10 @@ class VerifiedTokens implements UserTokens {
   }
 }
 
-/** Cognito's access tokens have no `aud`, and name the client that they were issued to in `client_id`. */
+/**
+ * Checks the token's audience. Cognito's access tokens have no `aud` claim, and identify their client in `client_id`
+ * instead.
+ */
 function audienceProblem(
   { aud, client_id: clientId }: Claims,
   audience: string | undefined,

@@ -1,4 +1,4 @@
-// Turns the usage of a finished job into corrections for its limits, and into records.
+// Converts a finished job's usage into records, and into corrections to the amounts charged under its limits.
 
 import type { Correction } from '../../core/budgets/correction.ts';
 import { type Call, UNKNOWN } from '../../core/call/call.ts';
@@ -14,7 +14,10 @@ export type JobUsage = readonly (MeteredUsage | undefined)[];
 
 const NO_LIMITS = createChain([], []);
 
-/** The corrections that replace the estimates of a job with this usage. Usage without a price keeps the estimated cost. */
+/**
+ * Returns the corrections that replace a job's estimates with its actual usage. If the usage has no price, the
+ * estimated cost is kept.
+ */
 export function correctionsOf({ calls, startedMs }: LateJob, usage: JobUsage): Correction[] {
   return calls.flatMap((call, at) => {
     const used = usage[at];

@@ -1,8 +1,9 @@
 // Settles calls whose cost is known only after they have ended. Each is settled exactly once, by whichever process sees
 // its usage. core/late/late-job.ts explains the accounting.
 //
-// The process whose claim closes the stored job reports its usage. While the store is unavailable, jobs and usage are
-// kept in memory and retried. The estimate stays charged in the meantime, so an outage never frees budget.
+// A process sends a claim to close the stored job, and reports the usage only if its claim succeeds. While the store is
+// unavailable, jobs and usage are kept in memory and retried. The estimate stays charged in the meantime, so an outage
+// never frees budget.
 
 import { randomUUID } from 'node:crypto';
 import { decisionOf, type LateJob, MAX_OPEN_JOBS } from '../../core/late/late-job.ts';
@@ -25,7 +26,7 @@ export type LateSettlementsOptions = {
   readonly log: Log;
 };
 
-/** The call of a job whose reservation is still open in this process. Exactly one of the methods is called. */
+/** A job's call that still has an open reservation in this process. Exactly one of the methods is called. */
 export type LiveCall = {
   /** Settles the reservation with the real usage, and reports it. The job then needs no corrections. */
   settle(): void;
@@ -38,7 +39,9 @@ type Ending = {
   readonly claim: string;
   toUsage(job: LateJob): JobUsage;
   live: LiveCall | undefined;
-  /** The job, cached once a claim has been sent, because a successful claim removes it from the store. */
+  /**
+   * A copy of the job. It is cached when a claim is sent, because a successful claim removes the job from the store.
+   */
   job?: LateJob;
 };
 
@@ -71,7 +74,7 @@ export function toLateKey({ origin, paths }: Pick<Upstream, 'origin' | 'paths'>,
 export class LateSettlements {
   readonly #options: LateSettlementsOptions;
   readonly #work = new Set<PendingWrites>();
-  /** The newest work for each key. */
+  /** The most recent pending writes for each key. */
   readonly #byKey = new Map<string, PendingWrites>();
   /** Notes whose write is in progress. */
   readonly #notes = new Map<string, string>();
@@ -107,8 +110,8 @@ export class LateSettlements {
   }
 
   /**
-   * Stores a job that has run for `ranMs`. Each call must come from `AllowedCall.toLateCall`, and must be ended with
-   * `AllowedCall.defer`, unless it is passed to `settle` as a live call first.
+   * Stores a job that has run for `ranMs`. Each call must come from `AllowedCall.toLateCall`. Afterwards, either end it
+   * with `AllowedCall.defer`, or pass it to `settle` as a live call.
    */
   open(key: string, { id, calls }: Omit<LateJob, 'startedMs'>, ranMs: number): void {
     const job = { id, calls, startedMs: Math.floor(this.#options.clock.wallMs() - ranMs) };
@@ -124,7 +127,7 @@ export class LateSettlements {
    */
   settle(key: string, toUsage: Ending['toUsage'], live?: LiveCall): void {
     const known = this.#byKey.get(key);
-    // Clients can fetch any finished response, so bound the backlog during an outage.
+    // Limit the backlog during a store outage, because clients can add to it by fetching any finished response.
     const isFull = known === undefined && this.#work.size - this.#unsavedJobs >= MAX_OPEN_JOBS;
     if (known?.ending !== undefined || isFull) {
       live?.defer();
@@ -268,7 +271,8 @@ export class LateSettlements {
       this.#remove(work);
       this.#takeLive(ending)?.settle();
     } else if (isOnlyHere && this.#unsavedJobs > 2 * MAX_OPEN_JOBS) {
-      // Drop the job. No limit applies to it, or `hasRoom` would have denied it.
+      // Drop the job. This is safe because no limit applies to it. Otherwise it would have been denied by the `hasRoom`
+      // check.
       this.#giveUp(work);
     } else if (ending !== undefined) this.#takeLive(ending)?.defer();
   }

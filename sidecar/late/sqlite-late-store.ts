@@ -54,7 +54,7 @@ export class SqliteLateStore implements LateStore {
   readonly #onCorrections: (() => void) | undefined;
   #database: DatabaseSync | undefined;
 
-  /** Without a `folder`, jobs are kept in memory. `onCorrections` is called after `close` has queued some. */
+  /** Without a `folder`, jobs are kept in memory. `onCorrections` is called after `close` has queued corrections. */
   constructor(folder: string | undefined, clock: Pick<Clock, 'wallMs'>, onCorrections?: () => void) {
     this.#file = folder && join(folder, 'late.db');
     this.#clock = clock;
@@ -103,7 +103,7 @@ export class SqliteLateStore implements LateStore {
         decision,
       );
       if (deleted.length === 0) return false;
-      // Corrections this old belong to a removed policy; otherwise some process would have applied them.
+      // Delete old corrections. They must belong to a removed policy, or some process would have applied them by now.
       this.#run('DELETE FROM correction WHERE wall_ms < ?', nowMs - ABANDONED_MS);
       for (const each of corrections)
         this.#run('INSERT INTO correction VALUES (?, ?, ?)', each.bucket.ruleId, nowMs, JSON.stringify(each));

@@ -1,5 +1,5 @@
-// The JSON-RPC messages that an MCP client sends, in any revision and over any transport, and the headers of Streamable
-// HTTP. The decision to allow a call never relies on those headers.
+// Parses the JSON-RPC messages that an MCP client sends, for any revision and transport. Also reads the Streamable HTTP
+// headers, but the decision to allow a call never relies on them.
 
 import { UNREADABLE_ARGS } from '../../core/call/call.ts';
 import { isMap } from '../../core/common/plain-value.ts';
@@ -13,7 +13,7 @@ import { type Fields, fieldValue } from '../transport/http1/fields.ts';
 export type McpMessage = {
   /** The id of a request; undefined for notifications and responses, which get no reply. */
   readonly id: RpcId | undefined;
-  /** The id of the request that a `notifications/cancelled` names. */
+  /** For `notifications/cancelled`, the id of the request to cancel. */
   readonly cancels?: RpcId | undefined;
   /** The method name; '' for a response. */
   readonly method: string;
@@ -46,7 +46,7 @@ const EMPTY: JsonMap = {};
 const FREE_METHOD =
   /^(?:|initialize|ping|server\/discover|logging\/setLevel|(?:tools|prompts|resources|resources\/templates)\/list|resources\/(?:un)?subscribe|subscriptions\/listen|(?:notifications|tasks)\/.+)$/;
 
-/** The string `tools/call` in any letter case and JSON escape. */
+/** Matches the string `tools/call` in any letter case, and with any JSON escapes. */
 const CALL_METHOD = new RegExp(
   Array.from('"tools/call"', (letter) => {
     const codes = [letter, letter.toUpperCase()].map((each) => each.charCodeAt(0).toString(16));
@@ -81,7 +81,9 @@ export function isFree({ method }: McpMessage): boolean {
   return FREE_METHOD.test(method);
 }
 
-/** Whether a message or batch has only JSON-RPC 2.0 fields, so that none could be an argument of a plain tool. */
+/**
+ * Whether a message or batch has only JSON-RPC 2.0 fields. Any other field could be an argument to a plain HTTP tool.
+ */
 export function isOnlyRpc(value: unknown): boolean {
   return [value]
     .flat()
@@ -98,7 +100,7 @@ export function isOnlyRpc(value: unknown): boolean {
 export function* findToolCall(bytes: Buffer): Steps<boolean> {
   let text = '';
   for (let at = 0; at < bytes.length; at += STEP_BYTES) {
-    // With the zero bytes removed, ASCII is the same in every Unicode encoding.
+    // Remove zero bytes, so that ASCII text looks the same in every Unicode encoding.
     text =
       text.slice(-MAX_CALL_METHOD_LENGTH) +
       withoutZeros(bytes.subarray(at, at + STEP_BYTES)).toString('latin1');
@@ -160,7 +162,10 @@ export function resumesStream(fields: Fields): boolean {
   return fieldValue(fields, 'last-event-id') !== undefined;
 }
 
-/** Whether Mcp-Method or Mcp-Name contradicts the body. A gateway upstream might route by the headers. */
+/**
+ * Whether the Mcp-Method or Mcp-Name header contradicts the body. This matters because an upstream gateway might route
+ * by the headers.
+ */
 export function contradictsBody(fields: Fields, { messages }: McpBody): boolean {
   const method = fieldValue(fields, 'mcp-method');
   const name = fieldValue(fields, 'mcp-name')?.replace(/^=\?base64\?(.*)\?=$/, (_, encoded: string) =>

@@ -1,6 +1,6 @@
-// The responses that the sidecar generates for MCP clients, and its edits to their servers' lists. MCP clients throw on
-// any non-2xx status, and show only results to the model. The `resources` capability is never added to a server,
-// because the sidecar would have to implement all of its methods.
+// Generates the sidecar's own responses to MCP clients, and edits the lists that MCP servers return. MCP clients throw
+// on any non-2xx status, and show only results to the model. The sidecar never adds the `resources` capability to a
+// server, because it would have to implement all of that capability's methods.
 
 import { isMap } from '../../core/common/plain-value.ts';
 import { toBackpressure } from '../../core/denial/backpressure.ts';
@@ -18,14 +18,15 @@ import { RPC_UNRUN_CODES } from '../protocol/response/unrun-requests.ts';
 import type { McpBody } from './message.ts';
 
 /**
- * JSON-RPC error codes: Flyball's for a denial, and that of revision 2026-07-28 for headers that contradict the body.
+ * JSON-RPC error codes. The first is Flyball's code for a denial. The second means that the headers contradict the body
+ * (MCP revision 2026-07-28).
  */
 export const DENIED = 42_901;
 const HEADER_MISMATCH = -32_020;
 
 /**
- * Error codes that mean that the tool did not run: those of JSON-RPC, plus MCP's header mismatch, missing capability
- * and unknown revision.
+ * Error codes that show that the tool did not run. In addition to the JSON-RPC codes, MCP defines codes for a header
+ * mismatch, a missing capability and an unknown revision.
  */
 export const MCP_UNRUN_CODES = [...RPC_UNRUN_CODES, HEADER_MISMATCH, -32_021, -32_022, DENIED];
 
@@ -38,7 +39,10 @@ export const HEADERS_DIFFER = malformed(
   'The Mcp-Method and Mcp-Name headers must match the method in the body and its tool, task, prompt or resource.',
 );
 
-/** Sent instead of a listen-only stream. It ends immediately, and the client reconnects a second later. */
+/**
+ * The response to a listen-only request that cannot be served yet. The stream ends immediately, and the client
+ * reconnects a second later.
+ */
 export const LISTEN_LATER: HttpResponse = {
   status: 200,
   headers: [['content-type', 'text/event-stream']],
@@ -46,8 +50,8 @@ export const LISTEN_LATER: HttpResponse = {
 };
 
 /**
- * Denies every request in a body: a tool call with an `isError` result, others with an error. A body without requests
- * gets problem details.
+ * Denies every request in a body. A tool call gets a result with `isError` set, and any other request gets a JSON-RPC
+ * error. If the body has no requests, the response uses the problem details format.
  */
 export function toMcpDenialResponse(
   { isBatch, messages }: McpBody,
@@ -61,7 +65,7 @@ export function toMcpDenialResponse(
   const data = toBackpressure(denial, context);
   const error = { code: isMismatch ? HEADER_MISMATCH : DENIED, message: toMessage(denial), data };
   const text = toToolResultText(denial) + (messages.length > 1 ? `\n${IN_BATCH}` : '');
-  // Not in `structuredContent`, because clients validate that against the tool's schema, even on errors.
+  // Put the data in `_meta`, because clients validate `structuredContent` against the tool's schema, even for errors.
   const result = { ...toErrorResult(text), _meta: { 'flyball.dev/backpressure': data } };
   const responses = requests.map(({ id, tool, params }) => {
     if (tool === undefined || isMismatch) return { jsonrpc: '2.0', id, error };
@@ -79,8 +83,8 @@ export function toMcpDenialResponse(
 }
 
 /**
- * Whether the client accepts a tool result. False for a call that requests a task (revision 2025-11-25), which accepts
- * only a task or an error.
+ * Whether the client accepts a tool result. Returns false if the call requests a task (revision 2025-11-25), because
+ * the client then accepts only a task or an error.
  */
 export function acceptsToolResult(params: unknown): boolean {
   return !(isMap(params) && isMap(params.task));
@@ -147,8 +151,8 @@ export function isMcpResult(bytes: Buffer): boolean {
 }
 
 /**
- * Removes hidden tools from a message or batch, and adds the limits to the last page of resources. All other bytes are
- * preserved. Returns the same buffer if nothing changes or it cannot be parsed.
+ * Removes hidden tools from a message or batch, and adds the limits resource to the last page of a resource list. All
+ * other bytes are preserved. Returns the same buffer if nothing changes, or if the input cannot be parsed.
  */
 export function editLists(bytes: Buffer, isHidden: (tool: string) => boolean): Buffer {
   const scan = new JsonScan(bytes);
@@ -180,8 +184,8 @@ function editResult(scan: JsonScan, isHidden: (tool: string) => boolean): Splice
 }
 
 /**
- * Yields the keys of the next object, undefined for unknown ones. The caller consumes each value. A non-object is
- * skipped.
+ * Yields each key of the next object, or undefined for an unknown key. The caller must consume each value. If the next
+ * value is not an object, it is skipped.
  */
 function* keysOf(scan: JsonScan): Generator<(typeof KEYS.names)[number] | undefined> {
   if (scan.peek() !== OPEN_OBJECT) scan.skip();
@@ -205,7 +209,8 @@ function removeTools({ items }: List, isHidden: (tool: string) => boolean): Spli
   const lastKept = hidden.lastIndexOf(false);
   return items.flatMap(({ start, end }, index) => {
     if (!hidden[index]) return [];
-    // Remove one comma with each tool: the following one or, after the last kept tool, the preceding one.
+    // Remove one comma with each tool. This is normally the comma after it. For tools after the last one that is kept,
+    // it is the comma before.
     const at = index < lastKept ? start : (items[index - 1]?.end ?? start);
     const to = index < lastKept ? (items[index + 1]?.start ?? end) : end;
     return [{ at, removedBytes: to - at, inserted: '' }];

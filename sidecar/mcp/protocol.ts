@@ -1,5 +1,6 @@
-// The MCP tool protocol: extracts the calls from a request's messages. Every round of a call that requests input is
-// counted, because a caller could mark any call as a follow-up round.
+// The MCP tool protocol, which extracts the calls from a request's messages. If a call takes several rounds because it
+// requests input, every round is counted. Otherwise a caller could avoid limits by marking any call as a follow-up
+// round.
 
 import { UNKNOWN } from '../../core/call/call.ts';
 import { namesOfTool } from '../../core/call/tool-name.ts';
@@ -71,7 +72,7 @@ const USUAL_PATH = /^(?:\/api)?(?:\/v\d+)?\/mcp\/?$/;
 const RECONNECT_HINT =
   'Until the server has answered in MCP, a call also counts as one of its path: connect again, or put "mcp" into the name of the upstream.';
 
-/** The body of a GET that opens or resumes a stream, and of a DELETE that ends a session. */
+/** An empty body. It is used for a GET that opens or resumes a stream, and for a DELETE that ends a session. */
 const NO_MESSAGES: McpBody = { isBatch: false, messages: [] };
 
 export function createMcp(parts: McpParts): ToolProtocol {
@@ -84,7 +85,10 @@ export function createMcp(parts: McpParts): ToolProtocol {
   };
 }
 
-/** Whether this is an MCP endpoint, judging by the upstream's name or URL, or by an earlier MCP response from it. */
+/**
+ * Whether this is an MCP endpoint. It is recognized by the upstream's name or URL, or because it has returned an MCP
+ * response before.
+ */
 function isEndpoint({ upstream, target: { path }, query }: ToolHead): boolean {
   const isNamed = (path === '/' || USUAL_PATH.test(path)) && WORD.test(upstream.description);
   return isNamed || ENDPOINTS.has(upstream, path + query);
@@ -186,7 +190,7 @@ function toMessage({ request: { method, fields } }: ToolHead, mcp: McpBody): Too
     hold: MCP_HOLD,
     traced: only && { protocol: 'mcp', method: only.method, meta: only.params._meta },
     hasOwnId: true,
-    // The requests in a batch are never cancelled, because they share one response.
+    // Requests in a batch cannot be cancelled, because they share one response.
     name: isBatch ? undefined : nameOf(only?.id),
     cancels: messages.flatMap(({ cancels }) => nameOf(cancels) ?? []),
     // A resumed stream may deliver a call's result.
@@ -210,7 +214,8 @@ function callsOf(head: ToolHead, { messages }: McpBody, unrun: UnrunRequests): C
 }
 
 /**
- * Without policies the tool list cannot be filtered, so even an exempt request goes through admission and is denied.
+ * If no policies are loaded, the tool list cannot be filtered. Even an exempt request then goes through admission, and
+ * is denied.
  */
 function confirmedCallsOf(head: ToolHead, calls: CallFacts[]): CallFacts[] {
   return calls.length === 0 && head.governor.active.policies.revision === 0 ? [NO_FACTS] : calls;
@@ -224,7 +229,7 @@ function unconfirmedCallsOf(head: ToolHead, mcp: McpBody, calls: CallFacts[], bo
     return isUsual
       ? calls
       : [...calls, { ...head.toPlain(body), isRefunded, httpFallbackReason: RECONNECT_HINT }];
-  // A tool allowlist names the server's tools and not its path, so do not match the path against it.
+  // Do not match the path against a tool allowlist, because an allowlist names the server's tools and not its path.
   const first = isUsual && head.isRestricted(head.plain) ? NO_FACTS : head.toPlain(body);
   return calls.length === 0 ? [{ ...first, isRefunded }] : [first, ...calls.slice(1)];
 }
@@ -237,8 +242,8 @@ function isUsualRequest({ request: { method, fields }, target }: ToolHead, body?
 }
 
 /**
- * Whether a listen-only request, if treated as a plain call, would be denied or would block its session's calls while
- * it is open.
+ * Whether a listen-only request must be retried later. This is the case if treating it as a plain call would deny it,
+ * or would block its session's other calls while it is open.
  */
 function mustListenLater(head: ToolHead): boolean {
   if (!hasMcpHeader(head.request.fields)) return false;

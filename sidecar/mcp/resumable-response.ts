@@ -1,6 +1,6 @@
-// For a task, Flyball acts as the MCP server's client, and handles the event stream as the specification requires
-// (Streamable HTTP, revision 2025-11-25). It resumes a stream that ends before the result, replies to the server's
-// requests, and closes a stream that stays open. Only the response to the call is kept.
+// When Flyball runs a task, it acts as the MCP server's client. It handles the event stream as the specification
+// requires (Streamable HTTP, revision 2025-11-25): it resumes a stream that ends before the result, replies to the
+// server's requests, and closes a stream that stays open. Only the response to the call is kept.
 
 import { decodeResponse, toCoding } from '../protocol/content-encoding.ts';
 import { eventEnds } from '../protocol/event-ends.ts';
@@ -21,7 +21,10 @@ import { type JsonMap, mapAt } from './message.ts';
 /** The call whose response may have to be resumed. */
 export type ResumableCall = { readonly id: RpcId; readonly head: RequestHead; readonly send: SendRequest };
 
-/** How long a server has to end the stream after its result. If it does, the connection can be reused. */
+/**
+ * How long to wait for the server to end the stream after it has sent the result. If it ends the stream in time, the
+ * connection can be reused.
+ */
 const LINGER_MS = 500;
 
 const MIN_RETRY_MS = 100;
@@ -145,11 +148,11 @@ export class EventCursor {
   hasResult = false;
   readonly #callId: RpcId;
   readonly #onRequest: (id: RpcId, method: string) => void;
-  /** The offset of the next event, and the offset up to which its end has been searched for. */
+  /** The offset of the next event, and the offset at which the search for its end will continue. */
   #from = 0;
   #searched = 0;
 
-  /** `asked` is called for each request from the server. */
+  /** `onRequest` is called for each request from the server. */
   constructor(callId: RpcId, onRequest: (id: RpcId, method: string) => void) {
     this.#callId = callId;
     this.#onRequest = onRequest;
@@ -188,7 +191,7 @@ function isResponseTo(id: RpcId, message: JsonMap): boolean {
   return matchesId(id, message) && (mapAt(message, 'result') ?? message.error) !== undefined;
 }
 
-/** Calls `take` with each message that is a JSON object, and its bytes. */
+/** Calls `take` for each message that is a JSON object, passing the parsed message and its bytes. */
 function readMessages(
   form: 'json' | 'events',
   body: Buffer,
@@ -204,7 +207,7 @@ function readMessages(
   messages.flush();
 }
 
-/** The statuses after which a client renews its token, scopes or session, and then resends the call. */
+/** After these statuses, a client renews its token, scopes or session, and then resends the call. */
 const DENYING = [401, 403, 404];
 
 /** Derives a task's outcome from the MCP server's response. Never throws. */

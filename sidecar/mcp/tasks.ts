@@ -41,11 +41,14 @@ type McpRequest = McpMessage & { readonly id: RpcId; readonly body: Buffer };
 /** Only a body that contains one of these strings is parsed for task requests. */
 const WORDS = ['task', 'initialize', 'discover', '/list'];
 
-/** The longest that a call waits for its result before it becomes a task. MCP clients time out after a minute. */
+/**
+ * How long a call waits for its result before it is turned into a task. This is below the one-minute timeout of MCP
+ * clients.
+ */
 const MAX_WAIT_MS = 30_000;
 
 /**
- * Adds MCP task requests to `others`. A request with an MCP header is never passed on to `others`; note that
+ * Extends `others` to handle MCP task requests. A request with an MCP header is never passed on to `others`. Note that
  * `initialize` has no such header.
  */
 export function withMcpTasks(others: TaskProtocol): TaskProtocol {
@@ -177,8 +180,8 @@ const NO_METHOD = {
 };
 
 /**
- * The result of a `tools/call` that became this task. Its status is always `working`, even for a retry; `tasks/get`
- * returns the real one.
+ * Builds the result for a `tools/call` that was turned into this task. The status is always `working`, even for a
+ * retry. Clients get the real status from `tasks/get`.
  */
 function toCreated(context: MethodContext, task: Task): JsonRpcReply {
   const view = toView(context, task, undefined);
@@ -230,7 +233,7 @@ async function describe(context: MethodContext, task: Task): Promise<JsonRpcRepl
   return { result: { ...COMPLETE, ...view, ...(task.state !== 'cancelled' && reply) } };
 }
 
-/** The JSON-RPC response to the original call of a finished task. */
+/** Returns a finished task's result, as the JSON-RPC response to the call that started it. */
 async function replyOf({ records }: Tasks, task: Task): Promise<JsonRpcReply> {
   const { reason, executed, result: head } = task;
   const toError = (message: string): JsonRpcReply => ({

@@ -1,4 +1,4 @@
-// Logs why a claim that a policy or stop names has no usable value. Token contents are never logged.
+// Logs why a token claim has no usable value, if a policy or stop uses that claim. Token contents are never logged.
 
 import type { Log } from '../../lib/runtime/log.ts';
 import type { ClaimListener } from '../identity/key-reader.ts';
@@ -12,7 +12,7 @@ const UNREADABLE =
 const OMITTED =
   'the identity provider omitted a claim from a user token, so all rules on that claim apply and limits per that claim deny the call; in Entra ID, issue only the groups assigned to the application';
 
-/** Returns a listener that logs each problem of each claim once. */
+/** Returns a listener that logs each kind of problem once per claim. */
 export function reportClaimProblems(log: Pick<Log, 'info' | 'warn'>): ClaimListener {
   const reported = new Set<string>();
   return (part, problem) => {

@@ -25,8 +25,8 @@ import type { ControlMessage, Hello, ReplicaStream } from './replica-stream.ts';
 /** Receives the messages of the control plane. */
 export type ControlListener = {
   /**
-   * Receives new policies. `lineage` identifies the registry that they come from. If the promise rejects, the stream is
-   * closed.
+   * Receives new policies. `lineage` identifies the policy registry that sent them. If the promise rejects, the stream
+   * is closed.
    */
   policies(received: PolicyRevision, lineage: string): Promise<AppliedPolicies>;
   /**
@@ -56,12 +56,12 @@ export type ControlLinkOptions = {
    * @throws Problem (as a rejection) if no stream may be opened.
    */
   readonly access: (address: string) => Promise<StreamAccess>;
-  /** The hello message without the lineage, which the link adds. */
+  /** Returns the hello message without its `lineage` field, which the link fills in. */
   readonly hello: () => Hello;
-  /** The lineage of the registry that an earlier process used; '' for none. */
+  /** The lineage (identifier) of the registry that the previous process used, or '' if there was none. */
   readonly lineage: string;
   /**
-   * The file that pins the next process to the same registry; undefined if the next process will accept any registry.
+   * The file that ties the next process to the same registry. Undefined if the next process will accept any registry.
    */
   readonly keptIn: string | undefined;
   readonly listener: ControlListener;
@@ -81,7 +81,10 @@ type OwnerTable = {
   readonly shards: ReadonlyMap<number, string>;
 };
 
-/** The window over which connections to a new replica are spread, because many sidecars discover it simultaneously. */
+/**
+ * Connections to a new replica are spread randomly over this interval, because many sidecars discover the replica
+ * simultaneously.
+ */
 const CONNECT_JITTER_MS = 1_000;
 
 const FOREIGN = 'control replica uses another registry and is ignored: restart this sidecar to switch to it';

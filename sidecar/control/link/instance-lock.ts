@@ -1,5 +1,6 @@
-// A lock that proves that every earlier sidecar of the same name has exited. It is an abstract socket (unix(7)), which
-// Linux grants to only one process per machine or pod, and frees when that process exits.
+// A lock on a sidecar's name. Acquiring it proves that every earlier sidecar with that name has exited. The lock is an
+// abstract socket (unix(7)). Linux grants it to only one process per machine or pod, and frees it when that process
+// exits.
 
 import { hash } from 'node:crypto';
 import { appendFile, readFile, readlink, stat, writeFile } from 'node:fs/promises';
@@ -17,8 +18,8 @@ export type InstanceLock = {
 };
 
 /**
- * Locks the name NAMESPACE/NAME. With a `folder` that only this process uses, the id stays the same across reboots.
- * Never rejects.
+ * Locks the name NAMESPACE/NAME. If `folder` is given, the lock's id stays the same across reboots. No other process
+ * may use that folder. Never rejects.
  */
 export async function lockInstance(name: string, folder?: string): Promise<InstanceLock> {
   const server = createServer((socket) => socket.destroy());
@@ -39,8 +40,8 @@ export async function lockInstance(name: string, folder?: string): Promise<Insta
 }
 
 /**
- * Returns the id that was first stored in this file. A copy of the file, or the same image on another host, gets a new
- * id.
+ * Returns the id stored in the file, storing `id` first if there is none. A copied file gets a new id, as does the same
+ * image on another host.
  */
 async function loadOrStoreId(id: string, path: string): Promise<string> {
   await appendFile(path, '', { mode: 0o600 });

@@ -43,7 +43,10 @@ export type ReplicaConnection = { readonly stream: ReplicaStream; readonly repli
 /** A stream that lasted this long was healthy, so its end resets the backoff. */
 const STEADY_MS = 10_000;
 
-/** The failure count assumed for a replica of a different registry, so that it is retried with the longest backoff. */
+/**
+ * A replica that uses a different registry is treated as having failed this many times, so that it is retried with the
+ * longest backoff.
+ */
 const FOREIGN_FAILURES = 10;
 
 const FIRST_MS = 1_000;
@@ -80,7 +83,7 @@ export class ReplicaLink {
   }
 
   /**
-   * The replica's name if this link is idle because another link is connected to the same replica; otherwise undefined.
+   * If this link is idle because another link reaches the same replica, the name of that replica. Otherwise undefined.
    */
   get spareFor(): string | undefined {
     return this.#state.kind === 'resting' ? this.#state.replica : undefined;
@@ -91,7 +94,7 @@ export class ReplicaLink {
     this.#wait(delayMs, false);
   }
 
-  /** Shortens the backoff to `delayMs`, because other replicas have announced this one. */
+  /** Shortens the backoff to `delayMs`. Call it when other replicas have announced this link's replica. */
   shortenBackoff(delayMs: number): void {
     const state = this.#state;
     if (state.kind !== 'waiting' || state.isForeign) return;
@@ -162,8 +165,8 @@ export class ReplicaLink {
 /**
  * Returns the delay in milliseconds before the next attempt, after `failures` consecutive failures. `chance` is random
  * in [0, 1), so that thousands of sidecars do not reconnect simultaneously. The first delays are uniform up to a
- * growing bound ("full jitter", Brooker 2015). By then the sidecars are spread out, and a fixed interval preserves
- * that.
+ * growing bound ("full jitter", Brooker 2015). Later attempts use a fixed interval, because the sidecars are already
+ * spread out by then.
  */
 export function backoffMs(failures: number, chance: number, replica: keyof typeof LONGEST_MS): number {
   const boundMs = FIRST_MS * 2 ** (failures - 1);

@@ -46,7 +46,7 @@ const CONNECT = toDefinition(ControlService.method.connect);
 
 /** A gRPC stream to one replica. The constructor connects and sends the hello message. */
 export class ReplicaStream {
-  /** These fields come from the replica's welcome. */
+  /** These fields come from the replica's welcome message. */
   storesTasks = false;
   storesOpenJobs = false;
   sidecarSettings = '';
@@ -152,7 +152,7 @@ export class ReplicaStream {
   }
 }
 
-/** Node's error for a server that responds, but not in HTTP/2. */
+/** The error message that Node reports if a server responds in a protocol other than HTTP/2. */
 const NOT_HTTP2 = 'Protocol error';
 
 const WRONG_PORT =

@@ -78,7 +78,7 @@ export class OwnerClient implements SharedLimits {
     for (const rule of rules) if (rule.shared) this.#clientOf(shardOf(rule));
   }
 
-  /** The shared limits among these rules whose owner is unavailable. */
+  /** Filters `rules` to the shared limits that currently have no available owner. */
   ownerless(rules: readonly LimitRule[]): readonly LimitRule[] {
     const nowMs = this.#options.clock.nowMs();
     return rules.filter((rule) => rule.shared && this.#clientOf(shardOf(rule)).isLost(nowMs));
@@ -112,8 +112,8 @@ export class OwnerClient implements SharedLimits {
       notified.add(stream);
     }
     const shardClients = [...this.#shardClients.values()];
-    // Once any replica is notified, all owners reassign this sidecar's fallback allowances. If none is connected, keep
-    // the allowances for the next start.
+    // As soon as one replica learns that this sidecar is leaving, all owners reassign its fallback allowances. If no
+    // replica is connected, keep the allowances for the next start.
     if (shardClients.some(({ isConnected }) => isConnected))
       for (const shardClient of shardClients) shardClient.leave(this.#options.clock.nowMs());
     this.#send();
@@ -189,7 +189,10 @@ export class OwnerClient implements SharedLimits {
   }
 }
 
-/** A reserve request has one value for each key part, so each member of a list needs a request of its own. */
+/**
+ * A reserve request carries only one value per key part. If a key part is a list, each member therefore needs a
+ * separate request.
+ */
 function byMembers(rules: readonly LimitRule[]): (readonly LimitRule[])[] {
   if (rules.every(({ members }) => members === undefined)) return [rules];
   return [...Map.groupBy(rules, ({ members }) => JSON.stringify(members)).values()];

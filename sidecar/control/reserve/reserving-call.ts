@@ -20,7 +20,7 @@ import { mayEnforceAlone } from './owner-unavailable.ts';
 import type { ReserveOutcome } from './reserve-outcome.ts';
 import type { ShardClient } from './shard-client.ts';
 
-/** The limits of a call that are in one shard and have the same `members`. */
+/** A subset of a call's limits. All of them are in the same shard and have the same `members`. */
 export type ShardRules = { readonly shardClient: ShardClient; readonly rules: readonly LimitRule[] };
 
 export type ReservingCallOptions = {
@@ -29,17 +29,20 @@ export type ReservingCallOptions = {
   readonly parts: readonly ShardRules[];
   /** Called once, asynchronously. */
   readonly onReply: (reply: SharedReply) => void;
-  /** Called once, before `answered`. */
+  /** Called once, before `onReply`. */
   readonly ended: (outcome: ReserveOutcome, tookMs: number) => void;
 };
 
 type ShardRequest = ShardRules & {
   /** The id of the reserve request; 0 if none was sent. */
   id: number;
-  /** `alone`: the owner is unavailable. This process decides from its shares or, if allowed, from the whole limit. */
+  /**
+   * `alone` means that the owner is unavailable. This process then decides from its shares, or from the full limit if
+   * that is allowed.
+   */
   state: 'pending' | 'granted' | 'alone';
   grantedMs: number;
-  /** The denial that Shadow rules would have caused for the last granted request. */
+  /** The denial that Shadow rules would have caused if they were enforced. It refers to the last granted request. */
   shadow?: Denial | undefined;
 };
 
@@ -107,7 +110,7 @@ export class ReservingCall implements SharedGrant {
     if (nowMs < Math.min(shardClient.heldUntilMs, lastMs)) return;
     const isLate = nowMs >= shardClient.deadlineMs(this.#sinceMs, this.#holdMs);
     if (!isLate && !shardClient.isLost(nowMs)) return;
-    // An owner that has announced a hold is not unavailable, even though this call cannot wait for it.
+    // Do not mark the owner as unavailable if it has announced a hold, even though this call cannot wait that long.
     if (isLate && nowMs >= shardClient.heldUntilMs) shardClient.gaveUp();
     const localAtMs = Math.max(
       ...rules.map((rule) => (mayEnforceAlone(rule) ? nowMs : shardClient.localAtMs(rule, request, nowMs))),
@@ -151,7 +154,7 @@ export class ReservingCall implements SharedGrant {
     );
   }
 
-  /** Reserves again at owners whose grants expired while another owner held the call. */
+  /** Sends new reserve requests for grants that expired while another owner held the call. */
   #renew(nowMs: number): void {
     const old = this.#parts.filter(
       ({ state, grantedMs }) => state === 'granted' && nowMs >= grantedMs + GRANT_MS,
@@ -166,8 +169,8 @@ export class ReservingCall implements SharedGrant {
     this.#heldMs = Math.max(this.#heldMs, reply.heldMs);
     if (reply.kind === 'refused') {
       const isShadow = part.rules.every(({ shadow }) => shadow);
-      // If the denial names no limit, this sidecar is outdated. Enforcing a removed limit locally would bypass the
-      // current ones.
+      // A denial that names no limit means that this sidecar's policies are outdated. Do not enforce the removed limit
+      // locally, because that would bypass the current limits.
       if (reply.reason === 'OWNER_MISSING' && (isShadow || reply.shorts.length === 0))
         this.#continueWithout(part, isShadow);
       else this.#deny('refused', toFullDenial(reply, part.rules));

@@ -1,4 +1,4 @@
-// Connects the `ReserveClient` of one shard to the stream to its owner, and detects when that owner is unavailable.
+// Connects one shard's `ReserveClient` to the shard's owner over a stream, and detects when the owner is unavailable.
 
 import type { CostVector } from '../../../core/call/unit.ts';
 import type { DecideRequest } from '../../../core/chain/decide-request.ts';
@@ -54,21 +54,24 @@ export class ShardClient {
     );
   }
 
-  /** The deadline of a request that was sent at `sinceMs` and that the owner may hold for `holdMs`. */
+  /** Returns the deadline for a request sent at `sinceMs`. The owner may hold the request for up to `holdMs`. */
   deadlineMs(sinceMs: number, holdMs: number): number {
     const fromMs =
       this.#missingSinceMs === undefined ? sinceMs + holdMs : Math.max(sinceMs, this.#missingSinceMs);
     return fromMs + OWNER_TIMEOUT_MS;
   }
 
-  /** The end of a hold that the owner has announced, beyond what the limits allow. */
+  /**
+   * The time until which the owner may hold requests, based on its last announcement. It may hold them even if their
+   * limits allow no wait.
+   */
   get heldUntilMs(): number {
     return this.#heldUntilMs;
   }
 
   /**
-   * When the call may be decided locally (see `ShareHolder.localAtMs`). Returns Infinity if the owner replied recently,
-   * because it is then available even if it keeps a call waiting.
+   * Returns the time at which the call may be decided locally (see `ShareHolder.localAtMs`). Returns Infinity if the
+   * owner replied recently, because that shows it is available even if it keeps this call waiting.
    */
   localAtMs(rule: LimitRule, request: DecideRequest, nowMs: number): number {
     if (this.shares === undefined || nowMs < this.#lastSeenMs + OWNER_TIMEOUT_MS / 2)
@@ -81,7 +84,7 @@ export class ShardClient {
     return this.#stream === undefined ? Number.POSITIVE_INFINITY : this.#client.nextReportMs;
   }
 
-  /** Queues a reserve request. `answered` is called at most once, and not after `end`. */
+  /** Queues a reserve request. `onReply` is called at most once, and never after `end`. */
   reserve(wanted: NewRequest, onReply: (reply: ReserveReply) => void, nowMs: number): number {
     const id = this.#client.reserve(wanted, nowMs);
     this.#waiting.set(id, onReply);
@@ -147,7 +150,9 @@ export class ShardClient {
     if (this.isConnected && this.shares?.isReportDue) this.#notify();
   }
 
-  /** Call this after the machine was suspended, which also stopped the monotonic clock. */
+  /**
+   * Call this after the machine resumes from suspend, because the monotonic clock does not advance during a suspend.
+   */
   afterSuspend(): void {
     this.#client.resumeAfterSuspend();
   }

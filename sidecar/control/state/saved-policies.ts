@@ -13,7 +13,7 @@ import { digestOf } from '../../../lib/wire/digest.ts';
 import { readInteger } from '../../../lib/wire/field.ts';
 import type { PolicyRevision } from '../../../lib/wire/policies-message.ts';
 
-/** Policies that were active, and the lineage of their registry. */
+/** Previously active policies. `lineage` identifies the registry that they came from. */
 export type SavedRevision = PolicyRevision & { readonly lineage: string };
 
 const FILE = 'control-policies.jsonl';

@@ -105,7 +105,7 @@ function readShards(file: unknown): Map<number, SavedShares> {
   );
 }
 
-/** Format 1 stored only each bucket's allowance, to be used after 2 s. */
+/** Converts an entry from format 1. That format stored only each bucket's allowance, which became usable after 2 s. */
 function fromFormat1([name, part]: readonly [string, unknown]): unknown {
   return { bucket: JSON.parse(name), part, goodMs: 2_000, isCalm: false, level: 0, spent: 0, periodEndMs: 0 };
 }

@@ -10,8 +10,8 @@ import { Problem } from '../../../lib/runtime/problem.ts';
 import { LOCK_WAIT_MS, toStateProblem } from '../../state/usage-database.ts';
 
 /**
- * Locks the folder and returns a function that unlocks it. An unwritable folder is not locked, because nothing is saved
- * there, as the log reports.
+ * Locks the folder and returns a function that unlocks it. An unwritable folder is not locked, because nothing can be
+ * saved there. The log reports that case.
  * @throws Problem (CONFLICT) if another sidecar holds the lock.
  */
 export function lockState(folder: string): () => void {

@@ -43,11 +43,14 @@ export type CapturePortOptions = {
   readonly requests: Readonly<Record<'http' | 'https', CapturedRequests>>;
   readonly others: OtherHostHandler;
   /**
-   * Tunnels a gRPC client to `HOST:PORT`. Undefined if tunnels are subject to limits, because this tunnel would bypass
-   * them.
+   * Tunnels a gRPC client to `HOST:PORT`. This is undefined if tunnels are subject to limits, because such a tunnel
+   * would bypass them.
    */
   readonly passGrpc: ((socket: Socket, target: string, hello: Buffer) => void) | undefined;
-  /** Whether this Host header names the sidecar itself, whose port is captured if it is the agent's proxy. */
+  /**
+   * Whether this Host header names the sidecar itself. The sidecar's own port is captured too if the agent uses it as a
+   * proxy.
+   */
   isOwnHost(authority: string): boolean;
   readonly observer: HostObserver | undefined;
   readonly log: Pick<Log, 'warn'>;

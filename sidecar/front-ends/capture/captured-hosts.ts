@@ -38,8 +38,8 @@ const DIRECT = { httpProxy: '', httpsProxy: '', noProxy: '*' };
 export type UpstreamPlace = { readonly upstream: Upstream; readonly rest: string };
 
 /**
- * A request that is forwarded to `upstream` without a decision. `unknownAt` is set if it might call a model of that
- * provider.
+ * A request that is forwarded to `upstream` without a decision. If the request might call a model, `unknownAt`
+ * identifies the provider.
  */
 export type UncountedPlace = { readonly upstream: Upstream; readonly unknownAt?: CatalogProvider };
 
@@ -51,7 +51,7 @@ export class CapturedHost {
   /** User-defined upstreams first, then longest URL first. */
   readonly #upstreams: readonly Upstream[];
   readonly #otherPaths: RegExp | undefined;
-  /** Like `whole`, but adds the API keys that the sidecar stores for the host's provider. */
+  /** Like `whole`, but adds the provider's API keys that are stored in the sidecar. */
   readonly #keyedWhole: Upstream;
   /** The catalog's providers at this host. They receive only the requests that match none of `#upstreams`. */
   readonly #catalogApis: readonly (CatalogApi & { readonly upstream: Upstream })[];
@@ -87,10 +87,11 @@ export class CapturedHost {
     this.#catalogApis = (served?.kind === 'catalog' ? served.apis : []).flatMap((api) => {
       const provider = providerOf(PROVIDERS, api.provider.name);
       if (provider === undefined) return [];
-      // If the user has given the provider's name to another service, policies on that name must not match these calls.
+      // If the user has assigned the provider's name to another service, use the host name instead. Otherwise the
+      // policies for that service would match these calls.
       const name = providers.includes(provider) ? provider.name : url.hostname;
-      // A catalog provider's default upstream is in the table only to carry a stored API key. A user-defined upstream
-      // handles all of its own paths.
+      // The table contains a catalog provider's default upstream only if the sidecar stores an API key for it. A
+      // user-defined upstream handles all of its paths itself.
       const own = here.find(
         (each) =>
           each.name === name &&
@@ -117,8 +118,8 @@ export class CapturedHost {
   }
 
   /**
-   * Routes a request. An uncounted request gets a stored API key only at a path that is known not to call a model, such
-   * as a list of models, or the settings of Claude Code's organization.
+   * Routes a request. If the request is not counted, a stored API key is added only for paths that are known not to
+   * call a model. Examples are the model list and Claude Code's organization settings.
    */
   find(request: CapturedRequest): UpstreamPlace | UncountedPlace {
     const { method, path } = request;
@@ -134,8 +135,8 @@ export class CapturedHost {
   }
 
   /**
-   * Whether a request with an ambiguous path targets an unrelated API on a shared host, under every interpretation of
-   * the path.
+   * Whether the request targets an unrelated API on a shared host. The path is ambiguous, so this must be true for
+   * every interpretation of it.
    */
   isUnrelated(request: CapturedRequest): boolean {
     return (
@@ -166,7 +167,9 @@ export class CapturedHost {
     );
   }
 
-  /** The same upstream over HTTP/2, for a request whose signature covers `:authority`. */
+  /**
+   * Returns a variant of the upstream that uses HTTP/2. It is needed if the request's signature covers `:authority`.
+   */
   overHttp2(upstream: Upstream): Upstream {
     const options = { ...this.#options, proxy: this.#options.proxy ?? DIRECT };
     this.#http2 ??= createUpstream(
@@ -249,15 +252,16 @@ export class CapturedHosts {
 }
 
 /**
- * Whether the provider itself operates the host: it is listed, or is a subdomain of a listed host, like
- * `eu.api.openai.com`. Any customer may own a host that only a wildcard such as Azure's matches.
+ * Whether the provider itself operates the host. That is true for a listed host and its subdomains, such as
+ * `eu.api.openai.com`. It is false if only a wildcard matches, such as Azure's, because any customer may own such a
+ * host.
  */
 function isOwnHost({ hosts }: BuiltInSite, host: string): boolean {
   return hosts.includes(host) || hosts.includes(host.slice(host.indexOf('.') + 1));
 }
 
 /**
- * Returns the ways in which a server may interpret a path: with its escapes decoded, and then also with its dot
+ * Returns the possible interpretations of a path by a server. One has its escapes decoded. Another also has its dot
  * segments resolved.
  */
 function readingsOf(path: string): readonly string[] {
@@ -276,8 +280,8 @@ function isCapturable(url: URL): boolean {
 }
 
 /**
- * Returns the lookup keys for a URL. A local plain HTTP server has one for each name of this machine, because clients
- * may use any of them.
+ * Returns the lookup keys for a URL. A local plain HTTP server gets one key per name of this machine, because clients
+ * may use any of those names.
  */
 function keysOf(url: URL): readonly string[] {
   const host = hostOf(url);

@@ -16,7 +16,7 @@ import { type PassingPort, passOn } from './passed-request.ts';
 /** The handler for captured requests that are subject to policies. */
 export type CapturedCalls = PassingPort & Pick<ForwardPort, 'serve'>;
 
-/** Called for each request at a provider that is forwarded uncounted although it might call a model. */
+/** Called when a request to a provider is forwarded without being counted, although it might call a model. */
 export type UnknownRequestListener = (host: string, path: string) => void;
 
 type Listeners = { readonly onUnknown: UnknownRequestListener; readonly observer?: HostObserver | undefined };
@@ -108,7 +108,8 @@ export class CapturedRequests implements ForwardFrontEnd {
     if (unknownAt !== undefined) {
       onUnknown(upstream.name, path);
       const warning = `requests to an unknown endpoint were not counted: govern them with --upstream ${unknownAt.name}=${unknownAt.name}+${url.origin}`;
-      // An agent vendor's service has many endpoints that call no model, so list its host without a bypass warning.
+      // An agent vendor's service has many endpoints that do not call a model, so report its host without a bypass
+      // warning.
       observer?.seen(unknownAt.isMixed ? place : { ...place, bypass: { upstream: unknownAt.name, warning } });
     }
     const posted = method === 'POST' && !AMBIGUOUS.test(path) ? URL.parse(url.origin + path) : null;

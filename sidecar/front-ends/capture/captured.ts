@@ -12,10 +12,10 @@ export type CaptureCertificates = {
   readonly key: string;
 };
 
-/** Selects which calls that ignore the base URLs are captured: see docs/guides/agents-and-providers.md#capture. */
+/** Options for capturing calls that ignore the base URLs. See docs/guides/agents-and-providers.md#capture. */
 export type CaptureOptions = {
   readonly mode: 'hooks' | 'all';
-  /** Resolves to the certificates for these DNS names. A host that they do not cover is not captured. */
+  /** Resolves to the certificates for these DNS names. A host without a certificate is not captured. */
   certify(names: readonly string[]): Promise<CaptureCertificates>;
   /** Receives the connections and requests that are not governed. */
   readonly observer?: HostObserver | undefined;

@@ -1,5 +1,5 @@
-// Decides which requests at a host of the catalog are model calls. The catalogs list only base URLs, and the same
-// hosts also sign users in, serve tools and show web pages. Those requests must not be counted or denied.
+// Decides which requests to a catalog provider's host are model calls. The catalogs list only base URLs, but the same
+// hosts also sign users in, serve tools and show web pages. Those other requests must not be counted or denied.
 
 import { type CatalogApi, isBelowPrefix } from '../../../core/providers/hosts.ts';
 import type { Service } from '../../protocol/protocol.ts';
@@ -25,7 +25,7 @@ export type CapturedRequest = {
   readonly opensSocket?: boolean;
 };
 
-/** Classifies a request to the provider of `api`, whose protocol is that of `service`. */
+/** Classifies a request to a catalog provider. `service` defines the provider's protocol. */
 export function classifyRequest(
   { provider, path: prefix }: CatalogApi,
   service: Service,
@@ -39,7 +39,10 @@ export function classifyRequest(
   return classifyByWords(path, isBelow && !provider.isMixed);
 }
 
-/** Classifies a write to an unknown endpoint. `isModelApi` is true below a base URL that serves only models. */
+/**
+ * Classifies a write to an unknown endpoint. `isModelApi` is true if the path is under a base URL that serves only
+ * models.
+ */
 function classifyByWords(path: string, isModelApi: boolean): RequestKind {
   const suggestsModel = MODEL_WORDS.test(path);
   if (OTHER_SERVICE_PATH.test(path)) return suggestsModel ? 'unknown' : 'other';

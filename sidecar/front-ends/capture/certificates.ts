@@ -10,8 +10,9 @@ const DAY_MS = 86_400_000;
 const VALID_DAYS = 800;
 
 /**
- * A client compares each name of a certificate with each constraint of its CA. Go and rustls give up after 250,000
- * comparisons, which one certificate for all hosts would exceed.
+ * The names are split across several certificates, because a client compares every name in a certificate with every
+ * name constraint of the CA. Go and rustls give up after 250,000 comparisons, and a single certificate for all hosts
+ * would need more.
  */
 const NAMES_PER_CERTIFICATE = 50;
 
@@ -32,8 +33,8 @@ const OIDS = {
 } as const;
 
 /**
- * Issues certificates for these DNS names, each of which may begin with `*.`. The CA can sign nothing else: its key
- * does not outlive this call, and it is constrained to the names.
+ * Issues certificates for these DNS names, each of which may begin with `*.`. The CA cannot sign anything else, because
+ * it is constrained to these names and its key is discarded when this function returns.
  */
 export function createCertificates(names: readonly string[], wallMs: number): CaptureCertificates {
   const [ca, server] = [createParty('Flyball CA'), createParty('Flyball sidecar')];

@@ -33,8 +33,8 @@ export type DirectWatchOptions = {
 };
 
 /**
- * The upstreams, and the model hosts that the environment points to: Ollama's port, Bedrock in its region, and
- * the catalog's providers whose keys are set.
+ * Returns the hosts to watch. These are the upstreams and the model hosts that the environment refers to: Ollama's
+ * port, Bedrock in the configured region, and each catalog provider that has its API key set.
  */
 export function toWatched(
   { upstreams, providers, options }: HostSources,
@@ -53,7 +53,8 @@ export function toWatched(
     usedIfSet && url ? at(name, hostOf(url), portOf(url)) : [],
   );
   const atAws = region ? [at('bedrock', `bedrock-runtime.${region}.amazonaws.com`, 443)] : [];
-  // Resolving all of the catalog's hosts would take hundreds of lookups, and many share the addresses of a CDN.
+  // Watch only the providers that have an API key set. Resolving every catalog host would take hundreds of lookups, and
+  // many of them share CDN addresses.
   const withKeys = providers.flatMap(({ name, catalog }) => {
     const origin = catalog?.keys?.some((key) => env[key]) ? defaultOrigin(catalog) : undefined;
     return origin === undefined ? [] : at(name, new URL(origin).hostname, 443);
@@ -63,7 +64,10 @@ export function toWatched(
   return [...destinations, ...byHost.values()];
 }
 
-/** Warns once for each upstream, and reports every other host to the observer. Returns a function that ends the watch. */
+/**
+ * Watches for direct connections. It warns once for each upstream that is bypassed, and reports every other host to the
+ * observer. Returns a function that ends the watch.
+ */
 export function watchDirectCalls(options: DirectWatchOptions): () => void {
   const { destinations, warning, observer, clock, log } = options;
   // Created lazily to save memory, since most runs never need it.
@@ -101,8 +105,9 @@ export function watchDirectCalls(options: DirectWatchOptions): () => void {
 type Connections = { readonly program: string; readonly remotes: readonly TcpEndpoint[] };
 
 /**
- * Returns each descendant's outgoing connections to remote hosts and to these local ports. Omits connections that its
- * hooks have already reported: the hooks see the host name, whereas many hosts may share an address.
+ * Returns the outgoing connections of each descendant process, to remote hosts and to these local ports. Connections
+ * that the process's hooks have already reported are omitted. The hooks are more precise because they see the host
+ * name, whereas many hosts may share an address.
  */
 async function findConnections(
   ports: ReadonlySet<number>,

@@ -1,4 +1,5 @@
-// Writes the files referenced by the variables in lib/agent-env/capture-variables.ts. None contains a secret.
+// Writes the files that the capture environment variables point to (lib/agent-env/capture-variables.ts). None of the
+// files contains a secret.
 
 import { chmodSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,7 +12,10 @@ export const HOOK_SOURCES = join(import.meta.dirname, 'hooks');
 
 const HOOKS = ['preload.cjs', 'flyball_capture.py', 'sitecustomize.py'];
 
-/** The certificates that programs trust in addition to the sidecar's CA: by trust variable, and for Java. */
+/**
+ * The certificates that programs trust in addition to the sidecar's CA. There is one list for each trust store
+ * variable, and one for Java.
+ */
 export type TrustedRoots = ReadonlyMap<TrustVariable | 'java', readonly string[]>;
 
 type HookOptions = {
@@ -20,7 +24,10 @@ type HookOptions = {
    * capture.
    */
   readonly isProxyOptional?: boolean;
-  /** The folder to which hooks report uncaptured hosts, and the pattern for the request paths to report. */
+  /**
+   * Hooks report uncaptured hosts by writing to `folder`. They also report requests with a path that matches
+   * `modelPath`.
+   */
   readonly reports?: { readonly folder: string; readonly modelPath: string };
 };
 

@@ -18,6 +18,6 @@ export type HostSighting = {
 /** Receives the connections and requests that the sidecar does not govern. Neither method may throw. */
 export interface HostObserver {
   seen(sighting: HostSighting): void;
-  /** Whether the hooks of this process have already reported the IP address, under its host name. */
+  /** Whether the hooks in process `pid` have already reported this IP address by its host name. */
   isReported(pid: string, address: string): boolean;
 }

@@ -1,7 +1,8 @@
 // Capture for `flyball run --join`. This process terminates the connections, and forwards each call to the joined
 // sidecar as if it had been sent to a base URL.
 //
-// Invariant: a call is passed to the joined sidecar only if the sidecar forwards it to the URL that the client named.
+// Invariant: a call is passed to the joined sidecar only if that sidecar would forward it to the URL that the client
+// requested.
 
 import type { Denial } from '../../../core/denial/denial.ts';
 import { providerOf } from '../../../lib/agent-env/base-urls.ts';

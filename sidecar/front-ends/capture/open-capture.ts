@@ -18,7 +18,10 @@ import { observed, toAcceptedTunnels, toOwnProxy, toTunnels } from './other-host
 export type CaptureContext = {
   readonly table: HostSources;
   readonly proxy: CapturePortOptions['proxy'];
-  /** Set if the sidecar is the agent's proxy: its URL, and its handler for connections to other hosts. */
+  /**
+   * The sidecar's URL, and its handler for connections to other hosts. Set only if the agent uses the sidecar as its
+   * proxy.
+   */
   readonly ownProxy: { readonly url: URL; readonly take: OtherHostHandler } | undefined;
   readonly clock: Clock;
   readonly log: Pick<Log, 'warn'>;
@@ -51,7 +54,8 @@ export async function openCapture(
   );
   const wanted = hosts.names;
   const certificates = await certify(wanted);
-  // A pod keeps its certificates when its sidecar is upgraded: a new CA would fail every captured call of its agents.
+  // A pod keeps its certificates when its sidecar is upgraded, because a new CA would make every captured call of its
+  // agents fail.
   const certified = new Set(certificates.servers.flatMap(({ names }) => names));
   const lacking = wanted.filter((name) => !certified.has(name));
   if (lacking.length > 0) {
@@ -111,7 +115,10 @@ function warnOncePerHost(log: CaptureContext['log']): UnknownRequestListener {
   };
 }
 
-/** The proxy that the agent uses for TLS, if the sidecar can read a CONNECT to it. */
+/**
+ * Returns the proxy that the agent uses for TLS connections, but only if the sidecar can read the CONNECT requests sent
+ * to it.
+ */
 function toPlainHop(proxy: HostSources['options']['proxy']): URL | undefined {
   const url = URL.parse(toProxyUrl(proxy?.httpsProxy || proxy?.httpProxy || ''));
   return url?.protocol === 'http:' ? url : undefined;

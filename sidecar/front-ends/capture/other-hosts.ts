@@ -40,8 +40,9 @@ export function toOwnProxy(hop: URL | undefined): OtherHostHandler {
 }
 
 /**
- * Opens each tunnel as the client would have: directly, or through the user's proxy. For a plain request to an `https`
- * URL, it also makes the TLS connection. All other connections are passed to `otherwise`.
+ * Returns a handler that opens each tunnel as the client would have, either directly or through the user's proxy. If
+ * the client sends an unencrypted request for an `https` URL, the handler also opens the TLS connection. All other
+ * connections are passed to `otherwise`.
  */
 export function toTunnels(options: UpstreamOptions, otherwise: OtherHostHandler): OtherHostHandler {
   return (near, opening) => {
@@ -70,8 +71,8 @@ export function toTunnels(options: UpstreamOptions, otherwise: OtherHostHandler)
 }
 
 /**
- * Returns a function that connects a tunnel whose CONNECT was already accepted, and whose first bytes were already
- * read.
+ * Returns a function that connects a tunnel to its target. By then the CONNECT has been accepted, and the client's
+ * first bytes have been read.
  */
 export function toAcceptedTunnels(options: UpstreamOptions): NonNullable<CapturePortOptions['passGrpc']> {
   return (near, target, first) => {

@@ -12,7 +12,10 @@ import { DEFAULT_IDLE_TIMEOUT_MS } from '../http/caller.ts';
 import type { ForwardPort } from '../http/forward-front-end.ts';
 import { readRequestHeaders, readResponseHeaders } from '../http/header-pass.ts';
 
-/** Sends the error response if the next hop is unreachable, and identifies the header that must not be forwarded. */
+/**
+ * `deny` sends the error response if the next hop is unreachable. This type also names the header that must not be
+ * forwarded.
+ */
 export type PassingPort = Pick<ForwardPort, 'deny'> & {
   readonly context: { readonly callers: { readonly userTokens: { readonly header: string } } };
 };

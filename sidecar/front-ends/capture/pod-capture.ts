@@ -1,5 +1,6 @@
-// Captures the calls of a pod (docs/guides/agents-and-providers.md#capture-in-a-pod). Its agents keep running when the sidecar restarts, and hold the
-// port and the CA in memory. So the port is fixed, and the certificates are saved where only the sidecar can read them.
+// Captures the calls of a pod (docs/guides/agents-and-providers.md#capture-in-a-pod). The pod's agents keep running
+// when the sidecar restarts, and they have the port number and the CA cached in memory. The port is therefore fixed,
+// and the certificates are saved where only the sidecar can read them.
 
 import { X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
@@ -40,7 +41,7 @@ const SAVED_CERTIFICATES = z.discriminatedUnion('format', [
   z.object({ format: z.literal(2), ...SHARED, servers: z.array(z.object(SERVER)) }),
 ]);
 
-/** Certificates with less remaining validity are replaced at startup. */
+/** Certificates that expire within this time are replaced at startup. */
 const MIN_VALIDITY_MS = 30 * 86_400_000;
 
 /** How often the pod's CAs are checked for a change. */

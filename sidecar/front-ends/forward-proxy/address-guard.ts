@@ -21,7 +21,7 @@ CLOSED.addAddress('fd20:ce::254', 'ipv6');
 export const CLOSED_HOST =
   'The forward proxy does not connect to loopback, link-local or metadata addresses: add the host to NO_PROXY, or configure it with --upstream.';
 
-/** Whether a `ProxyDestination.host` is blocked, as far as that is known without DNS. */
+/** Whether a `ProxyDestination.host` is blocked. This check does not resolve DNS names. */
 export function isClosedHost(host: string): boolean {
   const version = isIP(host);
   if (version === 0) return host === 'localhost' || host.endsWith('.localhost');

@@ -47,7 +47,10 @@ type ProxyRequest = { readonly destination: ProxyDestination; readonly caller: P
 export class ForwardProxy implements ForwardFrontEnd {
   readonly #sources: HostSources;
   readonly #hosts: HostTable;
-  /** The connections that carry plain HTTP inside a CONNECT, as `fetch` of Node 22 and 24 sends it. */
+  /**
+   * The connections that carry plain HTTP inside a CONNECT tunnel. `fetch` in Node 22 and 24 sends its requests this
+   * way.
+   */
   readonly #tunnelled = new WeakMap<Messages['connection'], ProxyRequest>();
 
   constructor(sources: HostSources) {

@@ -34,14 +34,14 @@ export class ProxiedHost {
   readonly name: string;
   /** Set if requests to this host are denied. Paths under the URL of a named upstream are exempt. */
   readonly denial: Denial | undefined;
-  /** For a model host: why token and dollar limits deny its calls, and how to fix that. */
+  /** Explains why token and dollar limits deny calls to this host, and how to fix that. Set only for a model host. */
   readonly whyUnmetered: string | undefined;
   /** Whether tunnels to this host are expected to carry plain HTTP. */
   isPlain: boolean;
   readonly #destination: ProxyDestination;
   readonly #options: UpstreamOptions;
   readonly #providers: readonly Provider[];
-  /** The named upstreams at this host and port by address, the longest path first. */
+  /** The named upstreams at this host and port, each paired with its address. The longest path comes first. */
   readonly #named: readonly (readonly [string, Upstream])[];
   #upstream: Upstream | undefined;
 
@@ -100,11 +100,12 @@ export class ProxiedHost {
     const hasHop = this.#nextHop(url.protocol === 'http:') !== undefined;
     const upstream = createUpstream(this.name, url, OTHER_SERVICE, {
       ...this.#options,
-      // If undici interpreted NO_PROXY differently, it might connect directly, without the guard.
+      // Clear `noProxy`, because undici might interpret it differently and connect directly, bypassing the address
+      // guard.
       proxy: hasHop && proxy ? { ...proxy, noProxy: '' } : undefined,
     });
-    // Clear the description, because the client controls the host name. If "mcp" in that name exempted messages from
-    // limits, they could reach a host that a policy denies.
+    // Clear the description, because it is derived from a host name that the client controls. Otherwise "mcp" in the
+    // name could exempt messages from limits, and they could reach a host that a policy denies.
     this.#upstream = { ...upstream, description: '', whyUnmetered: this.whyUnmetered };
     return this.#upstream;
   }
@@ -123,7 +124,10 @@ export class ProxiedHost {
   }
 }
 
-/** A provider with `regions` puts the region before or after the first label of its usual host. */
+/**
+ * If a provider has `regions`, its regional host names insert the region before or after the first DNS label of the
+ * default host.
+ */
 function isHostOf({ url, regionalHosts, regions }: Provider, host: string): boolean {
   const usual = url === undefined ? '' : hostOf(url);
   if (host === usual || regionalHosts?.test(host)) return true;

@@ -10,7 +10,10 @@ import type { ProxyDestination } from './destination.ts';
 
 const NO_SOCKS = 'A tunnel cannot go through a SOCKS proxy: set HTTPS_PROXY to an HTTP proxy.';
 
-/** Returns the user's proxy if only ALL_PROXY is set. Programs prefer the variables that now point to the sidecar. */
+/**
+ * Returns the user's proxy if it is set only in ALL_PROXY. Programs ignore ALL_PROXY here, because they prefer the
+ * other proxy variables, which point to the sidecar.
+ */
 export function findAllProxy(env: NodeJS.ProcessEnv): ProxySettings | undefined {
   const all = env.all_proxy || env.ALL_PROXY;
   return all ? { httpProxy: all, httpsProxy: all, noProxy: env.no_proxy || env.NO_PROXY || '' } : undefined;

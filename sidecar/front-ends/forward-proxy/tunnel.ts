@@ -1,5 +1,5 @@
-// One tunnel: a CONNECT, or a WebSocket to a plain HTTP host. It is a single tool call that lasts until both sides
-// have closed. Its bytes are not read.
+// One tunnel, which is either a CONNECT or a WebSocket to a plain HTTP host. It counts as a single tool call that lasts
+// until both sides have closed. Its traffic is not inspected.
 
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
@@ -37,7 +37,7 @@ export type TunnelRequest = {
   readonly handOver: NonNullable<Messages['handOver']>;
   readonly host: ProxiedHost;
   readonly caller: ProxyCaller;
-  /** Set for a WebSocket, whose request is passed on. */
+  /** The request's path and query. Set only for a WebSocket, because its upgrade request is forwarded. */
   readonly pathAndQuery?: string;
   /**
    * Receives the client's first bytes. If it returns true, the connection is served as HTTP requests, and the tunnel
@@ -57,7 +57,7 @@ export class Tunnel implements TrackedRequest {
   #sides: { readonly near: Duplex; readonly far: Socket } | undefined;
   /** The number of bytes transferred, and when it last changed. */
   #activity = { bytes: 0, atMs: 0 };
-  /** The callback of `start`, until the tunnel ends. */
+  /** The callback passed to `start`. Cleared when the tunnel ends. */
   #onEnd: (() => void) | undefined;
 
   constructor(context: ProxyContext, given: TunnelRequest) {
@@ -99,7 +99,7 @@ export class Tunnel implements TrackedRequest {
     const hold = holdOf(OTHER_SERVICE, this.#caller.headers.single);
     const target = host.authority + (pathAndQuery ?? '');
     const why = host.whyUnmetered;
-    // Clients do not show the reason of a denied CONNECT.
+    // Log a warning, because clients do not show why a CONNECT was denied.
     if (why !== undefined) this.#context.toolServers.warnOfUnreadModel(host);
     const metering = why === undefined ? 'complete' : 'unreadable';
     this.#admission.submit({
@@ -111,7 +111,9 @@ export class Tunnel implements TrackedRequest {
     });
   }
 
-  /** The tool of a CONNECT is its host. A WebSocket has a path, like any other request. */
+  /**
+   * Builds the tunnel's call. For a CONNECT, the tool name is the host. A WebSocket has a path, like any other request.
+   */
   #identify(): Call {
     const { host, messages, pathAndQuery } = this.#given;
     const path = pathAndQuery?.split('?', 1)[0] ?? '';

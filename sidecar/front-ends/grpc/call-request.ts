@@ -54,7 +54,7 @@ type DeclaredAmounts = {
   readonly maxOutputTokens: number | undefined;
   readonly computeMs: number | undefined;
   readonly costMicros: number | undefined;
-  /** Whether the amounts are estimates, which never cause a call to be denied as too large. */
+  /** Whether the amounts are estimates. A call is never denied as too large based on an estimate. */
   readonly estimated: boolean;
 };
 
@@ -103,7 +103,9 @@ export function readCall(
   };
 }
 
-/** Why this agent is not governed here. Undefined if it is, or if the request names no agent. */
+/**
+ * Returns why this sidecar does not govern the agent. Returns undefined if it does, or if the request names no agent.
+ */
 export function agentProblemOf(agent: string, roster: AgentRoster): string | undefined {
   return agent === '' ? undefined : roster.problemOf(agent);
 }
@@ -210,8 +212,8 @@ const NO_AMOUNTS: DeclaredAmounts = {
 };
 
 /**
- * The cost of one request, one slot and the declared amounts. A tool call also costs `tool`. A model call that does not
- * declare its tokens cannot be metered.
+ * Returns the cost of a call: one request, one concurrency slot and the declared amounts. For a tool call, the cost
+ * from `tool` is added. A model call that does not declare its tokens cannot be metered.
  */
 function toDeclaredCost(
   kind: Call['kind'],
@@ -234,7 +236,7 @@ function declaresNothing({ inputTokens, maxOutputTokens, computeMs, costMicros }
   return (inputTokens ?? maxOutputTokens ?? computeMs ?? costMicros) === undefined;
 }
 
-/** Adds a tool's cost: one tool call, and the declared compute time or else the expected one. */
+/** Adds the cost of one tool call and its compute time. If no compute time was declared, the expected time is used. */
 function withTool(model: CallCost, computeMs: number | undefined, tool: CallCost | undefined): CallCost {
   if (computeMs === undefined && tool === undefined) return model;
   const cost = Array.from(model);

@@ -67,7 +67,10 @@ export function toGrpcDenial(
 /** The trailer that carries the decision id of a denial. */
 const DECISION_TRAILER = 'flyball-decision';
 
-/** An error that is not a decision about limits: the target does not exist, or the operation does not apply to it. */
+/**
+ * Builds an error that is unrelated to limits. Use it if the target does not exist, or if the operation does not apply
+ * to the target.
+ */
 export function toGrpcError(code: status, message: string, reason: string): GrpcDenial {
   const metadata = new Metadata();
   const info = create(ErrorInfoSchema, { reason, domain: DOMAIN });
@@ -143,9 +146,9 @@ function toQuotaViolation(violation: Violation): {
 }
 
 /**
- * The value of `grpc-retry-pushback-ms`: whole milliseconds, or -1 for "do not retry". A wait beyond the deadline would
- * make grpc-js report DEADLINE_EXCEEDED instead of our status. A value that is not a whole number would make it retry
- * immediately.
+ * Returns the value of `grpc-retry-pushback-ms`, in whole milliseconds, or -1 for "do not retry". The wait must end
+ * before the deadline, or grpc-js would report DEADLINE_EXCEEDED instead of our status. It must be an integer, or
+ * grpc-js would retry immediately.
  */
 function pushbackMs(denial: Denial, remainingMs: number): number {
   const rule = DENY_CLASS_RULES[denial.class];

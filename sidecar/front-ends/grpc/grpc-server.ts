@@ -40,8 +40,8 @@ export const MAX_MESSAGE_BYTES = 16 * 1_024;
 const MAX_CONNECTIONS = 256;
 
 /**
- * An idle client is pinged after KEEPALIVE_MS, and disconnected if it does not reply within KEEPALIVE_TIMEOUT_MS. So a
- * reservation that is bound to a connection holds its slot for at most 10 s after its client has stopped.
+ * An idle client is pinged after KEEPALIVE_MS, and disconnected if it does not reply within KEEPALIVE_TIMEOUT_MS. As a
+ * result, a connection-bound reservation frees its concurrency slot within 10 s after its client stops.
  */
 const KEEPALIVE_MS = 5_000;
 const KEEPALIVE_TIMEOUT_MS = 5_000;

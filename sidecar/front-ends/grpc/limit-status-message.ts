@@ -7,7 +7,7 @@ import { type LimitRule, policyOf } from '../../../core/policy/plan.ts';
 import { type LimitStatus, toKeyByPart } from '../../../core/view/limit-status.ts';
 import type { LimitStanding } from '../../../proto/gen/flyball/v1/limit_standing_pb.ts';
 
-/** The fields of a rule that are the same in every message. */
+/** The message fields that depend only on the rule, and so never change. */
 type RuleText = Pick<
   LimitStanding,
   'policy' | 'limit' | 'unit' | 'quota' | 'windowSeconds' | 'burst' | 'shadow' | 'period' | 'timeZone'
@@ -17,7 +17,7 @@ const texts = new WeakMap<LimitRule, RuleText>();
 
 const NO_KEY: Record<string, string> = {};
 
-/** The message for a limit's status. If given, `key` has the values of the parts in `rule.per`. */
+/** Converts a limit's status to its message. `key`, if given, has one value for each key part in `rule.per`. */
 export function toLimitStatusMessage(limitStatus: LimitStatus, key?: readonly string[]): LimitStanding {
   const { rule, remaining, usedPercent, resetMs } = limitStatus;
   const { policy, limit, unit, quota, windowSeconds, burst, shadow, period, timeZone } = textOf(rule);

@@ -252,7 +252,7 @@ function denyEarly(
   return toGrpcDenial(denial, { decisionId, attempt: 1, remainingMs: Number.POSITIVE_INFINITY }, problems);
 }
 
-/** How many times the gRPC library's automatic retries have sent this call before (gRPC A6). */
+/** Returns how many times the gRPC library has already sent this call in its automatic retries (gRPC A6). */
 function retriesOf(metadata: Metadata): number {
   const attempts = Number.parseInt(String(metadata.get('grpc-previous-rpc-attempts')[0] ?? ''), 10);
   return attempts >= 0 ? attempts : 0;
@@ -286,7 +286,10 @@ function unknownReservation(): GrpcDenial {
   return toGrpcError(status.NOT_FOUND, text, 'RESERVATION_UNKNOWN');
 }
 
-/** The error for renewing a reservation that has ended, or that has no TTL and is bound to its connection. */
+/**
+ * The error for a reservation that cannot be renewed. Either it has ended, or it is bound to its connection and has no
+ * TTL.
+ */
 function notRenewable(why: 'has-ended' | 'is-bound'): GrpcDenial {
   const text =
     why === 'has-ended'

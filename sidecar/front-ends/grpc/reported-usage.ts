@@ -16,7 +16,7 @@ import type { Reservation, ReservedAmounts } from './reservation.ts';
 /** How a call ended, according to its client. */
 export type ReportedOutcome = 'complete' | 'failed' | 'not-sent';
 
-/** The final charge of a call, and the usage behind it. */
+/** The final charge of a call, and the usage from which it was computed. */
 export type ReportedUsage = {
   readonly outcome: CallOutcome;
   /** The amounts by unit; NaN means "as reserved". If undefined, all units are charged as reserved. */
@@ -70,8 +70,8 @@ export type ClientReport = {
 };
 
 /**
- * Computes the charge from the client's report. A failed call without usage is charged only the call itself, and a
- * tool's run time.
+ * Computes the charge from the client's report. A failed call that reports no usage is charged only for the call
+ * itself, plus the run time if it is a tool call.
  */
 export function toReportedUsage(
   reservation: Pick<Reservation, 'reserved' | 'allowed' | 'tool'>,

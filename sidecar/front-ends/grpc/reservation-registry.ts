@@ -1,6 +1,6 @@
-// The reservations of gRPC clients. Each ends exactly once: either its client settles it, or it is charged the reserved
-// amounts when its TTL expires, its connection closes or the sidecar stops. Later requests for an ended reservation are
-// told how it ended.
+// The reservations of gRPC clients. Each ends exactly once. Normally its client settles it. Otherwise it is charged the
+// reserved amounts when its TTL expires, its connection closes or the sidecar stops. A later request for an ended
+// reservation returns how it ended.
 
 import { randomFillSync } from 'node:crypto';
 import { fromBase32, PAIRS } from '../../../core/common/base32.ts';
@@ -18,7 +18,7 @@ export const MAX_OPEN_PER_CONNECTION = 1_024;
  */
 const ROWS = 2 * MAX_OPEN;
 
-/** Maximum lifetime of a reservation, including one that has no TTL and is bound to its connection. */
+/** Maximum lifetime of a reservation. It also applies to connection-bound reservations, which have no TTL. */
 export const MAX_TTL_MS = 86_400_000;
 
 /** The result of looking up a reservation id. */
@@ -49,7 +49,8 @@ export class ReservationRegistry {
   }
 
   /**
-   * Claims capacity for one reservation; false if there is none. The claim ends with `release` or with the reservation.
+   * Claims capacity for one reservation, and returns false if none is left. The claim ends when `release` is called or
+   * the reservation ends.
    */
   claim(connection: GrpcConnection): boolean {
     if (this.#claims >= MAX_OPEN || connection.claims >= MAX_OPEN_PER_CONNECTION) return false;
@@ -135,7 +136,7 @@ export class ReservationRegistry {
   }
 }
 
-/** Random numbers are fetched in batches, because one system call each would be the largest cost. */
+/** Random numbers are fetched in batches, because a system call per number would dominate the cost. */
 const POOL_NUMBERS = 1_024;
 
 const ROW_LENGTH = 4;
@@ -161,8 +162,8 @@ class ReservationTable<Reservation, Ending extends number> {
   #next = 0;
 
   /**
-   * `rows` must exceed the maximum number of open reservations. The surplus determines how long ended ones are
-   * retained.
+   * `rows` must exceed the maximum number of open reservations. The more spare rows there are, the longer ended
+   * reservations are remembered.
    */
   constructor(rows: number) {
     this.#open = new Array<Reservation | undefined>(rows).fill(undefined);

@@ -11,7 +11,7 @@ export type ReservedAmounts = {
   readonly costMicros: number | undefined;
 };
 
-/** The state of an allowed call. `place` is its index among the reservations bound to its connection. */
+/** The state of an allowed call. `place` is its index in the connection's `bound` collection. */
 export type Reservation = OpenCall & {
   /** The row index in the reservation table. */
   at: number;

@@ -92,7 +92,7 @@ function sendDenial(context: ReserveContext, given: ReserveArguments, recorded: 
   given.reply(toGrpcDenial(recorded.denial, { decisionId: recorded.decisionId, attempt, remainingMs }));
 }
 
-/** Returns the attributes by which a retry of this call from the same caller is recognized. */
+/** Returns the attributes used to recognize a retry of this call by the same caller. */
 export function repeatableOf(
   call: Call,
   connection: CallerConnection,

@@ -18,7 +18,7 @@ export const MAX_DRAINS = 256;
 /** How long a response is drained. It equals the default timeout of OpenAI's and Anthropic's SDKs. */
 export const MAX_DRAIN_MS = 10 * 60_000;
 
-/** The providers whose base URL is routinely set to another provider or to a gateway. */
+/** Users often point the base URL of these providers at another provider or at a gateway. */
 const OFTEN_REDIRECTED: ReadonlySet<string> = new Set(['openai', 'anthropic']);
 
 type KnownUpstream = Pick<Upstream, 'name' | 'origin' | 'paths' | 'service'>;
@@ -27,8 +27,7 @@ type KnownUpstream = Pick<Upstream, 'name' | 'origin' | 'paths' | 'service'>;
 export class AbandonedCalls {
   readonly #log: Pick<Log, 'warn'>;
   /**
-   * Keyed by the upstream's `paths` object, which is shared with the copy of the upstream that is made for a signed
-   * call.
+   * Keyed by the upstream's `paths` object, because a signed call uses a copy of the upstream that shares this object.
    */
   readonly #records = new WeakMap<Upstream['paths'], { readonly record: DisconnectRecord | undefined }>();
   readonly #reported = new WeakSet<Upstream['paths']>();
@@ -81,9 +80,9 @@ export class AbandonedCalls {
 }
 
 /**
- * Returns the provider that serves an upstream, or undefined for a gateway. An unknown host behind OpenAI's or
- * Anthropic's API is treated as a gateway, unless it is on this machine under the provider's own name: that is how
- * local model servers are used.
+ * Returns the provider that serves an upstream, or undefined for a gateway. An unknown host that serves OpenAI's or
+ * Anthropic's API is treated as a gateway. The exception is a local host that is configured under the provider's own
+ * name, because local model servers are set up that way.
  */
 function providerOf({ name, origin, service }: KnownUpstream): string | undefined {
   if (!OFTEN_REDIRECTED.has(service.name ?? '')) return service.name;

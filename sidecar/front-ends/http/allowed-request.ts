@@ -90,9 +90,12 @@ function toReaderFactory(
 }
 
 /**
- * Whether to ask the upstream to report usage in its stream. True if a limit of the agent counts tokens or dollars, if
- * a payer's limit might, if the charge depends on which model ran, or if the upstream is a model server known to accept
- * the option. Always false once the upstream has rejected the option.
+ * Whether to ask the upstream to report usage in its stream. This is true in any of these cases:
+ * - One of the agent's limits counts tokens or dollars, or a payer's limit might.
+ * - The charge depends on which model ran.
+ * - The upstream is a model server that is known to accept the option.
+ *
+ * It is always false once the upstream has rejected the option.
  */
 export function needsUsage(
   context: ProxyContext,

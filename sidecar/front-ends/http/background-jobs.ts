@@ -27,7 +27,7 @@ const RENEWAL_INTERVAL_MS = 1_000;
 const SWEEP_MS = 10_000;
 const LOOKUPS_PER_SWEEP = 100;
 
-/** A reservation must end before the governor expires it, which might charge an amount other than its estimate. */
+/** End a reservation before the governor expires it, because expiry might charge an amount other than the estimate. */
 const MAX_RESERVATION_MS = RESERVATION_DEADLINE_MS - 2 * SWEEP_MS;
 
 type JobUpstream = Pick<Upstream, 'origin' | 'paths' | 'seller'>;
@@ -61,9 +61,9 @@ type ReservedJob = {
 type Poll = { readonly reader: UsageReader; readonly served: ServedByHeaders | undefined };
 
 /**
- * Keeps the reservations of running background jobs open. Each reservation ends exactly once, normally with the first
- * response that reports that its job has ended. The estimate is charged instead if another process has settled the job,
- * if no response is seen for about 15 minutes, if too many jobs are open, or at shutdown.
+ * Keeps the reservations of running background jobs open. Each reservation ends exactly once, normally when a response
+ * first reports that the job has ended. The estimate is charged instead if another process has settled the job, if no
+ * response is seen for about 15 minutes, if too many jobs are open, or at shutdown.
  */
 export class BackgroundJobs {
   readonly #context: BackgroundContext;
@@ -82,8 +82,8 @@ export class BackgroundJobs {
   }
 
   /**
-   * Takes over a call whose exchange has ended, if its response reports that it is still running. Otherwise returns
-   * false, and the caller must settle the call.
+   * Takes over a call after its exchange has ended, if the response reports that the job is still running. Otherwise
+   * returns false, and the caller must settle the call.
    */
   keep(upstream: JobUpstream, call: JobCall, { status, reader, served }: ForwardedEnd): boolean {
     const job = reader?.job;
@@ -123,7 +123,7 @@ export class BackgroundJobs {
       this.#renew(key, job);
   }
 
-  /** Extends the reservation's deadline and moves the job to the end of `#held`. */
+  /** Extends the reservation's deadline and moves the job to the end of `#reservedJobs`. */
   #renew(key: string, job: Omit<ReservedJob, 'renewedAtMs'>): void {
     job.call.renew();
     this.#reservedJobs.delete(key);

@@ -1,4 +1,5 @@
-// Prices the usage of a background response from its stored job, in a process that has not seen its request.
+// Prices the usage of a background response from the stored job. This lets a process compute the price without having
+// seen the request.
 
 import type { OtherModel } from '../../../core/call/other-models.ts';
 import { isPlausible } from '../../../core/call/plausible-usage.ts';
@@ -13,13 +14,15 @@ import type { ServedByHeaders } from '../../protocol/served-usage.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
 import { NO_FACTS } from './caller.ts';
 
-/** The inputs to a call's price, besides its model, its seller and its usage. They are stored with the job. */
+/**
+ * The additional inputs needed to price a call, apart from its model, seller and usage. They are stored with the job.
+ */
 export type PricedBy = Pick<CallFacts, 'otherModels' | 'imageModel'> & { readonly isRegional: boolean };
 
 type PriceContext = {
   readonly prices: PriceSource;
   readonly seller: Seller | undefined;
-  /** The model and tier from the headers of the response that reported the usage. */
+  /** The model and tier, read from the headers of the response that reported the usage. */
   readonly served: ServedByHeaders | undefined;
 };
 

@@ -172,8 +172,8 @@ export class BatchRequest {
 
   async #poll(id: string): Promise<void> {
     const batch = await this.#batches.find(id);
-    // Rewrite URLs for settled batches too, because an agent whose only egress is the sidecar may read the results
-    // again.
+    // Rewrite URLs for settled batches too. An agent may read the results again, and the sidecar may be its only route
+    // to the provider.
     if (batch !== undefined || this.#isNeeded) this.#rewriteUrls();
     const update = (object: JsonObject): void =>
       batch && this.#batches.update(batch, this.#api.toStatus(object));

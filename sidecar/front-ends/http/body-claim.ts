@@ -1,7 +1,7 @@
-// One request's claim on the body memory budget (body-memory.ts), from before its body is read until its response is
-// sent.
+// One request's claim on the body memory budget (body-memory.ts). The claim starts before the body is read, and lasts
+// until the response is sent.
 //
-// The body's buffer is reused only if all writes of it had completed when the upstream responded, and no follow-up
+// The body's buffer is reused only if the body had been fully written when the upstream responded, and no follow-up
 // request is in progress. Otherwise the buffer is left to the garbage collector.
 
 import type { Call } from '../../../core/call/call.ts';
@@ -49,7 +49,7 @@ export class BodyClaim implements BodyGate, Claimant, ResponseMemory {
   #responseClaim: Claim | undefined;
   #isOver = false;
   #deadline: NodeJS.Timeout | undefined;
-  /** The size that is reserved for a body that is still being read; 0 at other times. */
+  /** The bytes reserved for the body while it is being read; 0 at other times. */
   #expectedBytes = 0;
   #pressureSeconds = 0;
   #unreadSeconds = 0;
@@ -129,9 +129,9 @@ export class BodyClaim implements BodyGate, Claimant, ResponseMemory {
   }
 
   /**
-   * Call when the response begins. Releases the body, unless it is kept for a follow-up request, in which case `drop`
-   * may be called later. Set `mayReuse` only if no write of the body is pending, and nothing reads it after its
-   * release.
+   * Call when the response begins. Releases the body, unless it is kept for a follow-up request. In that case `drop`
+   * may be called later. Set `mayReuse` only if no write of the body is pending, and nothing will read the body after
+   * it is released.
    */
   onResponse(drop: (() => void) | undefined, { mayReuse }: { readonly mayReuse: boolean }): void {
     if (!mayReuse) this.#buffer = undefined;

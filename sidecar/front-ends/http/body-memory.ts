@@ -17,8 +17,9 @@ const MIB = 2 ** 20;
 const PROCESS_BYTES = 128 * MIB;
 
 /**
- * Returns the body memory budget for a process with this memory limit. The remainder is for the process itself, its
- * connections, and bodies that are not yet garbage collected. Without a limit, Node reports 0 or a huge number.
+ * Returns the body memory budget for a process with this memory limit. The rest of the memory is left for the process
+ * itself, its connections, and bodies that are not yet garbage collected. If there is no memory limit, Node reports 0
+ * or a huge number.
  */
 export function budgetBytesOf(limitBytes: number, maxBodyBytes: number): number {
   if (limitBytes === 0 || limitBytes > 2 ** 50) return Math.max(512 * MIB, 8 * maxBodyBytes);
@@ -26,15 +27,15 @@ export function budgetBytesOf(limitBytes: number, maxBodyBytes: number): number 
 }
 
 /**
- * Maximum fraction of the budget charged to one claim, so that a body of any allowed size fits and leaves room for
- * small ones.
+ * No claim is charged more than this fraction of the budget. That way a body of any allowed size fits, and still leaves
+ * room for small bodies.
  */
 const LARGEST_SHARE = 3 / 4;
 
-/** How much waiting claims may buffer in total beyond the budget, as a fraction of the budget. */
+/** Waiting claims may together buffer this fraction of the budget, on top of the budget itself. */
 const WAITING_SHARE = 1 / 8;
 
-/** The claim size at which reading the body takes about as long as a full garbage collection. */
+/** Reading a body of this size takes about as long as a full garbage collection. */
 const HUGE_CLAIM_BYTES = 16 * MIB;
 
 /**
@@ -55,14 +56,14 @@ export interface Claimant {
 }
 
 /**
- * Opaque outside `BodyMemory`. A released claim is cleared, because a Set's old hash tables still reference it after a
- * resize.
+ * A claim on memory. It is opaque outside `BodyMemory`. Its fields are cleared on release, because a Set's old hash
+ * tables still reference the claim after a resize.
  */
 export type Claim = {
   claimant: Claimant | undefined;
   subject?: FairnessSubject;
   state: ClaimState | 'waiting';
-  /** The bytes granted or, while waiting, requested. */
+  /** The bytes granted. While the claim is waiting, the bytes requested. */
   bytes: number;
   bufferedBytes: number;
   granted?: (() => void) | undefined;
@@ -104,7 +105,10 @@ export class BodyMemory {
     return claim;
   }
 
-  /** Reserves bytes that are not yet in memory. Returns undefined unless spare claims can make room for them now. */
+  /**
+   * Reserves bytes that are not yet in memory. Returns undefined if they do not fit now, even after evicting spare
+   * claims.
+   */
   reserve(claimant: Claimant, bytes: number, instead?: Claim): Claim | undefined {
     const moreBytes = this.#capped(bytes) - (instead?.bytes ?? 0);
     if (instead === undefined && this.#waiting.size > 0) return undefined;
@@ -115,8 +119,8 @@ export class BodyMemory {
   }
 
   /**
-   * Like `reserve`, but waits until the memory is available. Unless the claim is released first, it is either evicted
-   * or `granted` is called.
+   * Like `reserve`, but waits until the memory is available. The wait ends when `granted` is called, or when the claim
+   * is evicted or released.
    */
   wait(claimant: Claimant, bytes: number, bufferedBytes: number, granted: () => void): Claim {
     const claim: Claim = { claimant, state: 'waiting', bytes: this.#capped(bytes), bufferedBytes, granted };
@@ -189,8 +193,8 @@ export class BodyMemory {
   }
 
   /**
-   * Forces a garbage collection if needed. Released claims leave garbage, and V8 does not know how close its buffers
-   * bring the process to the memory limit.
+   * Forces a garbage collection if needed. Released claims leave buffers behind as garbage, and V8 is unaware of how
+   * close those buffers bring the process to its memory limit.
    */
   #collectBefore(moreBytes: number): void {
     if (moreBytes >= HUGE_CLAIM_BYTES) collectAbove(PROCESS_BYTES + this.#maxBytes - moreBytes);
@@ -249,8 +253,8 @@ export class BodyMemory {
   }
 
   /**
-   * Evicts spare claims, and then the held claims of callers that use more memory than the caller of `next` would.
-   * Returns true if `next` then fits.
+   * Evicts claims to make room for `next`, and returns true if it then fits. Spare claims are evicted first. Held
+   * claims follow, but only if their caller uses more memory than the caller of `next` would.
    */
   #makeRoom(next: Claim | undefined): boolean {
     if (next !== undefined && sumOf(this.#claimsInState('busy')) + next.bytes > this.#maxBytes) return false;
@@ -263,7 +267,10 @@ export class BodyMemory {
     return next === undefined || this.#waiting.has(next);
   }
 
-  /** Makes room for these bytes. Evicts nothing and returns false if all spare claims together are too small. */
+  /**
+   * Evicts spare claims to make room for these bytes. If evicting all of them would not be enough, it evicts none and
+   * returns false.
+   */
   #evictSpare(bytes: number, except?: Claim): boolean {
     if (this.#bytes + bytes <= this.#maxBytes) return true;
     const spare = (): Claim[] => this.#claimsInState('spare').filter((claim) => claim !== except);
@@ -283,9 +290,9 @@ export class BodyMemory {
   }
 
   /**
-   * Selects the party with the lowest or highest memory usage, then its user, session and claim. Ties go to the oldest
-   * for `least` and the newest for `most`. A candidate's requested bytes count as used; for `most`, so do those of the
-   * other candidates.
+   * Selects a claim by memory usage. It picks the party that uses the least or the most, then a user within that party,
+   * then a session, then a claim. Ties go to the oldest for `least` and to the newest for `most`. A candidate's
+   * requested bytes count as used. For `most`, the requested bytes of the other candidates count too.
    */
   #choose(candidates: readonly Claim[], wanted: 'least' | 'most'): Claim | undefined {
     const best = (among: readonly Claim[], weigh: (claim: Claim) => number): Claim =>

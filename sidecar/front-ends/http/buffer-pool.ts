@@ -3,7 +3,10 @@
 
 import { countBuffer, freeBuffer } from '../../../lib/runtime/spent-buffers.ts';
 
-/** Capacities are multiples of this, so that a buffer fits several turns of a growing conversation. */
+/**
+ * Buffer capacities are rounded up to a multiple of this, so that one buffer can be reused for several turns of a
+ * growing conversation.
+ */
 const CAPACITY_STEP_BYTES = 128 * 1_024;
 const MAX_IDLE_BYTES = 16 * 2 ** 20;
 /** How long an idle buffer is kept. Most tool calls between two turns finish within this time. */

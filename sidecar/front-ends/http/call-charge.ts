@@ -32,7 +32,7 @@ export type EndedCall = {
   readonly failure?: UpstreamFailure | undefined;
   /** The output cap that the sidecar imposed, in tokens; undefined if it imposed none. */
   readonly outputCap?: number | undefined;
-  /** The call's maximum output tokens, if it has a cap that the server enforces. */
+  /** The call's maximum output tokens. Set only if the server enforces the call's output cap. */
   readonly mostOutput?: number | undefined;
   /** Set if the response of a model call lacks its final event. */
   readonly cutOff?: CutOff | undefined;
@@ -96,8 +96,8 @@ function guessCharge(
   metered: MeteredModelCall,
   usage: Usage | undefined,
 ): Pick<CallCharge, 'ending' | 'metered' | 'estimated'> {
-  // A response that the upstream ended normally counts as complete, except under a strict limit, which cannot rely on
-  // that.
+  // If the upstream ended the response normally, treat it as complete. A strict limit cannot rely on that, so it still
+  // treats the response as cut off.
   const cutOff = ended.cutOff?.isStrict || wasInterrupted(ended) ? ended.cutOff : undefined;
   const use = metered.guessed(ended.reader?.outputBytes ?? 0, usage, ended.mostOutput, cutOff);
   const keepsReservation = staysAsReserved(ended) || (cutOff?.isStrict && cutOff.mayContinue);
@@ -123,7 +123,10 @@ function isFinal({ outcome, reader }: EndedCall): boolean {
   return outcome === 'complete' && reader?.ending !== 'failed' && !lacksOutput;
 }
 
-/** Whether a connection to the provider closed before the response ended: the sidecar's, or a gateway's. */
+/**
+ * Whether the connection to the provider closed before the response ended. This may be the sidecar's connection or a
+ * gateway's.
+ */
 function wasInterrupted({ outcome, status }: EndedCall): boolean {
   return outcome !== 'complete' || GATEWAY_TIMEOUTS.has(status);
 }
@@ -139,8 +142,8 @@ function hasFailed({ outcome, status, reader, failure, isBackground, cutOff }: E
 }
 
 /**
- * Whether the call was never sent, or was redirected. A tool that responds with 301 to 303 has already run: its client
- * only fetches the result from the new location.
+ * Whether the call was never sent, or was redirected. A 301 to 303 from a tool does not count, because the tool has
+ * already run and its client only fetches the result from the new location.
  */
 function isUnsentOrRedirected({ wasSent, status, ranMs }: EndedCall): boolean {
   if (!wasSent) return true;

@@ -44,7 +44,7 @@ type CalledTarget = Pick<Call, 'upstream' | 'method' | 'path'> & {
 /** What is known about a request apart from its headers. */
 type RequestContent = {
   readonly facts: CallFacts;
-  /** True for a paid route whose model and cost cannot be read. */
+  /** True if the route is billed, but the request's model and cost cannot be read. */
   readonly isUnreadable?: boolean;
   /** Estimated input; 0 for requests whose body is not read. */
   readonly inputTokens?: number;
@@ -110,8 +110,10 @@ export class RequestCaller {
 
   /**
    * Resolves the request's user and delegating agents. Calls `done` once, when the limits of those agents are active.
-   * This is synchronous unless a new token must be verified or the control plane queried, in which case the client may
-   * have disconnected. If `done` gets a denial, the request must not be forwarded.
+   * If `done` gets a denial, the request must not be forwarded.
+   *
+   * `done` is called synchronously unless a new token must be verified or the control plane must be queried. In the
+   * asynchronous case, the client may have disconnected in the meantime.
    */
   verify(done: (denial?: Denial) => void): void {
     const { userTokens, findDelegation } = this.#context.callers;
@@ -166,8 +168,8 @@ export class RequestCaller {
       verifiedUser: this.#verified?.user,
       said: headers.get('flyball-user') ?? facts.user,
     });
-    // Use a session distinct from the calling agent's, because that agent's own messages may occupy all of its
-    // session's concurrency slots.
+    // Use a different session from the calling agent's. The calling agent's messages may occupy all concurrency slots
+    // of its own session.
     const served = delegation && `${delegation.payers[0].session}/${caller.agent}`;
     const said = sessionOf(service.sessionNames, headers, facts.session);
     const named = cleanId(said ?? served ?? this.openClaw?.session ?? run ?? workload.pod);
@@ -241,9 +243,9 @@ export const DEFAULT_IDLE_TIMEOUT_MS = 20 * 60_000;
 const MAX_IDLE_TIMEOUT_MS = 24 * 60 * 60_000;
 
 /**
- * How long an upstream may take to start its response, or pause within it, in milliseconds. This is the client's
- * timeout, but at least the default. A client with a shorter timeout disconnects by itself, and its timeout may cover
- * only the start of the response.
+ * Returns how long an upstream may take to start its response, or may pause within it, in milliseconds. This is the
+ * client's timeout or the default, whichever is longer. A shorter client timeout is not applied, because the client
+ * enforces it itself, and it may cover only the start of the response.
  */
 export function idleTimeoutMs(
   service: Pick<Service, 'timeoutHeaders'>,

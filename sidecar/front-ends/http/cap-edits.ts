@@ -36,7 +36,7 @@ export function planCapEdits(
   const unedited = statedCapOf(facts, allowed);
   const { imposed } = unedited;
   const tokens = imposed?.each ?? output?.tokens;
-  // A cap of 0 has no equivalent that every server honors.
+  // Leave a cap of 0 unchanged, because no equivalent value is honored by every server.
   if (output === undefined || !tokens) return unedited;
   const model = calls[0]?.model ?? '';
   const need = secondCapNeed(upstream, model, rejections.hasSecondCap(upstream, model, tokens));
@@ -88,16 +88,16 @@ function secondCapNeed(
 const MAX_MODELS = 1_000;
 
 /**
- * Tracks the body edits that upstreams have rejected. Upstreams are keyed by `paths`, which is shared with the copy
- * made for a signed call.
+ * Tracks the body edits that upstreams have rejected. Upstreams are keyed by their `paths` object, because a signed
+ * call uses a copy of the upstream that shares this object.
  */
 export class RejectedEdits {
   /** Upstreams that reject the option to report usage in a stream. */
   readonly usageOption = new WeakSet<Upstream['paths']>();
   /**
-   * For each model, the smallest cap with which it has rejected a `trial`. Tracked per model, because a gateway may
-   * serve models that accept the field and models that reject it. A smaller cap is tried again, because the server may
-   * have rejected only the value.
+   * The smallest cap at which each model has rejected a `trial` edit. It is tracked per model, because a gateway may
+   * serve some models that accept the field and others that reject it. A smaller cap is still tried, because the server
+   * may have rejected only the value.
    */
   readonly #leastTokens = new WeakMap<Upstream['paths'], Map<string, number>>();
 

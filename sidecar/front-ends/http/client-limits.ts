@@ -21,8 +21,8 @@ export function restoreKey(headers: string[], place: string): void {
 }
 
 /**
- * Reports the usage of the tightest limit. Removes the headers about the provider account's limits, which are not the
- * user's.
+ * Adds headers that report the usage of the tightest limit. Removes the provider's own limit headers, because they
+ * describe the provider account and not the user.
  */
 export function showLimits(
   headers: string[],

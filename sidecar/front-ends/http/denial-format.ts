@@ -1,5 +1,6 @@
-// Chooses the error format for a request that is denied before its upstream is known: an incomplete base URL, a wrong
-// Host, a shutdown. SDKs display an error only if it has their own API's format.
+// Chooses the error format for a request that is denied before its upstream is known, for example because of an
+// incomplete base URL, a wrong Host header or a shutdown. The format matters because SDKs display only errors in their
+// own API's format.
 
 import type { Denial } from '../../../core/denial/denial.ts';
 import * as http from '../../protocol/http/denial-response.ts';

@@ -108,8 +108,9 @@ export class EditableCall implements EditableModelCall {
 }
 
 /**
- * Rewrites the request for `model`, and lowers its output cap, if it has one, to `maxOutputTokens`. Returns undefined
- * if the model cannot be changed, or if the request generates no output: embeddings from two models are not compatible.
+ * Rewrites the request for `model`. If the request has an output cap, it is lowered to `maxOutputTokens`. Returns
+ * undefined if the model cannot be changed. Also returns undefined if the request generates no output, because
+ * embeddings from two models are not compatible.
  */
 function forOtherModel(
   request: ModelRequest,

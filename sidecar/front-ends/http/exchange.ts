@@ -55,7 +55,9 @@ export class Exchange implements OpenCall {
   readonly #body: BodyClaim;
   #model: ModelCall | undefined;
   #forwarding: Forwarding | undefined;
-  /** Cancellations that arrived while the body of a tool request was being read; undefined at other times. */
+  /**
+   * Cancellations that arrived while a tool request's body was being read. Undefined unless such a body is being read.
+   */
   #earlyCancellations: Cancellation[] | undefined;
   /** The callback passed to `start`. Cleared when the exchange ends. */
   #onEnd: (() => void) | undefined;

@@ -35,7 +35,10 @@ export type CallMeters = {
   readonly pricedBy?: PricedBy | undefined;
 };
 
-/** Sends a request in place of the upstream's dispatcher, for a protocol whose calls may outlast their responses. */
+/**
+ * Sends a request in place of the upstream's dispatcher. It is used by protocols in which a call may continue after its
+ * response has ended.
+ */
 export interface CallRelay extends Pick<Dispatcher, 'dispatch'> {
   /** Why the relay did not send the request. Set before `onError` is called. */
   readonly denial: Denial | undefined;
@@ -71,7 +74,7 @@ export class ForwardedCall {
     return this.#meters.metered !== undefined;
   }
 
-  /** Renews the reservation of a running call, and charges now for output beyond what is reserved. */
+  /** Renews the reservation of a running call. Any output beyond the reserved amount is charged immediately. */
   topUp(outputBytes: number): void {
     const progress = this.progressAt(outputBytes);
     if (progress === undefined) this.allowed.renew();

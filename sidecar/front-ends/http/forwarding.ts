@@ -41,10 +41,15 @@ type TrialEdit = {
   onRejected(): void;
 };
 
-/** State that is needed only until the response starts. No other forwarding state references the body. */
+/**
+ * State that is needed only until the response starts. No other state of the forwarding references the request body.
+ */
 export type SendState = {
   readonly request: OutgoingRequest;
-  /** Creates a copy of the request that asks for usage in its stream; undefined if not needed. */
+  /**
+   * Creates a copy of the request that asks the upstream to report usage in its stream. Undefined if that is not
+   * needed.
+   */
   readonly toAskingRequest: (() => OutgoingRequest) | undefined;
   readonly trial: TrialEdit | undefined;
   /** The model call being sent, if any. */
@@ -80,8 +85,8 @@ export class Forwarding implements ResponseHandler {
   /** Cleared when the response starts. */
   #sending: SendState | undefined;
   /**
-   * The body part lists passed to dispatchers. A dispatcher retains its request until the response ends, so the lists
-   * are emptied to free the body.
+   * The lists of body parts that were passed to dispatchers. They are emptied to free the body, because a dispatcher
+   * retains its request until the response ends.
    */
   readonly #sentParts: Buffer[][] = [];
   #response: Messages['response'];
@@ -173,7 +178,8 @@ export class Forwarding implements ResponseHandler {
   }
 
   /**
-   * Sends the request again unchanged. The upstream rejected it, perhaps because the sidecar added the usage option.
+   * Resends the request without the usage option. The upstream rejected the first attempt, perhaps because the sidecar
+   * added that option.
    */
   #resendUnchanged({ request }: SendState): void {
     this.#requestsUsage = false;
@@ -188,9 +194,9 @@ export class Forwarding implements ResponseHandler {
   }
 
   /**
-   * Call this before `end` when the client has disconnected. Returns true if the provider continues generating
-   * regardless, in which case the rest of the response is read. The call keeps its reservation and its slots until
-   * then.
+   * Call this before `end` when the client has disconnected. Returns true if the provider continues generating after a
+   * disconnect. In that case the rest of the response is read, and the call keeps its reservation and concurrency slots
+   * until the response ends.
    */
   startDrain(): boolean {
     // A trial edit may resend the request, which is pointless once the client has disconnected.
@@ -222,8 +228,8 @@ export class Forwarding implements ResponseHandler {
   }
 
   /**
-   * Ends the forwarding because the client disconnected or the sidecar ends the call. Calls `onSettled` when the calls
-   * are settled, which is after all received bytes are read, or after the drain.
+   * Ends the forwarding, because the client disconnected or the sidecar is ending the call. Calls `onSettled` once the
+   * calls are settled. That happens after all received bytes have been read, or after the drain ends.
    */
   end(outcome: 'client-abort' | 'shutdown', onSettled: () => void): void {
     if (this.#isSettled) {
@@ -248,8 +254,8 @@ export class Forwarding implements ResponseHandler {
   }
 
   /**
-   * Records that the response is not forwarded, or only in part. Returns the denial for the client. `hasBegun` is true
-   * if the client has already received a status.
+   * Records that the response is not forwarded, or is forwarded only in part. Returns the denial to send to the client.
+   * `hasBegun` is true if the client has already received a status.
    */
   reject(denial: Denial, hasBegun: boolean): HttpResponse {
     const { decisionId, toDenialResponse } = this.#forwarded;
@@ -343,7 +349,7 @@ export class Forwarding implements ResponseHandler {
   }
 
   #write(data: Buffer): void {
-    // If the reader does not change the bytes, write them first, so that the client does not wait for it.
+    // If the usage reader does not change the bytes, write them first, so that the client does not wait for the reader.
     this.#response.write((this.#requestsUsage ? this.#reader?.push(data) : undefined) ?? data);
     if (!this.#requestsUsage) this.#reader?.push(data);
   }
@@ -406,8 +412,8 @@ export class Forwarding implements ResponseHandler {
     this.#state = 'done';
     this.#drain?.release();
     whenRead(this.#reader, () => {
-      // A client that disconnects after the final event has received the complete response. The wrapper of a stdio
-      // server disconnects to signal that the call has ended.
+      // Treat the call as complete if the client disconnects after the final event. The same applies to the wrapper of
+      // a stdio server, which disconnects to signal that the call has ended.
       const isOver = this.#reader?.ending === 'whole' || this.#forwarded.upstream.isStdio;
       const isWhole = outcome === 'client-abort' && isOver && this.#drain === undefined;
       if (outcome === 'complete') this.#watched?.end(this.#reader);

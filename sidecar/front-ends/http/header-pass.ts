@@ -18,7 +18,7 @@ export type RequestHeaders = {
    * are decoded as text, like body fields.
    */
   readonly single: ReadonlyMap<string, string>;
-  /** The first header that occurred twice although it may occur only once; undefined if there is none. */
+  /** The first single-valued header that the request repeats; undefined if there is none. */
   readonly repeated: { readonly name: string; readonly role: 'identity' | 'reading' } | undefined;
   /** Position of accept-encoding's value in `forwarded`; -1 when absent. */
   acceptEncodingAt: number;
@@ -41,7 +41,7 @@ export function readRequestHeaders(
 /** Headers that describe one particular body. */
 const BODY_HEADERS = ['content-encoding', 'content-md5', 'content-digest', 'digest', 'idempotency-key'];
 
-/** The headers for the same request with another, uncompressed body. */
+/** Returns the request's headers, adjusted for a replacement body that is not compressed. */
 export function forOtherBody(headers: RequestHeaders): RequestHeaders {
   return withForwarded(headers, withoutFields(headers.forwarded, BODY_HEADERS));
 }

@@ -39,7 +39,10 @@ export function unknownRoute(detail: string): Denial {
   return denial('INVALID', 'UNKNOWN_ROUTE', detail);
 }
 
-/** Denies a body that is too large to read, when a limit needs its content. `sentBytes` is its compressed size. */
+/**
+ * Denies a body that is too large to read. This applies only if a limit needs its content. `sentBytes` is its
+ * compressed size.
+ */
 export function bodyTooLarge(maxBytes: number, sentBytes = maxBytes): Denial {
   const detail =
     maxDecodedBytes(sentBytes, maxBytes) < maxBytes

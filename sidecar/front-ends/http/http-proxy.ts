@@ -52,12 +52,12 @@ export type HttpProxyOptions = Omit<
   ToolServersOptions;
 
 /**
- * At shutdown, the time to finish reading large responses so that their calls are settled. It usually takes
+ * How long a shutdown waits for large responses to be read, so that their calls are settled. Reading usually takes
  * milliseconds.
  */
 const READING_MS = 2_000;
 
-/** At shutdown, the time to store and send the results of tasks. */
+/** How long a shutdown waits for task results to be stored and sent. */
 const LAST_RESPONSES_MS = 1_000;
 
 /**
@@ -177,8 +177,8 @@ export class HttpProxy {
     for (const exchange of this.#open.all()) exchange.drain?.();
     if (this.#open.size > 0) await this.#idle(graceMs);
     this.#context.abandoned.close();
-    // Stop tasks first, so that they record the shutdown as the reason that they ended. The code that opened the tasks
-    // awaits their writes.
+    // Stop tasks first, so that they record the shutdown as their reason for ending. Their writes are awaited by the
+    // code that opened the tasks, not here.
     void this.#options.tasks.stop();
     for (const exchange of this.#open.all()) exchange.stop();
     if (this.#open.size > 0) await this.#idle(READING_MS);

@@ -61,7 +61,9 @@ export class ModelCall {
     return this.#turn?.isHeld === true;
   }
 
-  /** A function that releases the body that is kept for a follow-up request. Undefined if none is kept. */
+  /**
+   * A function that releases the request body, if the body is being kept for a follow-up request. Otherwise undefined.
+   */
   get dropBody(): (() => void) | undefined {
     const turn = this.#turn;
     return turn && (() => turn.dropBody());
@@ -87,7 +89,7 @@ export class ModelCall {
     this.#prepare(parsed);
   }
 
-  /** Handles the GET with which a client follows a redirect of its model call. */
+  /** Handles the GET request that a client sends after its model call was redirected. */
   follow(call: RedirectedCall): void {
     this.#facts = call.facts.calls[0] ?? NO_FACTS;
     this.#host.decide(call);
@@ -160,7 +162,7 @@ export class ModelCall {
     else this.#parseRewritten(prepared, decide);
   }
 
-  /** Decides the follow-up request that the sidecar sends when all tool calls in a response were withheld. */
+  /** Decides a follow-up request. The sidecar sends one when it has withheld all tool calls in a response. */
   #decideFollowUp(toBody: () => Buffer | Denial): void {
     this.#request.restore();
     this.#parseRewritten(toBody(), (facts, body) => {
@@ -208,8 +210,8 @@ export class ModelCall {
     const { governor, maxBodyBytes } = this.#context;
     const preview = governor.check(request);
     const isForbidden = preview.kind === 'deny' && preview.denial.class === 'FORBIDDEN';
-    // Report the body size instead of the forbidding rule, because that rule might not match if the body, for example
-    // its model, were known.
+    // Deny the call for its body size, and not for the rule that forbids it. That rule might not match if the body, and
+    // therefore the model, could be read.
     if (isForbidden && governor.active.stopOf(request.call) === undefined)
       this.#host.deny(bodyTooLarge(maxBodyBytes, body?.length));
     else this.#host.decide(read);

@@ -33,7 +33,8 @@ export type OpenBatch = StartedBatch & { readonly id: string };
 export type CreateResultsReader = () => UsageReader;
 
 /**
- * Pending lookups for the batch lists that this process has forwarded. Their notes exist only after the lookups finish.
+ * The store lookups that are still running for the batch lists that this process has forwarded. The notes for those
+ * batches exist only after the lookups finish.
  */
 const listLookups = new WeakMap<LateSettlements, Promise<unknown>>();
 
@@ -62,7 +63,10 @@ export class OpenBatches {
     return (await this.#context.late.stateOf(this.#keyOf(id))) !== undefined;
   }
 
-  /** Stores a batch that the provider has accepted with this status, and ends its calls at their reserved amounts. */
+  /**
+   * Stores a batch that the provider has accepted, and ends the batch's calls at their reserved amounts. `status` is
+   * the status of the provider's response.
+   */
   open(id: string, calls: readonly AllowedCall[], details: BatchDetails, status: number): void {
     const deferred = calls.map((call) => ({ call, stored: call.toLateCall(details) }));
     const [first, ...others] = deferred.map(({ stored }) => stored);
@@ -80,7 +84,10 @@ export class OpenBatches {
     return { id, models, details, startedMs: job.startedMs, isRegional: this.#upstream.isRegional };
   }
 
-  /** Settles a batch if its status reports the full cost. Otherwise records which result file will report it. */
+  /**
+   * Settles a batch if its status reports the full cost. Otherwise records the result file from which the cost will be
+   * read.
+   */
   update(batch: OpenBatch, { id, billedRequests, total, resultFile }: BatchStatus): void {
     if (id !== batch.id || billedRequests === undefined) return;
     const { late, prices } = this.#context;
@@ -124,7 +131,10 @@ export class OpenBatches {
     return note && batch && (() => this.#toReader(batch, note.results));
   }
 
-  /** Creates a reader that counts results to detect a truncated file, regardless of how the transfer ended. */
+  /**
+   * Creates a reader for the results. It counts them, so that it detects a truncated file regardless of how the
+   * transfer ended.
+   */
   #toReader(batch: OpenBatch, expectedResults: number): UsageReader {
     const bill = new BatchBill(batch, this.#context.prices);
     return new ResultsReader({

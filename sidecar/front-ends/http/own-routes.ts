@@ -1,4 +1,4 @@
-// The sidecar's own endpoints: an agent's view of itself, and the view of all agents in `/v1/top`.
+// The sidecar's own endpoints. They serve each agent's view of itself, and `/v1/top` shows all agents.
 
 import type { Denial } from '../../../core/denial/denial.ts';
 import { nearestProvider } from '../../../core/names/nearest-provider.ts';

@@ -14,8 +14,8 @@ import type { Messages } from '../../transport/http1/request-handler.ts';
 
 export type ParsedBody =
   /**
-   * `asking` is set for a compressed request whose stream reports usage only if asked to. It is a copy of the facts
-   * with the decoded body, to which the usage option can be added.
+   * `asking` is set if the request is compressed and its stream reports usage only on request. It is a copy of the
+   * facts with the decoded body, so that the usage option can be added.
    */
   | {
       readonly kind: 'parsed';
@@ -41,7 +41,7 @@ type WholeBody =
   | { readonly kind: 'whole'; readonly sent: Buffer; readonly decoded: Buffer }
   | Exclude<ParsedBody, { kind: 'parsed' }>;
 
-/** How bodies are read. `maxBytes` bounds a body both as sent and as decoded. */
+/** Options for reading bodies. `maxBytes` limits both the size as sent and the decoded size. */
 export type BodyReading = {
   readonly endpoint: Endpoint;
   readonly maxBytes: number;
@@ -120,7 +120,10 @@ export function parseChanged(
   inSlices(parse(body, body, { ...reading, readsTurn: () => false }), connection, done);
 }
 
-/** Parses `decoded`. The facts carry `sent`, the bytes to forward, which cannot be edited if they are compressed. */
+/**
+ * Parses `decoded`. The returned facts contain `sent`, which is the body to forward. It cannot be edited if it is
+ * compressed.
+ */
 function* parse(
   decoded: Buffer,
   sent: Buffer,

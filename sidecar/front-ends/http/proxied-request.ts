@@ -57,7 +57,10 @@ export class ProxiedRequest {
   headers: RequestHeaders;
   /** Set by `readTool` if the request uses a tool protocol. */
   toolMessage: ToolMessage | undefined;
-  /** Set if token and dollar limits must deny this request. It is one sentence that gives the cause and the fix. */
+  /**
+   * Why token and dollar limits must deny this request, if they must. It is one sentence that gives the cause and the
+   * fix.
+   */
   whyUnmetered: string | undefined;
   readonly #context: ProxyContext;
   /** The original messages and target, as sent by the client. */
@@ -128,7 +131,7 @@ export class ProxiedRequest {
     return this.caller.identify(called, { facts, isUnreadable, inputTokens });
   }
 
-  /** The caller to whom the tool calls in this model call's response are attributed. */
+  /** Returns the caller identity to use for the tool calls in this model call's response. */
   toModelCaller(facts: CallFacts): ModelCaller {
     const sent = this.#model === undefined ? facts : { ...facts, model: this.#model };
     return {
@@ -193,7 +196,8 @@ export class ProxiedRequest {
   }
 
   #meterOthers(own: MeteredOwnModel, request: ReadRequest['facts']): ModelRequest[] | undefined {
-    // Every per-model limit already applies to a call whose model cannot be read.
+    // Skip alternative models if the model cannot be read, because every per-model limit already applies to such a
+    // call.
     if (own.call.model === UNREADABLE_MODEL) return undefined;
     return modelsBeside(own.facts)?.map((other) => this.#meterOther(other, own, request));
   }
@@ -224,8 +228,8 @@ export class ProxiedRequest {
   }
 
   /**
-   * Returns why the call cannot be metered, or undefined if it can. A call whose tool calls would bypass tool rules
-   * counts as unmetered.
+   * Returns why the call cannot be metered, or undefined if it can. A call also counts as unmetered if its tool calls
+   * would bypass the tool rules.
    */
   #unreadCost(facts: CallFacts, isUnreadable: boolean): { readonly why?: string } | undefined {
     const why = this.whyUnmetered ?? this.upstream.whyUnmetered;
@@ -300,7 +304,10 @@ function toRepeatable(request: ProxiedRequest, call: Call, body: Buffer | undefi
   };
 }
 
-/** Drops the output cap's reference to the body, because the meter outlives the body. Skipped for small bodies. */
+/**
+ * Removes the reference from the output cap to the request body, because the meter would otherwise keep the body in
+ * memory. Small bodies are skipped.
+ */
 function withoutBody(
   metered: MeteredModelCall | undefined,
   body: Buffer | undefined,

@@ -25,8 +25,8 @@ export type SentModelCall = Pick<AllowedRequest, 'read' | 'result'>;
 
 export type RedirectTarget = UpstreamTarget & {
   /**
-   * The model call that was redirected. After 301 to 303, a client fetches the response with GET and does not send the
-   * body again.
+   * The model call that was redirected. It is stored because, after a 301 to 303, the client fetches the response with
+   * GET and does not resend the body.
    */
   readonly followed?: RedirectedCall | undefined;
 };
@@ -45,15 +45,15 @@ export class Redirects {
     this.#log = log;
   }
 
-  /** The target of a path that `rewrite` returned; undefined for any other path. */
+  /** Returns the redirect target for a path that `rewrite` generated, or undefined for any other path. */
   find(path: string): RedirectTarget | undefined {
     return path.startsWith(PREFIX) ? this.#targets.get(path) : undefined;
   }
 
   /**
-   * Returns the `location` for the client. A location in the upstream's origin is rewritten to the sidecar, and
-   * governed like `target`. A location on another host is unchanged and not governed, which is logged once for each
-   * upstream.
+   * Returns the `location` to send to the client. If it has the upstream's origin, it is rewritten to point to the
+   * sidecar, and is governed like `target`. A location on another host is left unchanged and is not governed. That case
+   * is logged once per upstream.
    */
   rewrite(
     location: string,
@@ -76,8 +76,8 @@ export class Redirects {
     }
     const rewritten: UpstreamTarget = { ...target, below: 'origin', pathAndQuery: url.pathname + url.search };
     this.#secret ??= randomBytes(32);
-    // Identical redirects share a path, so that a burst of them does not evict its own earlier entries. A GET on that
-    // path is attributed to the latest one.
+    // Identical redirects share one path, so that a burst of them does not evict earlier entries of the same burst. A
+    // GET on that path is attributed to the latest redirect.
     const path = PREFIX + createHmac('sha256', this.#secret).update(JSON.stringify(rewritten)).digest('hex');
     this.#targets.setNewest(path, { ...rewritten, followed: sent && toFollowed(sent) });
     return path;

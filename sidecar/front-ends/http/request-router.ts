@@ -194,7 +194,8 @@ export class RequestRouter implements RequestHandler {
   }
 
   /**
-   * Claims memory for a body that may be read before the request becomes an exchange, and so before its user is known.
+   * Claims memory for a body that may be read before an `Exchange` is created. The request's user is not known yet at
+   * that point.
    */
   #claimEarly(messages: Messages, { agent }: UpstreamTarget): void {
     const claim = BodyClaim.of(this.#context, messages, {
@@ -305,7 +306,7 @@ export class RequestRouter implements RequestHandler {
 const NO_TARGET = { upstream: UNKNOWN, service: OTHER_SERVICE, method: '', path: '' };
 
 /**
- * Whether the request switches protocols. An h2c upgrade, which some clients always offer, may be ignored (RFC 9110,
+ * Whether the request switches protocols. Some clients always offer an h2c upgrade, which may be ignored (RFC 9110,
  * 7.8).
  */
 function isSwitch({ method, upgrade = 'h2c' }: RequestHead): boolean {

@@ -14,7 +14,7 @@ export type SocketRequest = {
   readonly upstream: Upstream;
 };
 
-/** Starts an `Exchange`, which the HTTP port tops up, interrupts and drains like all others. */
+/** Starts an `Exchange`. The HTTP port tops it up, interrupts it and drains it like any other exchange. */
 export type StartExchange = (messages: Messages, target: UpstreamTarget, upstream: Upstream) => unknown;
 
 export interface SocketFrontEnd {

@@ -41,7 +41,10 @@ export interface ToolProtocol {
    * Long-running work is returned as `Steps`. A request may be parsed more than once.
    */
   read(head: ToolHead, body?: ToolBody): ToolRequest | undefined | Steps<ToolRequest | undefined>;
-  /** Returns the denial renderer for a request that can be identified as this protocol without its body. */
+  /**
+   * Returns the function that renders denials, if the request can be recognized as this protocol without reading its
+   * body.
+   */
   denialFormatOf?(request: RequestHead, path: string): Protocol['toDenialResponse'] | undefined;
   /** Maps a request for one of the sidecar's own paths to a virtual upstream inside the sidecar. */
   standInFor?(method: string, target: OwnTarget): Pick<ToolHead, 'target' | 'upstream'> | undefined;
@@ -66,7 +69,7 @@ export type ToolRequest = {
   readonly calls: readonly CallFacts[];
   /** The protocol-specific handling; undefined for plain HTTP. */
   readonly message?: ToolMessage;
-  /** If `denial` or `answer` is set, the sidecar responds itself and the governor is not called. */
+  /** If `denial` or `ownResponse` is set, the sidecar responds itself and the governor is not called. */
   readonly denial?: Denial;
   readonly ownResponse?: HttpResponse;
   /** Edits the messages of the response; undefined if the response is passed through unparsed. */
@@ -80,7 +83,9 @@ export interface ToolMessage {
   toErrorEvent?(body: string): string;
   readonly hold?: HoldPolicy;
   readonly traced?: TracedMessage | undefined;
-  /** Whether each request has a unique id in its body, so that retries must be recognized by tool and arguments. */
+  /**
+   * Whether each request has a unique id in its body. If so, retries must be recognized by their tool and arguments.
+   */
   readonly hasOwnId?: boolean;
   toCost?(plain: CallCost): CallCost;
   /**
@@ -90,9 +95,15 @@ export interface ToolMessage {
   toRelay?(call: Call | undefined): CallRelay | undefined;
   /** Receives each chunk of the response body as the server sent it, before the calls are settled. */
   onData?(data: Buffer): void;
-  /** The name that identifies this request in a cancellation from the same agent to the same upstream. */
+  /**
+   * The name by which a later cancellation can refer to this request. The cancellation must come from the same agent
+   * and go to the same upstream.
+   */
   readonly name?: string | undefined;
-  /** The names of the requests that this one cancels. They end with an empty event stream. */
+  /**
+   * The names of the requests that this request cancels. Each cancelled request gets an empty event stream as its
+   * response.
+   */
   readonly cancels?: readonly string[];
   /** Whether the request only listens for messages from the server. A shutdown ends it like a cancellation. */
   readonly isListening?: boolean;
@@ -107,14 +118,17 @@ export type IdentifiedRequest = {
   identify(facts: CallFacts): Call;
 };
 
-/** A tool request before its body is read, with the policies that match it as plain HTTP. */
+/**
+ * A tool request whose body has not been read yet. It also looks up the policies that would match the request as a
+ * plain HTTP call.
+ */
 export class ToolHead {
   readonly request: RequestHead;
   readonly upstream: Upstream;
   readonly target: UpstreamTarget;
   /** The query string including `?`, or '' if there is none. */
   readonly query: string;
-  /** The call, without arguments, if the request is treated as plain HTTP. */
+  /** The call that this request makes if it is treated as plain HTTP. It has no arguments. */
   readonly plain: CallFacts;
   readonly governor: Governor;
   readonly identify: IdentifiedRequest['identify'];
@@ -152,13 +166,14 @@ export class ToolHead {
 }
 
 /**
- * Returns the arguments of a plain HTTP tool call, which must be a JSON object that every server parses identically.
- * Undefined for an empty body.
+ * Returns the arguments of a plain HTTP tool call, or undefined if the body is empty. The body must be a JSON object
+ * that every server parses in the same way.
  */
 function argumentsOf({ seen, json }: ToolBody, fields: Fields): Call['args'] {
   if (seen?.length === 0) return undefined;
   if (json === undefined || !isMap(json.value) || Number.isFinite(json.repeatDepth)) return UNREADABLE_ARGS;
-  // `curl -d` labels JSON as a form. A server that parses it as a form finds fields inside strings: {"x":"&to=eve&"}.
+  // `curl -d` sends JSON with a form content type. A server that parses such a body as a form would find extra fields
+  // inside JSON strings, as in {"x":"&to=eve&"}.
   const type = fieldValue(fields, 'content-type') ?? '';
   const mayBeForm = /multipart/i.test(type) || (/urlencoded/i.test(type) && seen?.includes('='));
   return mayBeForm ? UNREADABLE_ARGS : json.value;
@@ -172,16 +187,18 @@ const MAX_CONFIRMED = 64;
  * because a client could disguise a plain call as a free protocol request.
  */
 export class ToolEndpoints {
-  /** Keyed by `paths`, which the copies of an upstream share. */
+  /** Keyed by the upstream's `paths` object, because all copies of an upstream share that object. */
   readonly #confirmed = new WeakMap<Upstream['paths'], BoundedMap<true>>();
 
-  /** Whether `endpoint` is confirmed or, if it is omitted, whether any endpoint of the upstream is. */
+  /**
+   * Whether `endpoint` is confirmed. If `endpoint` is omitted, returns whether the upstream has any confirmed endpoint.
+   */
   has({ paths }: Upstream, endpoint?: string): boolean {
     const confirmed = this.#confirmed.get(paths);
     return confirmed !== undefined && (endpoint === undefined || confirmed.has(endpoint));
   }
 
-  /** Records that the server has shown that it speaks the protocol at this endpoint. */
+  /** Marks this endpoint as confirmed. Call it once the server has shown that it speaks the protocol there. */
   confirm({ paths }: Upstream, endpoint: string): void {
     const confirmed = this.#confirmed.get(paths) ?? new BoundedMap<true>(MAX_CONFIRMED);
     this.#confirmed.set(paths, confirmed.set(endpoint, true));

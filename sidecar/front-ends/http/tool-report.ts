@@ -15,7 +15,10 @@ const AMOUNTS = ['computeMs', 'costUsd', 'inputTokens', 'outputTokens'] as const
 /** Maximum amount, chosen so that sums in micro-dollars stay exact in a double. */
 const MAX_AMOUNT = 1e9;
 
-/** How a call ended, and what it used. Without `computeMs`, it ran for as long as its reservation was open. */
+/**
+ * How a call ended, and what it used. If `computeMs` is absent, the run time is the time for which the reservation was
+ * open.
+ */
 export type ToolReport = { readonly outcome: (typeof OUTCOMES)[number] } & {
   readonly [Name in (typeof AMOUNTS)[number]]?: number | undefined;
 };
@@ -35,7 +38,10 @@ export function isAmount(value: unknown): boolean {
   return typeof value === 'number' && value >= 0 && value <= MAX_AMOUNT;
 }
 
-/** The cost of a tool call, with the price that its client has declared. Undefined for any other call. */
+/**
+ * Returns the cost of a tool call, including the price that its client declared. Returns undefined if this is not a
+ * tool call.
+ */
 export function toolCostOf(tool: MeteredTool | undefined, { costUsd }: CallFacts): CallCost | undefined {
   if (tool === undefined || costUsd === undefined) return tool?.cost;
   const cost = Array.from(tool.cost);
@@ -47,7 +53,7 @@ function toMicros(usd: number): number {
   return Math.round(usd * 1e6);
 }
 
-/** The charge for one tool call with this report, whose reservation was open for `ranMs`. */
+/** Computes the charge for one tool call from its report. `ranMs` is how long its reservation was open. */
 export function toReportedCharge(report: ToolReport, ranMs: number): ReportedCharge {
   const { computeMs = ranMs, costUsd, inputTokens, outputTokens } = report;
   const usage = {

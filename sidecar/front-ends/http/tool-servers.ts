@@ -1,5 +1,5 @@
-// Finds the calls in requests to tool servers, for any protocol (tool-protocol.ts), and ends the requests that their
-// clients cancel.
+// Extracts the calls from requests to tool servers, in any protocol (tool-protocol.ts). Also ends requests when their
+// clients cancel them.
 
 import { UNREADABLE_ARGS } from '../../../core/call/call.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
@@ -32,8 +32,8 @@ export type Cancellation = {
 };
 
 /**
- * The response to a request that is ended early. Closing the connection instead would end the entire session in some
- * clients.
+ * The response to a request that is ended early. The connection is not simply closed, because some clients would then
+ * end the entire session.
  */
 export const NO_EVENTS: HttpResponse = {
   status: 200,
@@ -99,7 +99,8 @@ export class ToolServers {
       inSlices(toRequest(protocols, head, body), messages.connection, (found) => done(found, body));
     const needsBody = (): boolean => protocols.some((protocol) => protocol.needsBody(head));
     const needsWhole = (): boolean => protocols.some((protocol) => protocol.needsWholeBody?.(head));
-    // If the body cannot change the decision, a client that waits for 100 Continue is denied without sending it.
+    // If the body cannot change the decision, decide from the headers. A client that waits for 100 Continue is then
+    // denied before it sends the body.
     const isDecidedByHead = (): boolean =>
       !needsBody() &&
       !needsWhole() &&
@@ -114,14 +115,15 @@ export class ToolServers {
 
   /** Ends the matching open requests as if their clients had disconnected. */
   cancel(cancellation: Cancellation): void {
-    // Cancel held calls first. Otherwise a cancelled running call would give them its slot.
+    // Cancel held calls first. Otherwise, cancelling a running call would pass its concurrency slot to a held call that
+    // is about to be cancelled.
     const open = this.#open.all();
     for (const request of [...open.filter(({ isHeld }) => isHeld), ...open]) request.cancelIf(cancellation);
   }
 
   /**
-   * Warns once if a tool server is known to serve models, or if it receives what looks like a model call while a rule
-   * needs to inspect model responses.
+   * Warns once that model calls to this tool server are not inspected. It warns if the server is known to serve models.
+   * It also warns if a request looks like a model call and a rule needs to inspect model responses.
    */
   warnOfUnreadModel({ name, whyUnmetered }: Pick<Upstream, 'name' | 'whyUnmetered'>): void {
     if (this.#unreadModels.has(name) || this.#unreadModels.size >= MAX_UNREAD_MODELS) return;
@@ -142,16 +144,20 @@ function* toRequest(protocols: readonly ToolProtocol[], head: ToolHead, body?: T
 /** Content types of record streams. The client may wait for the reply to one record before it sends the next. */
 const RECORD_STREAM = /ndjson|jsonl|json-seq|stream\+json/i;
 
-/** Matches unsupported charsets. In UTF-7, which some servers decode, plain ASCII can encode other letters. */
+/**
+ * Matches unsupported charsets. For example, some servers decode UTF-7, in which plain ASCII bytes can encode different
+ * letters.
+ */
 const OTHER_CHARSET = /charset\s*=(?!\s*"?(?:utf-?8|us-ascii|iso-8859-1)\b)/i;
 
-/** After a pause this long, the client is assumed to be waiting for a response. */
+/** If a client pauses this long while sending its body, it is assumed to be waiting for a response. */
 const DUPLEX_PAUSE_MS = 1_000;
 
 /**
  * Reads the body of a tool request. A body that may be JSON is fully buffered, whatever its content type. Uploads and
- * streams are passed through. Calls `done` at most once, possibly after the client has disconnected. `maxBytes` bounds
- * the body both as sent and as decoded. With `mayBeDuplex`, a body that pauses is passed through unparsed.
+ * streams are passed through. Calls `done` at most once, possibly after the client has disconnected. `maxBytes` limits
+ * both the size as sent and the decoded size. If `mayBeDuplex` is set and the client pauses, the body is passed through
+ * unparsed.
  */
 export function readToolBody(
   { request, body, connection }: Messages,

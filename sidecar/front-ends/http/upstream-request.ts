@@ -1,4 +1,4 @@
-// Builds the request to the upstream: the client's request, without the headers that are not forwarded.
+// Builds the upstream request from the client's request, omitting the headers that are not forwarded.
 
 import { applySplices, type Splice, splicedParts } from '../../protocol/json/body-splice.ts';
 import { NO_BYTES } from '../../transport/http1/body-piece.ts';
@@ -41,8 +41,8 @@ export function toUpstreamRequest(
 }
 
 /**
- * Sends a request for `/upstream/NAME` to the upstream's URL exactly as configured. Many servers distinguish `/rpc`
- * from `/rpc/`.
+ * Maps a request for `/upstream/NAME` to the upstream's URL exactly as configured, because many servers distinguish
+ * `/rpc` from `/rpc/`.
  */
 export function toExactTarget(
   { request }: Messages,
@@ -61,8 +61,8 @@ export function requestUncompressed(headers: Pick<RequestHeaders, 'forwarded' | 
 }
 
 /**
- * Returns the request with the option to report usage in its stream. The response must be uncompressed, so that the
- * extra event can be removed.
+ * Returns a copy of the request that asks the upstream to report usage in its stream. The response must be
+ * uncompressed, so that the extra event can be removed.
  */
 export function withUsageOption(
   request: OutgoingRequest,
@@ -75,7 +75,7 @@ export function withUsageOption(
   return withSplices({ ...request, fields: headers }, sent, [splice]);
 }
 
-/** Returns the request with the body of `sent`, applying these edits in addition to its own. */
+/** Returns the request with the body of `sent`. The given edits are applied in addition to those in `sent`. */
 export function withSplices(
   request: OutgoingRequest,
   { body, splices }: SentRequest,

@@ -1,8 +1,8 @@
 // Code shared by the relay and the gate, which both forward requests to the next hop.
 //
 // A request is executed at most once. The relay sends the headers with `Expect: 100-continue`, and the gate forwards
-// nothing before the body begins. The relay may therefore resend a request after any failure before the 100, and after
-// a response with RESEND_HEADER. See docs/adr/0067-one-server-for-a-team.md.
+// nothing before the body begins. The relay may therefore safely resend a request if it failed before the 100 response,
+// or if the response has RESEND_HEADER. See docs/adr/0067-one-server-for-a-team.md.
 
 import { type ClientRequest, type IncomingMessage, type Server, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
@@ -24,7 +24,9 @@ export const TOKEN_HEADER = 'flyball-user-token';
  * forwarding.
  */
 export const NO_BODY_HEADER = 'flyball-no-body';
-/** Marks a response to a request that was certainly not executed, because the server is shutting down. */
+/**
+ * A response header that guarantees that the request was not executed. It is sent while the server is shutting down.
+ */
 export const RESEND_HEADER = 'flyball-resend';
 
 const HOP_HEADERS = ['connection', 'keep-alive', 'proxy-connection', 'te', 'upgrade', 'expect'];
@@ -45,7 +47,8 @@ const MAX_HOP_HEAD_BYTES = MAX_HEAD_BYTES + 16 * 1_024;
 
 export const SERVER_OPTIONS = {
   maxHeaderSize: MAX_HOP_HEAD_BYTES,
-  // The sidecar enforces body timeouts. The idle timeout matches the sidecar's, and is long for the same reason.
+  // No request timeout is needed, because the sidecar enforces body timeouts. The idle timeout matches the sidecar's
+  // long keep-alive timeout.
   requestTimeout: 0,
   headersTimeout: 20_000,
   keepAliveTimeout: 65_000,
@@ -78,7 +81,8 @@ export function serveHops(server: Server, serve: (hop: Hop) => void): void {
 }
 
 /**
- * Responds to a malformed request, unless a response is in progress. Node's default response does not state the cause.
+ * Responds to a malformed request, unless a response is in progress. This replaces Node's default response, which does
+ * not state the cause.
  */
 function rejectMalformed(
   { code }: NodeJS.ErrnoException,
@@ -96,7 +100,7 @@ function rejectMalformed(
 /** The request's headers for the next hop, excluding the lower-case names in `without`. */
 export function nextFields({ request, isSocket }: Hop, without: readonly string[]): string[] {
   const named = (request.headers.connection ?? '').split(',').map((name) => name.trim().toLowerCase());
-  // A body that lost its framing would be read as a separate request.
+  // Always keep the framing headers. Without them, the next hop would read the body as a separate request.
   const ofHop = named.filter((name) => name !== 'content-length' && name !== 'transfer-encoding');
   const dropped = new Set([...HOP_HEADERS, ...ofHop, ...without]);
   const fields = request.rawHeaders.filter(
@@ -106,8 +110,8 @@ export function nextFields({ request, isSocket }: Hop, without: readonly string[
 }
 
 /**
- * Ties the outgoing request `sent` to the hop. It accepts the same header sizes, and is aborted if the client
- * disconnects or gets its response before the body was sent.
+ * Ties the outgoing request `sent` to the incoming one. `sent` gets the same header size limits. It is aborted if the
+ * client disconnects, or if the client's response ends before the body has been sent.
  */
 export function bindToHop({ request, response }: Hop, sent: ClientRequest): void {
   Object.assign(sent, { maxHeaderSize: MAX_HOP_HEAD_BYTES, maxHeadersCount: 0 });
@@ -158,7 +162,10 @@ export function respond({ request, response }: Hop, upstreamResponse: HttpRespon
   request.unpipe().resume();
 }
 
-/** Denies in the error format of the API that was called. No sidecar has decided, so there is no decision id. */
+/**
+ * Sends a denial in the error format of the API that was called. It has no decision id, because no sidecar has decided
+ * the call.
+ */
 export function denyHop(hop: Hop, denial: Denial, more?: Fields): void {
   respond(hop, toRelayDenial(SERVICES, hop.request.method ?? '', hop.request.url ?? '', denial), more);
 }

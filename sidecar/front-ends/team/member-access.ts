@@ -32,8 +32,8 @@ const NO_CREDENTIAL =
 const NO_TOKENS = 'This team server does not accept tokens: use --cert and --key instead of --token.';
 
 /**
- * Watches the user keys and the --revoked file. Keys at a URL are fetched only by `sidecarTokens`, so that the
- * sidecar's log and `/readyz` describe the keys that verify members.
+ * Watches the user keys and the --revoked file. If the keys are at a URL, only `sidecarTokens` fetches them. The
+ * sidecar's log and `/readyz` therefore describe the same keys that verify members.
  * @throws Problem (INVALID) if the keys or the file cannot be used.
  */
 export async function openMemberAccess(
@@ -92,7 +92,10 @@ function memberFromCertificate(socket: TLSSocket, nowMs: number): Member | strin
     : 'The client certificate must have exactly one common name (CN), which identifies the user.';
 }
 
-/** Each line is revoked both verbatim and with its comment stripped, so an ambiguous `#` never grants access. */
+/**
+ * Parses the list of revoked members. Each line is added twice, once verbatim and once with its comment stripped, so
+ * that an ambiguous `#` never grants access.
+ */
 function parseRevoked(text: string): ReadonlySet<string> {
   const lines = text.split('\n').flatMap((line) => [line, line.replace(/\s#.*/, '')]);
   const names = lines.map((line) => plain(line).replace(/^serial=/, ''));

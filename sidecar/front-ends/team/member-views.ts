@@ -25,7 +25,8 @@ export function createMemberViews(
   totals: MemberTotals,
   usualAgent: string,
 ): MemberViews {
-  // Totals reset on restart. A new pod name signals to joined runs that they must not subtract earlier totals.
+  // The totals reset when the server restarts. A new pod name signals the restart to joined runs, so that they do not
+  // subtract earlier totals.
   const pod = `team-${randomBytes(8).toString('hex')}`;
   return {
     usage: (user, named, openCalls) => {

@@ -1,5 +1,5 @@
-// Checks certificates and keys before they are passed to TLS. TLS would ignore an invalid CA file, and trust the public
-// CAs instead.
+// Validates certificates and keys before they are passed to TLS. Without this check, TLS would ignore an invalid CA
+// file and trust the public CAs instead.
 
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';

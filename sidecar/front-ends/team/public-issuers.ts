@@ -6,9 +6,9 @@ import type { SidecarSettings } from '../../settings/settings.ts';
 type PublicIssuer = {
   readonly name: string;
   readonly issuer: RegExp;
-  /** Matches the URL of signing keys that the issuer shares among its customers. */
+  /** Matches the URL of the issuer's signing keys, which are shared by all of its customers. */
   readonly keys: RegExp;
-  /** The claim that names the customer, with a placeholder for its value. */
+  /** An example of the claim that identifies the customer, with a placeholder for its value. */
   readonly example: string;
 };
 
@@ -48,7 +48,8 @@ const PUBLIC_ISSUERS: readonly PublicIssuer[] = [
 const COMMON_CLAIMS: readonly string[] = ['iss', 'aud', 'email_verified'];
 
 /**
- * Returns a warning if these settings would accept other customers of a known public issuer, and undefined otherwise.
+ * Returns a warning if these settings would accept tokens from other customers of a known public issuer. Otherwise
+ * returns undefined.
  */
 export function warnAboutPublicIssuer({
   userKeys = '',

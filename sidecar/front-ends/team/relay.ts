@@ -1,5 +1,5 @@
-// The relay of `flyball run --join https://HOST`: a loopback port that proxies to the team server, so that agents need
-// not handle TLS or tokens. It waits while the server restarts.
+// The relay for `flyball run --join https://HOST`. It listens on a loopback port and proxies to the team server, so
+// that agents need not handle TLS or tokens. Requests wait while the server restarts.
 
 import { createServer } from 'node:http';
 import type { Readable, Writable } from 'node:stream';
@@ -26,8 +26,8 @@ import { describeFailure, openServerLink, type ServerLink } from './server-link.
 import type { MemberSettings } from './settings.ts';
 
 /**
- * How long a request waits for the server. It is longer than a server in deploy/ takes to drain and restart, and
- * shorter than the 300 s timeout of Node's `fetch`.
+ * How long a request waits for the server. This is enough for a server configured as in deploy/ to drain and restart,
+ * and is below the 300 s timeout of Node's `fetch`.
  */
 const MAX_WAIT_MS = 180_000;
 const FIRST_PAUSE_MS = 50;
@@ -47,7 +47,7 @@ type RelayContext = {
   readonly link: ServerLink;
   readonly room: BufferBudget;
   readonly maxWaitMs: number;
-  /** Reports why a request is waiting, or undefined once the server has responded. */
+  /** Called with the reason why a request is waiting, and with undefined once the server has responded. */
   waiting(cause: string | undefined): void;
 };
 
@@ -108,8 +108,8 @@ async function relay(hop: Hop, context: RelayContext): Promise<void> {
 }
 
 /**
- * Sends the request once. Resolves to the cause of the failure if the request was certainly not executed and can be
- * resent.
+ * Sends the request once. If it failed and was certainly not executed, resolves to the cause of the failure, and the
+ * request can be resent.
  */
 function attempt(hop: Hop, body: BufferedBody, { link, waiting }: RelayContext): Promise<string | undefined> {
   const { request, response, isSocket } = hop;

@@ -71,8 +71,8 @@ export type MemberSettings = SettingsOf<typeof MEMBER_SETTINGS>;
 type SettingSources = ReadonlyMap<string, string>;
 
 /**
- * Returns an error message if these settings would serve other machines without TLS or without authentication, would
- * give them AWS credentials, or have no effect.
+ * Validates the settings of a team server. Returns an error message if other machines would be served without TLS or
+ * authentication, or would be given AWS credentials. Also returns one if a setting has no effect.
  */
 export function serverProblem(
   given: SettingSources,
@@ -88,7 +88,10 @@ export function serverProblem(
     : '--listen requires authentication by token or client certificate: set --user-keys FILE or --client-ca FILE';
 }
 
-/** Returns an error message if a team server would be joined without a credential, or a flag has no effect. */
+/**
+ * Validates the settings for joining a team server. Returns an error message if no credential is given, or if a flag
+ * has no effect.
+ */
 export function memberProblem(given: SettingSources, isTeam: boolean): string | undefined {
   // Ignore environment variables, which may be set for other runs that do join a team.
   const flags = new Map([...given].filter(([, origin]) => origin.startsWith('--')));

@@ -37,7 +37,7 @@ const MAX_CONNECTIONS = 4_096;
 const HANDSHAKE_MS = 10_000;
 /** The idle time before keep-alive probes start, so that a sleeping laptop does not keep its calls open. */
 const PROBE_AFTER_MS = 30_000;
-/** After the sidecar has stopped, the time for slow clients to read the end of their responses. */
+/** How long slow clients have to finish reading their responses after the sidecar has stopped. */
 const LAST_BYTES_MS = 5_000;
 const POLL_MS = 20;
 
@@ -56,7 +56,7 @@ type OpenRequest = { readonly member: Member; readonly agent: string | undefined
 type MemberRoute =
   /** Forwarded to the sidecar, which isolates users from each other. */
   | { readonly kind: 'passed'; readonly agent: string | undefined }
-  /** The sidecar would show the data of other users, so the gate serves these. */
+  /** The gate serves these routes itself, because the sidecar would show the data of other users. */
   | { readonly kind: 'usage'; readonly agent: string | undefined }
   | { readonly kind: 'decision'; readonly id: string }
   | { readonly kind: 'denied'; readonly denial: Denial };
@@ -74,7 +74,7 @@ export class TeamGate {
   readonly #agent = new Agent({ keepAlive: true });
   readonly #sockets = new Set<Socket>();
   readonly #open = new Set<OpenRequest>();
-  /** The client CAs under which each connection was verified. */
+  /** For each connection, the client CAs that were used to verify it. */
   readonly #caOf = new WeakMap<Socket, string | undefined>();
   #ca: string | undefined;
   #isStopping = false;
@@ -124,7 +124,8 @@ export class TeamGate {
   /** Stops accepting calls, lets `closeSidecar` drain the open ones, and closes all connections. */
   async close(closeSidecar: () => Promise<void>): Promise<void> {
     this.#isStopping = true;
-    // The `close` of node:http also destroys connections whose last bytes are not written yet.
+    // Use the `close` of node:net, because the one of node:http also destroys connections that still have bytes to
+    // write.
     NetServer.prototype.close.call(this.#server);
     await closeSidecar();
     for (let ms = 0; this.#open.size > 0 && ms < LAST_BYTES_MS; ms += POLL_MS) await pause(POLL_MS);
@@ -163,8 +164,8 @@ export class TeamGate {
   }
 
   /**
-   * Tracks a request until its body has been read too. Closing the connection earlier may cause a TCP reset that
-   * discards the response.
+   * Tracks a request until its response has ended and its body has been read. Closing the connection earlier may cause
+   * a TCP reset that discards the response.
    */
   #track({ request, response }: Hop, open: OpenRequest): void {
     const end = (): void => {
@@ -205,7 +206,7 @@ export class TeamGate {
       passSocket(hop, upstreamResponse, socket, early),
     );
     sent.once('response', (upstreamResponse) => {
-      // Trust this header only during a shutdown. An upstream cannot send it, but at other times it may come from a
+      // Trust this header only during a shutdown. An upstream cannot send it, but outside a shutdown it may come from a
       // task's stored result.
       const isUnsent = this.#isStopping && upstreamResponse.headers['flyball-reason'] === 'SHUTTING_DOWN';
       passResponse(hop, upstreamResponse, isUnsent ? RESEND : []);
@@ -215,7 +216,8 @@ export class TeamGate {
       if (pass.wasRead()) response.destroy();
       else this.#requestResend(hop);
     });
-    // A body without framing would reach the sidecar as a separate request, so none is sent.
+    // Send no body in these cases, because it would have no framing and the sidecar would read it as a separate
+    // request.
     if (hop.isSocket || request.headers[NO_BODY_HEADER] !== undefined) sent.end();
     else request.pipe(sent);
   }

@@ -1,5 +1,5 @@
-// Lets the gate identify a verified user to the in-process sidecar, with an internal credential (a pass) instead of a
-// user token.
+// Lets the gate identify a verified user to the sidecar in the same process. The gate sends an internal credential,
+// called a pass, instead of the user's token.
 
 import { randomBytes, timingSafeEqual } from 'node:crypto';
 import type { Claims } from '../../identity/claims.ts';
@@ -8,7 +8,7 @@ import type { UserTokens } from '../../identity/user-tokens.ts';
 export type UserPass = {
   /** The header that authenticates the user. */
   readonly field: readonly [name: string, value: string];
-  /** Whether the sidecar has read the pass. If not, it cannot have executed the call. */
+  /** Whether the sidecar has read the pass. If it has not, the call cannot have been executed. */
   readonly wasRead: () => boolean;
   /** Call it when `wasRead` is no longer needed. The pass stays valid, since a task may outlast its request. */
   forget(): void;

@@ -22,8 +22,8 @@ export class EventFields {
   }
 
   /**
-   * Indexes an event's fields. Returns undefined unless it is a single JSON object whose keys are unique ignoring case,
-   * because servers disagree on which duplicate wins.
+   * Indexes an event's fields. Returns undefined unless the event is a single JSON object. Also returns undefined if
+   * two keys are equal ignoring case, because servers disagree on which duplicate wins.
    */
   static of(bytes: Buffer): EventFields | undefined {
     const scan = scanAgain(bytes);

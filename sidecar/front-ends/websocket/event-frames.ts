@@ -1,11 +1,15 @@
-// Converts between the messages of a socket and server-sent events, the form in which an `Exchange` reads responses.
+// Converts between WebSocket messages and server-sent events, because an `Exchange` reads responses as server-sent
+// events.
 
 const LINE_FEED = 0x0a;
 const CARRIAGE_RETURN = 0x0d;
 const DATA = Buffer.from('data: ');
 const END_BYTES = '\n\n'.length;
 
-/** Encodes each message as an event. Carriage returns, which can only be whitespace in JSON, become spaces. */
+/**
+ * Encodes each message as a server-sent event. Carriage returns are replaced with spaces, which is safe because in JSON
+ * they can only be whitespace.
+ */
 export function toFrames(messages: readonly Buffer[]): Buffer {
   let bytes = 0;
   for (const { length } of messages) bytes += DATA.length + length + END_BYTES;
@@ -35,7 +39,10 @@ function toLines(message: Buffer): Buffer {
   return Buffer.from(`data: ${lines}\n\n`, 'latin1');
 }
 
-/** The data of each event. `frames` are complete events, as `toFrames` and the sidecar's own code write them. */
+/**
+ * Extracts the data of each server-sent event. `frames` must contain complete events, in the format that `toFrames` and
+ * the rest of the sidecar write.
+ */
 export function messagesOf(frames: Buffer): Buffer[] {
   const { buffer, byteOffset } = frames;
   const messages: Buffer[] = [];

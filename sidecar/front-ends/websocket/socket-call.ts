@@ -67,7 +67,10 @@ export class SocketCall implements Dispatcher, Transfer {
     return this.#hasBegun;
   }
 
-  /** Submits the call for a decision. Without an endpoint it represents an unmetered session, which may stay idle. */
+  /**
+   * Submits the call for a decision. If `endpoint` is undefined, the call represents an unmetered session, which is
+   * allowed to stay idle.
+   */
   start(endpoint: Endpoint | undefined, sent: Buffer): void {
     const { messages, target, upstream } = this.#socket.request;
     const fields = withoutFields(messages.request.fields, ['content-encoding']);
@@ -141,7 +144,7 @@ export class SocketCall implements Dispatcher, Transfer {
     this.#socket.upstream.resumeDelivery(this);
   }
 
-  /** Aborts by closing the socket, the only method that every upstream supports. */
+  /** Aborts the call by closing the socket, because that is the only method that every upstream supports. */
   abort(): void {
     if (this.#detach() !== undefined) this.#listener.breakOff();
   }
@@ -176,7 +179,9 @@ export class SocketCall implements Dispatcher, Transfer {
   }
 }
 
-/** Prefix of the denial body sent when a stop interrupts a response. No server-sent event starts like this. */
+/**
+ * Marks the denial body that is sent when a stop interrupts a response. No server-sent event starts with this prefix.
+ */
 const INTERRUPTION = 'interrupted: ';
 const INTERRUPTED = httpStatusOf({ class: 'FORBIDDEN', reason: 'INTERRUPTED' });
 
@@ -195,8 +200,8 @@ interface CallOutput {
 // Adapts the HTTP response that an `Exchange` writes to WebSocket messages.
 
 /**
- * A response writer that emits WebSocket messages. It never signals backpressure, because the socket applies the
- * agent's backpressure for all of its calls.
+ * A response writer that emits WebSocket messages. It never signals backpressure, because the socket handles
+ * backpressure from the agent for all of its calls.
  */
 class CallResponse implements ResponseWriter {
   keepsAlive = true;
@@ -249,7 +254,7 @@ class CallResponse implements ResponseWriter {
     this.close();
   }
 
-  /** Ends the call. If its response has not ended, it is settled as one whose client has disconnected. */
+  /** Ends the call. If its response is still in progress, the call is settled as if its client had disconnected. */
   close(): void {
     if (this.#isOver) return;
     this.#isOver = true;

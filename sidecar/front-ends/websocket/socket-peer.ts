@@ -1,16 +1,19 @@
-// One end of a proxied WebSocket: the agent or the upstream. The ws package reads all frames, and writes all except
-// short messages to an agent.
+// One end of a proxied WebSocket: the agent or the upstream. The ws package reads all frames. It also writes all
+// frames, except for short messages to an agent.
 
 import type { Duplex } from 'node:stream';
 import { WebSocket } from 'ws';
 import { NO_BYTES } from '../../transport/http1/body-piece.ts';
 import { MAX_BATCH_BYTES, MAX_HEAD_BYTES, type Message, toServerFrames } from './server-frames.ts';
 
-/** A paused peer is still read up to this many bytes, so that its pings and its close are noticed. */
+/** The sidecar keeps reading up to this many bytes from a paused peer, so that it notices pings and close frames. */
 const READ_AHEAD_BYTES = 256 * 1_024;
 /** Memory overhead per queued message. It bounds the number of empty messages. */
 const MESSAGE_OVERHEAD_BYTES = 256;
-/** Timeouts for a peer to acknowledge a close: normally, and when it still has unread data. */
+/**
+ * How long a peer has to acknowledge a close. The first timeout is the normal one, and the second applies if the peer
+ * still has unread data.
+ */
 const CLOSING_MS = 2_000;
 const SLOW_CLOSING_MS = 60_000;
 
@@ -61,7 +64,10 @@ export class SocketPeer {
   /** Reports that the upstream closed, after its queued messages are delivered. */
   #reportClose: (() => void) | undefined;
 
-  /** `stream` has finished its handshake, without extensions. A message over `maxBytes` closes it with 1009. */
+  /**
+   * `stream` must have finished its handshake, without extensions. A message larger than `maxBytes` closes the socket
+   * with code 1009.
+   */
   constructor(role: Role, stream: Duplex, maxBytes: number, listener: PeerListener) {
     const options = {
       autoPong: true,
@@ -127,11 +133,14 @@ export class SocketPeer {
   }
 
   resumeDelivery(holder: unknown): void {
-    // Deferred, because the holder may be in the middle of a call.
+    // Deliver in a microtask, because the holder may be in the middle of a call.
     if (this.#pausedBy.delete(holder)) queueMicrotask(() => this.#deliver());
   }
 
-  /** Closes with a code that was chosen here or received from the other peer. Waiting messages are dropped. */
+  /**
+   * Closes the socket and drops any queued messages. `code` is either chosen by the sidecar or received from the other
+   * peer.
+   */
   close(code: number, reason: Buffer | string): void {
     this.#waiting = [];
     this.#waitingBytes = 0;

@@ -36,7 +36,7 @@ const VOICE_HANDSHAKE_MS = 30_000;
 /** How long to remember that an upstream does not support Responses over WebSocket. */
 const DECLINED_MS = 60_000;
 
-/** Status codes that mean the upstream does not support this WebSocket for any caller. */
+/** These status codes mean that the upstream does not support this WebSocket for any caller. */
 const NO_SUCH_SOCKET: ReadonlySet<number> = new Set([200, 404, 405, 426, 501]);
 
 export class Sockets implements SocketFrontEnd {
@@ -127,8 +127,8 @@ export class Sockets implements SocketFrontEnd {
   }
 
   /**
-   * Always responds with 426, the only status that makes Codex fall back to HTTP immediately, where it gets the real
-   * error.
+   * Always responds with 426, because that is the only status that makes Codex fall back to HTTP immediately. Codex
+   * then gets the real error over HTTP.
    */
   #decline(upstream: Upstream, result: Exclude<HandshakeResult, { kind: 'switched' }>): Denial {
     const failure = result.kind === 'failed' ? upstreamFailed(result.error, result.wasSent) : undefined;
@@ -229,7 +229,7 @@ class UpstreamHandshake implements ResponseHandler {
 
   onError(error: unknown): void {
     clearTimeout(this.#timer);
-    // Deferred, because a dispatcher may fail before it has returned the transfer.
+    // Abort in a microtask, because a dispatcher may fail before it has returned the transfer.
     queueMicrotask(() => this.#transfer.abort());
     this.#done({ kind: 'failed', error, wasSent: this.#wasSent });
   }

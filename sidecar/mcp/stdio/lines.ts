@@ -1,4 +1,4 @@
-// Splits the stdio transport into its messages, one on each line.
+// Splits the stdio stream into messages, one per line.
 
 const LINE_FEED = 0x0a;
 
@@ -29,8 +29,8 @@ export async function* readLines(
 }
 
 /**
- * Replaces carriage returns inside a line with spaces, which JSON treats alike. Python ends a line at a carriage
- * return, so a server could otherwise read messages that were not decided.
+ * Replaces carriage returns inside a line with spaces, which are equivalent in JSON. Python treats a carriage return as
+ * the end of a line, so a server could otherwise read messages that were never decided.
  */
 export function withoutInnerReturns(line: Buffer): Buffer {
   return line.includes('\r')

@@ -1,5 +1,5 @@
-// Relays messages between an MCP client and a stdio server. A counted line is forwarded unchanged once every sidecar
-// allows it.
+// Relays messages between an MCP client and a stdio server. A line that is subject to limits is forwarded unchanged
+// once every sidecar allows it.
 
 import type { Readable, Writable } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -34,12 +34,15 @@ export type Peer = { readonly from: Readable; readonly to: Writable };
 export type RelayParts = {
   readonly client: Peer;
   readonly server: Peer;
-  /** The sidecars that decide each call, in order. Once one does not allow a call, the rest are skipped. */
+  /** The sidecars that decide each call, in order. If one of them does not allow a call, the rest are skipped. */
   readonly sidecars: readonly SidecarClient[];
   warn(problem: string): void;
 };
 
-/** A line that is being decided or executed, with the ids of its requests that have no response yet. */
+/**
+ * A line that is being decided or executed. It tracks the ids of the line's requests that are still waiting for a
+ * response.
+ */
 type OpenLine = {
   ids: readonly RpcId[];
   /** The ids of this line's requests that did not run. */
@@ -61,8 +64,8 @@ export class Relay {
   readonly #open = new Set<OpenLine>();
   readonly #deciding = new Set<Promise<void>>();
   /**
-   * Requests awaiting a server response, keyed by `roundedKeyOf`. Set to undefined once two requests may have shared an
-   * id, because an error then no longer identifies which request did not run.
+   * The requests that are waiting for a server response, keyed by `roundedKeyOf`. It is set to undefined if two
+   * requests may have shared an id, because an error can then no longer be matched to the request that did not run.
    */
   #pendingIds: Set<string> | undefined = new Set();
 
@@ -193,7 +196,7 @@ export class Relay {
     await send(client, edited);
   }
 
-  /** The oldest open request whose id has the same key. */
+  /** Returns the oldest open request with a matching id. Ids are compared using `keyOf`. */
   #find(wanted: RpcId, keyOf: (id: RpcId) => string): OpenRequest | undefined {
     const key = keyOf(wanted);
     for (const open of this.#open) {
@@ -213,7 +216,10 @@ export class Relay {
     if (open.ids.length === 0) await this.#close(open);
   }
 
-  /** Resolves when calls that did not run are refunded, so that the client can retry them immediately. */
+  /**
+   * Closes the line. Resolves once the calls that did not run have been refunded, so that the client can retry them
+   * immediately.
+   */
   async #close(open: OpenLine): Promise<void> {
     const { unrun, allowed, ending } = open;
     this.#open.delete(open);

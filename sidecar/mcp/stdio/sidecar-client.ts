@@ -41,7 +41,7 @@ export class SidecarClient {
       if (isMap(problem) && typeof problem.detail === 'string')
         return { kind: 'failed', problem: problem.detail };
     } catch {
-      // Handled below, like a response that does not come from a sidecar.
+      // This error is handled below, in the same way as a response that does not come from a sidecar.
     }
     const problem = `The flyball sidecar at ${this.#url.origin} is unavailable. The call was not executed. Stop and report it.`;
     return { kind: 'failed', problem };
@@ -49,7 +49,7 @@ export class SidecarClient {
 
   /**
    * Sends a server's list response to the sidecar for filtering. If the sidecar is unavailable, the list is returned
-   * unchanged, but no tool can be called.
+   * unchanged. No tool can be called in that case anyway.
    */
   edit(message: Buffer): Promise<Buffer> {
     return this.#pass('response', message);
@@ -67,8 +67,8 @@ export class SidecarClient {
 
   #post(route: string, body: Buffer, signal: AbortSignal | undefined): Promise<IncomingMessage> {
     return new Promise((resolve, reject) => {
-      // No HTTP agent: the arguments must not reach a proxy configured in the environment, and the connection must end
-      // with the call.
+      // Do not use an HTTP agent. The arguments must not reach a proxy configured in the environment, and the
+      // connection must end with the call.
       const sent = request(
         new URL(route, this.#url),
         { method: 'POST', agent: false, signal },

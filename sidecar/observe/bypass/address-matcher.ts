@@ -34,7 +34,7 @@ type Entry = {
   readonly networks: BlockList;
   /** Each address with the time it was last resolved. Large providers return different addresses each time. */
   readonly addresses: Map<string, number>;
-  /** The addresses from the last DNS lookup that only this destination uses. */
+  /** The addresses that no other site shares with this destination, according to the last DNS lookup. */
   alone: readonly string[];
   queriedMs: number;
 };
@@ -42,7 +42,7 @@ type Entry = {
 /** How long a DNS result is cached. */
 const FRESH_MS = 30_000;
 
-/** How long an address stays a hint after DNS has stopped returning it. */
+/** How long an address still counts as a possible match (`hint`) after DNS has stopped returning it. */
 const REMEMBERED_MS = 600_000;
 
 /** How long to wait for DNS. A result that arrives later is used by the next scan. */
@@ -92,7 +92,10 @@ export class AddressMatcher {
     return alone.includes(address) && this.#clock.nowMs() - queriedMs <= 2 * FRESH_MS;
   }
 
-  /** Resolves one name at a time, because DNS lookups share a small thread pool with those of proxied calls. */
+  /**
+   * Resolves one name at a time, because these lookups share a small thread pool with the DNS lookups for proxied
+   * calls.
+   */
   async #resolve(entries: readonly Entry[]): Promise<void> {
     for (const entry of entries) {
       if (this.#clock.nowMs() - entry.queriedMs < FRESH_MS) continue;

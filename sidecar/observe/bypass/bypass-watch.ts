@@ -24,11 +24,14 @@ export type BypassWatchOptions = Pick<ForeignOptions, 'folder' | 'own' | 'ownPor
   report(traffic: PodTraffic): void;
 };
 
-/** The shortest and longest pause between two scans. A closed connection is listed for 60 s. */
+/** The shortest and longest pause between two scans. The kernel lists a closed connection for 60 s. */
 const SHORTEST_PAUSE_MS = 10_000;
 const LONGEST_PAUSE_MS = 45_000;
 
-/** The pause between scans as a multiple of the time taken to read the socket table, clamped to the bounds above. */
+/**
+ * The pause between scans is this multiple of the time taken to read the socket table. It is clamped to the bounds
+ * above.
+ */
 const PAUSE_FACTOR = 100;
 
 /**
@@ -112,11 +115,11 @@ type ForeignOptions = {
   readonly ownPort: number;
   /** The remote ports to watch. Connections to other ports are ignored. */
   readonly remotePorts: ReadonlySet<number>;
-  /** The ports of the proxies and gateways in the pod that the sidecar is configured to use. */
+  /** The ports of the in-pod proxies and gateways that the sidecar is configured to use. */
   readonly proxyPorts: readonly number[];
 };
 
-/** The outbound ports of the proxies of Istio (also in ambient mode) and Linkerd. */
+/** The outbound ports of the Istio proxy (including ambient mode) and the Linkerd proxy. */
 const MESH_PORTS = [15_001, 4_140];
 
 /**
@@ -135,7 +138,10 @@ export class ForeignConnections {
     this.#options = options;
   }
 
-  /** The distinct remote endpoints of the connections that are open or were closed within the last minute. */
+  /**
+   * Returns the distinct remote endpoints. It covers open connections, and those that were closed within the last
+   * minute.
+   */
   async find(): Promise<readonly TcpEndpoint[]> {
     const { folder, own, ownPort, remotePorts } = this.#options;
     const sockets = await readSocketTable(
@@ -145,7 +151,7 @@ export class ForeignConnections {
         remotePorts.has(remotePort) ||
         (state === 'open' && (own.isOpenFrom(localPort) || own.isOpenFrom(remotePort))),
     );
-    // The uid is taken from the table, because in a sandbox it may differ from the process's own.
+    // Read our own uid from the socket table, because in a sandbox it may differ from the uid that the process sees.
     const ownUid = sockets.find(({ state, local }) => state === 'listening' && local.port === ownPort)?.uid;
     if (ownUid === undefined)
       throw new Problem('UNSUPPORTED', `${folder}/tcp does not list the sidecar's own sockets`);
@@ -167,7 +173,10 @@ export class ForeignConnections {
     return !this.#proxies.has(socket.uid) && !(socket.uid === ownUid && own.mayOwn(socket));
   }
 
-  /** Identifies proxies by their port, or by owning the other end of one of the sidecar's outbound connections. */
+  /**
+   * Finds the user ids of proxies. A process is a proxy if it listens on a known proxy port, or if it owns the other
+   * end of an outbound connection from the sidecar.
+   */
   #findProxies(sockets: readonly TcpSocket[], ownUid: number): void {
     const { own, proxyPorts } = this.#options;
     const open = sockets.filter(({ state }) => state === 'open');

@@ -1,4 +1,5 @@
-// The destinations that a pod should reach only through its sidecar, and what a direct connection to each proves.
+// The destinations that a pod should reach only through its sidecar. For each, it records how strongly a direct
+// connection indicates a bypass.
 
 import { isIP } from 'node:net';
 import { providerOf, standardProviders } from '../../../lib/agent-env/base-urls.ts';
@@ -15,11 +16,11 @@ export type Destination = {
   readonly host: string;
   readonly port: number;
   /**
-   * Whether this is the only site at its address and port. `if-service` means only if its name resolves to a cluster
-   * Service.
+   * Whether this is the only site at its address and port. `if-service` means that this is true only if its name
+   * resolves to a cluster Service.
    */
   readonly isAlone: boolean | 'if-service';
-  /** The networks, in CIDR notation, that only its provider uses. */
+  /** The networks that only this destination's provider uses, in CIDR notation. */
   readonly networks: readonly string[];
 };
 
@@ -34,7 +35,10 @@ type Configured = Pick<Upstream, 'name' | 'origin' | 'paths' | 'service'>;
 /** The ports on which a CDN or an ingress may serve several sites, distinguished by host name. */
 const WEB_PORTS: ReadonlySet<number> = new Set([80, 443, 8_080, 8_443]);
 
-/** The upstreams of a sidecar, plus each provider's default address even if another one is configured. */
+/**
+ * Returns the destinations to watch. These are the sidecar's upstreams, plus each provider's default address, even if a
+ * different address is configured.
+ */
 export function toPodRoutes(
   upstreams: readonly Configured[],
   providers: readonly Provider[],
@@ -52,7 +56,8 @@ export function toPodRoutes(
     const { address, port } = endpointOf(url);
     return [{ upstream: name, host: address, port, isAlone: false, networks: ownNetworks }];
   });
-  // Skip servers in the pod, which their own probes also call, and proxies, which can lead to any site.
+  // Skip servers inside the pod, because their health probes also connect to them. Skip proxies, because they can lead
+  // to any site.
   const outside = configured
     .filter(({ address }) => !isLoopback(address))
     .filter(({ address, port }) => !proxies.some((each) => each.address === address && each.port === port))

@@ -1,4 +1,4 @@
-// Sets up the detection of calls that bypass the sidecar. It runs only in a pod: elsewhere, other connections may
+// Sets up the detection of calls that bypass the sidecar. It runs only in a pod, because elsewhere a connection may
 // belong to any program.
 
 import { CLIENTS } from '../../../lib/agent-env/clients.ts';

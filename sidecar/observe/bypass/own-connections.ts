@@ -54,7 +54,10 @@ class Claims<Key> {
 export class OwnConnections {
   /** Keyed by local port only, because a network plugin may replace a Service's address with that of a pod. */
   readonly #ports: Claims<number>;
-  /** The remote endpoints of attempts whose local port is unknown. The kernel may still have connected them. */
+  /**
+   * The remote endpoints of connection attempts with an unknown local port. The kernel may still have completed these
+   * connections.
+   */
   readonly #attempts: Claims<string>;
   // The cast follows Node's documentation of the channel.
   readonly #listener = (message: unknown): void => this.#track((message as { socket: Socket }).socket);

@@ -1,5 +1,5 @@
-// The TCP sockets of a network namespace, as Linux lists them in /proc/net/tcp and tcp6.
-// Reading them needs no capability, unlike eBPF or redirecting traffic, so restricted Pod Security allows it.
+// Reads the TCP sockets of a network namespace from /proc/net/tcp and tcp6. Unlike eBPF or traffic redirection, this
+// needs no Linux capability, so it works under the restricted Pod Security Standard.
 
 import { createReadStream } from 'node:fs';
 import { endianness } from 'node:os';

@@ -36,7 +36,10 @@ type SavedTraffic = z.infer<typeof SAVED_TRAFFIC>;
 /** What is known about the clients that have called this process. */
 export type Callers = {
   readonly hasCalled: boolean;
-  /** The providers to which one of these clients is known to connect for purposes other than model calls. */
+  /**
+   * Providers for which a direct connection is expected, because one of these clients is known to contact them for
+   * purposes other than model calls.
+   */
   readonly excused: readonly string[];
 };
 
@@ -90,7 +93,7 @@ export class TrafficRecord {
     return toTraffic(this.#saved);
   }
 
-  /** Adds the current sightings, and forgets those last seen BYPASS_MEMORY_MS ago. */
+  /** Adds the current sightings, and forgets those that have not been seen for BYPASS_MEMORY_MS. */
   add(seen: readonly JudgedSighting[], callers: Callers): void {
     const before = this.#saved;
     const wallMs = this.#clock.wallMs();
@@ -100,7 +103,7 @@ export class TrafficRecord {
     for (const each of downgradeExcused(seen, excused)) {
       const known = sightings.get(keyOf(each));
       if (known === undefined) this.#log.warn(WARNINGS[each.certainty], toSighting(each));
-      // The first address is kept, because each change causes a write to etcd and to the status of policies.
+      // Keep the first address, because every change causes a write to etcd and a policy status update.
       sightings.set(keyOf(each), { ...(known ?? each), seenAtMs: wallMs });
     }
     for (const [key, each] of sightings) {

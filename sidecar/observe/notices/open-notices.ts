@@ -1,4 +1,4 @@
-// Sets up the notices of a sidecar. If there is a control plane, it sends them instead.
+// Sets up the sending of a sidecar's notices. If there is a control plane, the control plane sends them instead.
 
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';

@@ -1,4 +1,5 @@
-// Records which notices the processes of one machine have sent: one file per notice, empty while it is being sent.
+// Records which notices have been sent by any process on this machine. Each notice has one file, which is empty while
+// the notice is being sent.
 
 import { readdir, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -51,7 +52,10 @@ export class SentFiles implements SentNotices {
     }
   }
 
-  /** Deletes the older half of the files in one batch, so that their timestamps are seldom read. */
+  /**
+   * Deletes the older half of the files. Deleting in one large batch means that their timestamps rarely need to be
+   * read.
+   */
   async #prune(): Promise<void> {
     const paths = (await readdir(this.#folder)).map((name) => join(this.#folder, name));
     if (paths.length <= MAX_SENT) return;

@@ -74,7 +74,8 @@ export class CallSpans implements CallObserver {
     const context = { traceId, spanId, traceFlags, ...(state && { traceState: state }) };
     this.#context.queue.add({
       name,
-      // After a gRPC reservation or a model's tool call, the agent makes the call itself, so this is not a client span.
+      // Do not use a client span for a gRPC reservation or a model's tool call, because the agent makes those calls
+      // itself.
       kind: call.isFromModel || trace.transport.upstream === undefined ? SpanKind.INTERNAL : SpanKind.CLIENT,
       spanContext: () => context,
       ...(parentId && {

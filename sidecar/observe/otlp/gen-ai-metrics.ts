@@ -1,5 +1,5 @@
-// The client metrics of the semantic conventions for generative AI. They cover every allowed model call, sampled or
-// not.
+// The client metrics defined by the OpenTelemetry semantic conventions for generative AI. They cover every allowed
+// model call, whether or not it is sampled.
 
 import { totalInputTokens } from '../../../core/call/counted-tokens.ts';
 import { createInstruments, type Instruments, type MetricsTable } from '../../../lib/runtime/instruments.ts';

@@ -1,4 +1,5 @@
-// Names for a model call by the semantic conventions for generative AI, shared by spans and metrics.
+// Describes a model call using the names in the OpenTelemetry semantic conventions for generative AI. Spans and metrics
+// share these names.
 
 import { type Call, UNKNOWN } from '../../../core/call/call.ts';
 import type { SettledCall } from '../../call/call-observer.ts';

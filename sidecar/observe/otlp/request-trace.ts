@@ -14,8 +14,8 @@ import type { Sampler } from './sampler.ts';
 const PARENT = 'traceparent';
 const STATE = 'tracestate';
 /**
- * The length of `tracestate` that must be propagated at a minimum (section 3.3.1.5). The header itself is forwarded at
- * any length.
+ * The specification requires propagating at least this many characters of `tracestate` (section 3.3.1.5). The header
+ * itself is forwarded at any length.
  */
 const MAX_STATE_LENGTH = 512;
 /** The flags `sampled` and `random trace id`. All others must be 0 (section 3.2.2.5). */
@@ -45,7 +45,7 @@ export type OpenSpan = {
 
 type Caller = { readonly parent: SpanContext | undefined; readonly state: string | undefined };
 
-/** The trace of a sampled request. It holds none of the request's bytes, and lives as long as its calls. */
+/** The trace of a sampled request. It lives as long as the request's calls, and retains none of the request's bytes. */
 export class RequestTrace implements CallTrace {
   readonly traceId: string;
   readonly flags: number;
@@ -54,8 +54,8 @@ export class RequestTrace implements CallTrace {
   /** The open spans, by decision id. */
   readonly open = new Map<string, OpenSpan>();
   /**
-   * The start time of the next call's span: the start of the request, or the end of the previous call if the model is
-   * called again.
+   * The start time for the next call's span. It is the start of the request, or the end of the previous call if the
+   * model is called again.
    */
   nextStartMs: number;
   readonly #callerId: string | undefined;
@@ -107,8 +107,8 @@ export class RequestTrace implements CallTrace {
 }
 
 /**
- * Creates the tracer. An invalid `traceparent` is ignored. One in an MCP message (`params._meta`) takes precedence over
- * the header.
+ * Creates the tracer. An invalid `traceparent` is ignored. A `traceparent` in an MCP message (`params._meta`) takes
+ * precedence over the header.
  */
 export function createTracing(isSampled: Sampler, clock: Clock): CallTracing {
   const begin = (header: Caller, transport: Transport, message?: Caller): RequestTrace | undefined => {

@@ -22,8 +22,8 @@ const NAME = {
 const RATIO = { env: 'OTEL_TRACES_SAMPLER_ARG', parser: ratio(), default: '1', doc: 'The sampling ratio.' };
 
 /**
- * Returns a parent-based sampler with this ratio, or else the sampler configured by the standard OTEL environment
- * variables.
+ * Returns a parent-based sampler if `givenRatio` is set. Otherwise returns the sampler configured by the standard OTEL
+ * environment variables.
  * @throws Problem (INVALID) if the configured sampler is not supported.
  */
 export function chooseSampler(givenRatio: number | undefined, env: NodeJS.ProcessEnv): Sampler {

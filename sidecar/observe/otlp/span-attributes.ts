@@ -21,11 +21,12 @@ import { errorOf, known, operationOf, providerOf } from './gen-ai-names.ts';
 import type { Transport } from './request-trace.ts';
 
 /**
- * A plain HTTP call's tool name is the start of its path, where some APIs put their key. Only plain words are exported.
+ * Only path segments that are plain words are exported. A plain HTTP call's tool name is the start of its path, and
+ * some APIs put their key there.
  */
 const PLAIN_SEGMENT = /^(?=.{1,40}$)[A-Za-z_.-]+\d{0,2}[A-Za-z_.-]*$/;
 
-/** The name and the attributes that a call's span has for every outcome. */
+/** Returns the span name and the attributes that do not depend on the call's outcome. */
 export function describeCall(
   { id, call, waited }: AbandonedCall,
   transport: Transport,

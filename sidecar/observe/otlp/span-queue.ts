@@ -1,5 +1,5 @@
-// A bounded queue of ended spans on their way to the collector. No call waits for it.
-// The SDK's batch processor reports its drops only to a MeterProvider, and a sidecar has none.
+// A bounded queue of ended spans that are waiting to be sent to the collector. No call waits for it. The SDK's batch
+// processor is not used, because it reports dropped spans only to a MeterProvider, and a sidecar has none.
 
 import type { SendToCollector } from '../../../lib/runtime/otlp/collector.ts';
 

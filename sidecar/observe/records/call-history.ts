@@ -29,8 +29,8 @@ export class CallHistory {
   readonly #toColumns = rememberLast((keys: CallKeys) => toColumns(toRecordedValues(keys)));
 
   /**
-   * For calls forwarded to one of `recordingUpstreams`, the sums include only what that sidecar cannot see, such as
-   * holds, to avoid double counting.
+   * `recordingUpstreams` are upstreams that record their own calls. To avoid double counting, the sums for those calls
+   * include only what the upstream sidecar cannot see, such as holds.
    */
   constructor(namespace: string, recordingUpstreams: ReadonlySet<string> = new Set()) {
     this.#namespace = namespace;

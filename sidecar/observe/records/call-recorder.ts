@@ -1,5 +1,5 @@
-// Records what happens to calls in the decision log, the metrics and the usage totals. No call waits for this: the
-// events of one turn of the event loop are recorded at the end of that turn.
+// Records call events in the decision log, the metrics and the usage totals. Events are batched and recorded at the end
+// of each event loop turn, so no call waits for this.
 
 import type { Call } from '../../../core/call/call.ts';
 import type { Usage } from '../../../core/call/usage.ts';
@@ -42,7 +42,7 @@ export type RecorderContext = {
   readonly totals: UsageTotals;
   readonly history: Pick<CallHistory, 'decided' | 'settled'>;
   readonly clock: Clock;
-  /** The limits of a chain that have newly reached a `warnAt` threshold. */
+  /** Returns a warning for each limit in the chain that has just reached a `warnAt` threshold. */
   warnings(chain: Chain): readonly Warning[];
   /** Called for each such warning, with the call that caused it. Must not throw, and must not read the records. */
   warned(warning: Warning, call: Call): void;
@@ -54,7 +54,7 @@ export type RecorderContext = {
   allowed?: ((call: Call) => void) | undefined;
   /** The priorities of this process's agents. */
   priorities(): Priorities;
-  /** The limit of the chain with the least remaining capacity. */
+  /** Returns the chain's tightest limit, which is the one with the least remaining capacity. */
   tightest(chain: Chain): { readonly at: number; readonly status: LimitStatus } | undefined;
 };
 
@@ -270,7 +270,7 @@ export function outcomeOf(decided: DecidedCall, hasDenial: boolean): DecisionOut
   return decided.waited.heldMs > 0 ? 'hold' : 'allow';
 }
 
-/** The limit of an allowed call that now has the least remaining capacity. */
+/** Returns the allowed call's tightest limit, which is the one with the least remaining capacity now. */
 export function toTightest(
   records: Pick<RecorderContext, 'tightest'>,
   charged: NonNullable<DecidedCall['charged']>,
@@ -353,13 +353,13 @@ const MAX_HOSTS = 100;
 const HOST = /[.:]/;
 
 /**
- * Bounds the number of hosts in the metric label `upstream`. Otherwise an agent that browses the web would exhaust a
- * metric's series limit, and leave none for its providers.
+ * Bounds the number of hosts in the metric label `upstream`. Otherwise an agent that browses the web would use up a
+ * metric's series limit, leaving no series for model providers.
  */
 class HostLabels {
   readonly #named = new Set<string>();
 
-  /** The upstream of the call, or OTHER for a host after the first MAX_HOSTS. */
+  /** Returns the call's upstream. Once MAX_HOSTS hosts have been seen, returns OTHER for any new host. */
   labelOf({ kind, upstream }: Call): string {
     if (kind === 'LLM' || !HOST.test(upstream)) return upstream;
     if (this.#named.size < MAX_HOSTS) this.#named.add(upstream);

@@ -28,7 +28,10 @@ const DECISION_LOG_FLUSH_MS = 200;
 export type CallRecords = {
   readonly recorder: CallRecorder;
   usage(): readonly UsageRow[];
-  /** Attributes `micros` of the spend of a call's agent and model to prompt cache misses. */
+  /**
+   * Records that prompt cache misses account for `micros` of the spend. The amount is attributed to the call's agent
+   * and model.
+   */
   lostToCache(call: Call, micros: number): void;
   lastMinute(agent: string): MinuteUsage | undefined;
   decision(id: string): LogEntry | undefined;
@@ -76,7 +79,7 @@ type Context = {
 /** The interval between saves, which bounds how much a crash can lose. */
 const SAVE_MS = 2_000;
 
-/** The number of pending rows that starts the worker thread of an in-memory history. The first read also starts it. */
+/** An in-memory history starts its worker thread once this many rows are pending, or on the first read. */
 const WAITING_ROWS = 1_000;
 
 /** Opens the records. The lifecycle flushes and closes them. */
@@ -137,7 +140,7 @@ function openDecisionLogger(
   { decisionLog, metrics, lifecycle, closeGraceMs }: CallRecordsContext,
   failed: (sentence: string) => void,
 ): { readonly decisionLogger: DecisionLogger; reopenLog(): void } {
-  // A container's user may lack permission to open its standard output by path, so the descriptor is used.
+  // Write to the file descriptor, because a container's user may lack permission to open standard output by path.
   const writer =
     decisionLog === undefined
       ? undefined
@@ -176,7 +179,8 @@ function openDecisionLogger(
   return { decisionLogger, reopenLog };
 }
 
-// Saves the hourly sums of a standalone sidecar to its usage history. No call waits for a save or fails because of one.
+// Saves the hourly sums of a standalone sidecar to its usage history. Calls never wait for a save, and a failed save
+// does not affect them.
 
 /**
  * Saves `sums` periodically and before each read. `record` adds pending events to `sums`. If a save fails, the sums are

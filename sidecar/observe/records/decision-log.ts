@@ -33,7 +33,10 @@ export const LAST_DENIAL = 'last-denial';
 export interface DecisionLogger {
   /** Appends the line of a decision. Call it exactly once per decision. */
   decide(decision: DecisionRecord): void;
-  /** Appends the line of a settlement, after the decision of the same id. With `isLate`, another process may have logged that decision. */
+  /**
+   * Appends a settlement line. Call it after the decision with the same id has been logged. If `isLate` is set, another
+   * process may have logged that decision.
+   */
   settle(settlement: SettlementRecord, isLate?: boolean): void;
   /** Looks up a recent decision by id. Returns undefined if it is unknown or was evicted. */
   find(id: string): LogEntry | undefined;
@@ -125,10 +128,13 @@ class Batch {
 /** The maximum number of UTF-8 bytes for one UTF-16 code unit. */
 const MAX_UNIT_BYTES = 3;
 
-// A ring buffer for the newest lines of text, in a fixed block outside the garbage-collected heap. It allocates nothing
-// per call, and does not touch unused pages of the block.
+// A ring buffer for the newest lines of text. It uses a fixed block of memory outside the garbage-collected heap. It
+// allocates nothing per call, and does not touch unused pages of the block.
 
-/** The position of each sequence number's line in the ring. The row is the sequence modulo the capacity. */
+/**
+ * Maps each sequence number to the position of its line in the ring. The row index is the sequence number modulo the
+ * capacity.
+ */
 export class LineIndex {
   readonly sequences: Float64Array;
   /** Start positions in the ring, measured in total bytes written. */
@@ -153,8 +159,8 @@ export class LineRing {
   }
 
   /**
-   * Stores a line. It is evicted after `capacity` newer sequences or about one block of newer bytes, whichever comes
-   * first. The line is dropped if its row has a newer one, or if it may not fit in the block.
+   * Stores a line. It is evicted after `capacity` newer sequence numbers or about one block of newer bytes, whichever
+   * comes first. The line is dropped if its row already contains a newer line, or if it might not fit in the block.
    */
   put(line: string, sequence: number, index: LineIndex): void {
     const row = sequence % index.sequences.length;

@@ -2,7 +2,7 @@
 
 const SECONDS = 60;
 
-/** An agent's activity in the last minute. Denied calls count; tokens count when their call ends. */
+/** An agent's activity in the last minute. Denied calls are included. Tokens are counted when their call ends. */
 export type MinuteUsage = { readonly callsLastMinute: number; readonly tokensLastMinute: number };
 
 type Second = { readonly second: number; calls: number; tokens: number };

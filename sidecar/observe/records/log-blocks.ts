@@ -60,7 +60,10 @@ async function* readBytes(path: string): AsyncGenerator<Buffer> {
   }
 }
 
-/** Passes the first bytes to `convert` before it converts all blocks, because a pipe cannot be read twice. */
+/**
+ * Converts all blocks with `convert`, which also receives the first bytes to detect the format. They are buffered
+ * because a pipe cannot be read twice.
+ */
 async function* byHead(
   source: AsyncGenerator<Buffer>,
   convert: (head: Buffer, blocks: Blocks) => Blocks,
@@ -109,7 +112,7 @@ async function* toLines(blocks: Blocks): Blocks {
   for await (const block of blocks) yield lines.convert(block);
 }
 
-/** Writes each outermost JSON object on a line of its own, and drops what is between them. */
+/** Writes each top-level JSON object on its own line, and drops any text between the objects. */
 class ObjectLines {
   #depth = 0;
   #isInText = false;

@@ -1,5 +1,6 @@
-// Reads decision log files: one decision for `flyball explain ID --from FILE`, or all lines. A file may be huge, still
-// growing, and mixed with other output, which is skipped. Only one block and one line are in memory at a time.
+// Reads decision log files. It either finds one decision, for `flyball explain ID --from FILE`, or yields all lines. A
+// file may be huge and still growing. Any other output mixed into it is skipped. Only one block and one line are in
+// memory at a time.
 
 import { parseJsonText } from '../../../core/common/json-text.ts';
 import { mapOf } from '../../../core/common/plain-value.ts';
@@ -60,7 +61,7 @@ export async function* readLogLines(path: string, broken?: () => void): AsyncGen
   }
 }
 
-/** Parses a line as Flyball wrote it, or as wrapped in a record by Docker or a log collector. */
+/** Parses a log line. The line may be as Flyball wrote it, or wrapped in a record by Docker or a log collector. */
 function parseRecord(line: string): LogLine | undefined {
   const parsed = parseLogLine(line);
   if (parsed !== undefined) return parsed;

@@ -9,7 +9,7 @@ import { burstOf, waitCausesOf } from '../../../core/denial/violation.ts';
 import { toPrintable } from '../../../lib/runtime/printable.ts';
 import type { DecisionRecord, SettlementRecord } from './log-line.ts';
 
-/** Callers choose user and session names, so only enough to recognise one is logged. */
+/** Callers choose their user and session names, so the names are truncated to a length that is still recognizable. */
 const MAX_CALLER_TEXT = 64;
 const MAX_NAME = 128;
 const MAX_LIMITS = 8;
@@ -35,7 +35,7 @@ class TextField {
     if (known !== undefined) return known;
     // `join` produces one flat string. With `+`, every line would retain both pieces in memory.
     const field = [this.#head, JSON.stringify(toPrintable(value, this.#maxLength))].join('');
-    // Callers may send a new user with every call, so the cache is bounded in entries and in their length.
+    // Callers may send a new user with every call, so both the number of cache entries and their length are bounded.
     if (this.#known.size >= MAX_CACHED) this.#known.clear();
     if (value.length <= this.#maxLength) this.#known.set(value, field);
     return field;
@@ -57,7 +57,8 @@ export class LogFormat {
   readonly #detail = new TextField('detail', 2 * MAX_NAME);
   readonly #policy = new TextField('policy', MAX_NAME);
   readonly #limit = new TextField('limit', MAX_NAME);
-  // Each concatenation costs time, and these groups of fields are usually the same as in the previous line.
+  // Cache these groups of fields, because they are usually the same as in the previous line and each concatenation
+  // costs time.
   readonly #callerPart = rememberLast((tenant: string, agent: string, user: string, isVerified: boolean) =>
     [
       this.#tenant.of(tenant),
@@ -88,7 +89,7 @@ export class LogFormat {
       ].join(''),
   );
 
-  /** The line of a decision, with its line break. At most 16 KiB, or 32 with custom key parts. */
+  /** Formats a decision line, including its line break. The line is at most 16 KiB, or 32 KiB with custom key parts. */
   decision(decision: DecisionRecord): string {
     const { call, denial } = decision;
     return (
@@ -172,7 +173,7 @@ function priorities({ priorities: given }: DecisionRecord): string {
   return `,"priorities":{"namespace":"${given.namespace}","cluster":"${given.cluster}"}`;
 }
 
-/** Formats the optional fields that appear only on the limits of a denial. */
+/** Formats the optional fields of a limit. They appear only if the limit is part of a denial. */
 function denialFields(violation: Violation): string {
   const fields = JSON.stringify({ burst: burstOf(violation), ...waitCausesOf(violation) }).slice(1, -1);
   return fields === '' ? '' : `,${fields}`;

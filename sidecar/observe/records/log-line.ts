@@ -24,7 +24,7 @@ export type DecisionRecord = {
   readonly revision: number;
   readonly outcome: DecisionOutcome;
   readonly call: Call;
-  /** The denial, enforced (deny) or not (shadow). Undefined for other outcomes. */
+  /** The denial, if the outcome is `deny` (enforced) or `shadow` (not enforced). Undefined for other outcomes. */
   readonly denial: Denial | undefined;
   /** For an allowed call: the limit with the least remaining capacity, if any limit matched. */
   readonly tightest: Violation | undefined;
@@ -62,7 +62,10 @@ export type SettlementRecord = {
   readonly origin: 'upstream' | 'flyball';
 };
 
-/** A limit and its values, as written in a log line. Only the limits of a denial have causes. */
+/**
+ * A limit and its values, as written in a log line. The `WaitCauses` fields are present only if the limit is part of a
+ * denial.
+ */
 export type LimitLine = WaitCauses & {
   readonly revision: number;
   /** '' for a ClusterRateLimitPolicy. */
@@ -78,7 +81,7 @@ export type LimitLine = WaitCauses & {
   readonly period: PeriodName | '';
   readonly remaining: number;
   readonly requested: number;
-  /** In a denial: the burst of a rate, if it differs from `quota`. */
+  /** The burst size of a rate limit. Present only in a denial, and only if it differs from `quota`. */
   readonly burst?: number;
 };
 
@@ -91,8 +94,8 @@ export type DecisionLine = {
   readonly class: DenyClass | '';
   readonly reason: Reason | '';
   /**
-   * The policy that forbids the tool or detected a runaway, as `namespace/name` or `/name`. '' if `limits` gives the
-   * cause.
+   * The policy that forbids the tool or detected a runaway, as `namespace/name` or `/name`. It is '' if the cause is
+   * listed in `limits`.
    */
   readonly policy: string;
   /** What `policy` forbids, and by which rule. Absent if `policy` is '', and in lines written by earlier versions. */
@@ -112,7 +115,10 @@ export type DecisionLine = {
   readonly keys?: CustomValues;
   /** Present only if this is a tool call in a model's response, not a request. */
   readonly fromModel?: true;
-  /** Present if the call got a cheaper model (then in `model`), or would have under a Shadow policy. */
+  /**
+   * Present if the call was switched to a cheaper model, in which case `model` is the cheaper one. Also present if a
+   * Shadow policy would have switched it.
+   */
   readonly modelChange?: ModelChange;
   /** Present if a budget note was added to the request, or if one was due but was not added. */
   readonly budgetNote?: BudgetNote;
@@ -124,9 +130,12 @@ export type DecisionLine = {
   readonly askedMs: number;
   /** The cap on output tokens that a strict limit imposed; 0 if the call kept its own cap. */
   readonly outputCap: number;
-  /** For a denial: the violated limits, the binding one first, at most 8. For an allowed call: the tightest limit. */
+  /**
+   * For a denial, up to 8 violated limits, starting with the one that caused it. For an allowed call, the tightest
+   * limit.
+   */
   readonly limits: readonly LimitLine[];
-  /** Present only if the dollars that the call requested come from a guessed price. */
+  /** Present only if the call's requested dollar amount is based on a guessed price. */
   readonly priceGuessed?: true;
 };
 
@@ -259,7 +268,7 @@ export function parseLogLine(line: string): LogLine | undefined {
 /** Like `parseLogLine`, for JSON that has been parsed. */
 export function toLogLine(raw: unknown): LogLine | undefined {
   if (!isMap(raw) || typeof raw.id !== 'string' || !isDecisionId(raw.id)) return undefined;
-  // `pick` checks each field's type. Values of enumerations are accepted as the writing process wrote them.
+  // `pick` checks each field's type. Enumeration values are not validated, and are accepted as written.
   const line =
     raw.event === 'settle'
       ? (pick({ cut: false, ...raw }, SETTLE_FIELDS) as SettleLine | undefined)

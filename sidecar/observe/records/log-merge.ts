@@ -1,4 +1,5 @@
-// Merges several decision log files by time: parts of one log in any order, or the logs of concurrent processes.
+// Merges several decision log files by time. They may be parts of one log in any order, or the logs of concurrent
+// processes.
 
 import { readLogLines } from './log-file.ts';
 import type { LogLine } from './log-line.ts';
@@ -37,7 +38,7 @@ export async function* mergeLogFiles(paths: readonly string[], broken?: () => vo
  */
 const RECENT_LINES = 4_096;
 
-/** Returns a function that reports whether a file's next line duplicates a recent line from another file. */
+/** Returns a duplicate check. It reports whether a file's next line was recently seen in another file. */
 function createCopyCheck(heads: readonly Head[]): (head: Head) => boolean {
   let recent = new Map<string, Head>();
   let older = recent;

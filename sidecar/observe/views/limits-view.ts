@@ -16,7 +16,7 @@ import { agentOf, cleanId, userOf, type Workload } from '../../identity/identity
 export type LimitsView = {
   readonly agent: string;
   readonly namespace: string;
-  /** Whether the user whose keys are shown is verified. An unverified user with the same name has different keys. */
+  /** Whether the user in this view is verified. An unverified user with the same name has different keys. */
   readonly userVerified: boolean;
   readonly revision: number;
   readonly limits: readonly LimitView[];
@@ -37,7 +37,9 @@ export type ViewQuery = {
   readonly keys?: CallKeys | undefined;
 };
 
-/** The requester's identity in the form of a call, and the models, tools and upstreams that it has called. */
+/**
+ * `call` carries the requester's identity. `names` are the models, tools and upstreams that the requester has called.
+ */
 type Requester = { readonly call: Call; readonly names: ReadonlySet<string> };
 
 /** Maximum buckets shown per limit. */
@@ -51,8 +53,8 @@ function isIdentity(part: KeyPart): boolean {
 }
 
 /**
- * Returns the limits of one agent: one entry per key, or a full bucket for a limit that is still unused. `names` are
- * the models, tools and upstreams that the agent has called. Keys shared with other agents are shown only for these
+ * Returns one agent's limits, with one entry per key. A limit that is still unused is shown as a full bucket. `names`
+ * are the models, tools and upstreams that the agent has called. Keys shared with other agents are shown only for these
  * names.
  */
 export function toLimitsView(
@@ -111,8 +113,8 @@ function toRequesterCall(workload: Workload, query: ViewQuery): Call {
 }
 
 /**
- * The requester's statuses under one rule. A key without its own bucket spends from the overflow bucket, if there is
- * one. If the key later gets its own bucket, it starts at no more than the overflow bucket's level.
+ * Returns the requester's statuses under one rule. A key without its own bucket is charged to the overflow bucket, if
+ * there is one. If the key later gets its own bucket, that bucket starts with at most the overflow bucket's level.
  */
 function limitStatusesOfRule(
   source: LimitsSource,
@@ -146,7 +148,8 @@ function toUnused(rule: LimitRule, call: Call, overflow: LimitStatus | undefined
 }
 
 /**
- * Whether the requester may see this key. A key without an agent part could reveal models or tools that others call.
+ * Whether the requester may see this key. A key without an agent part could reveal which models or tools other agents
+ * call.
  */
 function isOwn(
   rule: LimitRule,
@@ -161,7 +164,10 @@ function isOwn(
   });
 }
 
-/** Whether this overflow bucket is shared by keys like the given one. */
+/**
+ * Whether the given key would share this overflow bucket. The trust level must match, as must the agent and verified
+ * user if the bucket has them.
+ */
 function isSharedBy({ trust, sharer }: Key, rule: LimitRule, entry: KeyStatus): boolean {
   const agent = entry.key[rule.per.indexOf('agent')];
   return (

@@ -71,7 +71,7 @@ function toSource(page: OwnPageParts, limits: LimitSampler): PageSource {
     history,
     state: async () => {
       const active = governor.active.stops;
-      // The history includes the agents of all of this user's runs, so the web UI also shows their stops.
+      // The history includes agents from all of this user's runs, so the web UI also shows the stops for those agents.
       const ofOthers = replay(stops.stopFileActions).filter(
         ({ target }) => !active.some((own) => isSameTarget(own.target, target)),
       );

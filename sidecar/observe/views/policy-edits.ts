@@ -1,4 +1,5 @@
-// Tracks which policies have changed since this process started. Files do not show who edited them.
+// Tracks which policies have changed since this process started. It cannot record the author of a change, because files
+// do not show who edited them.
 
 import { policyLabel } from '../../../core/denial/denial.ts';
 import type { PolicyEdit } from '../../../core/page/page-source.ts';

@@ -1,5 +1,5 @@
 // The operator's view of a running sidecar: `GET /v1/top`. It covers every limit and agent, so it is not served under
-// an agent's path. The most used keys come first, because few fit on a screen.
+// an agent's path. The keys with the highest usage come first, because only a few fit on a screen.
 
 import type { MostUsed } from '../../../core/view/limit-view.ts';
 import type { OpenCount } from '../../call/open-calls.ts';

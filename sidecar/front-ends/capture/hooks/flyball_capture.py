@@ -34,7 +34,7 @@ def setting(name):
 
 
 def to_text(host):
-    """Under `python -bb`, comparing bytes with a string is an error."""
+    """Converts bytes to a string, because comparing the two is an error under `python -bb`."""
     return host.decode("latin-1") if isinstance(host, (bytes, bytearray)) else str(host)
 
 
@@ -128,7 +128,7 @@ def is_down(host, port):
 def redirected(host, port):
     host = to_text(host)
     is_redirected = host == MARK or (is_captured(host, port) and not is_down(host, port))
-    # An IP address was reported under its name when that was resolved.
+    # An IP address was already reported under its host name when the name was resolved.
     if not is_ip(host):
         report_connection(host, port)
     return ("127.0.0.1", setting("port")) if is_redirected else None
@@ -203,7 +203,7 @@ def hook_pyopenssl(ssl):
 
 
 def hook_uvloop(uvloop):
-    """uvloop resolves and connects in C."""
+    """Hooks uvloop separately, because it resolves names and connects in C."""
     look_up, create = uvloop.Loop.getaddrinfo, uvloop.Loop.create_connection
 
     def getaddrinfo(self, host, port, **kwargs):
@@ -222,7 +222,7 @@ def hook_uvloop(uvloop):
 
 
 def hook_aiohttp(resolver):
-    """Where aiodns is installed, aiohttp resolves names in C."""
+    """Makes aiohttp use its threaded resolver, because it resolves names in C if aiodns is installed."""
     resolver.DefaultResolver = resolver.ThreadedResolver
 
 
@@ -243,7 +243,7 @@ def watch_requests(owner, name, describe):
 
 
 def hook_http_client(client):
-    """urllib, requests and boto3 send their requests through it."""
+    """Hooks http.client, which urllib, requests and boto3 use to send their requests."""
 
     def describe(self, method, url, *_, **__):
         host, port = (self._tunnel_host, self._tunnel_port) if self._tunnel_host else (self.host, self.port)
@@ -253,7 +253,7 @@ def hook_http_client(client):
 
 
 def hook_httpcore(httpcore):
-    """httpx sends its requests through it, and so do the official SDKs."""
+    """Hooks httpcore, which httpx and the official SDKs use to send their requests."""
 
     def describe(self, *_, **__):
         return self.method, self.url.scheme, self.url.host, self.url.port, self.url.target
@@ -269,7 +269,7 @@ def hook_aiohttp_requests(module):
 
 
 def hook_litellm(_):
-    """Given a base URL for Gemini, LiteLLM can neither cache contexts nor upload files. Its calls to Google are captured."""
+    """Unsets the Gemini base URL, which breaks context caching and uploads in LiteLLM. The calls are still captured."""
     if os.environ.get("GEMINI_API_BASE") == os.environ["FLYBALL_URL"] + "/gemini/v1beta" and setting("isGeminiUsual"):
         del os.environ["GEMINI_API_BASE"]
 
@@ -344,7 +344,7 @@ class Finder:
 
 
 def hook_after_loading(loader, name):
-    """One loader may serve many modules, as a zip importer does."""
+    """Hooks the module once it is loaded. Checks the name, because a loader such as zipimport serves many modules."""
     run = loader.exec_module
 
     def exec_module(module):

@@ -90,7 +90,10 @@ function isIn(set, host, ending = '') {
   return set.has(name + ending) || set.has(name.replace(/^[^.]+/, '*') + ending);
 }
 
-/** Normalizes the arguments of `connect`: ([port, [host]], [options], [listener]), or a list of the last two. */
+/**
+ * Normalizes the arguments of `connect`. They are either ([port, [host]], [options], [listener]), or an array of the
+ * options and the listener.
+ */
 function toOptions(given) {
   const args = Array.isArray(given[0]) ? given[0] : given;
   const options = args.find((arg) => typeof arg === 'object');
@@ -103,7 +106,7 @@ function isCaptured({ host, port, path }) {
   return !path && isIn(captured, host || 'localhost', `:${port}`);
 }
 
-// tls.connect calls this too, and keeps the name for SNI and for certificate verification.
+// tls.connect also calls this method. It still uses the original host name for SNI and for certificate verification.
 const connect = net.Socket.prototype.connect;
 function connectSocket(...args) {
   const [options, listener] = toOptions(args);
@@ -129,7 +132,10 @@ function onlyIfUp({ host, port }) {
   return { host: 'localhost', lookup };
 }
 
-/** Whether the sidecar terminates this TLS connection. `options.socket` is a tunnel, or is about to connect. */
+/**
+ * Whether the sidecar terminates this TLS connection. If `options.socket` is set, it is either a tunnel or a socket
+ * that is about to connect.
+ */
 function endsAtSidecar(options) {
   const { socket, servername, host } = options;
   if (!socket) return isCaptured(options) && isIn(secureNames, host || 'localhost');
@@ -148,14 +154,17 @@ function connectSecurely(...args) {
   }
   const mayBeGrpc = options.socket && /^(?:grpc-exp,)?h2$/.test(String(options.ALPNProtocols));
   if (!mayBeGrpc) return connectTls.call(this, { ...options, ca, secureContext: undefined }, listener);
-  // The sidecar does not intercept gRPC tunnels, so the host's own certificate must be trusted too. The
-  // client's context then trusts the CA in all its connections, but the CA is constrained to the captured names.
+  // The sidecar does not intercept gRPC tunnels, so the host's own certificate must be trusted too. The CA is therefore
+  // added to the client's secure context, which affects all of its connections. That is safe because the CA is
+  // constrained to the captured names.
   const secureContext = options.secureContext || tls.createSecureContext(options);
   secureContext.context.addCACert(ca);
   return connectTls.call(this, { ...options, secureContext }, listener);
 }
 
-/** The NODE_OPTIONS of this process's `--env-file`s, of which the last wins. */
+/**
+ * Returns the NODE_OPTIONS value from this process's `--env-file` files. If several files set it, the last one wins.
+ */
 function optionsInEnvFiles() {
   const files = process.execArgv.join('\0').match(/(?<=--env-file(?:-if-exists)?[=\0])[^\0]+/g) || [];
   return files.reduce((options, file) => {
@@ -167,7 +176,10 @@ function optionsInEnvFiles() {
   }, '');
 }
 
-/** Node ignores NODE_OPTIONS in an env file if the variable is set. If only this hook set it, re-execute Node. */
+/**
+ * Node ignores NODE_OPTIONS in an env file if the variable is already set. If it was set only to load this hook,
+ * re-execute Node so that the file's options apply.
+ */
 function restoreEnvFileOptions() {
   const own = process.env.NODE_OPTIONS || '';
   const lost = /^--require=(?:"[^"]*"|\S*)$/.test(own) && optionsInEnvFiles();

@@ -1,4 +1,5 @@
-// Converts Envoy's descriptors to a call: the capacity required to allow it, and the amount to charge.
+// Converts Envoy's descriptors to a call. The result gives the capacity needed to allow the call, and the amount to
+// charge.
 
 import { create } from '@bufbuild/protobuf';
 import { UNKNOWN } from '../../../../core/call/call.ts';
@@ -43,7 +44,7 @@ const NAME_KEYS: readonly string[] = ['agent', 'user', 'session', 'tool', 'model
 /** The key prefix for tags: the descriptor entry `tag:NAME` sets the tag NAME. */
 const TAG = 'tag:';
 
-/** The values of the entry `unit`, which specifies what the hits of its descriptor count. */
+/** The valid values of the `unit` descriptor entry. That entry specifies what the descriptor's hits count. */
 const HIT_UNITS = [
   'requests',
   'input_tokens',

@@ -76,9 +76,9 @@ const CLOSED: CallerConnection = { id: 0, isOpen: false };
 const MAX_CALLERS = 10_000;
 
 /**
- * Counts, for each agent and user, the allowed calls whose tokens have not been reported yet. agentgateway sends its
- * estimate before a call in the same format as its report afterwards, and only this count tells them apart. If the
- * count is too high, a denied call is charged. If it is too low, as after a restart, a reported total that exceeds the
+ * Counts the allowed calls whose tokens have not been reported yet, per agent and user. agentgateway uses the same
+ * format for the estimate before a call and for the report after it, so only this count can tell them apart. If the
+ * count is too high, a denied call is charged. If it is too low, for example after a restart, a report that exceeds the
  * limit is not charged.
  */
 class DueReports {

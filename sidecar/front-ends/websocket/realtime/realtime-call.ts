@@ -1,4 +1,4 @@
-// What is known about a realtime call before it runs: its model, and the response that it follows.
+// What is known about a realtime call before it runs: its model, and the preceding response.
 
 import type { MediaTokens, Usage } from '../../../../core/call/usage.ts';
 import type { CallRequest } from '../../../call/call-request.ts';
@@ -17,8 +17,8 @@ type KnownSocket = Pick<Handshake, 'context' | 'request'>;
 type KnownCall = { readonly [Name in 'model' | 'served' | 'previous']?: string | undefined };
 
 /**
- * The endpoint for realtime calls. They are marked unbounded, because nothing caps the audio that the provider has
- * buffered, so strict limits deny them.
+ * The endpoint for realtime calls. These calls are marked as unbounded, because nothing caps the audio that the
+ * provider has buffered. Strict limits therefore deny them.
  */
 const REQUESTS = changeFacts(responses, ({ calls, body }) => ({
   body,
@@ -36,8 +36,8 @@ let count = 0;
 export class RealtimeCall {
   readonly reader = new RealtimeUsage();
   /**
-   * A placeholder body, since the real input is at the provider. Each is unique, so that calls are not mistaken for
-   * repeats.
+   * A placeholder body, because the provider stores the real input. Each placeholder is unique, so that calls are not
+   * mistaken for repeats.
    */
   readonly body: Buffer;
   /** The endpoint that meters the call; undefined if its cost cannot be determined. */
@@ -65,13 +65,13 @@ export class RealtimeCall {
 }
 
 /**
- * Whether the call can be metered. False if audio would be charged at the price of text, which is a fraction of the
- * bill.
+ * Whether the call can be metered. Returns false if audio would be charged at the text price, because that would cover
+ * only a fraction of the bill.
  */
 function isReadable({ context, request }: KnownSocket, { model, served }: KnownCall): boolean {
   if (model === undefined) return false;
   const { seller } = request.upstream;
-  // The model behind a deployment is known once the session has opened.
+  // The model behind a deployment name is not known until the session has opened.
   if (seller?.billing === 'time' || (seller?.billing === 'deployment' && served === undefined)) return true;
   const price = context.prices.of(model, { served, seller });
   return price === undefined || price.isWithoutTokens === true || price.media?.audio !== undefined;
@@ -118,7 +118,10 @@ export class RealtimeUsage implements UsageReader {
   }
 }
 
-/** Cached tokens are part of `input_tokens`, and of the count for their modality. */
+/**
+ * Converts a realtime usage report. Cached tokens are included both in `input_tokens` and in the count for their
+ * modality.
+ */
 function toUsage(usage: unknown): Usage | undefined {
   if (!isMap(usage) || !hasCounts(usage)) return undefined;
   const input = mapOf(usage.input_token_details);

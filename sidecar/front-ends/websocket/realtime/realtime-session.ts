@@ -1,7 +1,9 @@
-// OpenAI's realtime API. Each response is a call, and so is each transcription of the agent's audio.
+// Governs a session of OpenAI's realtime API. Each response is a call, and so is each transcription of the agent's
+// audio.
 //
-// A `response.create` is decided before it is sent. A response that the provider starts, because it has detected the
-// end of speech, is decided when it is announced. Its events wait for that decision, and a denial ends the session.
+// A `response.create` is decided before it is sent. The provider also starts responses by itself when it detects the
+// end of speech. Such a response is decided when the provider announces it. Its events wait for that decision, and a
+// denial ends the session.
 
 import { malformed } from '../../../call/denials.ts';
 import { type JsonObject, mapOf, parseJson, textOf } from '../../../protocol/json/json.ts';
@@ -16,7 +18,7 @@ import { RealtimeCall } from './realtime-call.ts';
 import { MAY_HAVE_CALL, ToolGate } from './tool-gate.ts';
 import { closeDenied, closeIfForbidden, toolDenialOf, toRealtimeError } from './voice-denials.ts';
 
-/** Reading from the agent pauses when this many responses await the provider's announcement. */
+/** Reading from the agent pauses when this many responses have been requested but not yet announced by the provider. */
 const MAX_UNANNOUNCED = 64;
 const MAX_ENDED = 16;
 
@@ -64,11 +66,12 @@ export class RealtimeSession implements Session {
     const socket = this.#socket;
     const { data } = message;
     const type = typeOf(data);
-    // The provider runs the tools of MCP servers itself. It lists them before it calls any.
+    // The provider runs MCP tools itself, so they cannot be withheld. Check at the first MCP event, because the
+    // provider lists the tools before it calls any.
     const toolDenial = type.includes('mcp_') ? toolDenialOf(socket.context) : undefined;
     if (toolDenial !== undefined) closeDenied(socket, socket.record(toolDenial));
     else if (type === 'response.created') this.#announce(message);
-    // A finished response has already had its calls decided and its usage counted.
+    // Skip events of a finished response, because its calls have already been decided and its usage counted.
     else if (!MAY_HAVE_CALL.test(type) || !this.#hasEnded(responseIdOf(EventFields.of(data)))) {
       this.#tools.pass(type, message);
       if (type.startsWith('response.') && type.endsWith('.delta')) this.#readDelta(type, data);
@@ -132,8 +135,8 @@ export class RealtimeSession implements Session {
     const begin = (response: OpenResponse): void => {
       this.#running.set(id, response);
       this.#tools.pass('response.created', message);
-      // From here on the provider bills the response, even if it is aborted. Deferred, because the send may still be in
-      // progress.
+      // From here on the provider bills the response, even if it is aborted. Mark it as started in a microtask, because
+      // the send may still be in progress.
       queueMicrotask(() => response.call.receive(NO_BYTES, false));
     };
     const requested = this.#unannounced.shift();
@@ -153,7 +156,7 @@ export class RealtimeSession implements Session {
   #adopt(metered: RealtimeCall, allowed: (call: SocketCall) => void): void {
     const socket = this.#socket;
     const deny = (denial: HttpResponse): void => {
-      // The provider bills the call regardless.
+      // Charge the call even if it was not allowed, because the provider bills it regardless.
       if (!call.wasSent) socket.context.governor.charge(metered.toRequest(socket));
       closeDenied(socket, denial);
     };
@@ -192,7 +195,10 @@ export class RealtimeSession implements Session {
     open?.call.receive(NO_BYTES, true);
   }
 
-  /** Reads the model behind a deployment, and the transcription model, from the provider's session object. */
+  /**
+   * Reads two models from the provider's session object: the one behind the deployment name, and the transcription
+   * model.
+   */
   #readSession({ model, audio, input_audio_transcription: earlierForm }: JsonObject): void {
     const transcription = mapOf(mapOf(mapOf(audio).input).transcription ?? earlierForm);
     this.#servedModel = textOf(model) || this.#servedModel || this.#model;
@@ -207,8 +213,8 @@ export class RealtimeSession implements Session {
   }
 
   /**
-   * Fails the unannounced response that an error event refers to. If the provider starts that response anyway, it is
-   * decided again when it is announced.
+   * Handles an error event by failing the matching response, which the provider has not announced yet. If the provider
+   * starts that response anyway, it is decided again when it is announced.
    */
   #reject(error: JsonObject, event: Buffer): void {
     const at = this.#unannounced.findIndex(({ eventId }) => eventId === textOf(error.event_id));

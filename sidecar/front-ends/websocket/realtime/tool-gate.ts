@@ -26,13 +26,16 @@ export class ToolGate {
   readonly #calls = new Map<unknown, JsonObject>();
   /** Unfinished responses that contain a tool call. */
   readonly #unfinished = new Set<unknown>();
-  /** The results of the calls that were last denied. The provider may add their items to the conversation late. */
+  /**
+   * The error results of the most recently denied calls. They are kept because the provider may add those calls' items
+   * to the conversation late.
+   */
   #denied: ReadonlyMap<unknown, unknown> = new Map();
   #isCompleted = false;
   #followUps = 0;
   #decisions: ToolDecisions | undefined;
 
-  /** `toFollowUp` starts a response, after all calls of the last one were withheld. */
+  /** `sendFollowUp` starts a new response. It is called when all tool calls in the previous response were withheld. */
   constructor(socket: ProxiedSocket, model: string, sendFollowUp: () => void) {
     this.#socket = socket;
     this.#model = model;
@@ -94,13 +97,13 @@ export class ToolGate {
           if (denial !== undefined)
             results.set(item.id, toResult(item, toErrorText(textOf(item.name), denial)));
         }
-        // Deferred, because the governor may be waking other calls.
+        // Release the events in a microtask, because the governor may be waking other calls.
         queueMicrotask(() => this.#socket.agent.isOpen && this.#release(results));
       },
     );
   }
 
-  /** `results` has the error result of each denied call, by the id of its item. */
+  /** Releases the buffered events. `results` maps the item id of each denied call to its error result. */
   #release(results: ReadonlyMap<unknown, JsonObject>): void {
     const socket = this.#socket;
     const isNoneLeft = results.size === this.#calls.size;
@@ -115,7 +118,8 @@ export class ToolGate {
       const data = Buffer.from(JSON.stringify({ type: 'conversation.item.create', item }));
       socket.toUpstream({ data, isBinary: false });
     }
-    // An agent that received a tool call starts the next response itself.
+    // Send a follow-up only if all tool calls were withheld. An agent that receives a tool call starts the next
+    // response itself.
     this.#followUps = isNoneLeft ? this.#followUps + 1 : 0;
     if (isNoneLeft && this.#isCompleted && this.#followUps <= MAX_FOLLOW_UPS) this.#sendFollowUp();
     socket.upstream.resumeDelivery(this);

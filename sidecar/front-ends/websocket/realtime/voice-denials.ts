@@ -17,14 +17,17 @@ const TOOLS_UNGOVERNED = denial(
   'A rule on tools is enforced, and the tool calls of this session cannot be withheld: use realtime with function tools alone, or run this agent without such a rule.',
 );
 
-/** Returns a denial if tool calls that the sidecar cannot withhold would bypass a rule. */
+/**
+ * Returns a denial if an enforced rule applies to tool calls. Use it for tool calls that the sidecar cannot withhold,
+ * because they would bypass that rule.
+ */
 export function toolDenialOf({ governor }: Handshake['context']): Denial | undefined {
   return governor.active.readsToolCallsInResponses && governor.active.hasEnforcedToolRules
     ? TOOLS_UNGOVERNED
     : undefined;
 }
 
-/** Why this call would be denied now. Charges nothing. */
+/** Returns the denial that this call would get now, if any. Charges nothing. */
 export function previewDenialOf(
   socket: Pick<Handshake, 'context' | 'caller'>,
   call: RealtimeCall,
@@ -33,7 +36,7 @@ export function previewDenialOf(
   return preview.kind === 'deny' ? preview.denial : undefined;
 }
 
-/** Ends the session if this call is now forbidden, by a stop or by a policy that was added after the session opened. */
+/** Ends the session if this call has become forbidden since the session opened, because of a stop or a new policy. */
 export function closeIfForbidden(socket: ProxiedSocket, call: RealtimeCall): void {
   if (socket.isClosing) return;
   const found = previewDenialOf(socket, call);
@@ -48,8 +51,8 @@ export function toRealtimeError({ body }: HttpResponse, eventId = ''): string {
 }
 
 /**
- * Sends the denial and closes with 1008, or with 1011 if the upstream has failed. Gemini Live has no error event: its
- * clients show the close reason.
+ * Sends the denial and closes the socket with code 1008, or with 1011 if the upstream has failed. Gemini Live has no
+ * error event, so its clients show the close reason instead.
  */
 export function closeDenied(socket: ProxiedSocket, response: HttpResponse): void {
   if (!socket.request.target.path.includes('BidiGenerate'))

@@ -1,4 +1,5 @@
-// Chooses how a voice session is governed: per response if its URL names the model, otherwise as a single call.
+// Chooses how a voice session is governed. If its URL names the model, each response is a call. Otherwise the entire
+// session is a single call.
 
 import type { Denial } from '../../../../core/denial/denial.ts';
 import { NO_BYTES } from '../../../transport/http1/body-piece.ts';
@@ -24,8 +25,8 @@ export function openVoiceSession(socket: ProxiedSocket): Session {
 }
 
 /**
- * Returns the session's model. Undefined for a transcription-only session, or one that joins a call whose audio uses
- * another transport.
+ * Returns the session's model. Returns undefined if the session only transcribes, or if it joins a call that carries
+ * its audio over another transport.
  */
 function modelOf({ kind, target: { pathAndQuery } }: SocketRequest): string | undefined {
   const query = new URLSearchParams(pathAndQuery.slice(pathAndQuery.indexOf('?') + 1));

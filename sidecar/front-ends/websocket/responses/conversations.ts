@@ -9,20 +9,23 @@ export type StoredConversation = {
   readonly id: string;
   /** The conversation items as seen by the agent, as comma-separated JSON objects. */
   readonly items: Buffer;
-  /** The JSON value of `previous_response_id` that refers to the history before these items. */
+  /** The `previous_response_id`, as JSON, of the history that precedes `items`. */
   readonly root: string;
   /** The model used upstream; undefined if the response was modified before the agent received it. */
   readonly model: string | undefined;
 };
 
-/** Keeps the latest conversation of each lane (`stream_id`), until its memory is needed for another body. */
+/**
+ * Keeps the latest conversation for each lane (`stream_id`). A conversation is evicted when its memory is needed for
+ * another body.
+ */
 export class Conversations {
   /** Maximum size of one conversation. */
   readonly maxBytes: number;
   readonly #memory: BodyMemory;
   /**
-   * Entries are wrappers that get cleared, because a Map's old hash tables stay in V8's old generation and retain their
-   * values.
+   * Each value is a wrapper that is cleared on removal, because a Map's old hash tables stay in V8's old generation and
+   * retain their values.
    */
   readonly #byLane = new Map<object, { kept: StoredConversation | undefined; readonly claim: Claim }>();
 

@@ -1,5 +1,5 @@
-// A `response.create` event in two forms: with its full history, for the decision, and in the shortest form that the
-// upstream accepts.
+// Represents a `response.create` event in two forms. The decision uses the form with the full history. The upstream
+// receives the shortest form that it accepts.
 
 import { type JsonObject, mapsOf } from '../../../protocol/json/json.ts';
 import { RequestDocument } from '../../../protocol/tool-calls/request-document.ts';
@@ -15,7 +15,10 @@ const PREVIOUS = 'previous_response_id';
 export class CreateEvent {
   /** The event as an agent would send it over HTTP. */
   readonly whole: Buffer;
-  /** The `previous_response_id` that precedes the known history. See `StoredConversation.root`. */
+  /**
+   * The `previous_response_id` of the history that precedes the items known to the sidecar. See
+   * `StoredConversation.root`.
+   */
   readonly root: string;
   readonly #given: EventFields;
   /** The conversation that `whole` starts with. */
@@ -33,15 +36,15 @@ export class CreateEvent {
     this.root = this.#earlier?.root ?? (given.value(PREVIOUS).toString() || 'null');
   }
 
-  /** The items of the conversation after a response with this output. */
+  /** Returns the conversation's items, with this response output appended. */
   itemsWith(output: readonly Buffer[]): Buffer {
     return joinItems([this.#earlier?.items, itemsOf(this.#given), ...output]);
   }
 
   /**
-   * Returns the upstream message and its model. `decided` is `whole`, possibly edited by the sidecar. The history is
-   * omitted if the upstream already has it. A follow-up always includes it, because the upstream keeps only its latest
-   * response.
+   * Returns the message to send upstream, and its model. `decided` is the `whole` event, possibly edited by the
+   * sidecar. The history is omitted if the upstream already has it. A follow-up request always includes the history,
+   * because the upstream keeps only its latest response.
    */
   toSent(decided: Buffer, isFollowUp: boolean): { readonly message: Buffer; readonly model: string } {
     const given = this.#given;
@@ -86,7 +89,7 @@ function joinItems(lists: readonly (Buffer | undefined)[]): Buffer {
   return Buffer.concat(parts.slice(1));
 }
 
-/** Replaces the previous response and the input. All other bytes are preserved. */
+/** Replaces the event's `previous_response_id` and `input`. All other bytes are preserved. */
 function withInput(
   event: EventFields,
   previous: string,
@@ -110,8 +113,8 @@ function withInput(
 }
 
 /**
- * Prepares a full history for resending. Removes reasoning items that are neither stored nor encrypted, and the ids
- * that depend on them, because they cannot be sent back.
+ * Prepares a full history for resending. Reasoning items that are neither stored nor encrypted cannot be sent back, so
+ * they are removed, along with the ids that depend on them.
  */
 function toReplayed(event: Buffer): Buffer {
   if (!event.includes('"reasoning"')) return event;

@@ -10,9 +10,9 @@ import type { EventFields } from '../event-fields.ts';
 /**
  * Renders a denial as an error event. Codex reads `headers` next to the error, whereas the SDKs declare them inside it.
  *
- * Codex (observed with 0.177) needs two special cases. It gives up after an error event with status 429, but waits
- * after a failed response with the same error. It retries a call twelve times after 403, and never after 400, for which
- * it prints the entire event.
+ * Codex (observed with 0.177) needs two special cases:
+ * - It gives up after an error event with status 429, but waits if the same error arrives as a failed response.
+ * - It retries a call twelve times after a 403. After a 400 it never retries, and prints the entire event.
  */
 export function toErrorEvent({ status, headers: given, body }: HttpResponse, userAgent = ''): string {
   const headers = Object.fromEntries(given);
@@ -40,7 +40,7 @@ export function toErrorEvent({ status, headers: given, body }: HttpResponse, use
   return JSON.stringify({ type: 'error', status, error, headers });
 }
 
-/** The status and the headers in an upstream's error event. The status is undefined if it has none. */
+/** Reads the status and headers from an upstream's error event. The status is undefined if the event has none. */
 export function readErrorEvent(event: Buffer): {
   readonly status: number | undefined;
   readonly fields: Fields;
@@ -54,8 +54,8 @@ export function readErrorEvent(event: Buffer): {
 }
 
 /**
- * Rejects a `response.steer` in the same way as a model that does not support steering. Otherwise the upstream would
- * start a new response, which could be neither held nor capped.
+ * Rejects a `response.steer` with the error that a model without steering support would return. If the event were
+ * forwarded, the upstream would start a new response that could be neither held nor capped.
  */
 export function toSteerFailure(steer: EventFields): string {
   const error = {

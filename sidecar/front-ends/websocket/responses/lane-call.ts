@@ -1,4 +1,5 @@
-// The call of one `response.create`: sends it when it is allowed, forwards its events, and records its output.
+// Handles the call for one `response.create` event. It sends the call once it is allowed, forwards the response events,
+// and records the output.
 
 import { crc32 } from 'node:zlib';
 import { LAST_TYPE } from '../../../protocol/openai/responses/tools/rewriter.ts';
@@ -27,7 +28,10 @@ type CallLane = {
   /** Sends an event to the agent. */
   deliver(event: Buffer): void;
   deny(denial: HttpResponse): void;
-  /** Called once. `conversation` is undefined unless the agent can continue from a response. */
+  /**
+   * Called once, when the call ends. `conversation` is set only if the agent can continue the conversation from this
+   * response.
+   */
   ended(conversation: StoredConversation | undefined): void;
 };
 
@@ -71,7 +75,8 @@ export class LaneCall {
   }
 
   /**
-   * Call when the agent modifies the running response, since the history can then no longer be rebuilt from its events.
+   * Discards the recorded output. Call it when the agent modifies the running response, because the history can then no
+   * longer be rebuilt from the events.
    */
   forgetOutput(): void {
     this.#output = undefined;

@@ -1,11 +1,11 @@
-// Distinguishes the events of a lane's current turn from late events for a response that has already ended.
+// Detects late events on a lane, which belong to a response that has already ended and not to the current turn.
 
 import { LAST_TYPE } from '../../../protocol/openai/responses/tools/rewriter.ts';
 import { EventFields, responseIdOf, TEXT_DELTA } from '../event-fields.ts';
 
 export const ERROR_TYPE = /^(?:response\.)?error$/;
 
-/** Events that cannot start a response on a server that sends `response.created`. */
+/** If a server sends `response.created`, these events can never be the first event of a response. */
 const NEVER_FIRST = /\.(?:added|delta|done)$/;
 
 const MAX_IDS = 16;
@@ -26,8 +26,8 @@ export class LaneTurns {
   }
 
   /**
-   * Whether an event belongs to a finished response. Call it for each response event, in order. Mid-response, only
-   * possible terminal events are parsed.
+   * Whether an event belongs to a finished response. Call it for each response event, in order. While a response is
+   * running, an event is parsed only if it might end that response.
    */
   isLate(type: string, bytes: Buffer, isRunning: boolean): boolean {
     const isWithin = isRunning && this.#isNamed;
@@ -42,7 +42,8 @@ export class LaneTurns {
 
   #isOfEnded(type: string, id: string, event: EventFields | undefined): boolean {
     if (id !== '') return type !== 'response.created' && this.#ids.includes(id);
-    // Any other error applies to the new request, or to the socket itself.
+    // An error is late only if it continues the finished response's sequence numbers and has no status. Any other error
+    // applies to the new request, or to the socket itself.
     if (ERROR_TYPE.test(type)) return numberOf(event) === this.#nextNumber && !event?.span('status');
     return this.#wasAnnounced && NEVER_FIRST.test(type);
   }

@@ -26,8 +26,8 @@ const MAX_WAITING = 64;
 const CONTROLS: ReadonlySet<string> = new Set(['response.interrupt', 'response.inject', 'response.cancel']);
 
 /**
- * Upstream events that belong to a response, or whose type cannot be read. Others, such as the replies to `CONTROLS`,
- * are forwarded immediately.
+ * Matches upstream events that belong to a response, and events with an unreadable type. Other events, such as the
+ * replies to `CONTROLS`, are forwarded immediately.
  */
 const RESPONSE_EVENT = /^(?:$|error$|response\.(?!interrupt\.|inject\.|steer\.))/;
 
@@ -55,14 +55,14 @@ export class ResponsesSession implements Session {
   readonly #socket: ProxiedSocket;
   readonly #conversations: Conversations;
   readonly #endpoint: Endpoint;
-  /** Keyed by `stream_id`; '' is the lane of events without one. */
+  /** Keyed by `stream_id`. Events without a `stream_id` use the key ''. */
   readonly #lanes = new Map<string, Lane>();
   /** Totals of the queued events across all lanes. */
   readonly #waiting = { events: 0, bytes: 0 };
   #hasNamedLanes = false;
   /**
-   * The text events of one call that arrived in one read. They are passed to its `Exchange` together, as they are over
-   * HTTP.
+   * One call's text events from a single socket read. They are passed to the call's `Exchange` together, as they would
+   * be over HTTP.
    */
   #text: { readonly call: LaneCall; readonly events: Buffer[] } | undefined;
 
@@ -99,7 +99,7 @@ export class ResponsesSession implements Session {
     const type = typeOf(data);
     const lane = this.#lanes.get(this.#hasNamedLanes ? laneOf(data) : '');
     const call = lane?.call;
-    // The agent would mistake a late event for part of its next turn.
+    // Drop late events, because the agent would mistake them for part of its next turn.
     const isResponseEvent = type === TEXT_DELTA || RESPONSE_EVENT.test(type);
     if (!isResponseEvent || !lane?.turns.isLate(type, data, call?.isRunning === true))
       this.#pass(type, message, call);
@@ -215,7 +215,7 @@ function laneOf(event: Buffer): string {
 // Codex opens each socket with a warm-up: a `response.create` that generates nothing. Codex works equally well if it is
 // skipped.
 
-/** Whether this is a Codex warm-up that would take request quota or a queue position from the next call. */
+/** Whether this is a Codex warm-up that would use up request quota, or a queue position, that the next call needs. */
 function isCostlyWarmUp(
   { context, caller }: Pick<Handshake, 'context' | 'caller'>,
   endpoint: Endpoint,
