@@ -43,7 +43,7 @@ export function changeEndpoint(
   return route?.kind === 'metered' ? { ...route, endpoint: change(route.endpoint) } : route;
 }
 
-/** The route of a path that names the model. */
+/** Returns the route with its model set to `model`. Used when the model name is in the path. */
 export function routeToModel(route: Route | undefined, model: string): Route | undefined {
   return changeEndpoint(route, (endpoint) => changeModel(endpoint, () => model));
 }

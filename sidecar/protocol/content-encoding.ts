@@ -1,4 +1,5 @@
-// Decodes compressed bodies (RFC 9110, section 8.4.1) into copies of bounded size, which are only used for parsing.
+// Decodes compressed bodies (RFC 9110, section 8.4.1). The decoded copy has a bounded size, and is used only for
+// parsing.
 
 import type { Transform } from 'node:stream';
 import { promisify } from 'node:util';
@@ -41,8 +42,8 @@ export type DecodedBody =
 export const MAX_RATIO = 100;
 const SMALL_REQUEST_BYTES = 65_536;
 /**
- * Responses up to this size are exempt from the ratio check. A model that repeats itself up to its cap compresses
- * 1000:1, and produces the most expensive response.
+ * Responses up to this size are exempt from the ratio check. If a model repeats itself until it reaches its output cap,
+ * the response compresses 1000:1, and it is also the most expensive kind of response.
  */
 const SMALL_RESPONSE_BYTES = 32 * 1_048_576;
 
@@ -90,7 +91,7 @@ export async function decodeRequestBody(
   }
 }
 
-/** The largest result of `decodeRequestBody`. */
+/** Returns the maximum size that `decodeRequestBody` can produce for a body of `sentBytes`. */
 export function maxDecodedBytes(sentBytes: number, maxBytes: number): number {
   return Math.min(maxBytes, Math.max(SMALL_REQUEST_BYTES, MAX_RATIO * sentBytes));
 }
@@ -164,7 +165,7 @@ function decode(coding: ReadableCoding, body: Buffer, maxOutputLength: number): 
   return promisify(isZlib(body) ? inflate : inflateRaw)(body, options);
 }
 
-/** The largest decoded size that is accepted for `encodedBytes` of a response. */
+/** Returns the maximum decoded size allowed for a response with `encodedBytes` compressed bytes. */
 export function maxResponseBytes(encodedBytes: number): number {
   return Math.max(SMALL_RESPONSE_BYTES, MAX_RATIO * encodedBytes);
 }

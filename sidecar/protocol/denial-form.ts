@@ -1,4 +1,4 @@
-// Adapts a denial for a client that would not display the text of the standard error.
+// Adapts a denial for clients that do not display the message of a standard error response.
 
 import type { Denial } from '../../core/denial/denial.ts';
 import { toCause, toShortMessage } from '../../core/denial/message.ts';
@@ -56,7 +56,7 @@ export function applyForm(
 }
 
 function codeOf(usual: unknown, { code, hasNumericCode }: DenialForm, status: number): unknown {
-  // Google's errors repeat the status.
+  // In Google's error format, `code` is the numeric HTTP status.
   if (hasNumericCode || typeof usual === 'number') return status;
   return usual && (code ?? usual);
 }

@@ -5,13 +5,15 @@ const LINE_FEED = 0x0a;
 const EMPTY_LINE = /(?<=\n)\n|(?<=[\r\n])\r\n?/g;
 
 /**
- * The tail of a stream at its start, or between events. A tail is at most the last three bytes of the stream so far.
+ * The value of a stream's tail at the start of the stream and between events. The tail is the last bytes seen so far,
+ * at most three.
  */
 export const BETWEEN_EVENTS = '\n\n';
 
 /**
- * The offsets in `chunk` at which events end, given the tail of the stream before it. They include 0 if the chunk starts
- * between events. If the CRLF of an empty line is split between two chunks, both its CR and its LF count as an end.
+ * Returns the offsets in `chunk` at which events end. `tail` is the last bytes of the stream before this chunk. The
+ * result includes 0 if the chunk starts between events. If the CRLF of an empty line is split between two chunks, both
+ * its CR and its LF count as an end.
  */
 export function eventEnds(chunk: string, tail: string): number[] {
   const ends: number[] = [];
@@ -29,8 +31,9 @@ export function eventEnds(chunk: string, tail: string): number[] {
 }
 
 /**
- * Like `eventEnds`, for a caller that inserts events. A final CR after a CRLF does not count as an end yet, because its
- * LF is about to follow, and some clients split only at two identical line endings.
+ * Like `eventEnds`, but for a caller that inserts events. If the chunk ends in CRLF followed by CR, the event has not
+ * ended yet, because an LF is about to follow. This matters because some clients split events only at two identical
+ * line endings.
  */
 export function insertionPoints(chunk: string, tail: string): number[] {
   const ends = eventEnds(chunk, tail);

@@ -1,4 +1,5 @@
-// Finds the system instructions in a model request. They identify the agent when its headers name only a library.
+// Finds the system instructions in a model request. They identify the agent if the request headers reveal only its HTTP
+// library or SDK.
 
 import { CLIENTS, type Client } from '../../lib/agent-env/clients.ts';
 

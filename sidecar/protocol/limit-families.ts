@@ -7,7 +7,10 @@ import type { Denial, Violation } from '../../core/denial/denial.ts';
 import { announcedWait } from '../../core/denial/retry-after.ts';
 import { countedViolations } from '../../core/denial/violation.ts';
 
-/** A family and the units that it counts. Units in no family have no header in that dialect. */
+/**
+ * A family of rate limit headers, and the units that it covers. If a unit belongs to no family, the dialect has no
+ * header for it.
+ */
 export type LimitFamily = { readonly name: string; readonly units: readonly Unit[] };
 
 /** The values that a dialect reports for one family, as whole numbers. */
@@ -15,11 +18,14 @@ export type FamilyReading = {
   readonly family: string;
   readonly limit: number;
   readonly remaining: number;
-  /** Known only for the binding limit. For the others, the announced wait is only an upper bound. */
+  /**
+   * The time until the limit resets. It is set only for the binding limit, because the denial's wait time is only an
+   * upper bound for the other limits.
+   */
   readonly resetMs: number | undefined;
 };
 
-/** The first violated limit of each family that has one, in the order of the families. */
+/** Returns the first violated limit in each family, in family order. Families without a violation are omitted. */
 export function readFamilies(denial: Denial, families: readonly LimitFamily[]): readonly FamilyReading[] {
   return families.flatMap(({ name, units }) => {
     const violation = countedViolations(denial).find(({ unit }) => units.includes(unit));

@@ -3,7 +3,10 @@
 import type { CallFacts } from './protocol.ts';
 import { toTier } from './tier.ts';
 
-/** Completes the facts parsed from a body with the fields that all model calls share. Normalizes the tier. */
+/**
+ * Builds a model call from the attributes parsed from its body. Adds the fields that all model calls share, and
+ * normalizes the tier.
+ */
 export function toModelCall(parsed: Omit<CallFacts, 'kind' | 'tools' | 'args'>): CallFacts {
   return { ...parsed, tier: toTier(parsed.tier), kind: 'LLM', tools: NO_TOOLS, args: undefined };
 }

@@ -1,4 +1,4 @@
-// Suggests an `--upstream` flag for a local model server that was configured only as OpenAI's or Anthropic's base URL.
+// Suggests an `--upstream` flag when the OpenAI or Anthropic base URL points to a local model server.
 
 import { isLoopback } from '../../lib/runtime/loopback.ts';
 
@@ -10,8 +10,8 @@ const APIS: ReadonlyMap<string, string> = new Map([
 ]);
 
 /**
- * Returns the flag for the server at `url`, with the other APIs that it might speak. Undefined unless the URL is on
- * loopback.
+ * Returns the suggested flag for the server at `url`, and mentions other APIs that the server might use. Returns
+ * undefined unless the URL is a loopback address.
  */
 export function ownServerFlag(upstream: string, url: URL): string | undefined {
   const hasLocalModels = upstream === 'openai' || upstream === 'anthropic';

@@ -44,7 +44,7 @@ export type Route =
   | { readonly kind: 'unparsed'; readonly paid: boolean; readonly tools?: readonly string[] }
   | { readonly kind: 'invalid'; readonly problem: string };
 
-/** The values of a request's `Service.modelHeaders`, among others, by lower-case name. */
+/** Request header values by lower-case name. They include at least the headers in `Service.modelHeaders`. */
 export type RouteHeaders = ReadonlyMap<string, string>;
 
 /** The attributes of one call, parsed from its request. They never include prompt text. */
@@ -53,16 +53,16 @@ export type CallFacts = {
   /** The model name, at most 256 printable characters; '' if absent. */
   readonly model: string;
   /**
-   * The models that the call can run besides `model`, such as fallbacks. Limits apply to each, and are charged for those
-   * that ran. `OtherModelReader` collects them.
+   * The models that the call can run besides `model`, such as fallbacks. The limits of all these models are checked,
+   * but only the models that ran are charged. `OtherModelReader` collects them.
    */
   readonly otherModels?: readonly OtherModel[] | undefined;
   /** Every name by which a policy may refer to the tool, the usual one first. Empty if this is not a tool call. */
   readonly tools: readonly string[];
   readonly pathTool?: Call['pathTool'];
   /**
-   * Called when the call ends. Returns true if the response showed that the request was not a call of this tool, in
-   * which case nothing is charged.
+   * Called when the call ends. Returns true if the response showed that the request did not actually call this tool. In
+   * that case nothing is charged.
    */
   readonly isRefunded?: (() => boolean) | undefined;
   /**
@@ -71,8 +71,8 @@ export type CallFacts = {
    */
   readonly isUnrun?: ((status: number) => boolean) | undefined;
   /**
-   * Set if this call counts the request again as plain HTTP, in case the server treats it that way. The value explains
-   * this to the client.
+   * Set if this call counts the request a second time as plain HTTP, because the server might treat it that way. The
+   * value is the explanation shown to the client.
    */
   readonly httpFallbackReason?: string;
   /** The price of a tool call, if its client declares one. */
@@ -85,9 +85,9 @@ export type CallFacts = {
   readonly user: string | undefined;
   /** The protocol's own field for the session; undefined when absent. */
   readonly session: string | undefined;
-  /** The id of the conversation that the provider stores and adds this call to. */
+  /** The id of the provider-stored conversation that this call is added to. */
   readonly conversation?: string | undefined;
-  /** The id of the earlier response, stored at the provider, that this call continues. */
+  /** The id of the earlier response that this call continues. The provider stores that response. */
   readonly previousResponseId?: string | undefined;
   /** Explicit cap on output tokens, times the number of choices; undefined when the caller set none. */
   readonly maxOutputTokens: number | undefined;
@@ -116,30 +116,35 @@ export type ReportedCharge = {
 
 /** The attributes parsed from a request body. */
 export type RequestFacts = {
-  /** Either all calls are allowed or none. At most one is a model call, because a response reports the usage of one. */
+  /**
+   * The calls in the request, which are allowed or denied together. At most one is a model call, because a response
+   * reports usage for only one model call.
+   */
   readonly calls: readonly CallFacts[];
   readonly stream: boolean;
-  /** Whether the provider is asked to keep running after its response, and reports the usage when it is polled. */
+  /**
+   * Whether the call runs in the background. The provider then keeps running after it responds, and reports the usage
+   * when it is polled.
+   */
   readonly background: boolean;
   /** The bytes exactly as received. */
   readonly body: Buffer;
   /**
-   * The start and end offset of each history item in the decoded body, or of a single input text. Set by endpoints with
-   * `turns`.
+   * The start and end offsets of each history item in the decoded body. A single input string counts as one item. Set
+   * by endpoints that have `turns`.
    */
   readonly itemBounds?: readonly number[];
-  /** The edit that makes the body ask for usage in its stream; absent if the provider reports usage anyway. */
+  /** The body edit that requests usage in the response stream. Absent if the provider always reports usage. */
   readonly usageSplice?: Splice | undefined;
   /**
-   * Whether the request contains something that a different model may not accept, such as content stored at the
-   * provider.
+   * Whether the request might fail on a different model, for example because it uses content stored at the provider.
    */
   readonly isTiedToModel?: boolean;
   /** Whether the request keeps the call in one region, at a surcharge. Absent if the upstream decides that. */
   readonly isRegional?: boolean;
   /** The output cap, which the sidecar can lower; absent if the body cannot be edited or the call has no output. */
   readonly output?: OutputField | undefined;
-  /** The number of choices that are requested, over all prompts. Default: 1. */
+  /** The number of choices requested, summed over all prompts. Default: 1. */
   readonly answers?: number | undefined;
 };
 
@@ -228,7 +233,10 @@ export type DenialContext = {
   readonly wallClockMs: number;
   /** The attempt number: X-Stainless-Retry-Count + 1, or 1 without that header. */
   readonly attempt: number;
-  /** The path of the request at its upstream, for a server with several APIs; absent if it is not known. */
+  /**
+   * The upstream path of the request. It selects the error format if a server has several APIs. Absent if it is not
+   * known.
+   */
   readonly path?: string;
   /**
    * The format changes that this client needs in order to display the denial message; absent for the standard format.
@@ -252,7 +260,7 @@ export interface Endpoint {
    * read yet. Absent if bodies are not JSON.
    */
   parseInSteps?(scan: JsonScan): Steps<ParsedRequest>;
-  /** Replaces both methods above if the body may be a form, which depends on the content type. */
+  /** Used instead of the two methods above if the body can be either JSON or a form, depending on the content type. */
   parseContent?(body: Buffer, contentType: string): Steps<ParsedRequest>;
   createUsageReader(requested: ResponseOptions, head: ResponseHeadInfo): UsageReader;
   /** Reads and rewrites tool calls. Absent if the endpoint's responses have none. */
@@ -278,8 +286,8 @@ export interface Protocol {
   route(method: string, path: string): Route | undefined;
   toDenialResponse(denial: Denial, context: DenialContext): HttpResponse;
   /**
-   * Renders the body of a denial response as the last event of a stream from this path. Default: an `error` event with
-   * that body.
+   * Renders a denial body as the final event of a response stream. `path` is the request path. The default is an
+   * `error` event that contains the body.
    */
   toErrorEvent?(body: string, path: string): string;
 }
@@ -297,13 +305,13 @@ export type OutputField = {
   /** Returns the edits that lower every cap field to at most `tokens`. */
   toSplices(tokens: number): readonly Splice[];
   /**
-   * Returns the additional edit that a server needs if it honors only `max_tokens`. Undefined or absent if `toSplices`
-   * is enough for it.
+   * Returns an additional edit for servers that honor only `max_tokens`. Undefined or absent if `toSplices` already
+   * covers those servers.
    */
   toSecondCap?(tokens: number): Splice | undefined;
 };
 
-/** Who bills the calls to an upstream, if the name of a model does not determine its price. */
+/** The party that bills calls to an upstream. It is needed if the model name alone does not determine the price. */
 export type Seller = {
   /** The name of its price list. In a price file, `NAME/MODEL` is the price of a model at this seller. */
   readonly name: string;
@@ -334,7 +342,10 @@ export type Service = {
   readonly freePosts: readonly RegExp[];
   /** Set if its batches are metered. `batchRouteOf` then takes precedence over the protocol's routes. */
   readonly batchApi?: BatchApiName;
-  /** Paths that use a different format if the version is omitted. A POST to one is paid, and is not parsed. */
+  /**
+   * Paths that use a different format if the version prefix is omitted. A POST to such a path counts as paid, and is
+   * not parsed.
+   */
   readonly nativePosts?: RegExp;
   /** Headers that name a session, in order of precedence. `IN_BODY` stands for the session field of the body. */
   readonly sessionNames: readonly string[];
@@ -350,11 +361,14 @@ export type Service = {
   readonly retryCountHeader: string;
   /** Headers in which clients ask for a service tier. */
   readonly tierHeaders?: readonly string[];
-  /** Headers that name the model or ask for a stream, in an API whose body does not. */
+  /** Headers that name the model or request streaming. Used by APIs that do not put these options in the body. */
   readonly modelHeaders?: readonly string[];
   /** Hosts that keep calls in one region, at a surcharge. Absent if the responses report the region themselves. */
   readonly regionalHosts?: RegExp;
-  /** Set if requests to `globalOrigin` must be routed to the host of the region in their path. */
+  /**
+   * Set if the provider has regional hosts. Requests to `globalOrigin` are then routed to the host for the region named
+   * in their path.
+   */
   readonly regions?: { readonly globalOrigin: string; originOf(target: string): string };
   /** Creates the seller of an upstream at this URL. Absent if the name of a model determines its price. */
   sellerAt?(url: URL): Seller;

@@ -46,7 +46,9 @@ import { REGIONS } from './vertex/regions.ts';
 /** A model provider. The sidecar overrides its base URL, so that SDKs send their calls to the sidecar. */
 export type Provider = ProviderAddress &
   Service & {
-    /** The networks, in CIDR notation, in which only this provider receives calls. Absent if it publishes none. */
+    /**
+     * The networks that belong exclusively to this provider, in CIDR notation. Absent if the provider publishes none.
+     */
     readonly ownNetworks?: readonly string[];
     /** Whether calls are covered by a subscription, so that dollar amounts are list-price equivalents. */
     readonly isSubscription?: boolean;
@@ -66,9 +68,13 @@ const STAINLESS = {
 const CLAUDE_CODE = 'x-claude-code-session-id';
 const MCP = 'mcp-session-id';
 /**
- * The headers that name a session, in order of precedence: two Codex headers, the parent session of an opencode
- * subagent, the header that many clients use, and Flyball's own. The parent comes first, so that a subagent counts
- * towards its parent's session.
+ * The headers that name a session, in order of precedence:
+ * - two Codex headers
+ * - the parent session of an opencode subagent
+ * - the header that many clients use
+ * - Flyball's own header
+ *
+ * The parent session takes precedence so that a subagent counts towards its parent's session.
  */
 const SESSION_HEADERS = [
   'session-id',
@@ -211,7 +217,7 @@ export const BUILT_IN_PROVIDERS: readonly Provider[] = [
     ...VERTEX,
     url: new URL(REGIONS.globalOrigin),
     baseUrlVariables: ['GOOGLE_VERTEX_BASE_URL'],
-    // With a base URL, the Python SDK no longer takes the project from the default credentials.
+    // Setting a base URL stops the Python SDK from reading the project from the default credentials.
     usedIfSet: [
       'GOOGLE_CLOUD_PROJECT',
       ['GOOGLE_GENAI_USE_VERTEXAI', 'GOOGLE_API_KEY'],

@@ -71,7 +71,10 @@ function toLimitHeaders(denial: Denial): readonly Header[] {
       ];
 }
 
-/** One state for each violated limit. If a limit has several windows, takes the first, which is the binding one. */
+/**
+ * Returns one state for each violated limit. If a limit has several windows, it uses the first, which is the binding
+ * one.
+ */
 function toStates(denial: Denial): readonly RateLimitState[] {
   const states = new Map<string, RateLimitState>();
   for (const violation of countedViolations(denial)) {
@@ -80,7 +83,8 @@ function toStates(denial: Denial): readonly RateLimitState[] {
     states.set(name, {
       text: toLimitText({ ...violation, name }),
       remaining: violation.remaining,
-      // The announced wait is the binding limit's; for the others it is only an upper bound.
+      // Only the binding limit gets a reset time, because the denial's wait time is only an upper bound for the other
+      // limits.
       resetSeconds: states.size === 0 ? announcedWait(denial)?.seconds : undefined,
       warnUsedPercent: undefined,
     });

@@ -20,12 +20,12 @@ const DISGUISED: Route = {
 type Routes = Pick<Service, 'protocol' | 'version' | 'freePosts' | 'nativePosts'>;
 
 /**
- * Returns the route of a request. `path` has no query; its version prefix is optional. A path is invalid if it is not a
- * model call as written, but a lenient server might treat it as one.
+ * Returns the route of a request. `path` has no query, and its version prefix is optional. A path is invalid if only a
+ * lenient server would treat it as a model call.
  */
 export const routeOf = rememberLast((service: Routes, method: string, path: string): Route => {
   const route = readRoute(service, method, path);
-  // An id may contain encoded slashes, but only if the route is still free for a server that decodes them.
+  // Allow encoded slashes in an id only if the route is still free after they are decoded, as some servers do.
   if (route.kind === 'free' && path.includes('%')) {
     const decoded = readRoute(service, method, path.replaceAll(/%2f/gi, '/'));
     return decoded.kind === 'free' ? route : DISGUISED;

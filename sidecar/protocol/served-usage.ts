@@ -1,4 +1,4 @@
-// Merges a response's usage with its other fields and its headers that affect the price.
+// Adds pricing details to a response's usage. The details come from other fields of the response and from its headers.
 
 import type { Usage } from '../../core/call/usage.ts';
 import { detached, type Fields } from '../transport/http1/fields.ts';
@@ -22,12 +22,12 @@ export function servedUsage(usage: Usage | undefined, served: Served): Usage | u
 }
 
 /**
- * The model and tier reported in response headers. They override those in the usage, so `tier: undefined` means the
- * standard tier.
+ * The model and tier reported in response headers. They override the values in the usage, so `tier: undefined` means
+ * the standard tier.
  */
 export type ServedByHeaders = Pick<Usage, 'model' | 'tier'>;
 
-/** The body of Azure's responses repeats the deployment, and only this header names the model. */
+/** Azure names the model only in this header. The response body just repeats the deployment name. */
 const MODEL = 'x-ms-served-model';
 const GEMINI_TIER = 'x-gemini-service-tier';
 const HEADERS = [MODEL, GEMINI_TIER, ...BEDROCK_TIER_HEADERS];
@@ -36,8 +36,8 @@ const LENGTHS: ReadonlySet<number> = new Set(HEADERS.map((name) => name.length))
 const MODEL_NAME = /^[\w.:@/+-]{1,256}$/;
 
 /**
- * Reads the model and the tier from the headers of any upstream, because gateways pass them on. Undefined if they name
- * neither. The result retains no part of `fields`.
+ * Reads the model and the tier from response headers. This applies to any upstream, because gateways forward these
+ * headers. Returns undefined if the headers name neither. The result retains no part of `fields`.
  */
 export function readServedHeaders(fields: Fields): ServedByHeaders | undefined {
   let served: ServedByHeaders | undefined;

@@ -2,7 +2,7 @@
 
 /**
  * The names of the standard tier. Prepaid capacity (`scale`, `reserved`, `provisioned_throughput`) is not included, so
- * that a price file can price it.
+ * that a price file can give it a separate price.
  */
 const STANDARD: ReadonlySet<string> = new Set(['default', 'standard', 'auto', 'on_demand', 'unspecified']);
 
@@ -12,7 +12,10 @@ const STANDARD: ReadonlySet<string> = new Set(['default', 'standard', 'auto', 'o
  */
 const NAME = /^(?:service_tier_|traffic_type_|on_demand_)?([\w-]{1,64})$/;
 
-/** The name of a tier in price lists, in lower case. Undefined for the standard tier, and for an invalid name. */
+/**
+ * Converts a tier name to the lower-case name used in price lists. Returns undefined for the standard tier and for
+ * invalid names.
+ */
 export function toTier(text: string | undefined): string | undefined {
   if (text === undefined || STANDARD.has(text)) return undefined;
   const tier = NAME.exec(text.toLowerCase())?.[1];

@@ -5,8 +5,10 @@ import type { Usage } from '../../core/call/usage.ts';
 import type { JsonScan } from './json/json-scan.ts';
 
 /**
- * Which field is read: the usage itself, a separate field with the usage of the provider's tools, or the `timings` that
- * llama-server sends alongside the usage.
+ * The kind of field that is being read:
+ * - usage: the usage itself.
+ * - tools: a separate field with the usage of provider tools.
+ * - timings: the `timings` field that llama-server sends alongside the usage.
  */
 export type ReportPart = 'usage' | 'tools' | 'timings';
 
@@ -20,8 +22,8 @@ export interface UsageCollector {
    */
   read(scan: JsonScan, part: ReportPart): (() => void) | undefined;
   /**
-   * Like `read`, for a member outside of the usage that affects the bill. `key` is its name. Every such member of a
-   * response is committed, in their order, but before or after the usage.
+   * Like `read`, but for a billing-related member outside the usage object. `key` is the member's name. All such
+   * members of a response are committed in document order. They may be committed before or after the usage.
    */
   readDetail?(scan: JsonScan, key: string): (() => void) | undefined;
   /** Called instead of `readDetail` for a value that is too long to read. */

@@ -4,7 +4,7 @@ import type { Selectable } from '../../core/policy/plan.ts';
 import { NAMESPACE_NAME_LABEL } from '../../core/policy/value/selector.ts';
 import type { SidecarSettings } from './settings.ts';
 
-/** The labels of the agents of this process, and those of their namespace. */
+/** Returns the agent labels and the namespace labels for this process. */
 export function agentLabels(
   settings: Pick<SidecarSettings, 'labels' | 'namespace' | 'namespaceLabels'>,
 ): Selectable {

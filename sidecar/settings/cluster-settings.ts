@@ -1,5 +1,5 @@
-// Prices, user keys, and whether an agent needs a policy. In a cluster the control plane sends them, because a pod that
-// chose its own could make its calls free or act as any user.
+// The settings that the control plane sends in a cluster: prices, user keys, and whether an agent needs a policy. A pod
+// may not choose these itself, because it could then make its calls free or act as any user.
 
 import { isMap } from '../../core/common/plain-value.ts';
 import type { PriceTable } from '../../core/prices/price-table.ts';
@@ -39,7 +39,10 @@ const TEXT_SETTINGS = {
   userRequiredClaims,
 };
 
-/** The settings by their names under `sidecar` in the chart's values. For a file setting, the file's text is sent. */
+/**
+ * The settings, keyed by their names under `sidecar` in the Helm chart values. If a setting names a file, the file's
+ * content is sent.
+ */
 export const CLUSTER_SETTINGS = { prices, userKeys, userKeysUrl: userKeys, ...TEXT_SETTINGS };
 
 type ClusterSettings = SettingsOf<typeof TEXT_SETTINGS> & {

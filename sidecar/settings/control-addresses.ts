@@ -7,7 +7,7 @@ import { type SettingParser, urls } from '../../lib/runtime/setting-parsers.ts';
 export type ControlAddresses = {
   /** Replica addresses, as HOST:PORT. */
   readonly addresses: readonly string[];
-  /** Applies to all streams. Unencrypted streams are allowed only to this machine. */
+  /** Whether all streams are encrypted. Unencrypted streams are allowed only to addresses on this machine. */
   readonly isEncrypted: boolean;
 };
 
@@ -48,7 +48,7 @@ function addressOf(each: URL): string {
   return each.port === '' ? `${each.host}:${isEncrypted(each) ? 443 : 80}` : each.host;
 }
 
-/** The host of HOST:PORT, an IPv6 address without its brackets. */
+/** Returns the host part of HOST:PORT. Brackets are removed from an IPv6 address. */
 export function hostOf(address: string): string {
   return address.slice(0, address.lastIndexOf(':')).replace(/^\[(.*)\]$/, '$1');
 }

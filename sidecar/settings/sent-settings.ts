@@ -1,5 +1,5 @@
-// The settings that a control plane sends to its sidecars, as text. They persist across restarts, as its policies do.
-// They do not come from variables or ConfigMaps, because a pod's owner could forge those.
+// The settings that a control plane sends to its sidecars, as text. Like policies, they persist across restarts. They
+// do not come from environment variables or ConfigMaps, because a pod's owner could forge those.
 
 import { join } from 'node:path';
 import type { Log } from '../../lib/runtime/log.ts';
@@ -34,8 +34,8 @@ export class SentSettings {
   }
 
   /**
-   * Applies the settings that the connected replicas offer. Replicas differ during a rollout: the current settings stay
-   * active while any replica still offers them.
+   * Applies the settings that the connected replicas offer. Replicas may disagree during a rollout, so the current
+   * settings stay active while any replica still offers them.
    */
   applyOffered(offered: readonly string[]): void {
     const [text] = offered;

@@ -31,7 +31,7 @@ import { controlUrls } from './control-addresses.ts';
 /** The address of a sidecar that uses the default port. */
 export const DEFAULT_ORIGIN = `http://127.0.0.1:${CALL_PORT}`;
 
-/** Parses the labels of a namespace. The label for its name is rejected, because `--namespace` sets it. */
+/** Parses the labels of a namespace. The namespace name label is rejected, because `--namespace` sets it. */
 function namespaceLabels(): SettingParser<ReadonlyMap<string, string>> {
   const inner = pairs('KEY=VALUE', 'team=payments');
   return {

@@ -1,4 +1,4 @@
-// Limits on the state that callers can create in one sidecar, which bound its memory usage.
+// Limits on the state that callers can create in one sidecar. These limits bound the sidecar's memory usage.
 
 /** docs/reference/control-plane.md#bounds-on-keys-and-buffers lists the total memory that these bounds allow. */
 export const DECIDER_BOUNDS = {

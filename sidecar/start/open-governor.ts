@@ -124,8 +124,8 @@ export async function watchPolicies(
   const { governor, metrics, lifecycle, control, saved } = targets;
   const reach = control === undefined ? 'process' : 'cluster';
   /**
-   * Calls are decided under the old policies until the last step. A file change increments the revision; a label change
-   * reapplies the active one.
+   * Calls are decided under the old policies until the last step. A file change increments the revision. A label change
+   * reapplies the active revision.
    */
   function* applyLoad(load: PolicyLoad, published?: number): Steps {
     const agent = control?.labels.current ?? agentLabels(settings);

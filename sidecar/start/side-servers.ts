@@ -30,7 +30,7 @@ export async function serveCalls(
   { proxy, table }: { readonly proxy: HttpProxy; readonly table: UpstreamTable },
 ): Promise<{ readonly port: number; readonly captured: Captured | undefined }> {
   let captured: (Captured & { close(): Promise<void> }) | undefined;
-  // Capture stops after the HTTP port, which drains the captured calls too.
+  // Stop capture after the HTTP port, because stopping the HTTP port also drains the captured calls.
   lifecycle.onStop('capture', async () => captured?.close(), CLOSE_GRACE_MS);
   const port = await proxy.listen('127.0.0.1', settings.port);
   lifecycle.onStop('http proxy', () => proxy.close(settings.grace), settings.grace + CLOSE_GRACE_MS);

@@ -12,7 +12,7 @@ import type { StopSources } from '../steps/stops/stop-sources.ts';
 /** Actions that CLI commands perform directly in the state folder. Only the web UI sends them to a sidecar. */
 const IN_STATE_FOLDER: readonly AdminAction[] = ['stop', 'stopHistory', 'budgetHistory'];
 
-/** Actions whose data is stored by the control plane, if there is one. */
+/** Actions that use data stored in the control plane, if the sidecar has one. */
 const AT_CONTROL_PLANE: readonly AdminAction[] = [
   'approvals',
   'approvalHistory',
@@ -55,7 +55,10 @@ export function createSidecarAdmin(
   };
 }
 
-/** Returns the admin routes for the user at the terminal. A sidecar without a `confirmation`, as in a pod, has none. */
+/**
+ * Returns the admin routes for the user at the terminal. There are no routes if `confirmation` is unset, as it is in a
+ * pod.
+ */
 export function toAdminRoutes(
   stores: SidecarAdminParts,
   history: HistoryReader | undefined,

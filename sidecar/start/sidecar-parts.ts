@@ -19,25 +19,28 @@ export type SidecarParts = HostProgram & {
   /** The URLs of the built-in upstreams, by name. Settings may replace them. */
   readonly upstreams: ReadonlyMap<string, URL>;
   /**
-   * The folder of the budgets that all `flyball run` processes of this user share, unless the setting `state` is given.
-   * If undefined, budgets are not saved.
+   * The folder in which all of this user's `flyball run` processes share their budgets. The `state` setting overrides
+   * it. If undefined, budgets are not saved.
    */
   readonly budgets?: BudgetFolder | undefined;
   /** Measure the cost of cache misses even if no policy detects runaways. That takes some CPU time in each model call. */
   readonly measuresCacheLoss?: boolean | undefined;
-  /** The upstreams that are other sidecars, and that record their calls in the same usage history as this one. */
+  /** The upstreams that are themselves sidecars and write to the same usage history as this sidecar. */
   readonly recordingUpstreams?: ReadonlySet<string> | undefined;
-  /** Whether calls also pass through another sidecar of this user, which may have the same state folder. */
+  /** Whether calls also pass through another sidecar of this user. That sidecar may use the same state folder. */
   readonly isNested?: boolean | undefined;
   /** Defaults to the process's memory limit. */
   readonly memoryLimitBytes?: number | undefined;
   /** Capture options. If undefined, nothing is captured. */
   readonly capture?: CaptureOptions | undefined;
-  /** The API keys that replace the agent's placeholders. A pod has the setting `providerKeys` instead. */
+  /** The API keys that replace the agent's placeholder keys. In a pod, the `providerKeys` setting is used instead. */
   readonly heldKeys?: readonly StoredKey[] | undefined;
   /** Called for each allowed, denied or abandoned call, off the request path. Must not throw. */
   readonly onDecided?: ((result: ConcludedCall) => void) | undefined;
-  /** Set in a team server, whose gate authenticates users itself and tracks totals and agent names per user. */
+  /**
+   * Set when running as a team server. The team server's gate authenticates users itself, and tracks totals and agent
+   * names per user.
+   */
   readonly team?:
     | {
         readonly totals: UsageTotals;

@@ -54,16 +54,16 @@ export type Sidecar = {
   /** The usage so far, by agent, upstream and model or tool. */
   usage(): readonly UsageRow[];
   limits(query: ViewQuery): LimitsView;
-  /** One of the last 10,000 decisions, and how its call ended. */
+  /** Looks up a decision and the outcome of its call. Only the last 10,000 decisions are available. */
   decision(id: string): LogEntry | undefined;
   /**
    * Serves the web UI until the sidecar closes, and resolves to its port.
-   * @throws Problem (as a rejection) on failure, and always when using a control plane.
+   * @throws Problem (as a rejection) if the UI fails to start, or if the sidecar uses a control plane.
    */
   servePage(options: OwnPageOptions): Promise<number>;
   /** Reopens the decision log by path after a rotation. No line is lost. Never throws. */
   reopenLog(): void;
-  /** Drains open calls within the grace period of its settings, and flushes all records. */
+  /** Drains open calls within the configured grace period, and flushes all records. */
   close(): Promise<void>;
 };
 
@@ -200,7 +200,10 @@ async function start(
   };
 }
 
-/** The upstreams, and the forward proxy for all other hosts. Its code is loaded only if it is turned on. */
+/**
+ * Sets up the upstreams, and the forward proxy for all other hosts. The forward proxy code is loaded only if it is
+ * enabled.
+ */
 async function openDestinations(settings: SidecarSettings, parts: SidecarParts, lifecycle: Lifecycle) {
   const opened = openUpstreams(settings, parts.providers, parts.upstreams, parts.log);
   const table = parts.heldKeys === undefined ? opened : withStoredKeys(opened, parts.heldKeys, parts.log);

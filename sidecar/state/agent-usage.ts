@@ -6,8 +6,7 @@ import { BUCKET_CONDITION, toRecord, toRow, UPSERT } from './usage-database.ts';
 import { inTransaction, listUsage } from './usage-list.ts';
 
 /**
- * The index of the first key value. In the format of key-name.ts, a key begins with its trust level and its verified
- * user.
+ * The index of the first `per` value in a key. The trust level and the verified user come before it (see key-name.ts).
  */
 const FIRST_VALUE = 2;
 

@@ -1,4 +1,4 @@
-// The history of one user's top-ups and resets on one machine, one line each. No process watches this file.
+// The history of a user's top-ups and resets on this machine, with one line per change. No process watches this file.
 
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,5 +1,5 @@
-// Saves the learned response lengths of each agent and model in a file in the state folder. The file is optional:
-// without it, the first calls only reserve too much or too little.
+// Saves the learned response lengths for each agent and model to a file in the state folder. The file is optional.
+// Without it, the first calls merely reserve too much or too little.
 
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -24,7 +24,7 @@ export function readLearned(directory: string): LearnedResponses[] {
 }
 
 /**
- * Merges `answers` into the file, replacing entries for the same agent and model. A write error leaves the file
+ * Merges `learned` into the file, replacing entries for the same agent and model. A write error leaves the file
  * unchanged.
  */
 export function writeLearned(directory: string, learned: readonly LearnedResponses[]): void {

@@ -1,4 +1,5 @@
-// Applies top-ups and resets at a sidecar that stores its own budgets, alone or shared with the user's other runs.
+// Applies top-ups and resets in a sidecar that stores budgets locally. The budgets may be shared with the user's other
+// runs.
 
 import type { BudgetAction, BudgetResult } from '../../core/budgets/budget-action.ts';
 import { type BudgetSearch, type FoundBudgets, findBudgets } from '../../core/budgets/budget-search.ts';
@@ -20,7 +21,7 @@ export type OwnBudgetsOptions = {
   readonly onEvent: OnEvent;
 };
 
-/** Applies budget actions, and counts, reports and records each successful one. */
+/** Applies budget actions. Each successful action is counted, reported and recorded. */
 export class OwnBudgets {
   readonly #options: OwnBudgetsOptions;
 

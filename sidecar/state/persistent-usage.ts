@@ -19,7 +19,7 @@ import { DELETE, openUsageDatabase, toRecord, toRow, toStateProblem, UPSERT } fr
 import { type SaverObserver, UsageSaver } from './usage-saver.ts';
 import type { UsageStore } from './usage-store.ts';
 
-/** The folder of the budgets that all runs of this user share. It is untouched unless a policy has a budget. */
+/** The folder in which all of this user's runs share their budgets. It is not accessed unless a policy has a budget. */
 export type BudgetFolder = {
   /** The folder's path; undefined if the environment specifies none, in which case nothing is saved. */
   readonly path: string | undefined;
@@ -30,7 +30,7 @@ export type BudgetFolder = {
 export type PersistentUsage = {
   readonly saving: UsageSaver | undefined;
   readonly spending: SharedBudgets | undefined;
-  /** Includes what earlier processes learned, once a state folder is open. */
+  /** The token estimator. Once a state folder is open, it includes what earlier processes learned. */
   readonly estimator: Estimator;
   /**
    * Prepares storage for these rules. Call it before they are enforced.

@@ -56,7 +56,8 @@ export class SharedBudgets implements SharedSpending {
     const store = this.#store;
     if (store === undefined) return false;
     let isBegun = false;
-    // After the step has begun, an unreadable budget does not abort it. Calls under that budget are denied.
+    // Once the step has begun, an unreadable budget does not abort the step. Only the calls under that budget are
+    // denied.
     const find: FindUsage = (name) => (isBegun ? this.#try(() => store.find(name)) : store.find(name));
     this.#try(() => {
       store.begin((isChanged) => adopt(find, isChanged));

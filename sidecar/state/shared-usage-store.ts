@@ -31,15 +31,18 @@ import {
 const SHARED_PRAGMAS = 'PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;';
 
 /**
- * Processes may have different quotas for one limit. Usage within the highest of them does not carry over as debt into
- * the next period.
+ * Keeps the highest quota, because processes may have different quotas for one limit. Only usage above the highest
+ * quota carries over as debt into the next period.
  */
 const UPSERT_MAX_QUOTA = UPSERT.replace(
   'most_allowed = excluded.most_allowed',
   'most_allowed = iif(period_end_ms = excluded.period_end_ms, max(most_allowed, excluded.most_allowed), excluded.most_allowed)',
 );
 
-/** A process not seen for this long is considered dead, and the reservations of its open calls count as used. */
+/**
+ * A process is considered dead if it has not been seen for this long. The reservations of its open calls then count as
+ * used.
+ */
 export const DEAD_AFTER_MS = 15_000;
 const SEEN_EVERY_MS = DEAD_AFTER_MS / 4;
 /**
@@ -49,8 +52,8 @@ const SEEN_EVERY_MS = DEAD_AFTER_MS / 4;
 const RETENTION_MS = 86_400_000;
 
 /**
- * Up to this many rows, keep the rows of ended periods, because a clock that runs ahead can make a period appear to
- * have ended.
+ * Rows for ended periods are kept until the table exceeds this many rows. A clock that runs ahead can make a period
+ * appear to have ended.
  */
 const FEW_ROWS = 1_000;
 
@@ -84,8 +87,8 @@ export class SharedUsageStore {
   }
 
   /**
-   * Locks out other processes until `end`, and calls `look`. `isChanged` is true if other processes have written since
-   * the last step, or may have exited.
+   * Locks out other processes until `end` is called, and then calls `look`. `isChanged` is true if another process has
+   * written since the last step, or may have exited.
    * @throws Problem if the file cannot be used. No step has begun in that case.
    */
   begin(look: (isChanged: boolean) => void): void {
@@ -196,8 +199,8 @@ function prepare(database: DatabaseSync, wallMs: number) {
           AND used <= most_allowed + iif(json_valid(extras), ifnull(extras ->> '$.extras.units', 0), 0)))`,
     )
     .run(wallMs);
-  // Delete long-idle buckets here, because runs may be too short to sweep them, or may have other policies. The age
-  // exceeds every idle timeout.
+  // Delete long-idle buckets here, because a run may be too short to sweep them, or may use different policies. The age
+  // threshold is longer than any idle timeout.
   database
     .prepare('DELETE FROM bucket_use WHERE idle_end IS NOT NULL AND wall_ms < ?')
     .run(wallMs - 2 * MOST_IDLE_MS);

@@ -85,7 +85,7 @@ export type UsageDatabase = {
   /** The path of the file. */
   readonly file: string;
   /**
-   * Checks that the file is still at its path. Otherwise no later run would find further writes.
+   * Checks that the file is still at its path. If it is not, later runs would not see any further writes.
    * @throws Problem (UNAVAILABLE) if the file was moved or deleted.
    */
   checkPlace(): void;
@@ -101,7 +101,7 @@ export type UsageDatabase = {
  */
 export function openUsageDatabase(directory: string, locking: string): UsageDatabase {
   const file = join(directory, 'use.db');
-  // SQLite creates its write-ahead log before its mode could be changed, so the umask is set instead.
+  // Set the umask, because SQLite creates its write-ahead log before there is a chance to change the log's permissions.
   const before = process.umask(OWNER_ONLY);
   try {
     makeFolderSync(directory);
@@ -174,7 +174,8 @@ function isSameFile(file: string, { dev, ino }: Stats): boolean {
 /** The values of a row, in the order of its columns. */
 export function toRow(record: UsageRecord): (string | number | null)[] {
   const { ruleId, kind, key, payer, used, wallMs, mostAllowed, periodEndMs } = record;
-  // Top-ups are saved with the end of their period, because an earlier version may move the row to the next period.
+  // Save the period's end time along with the top-ups, because an older Flyball version may move the row to the next
+  // period.
   const extras = record.extras ? JSON.stringify({ until: String(periodEndMs), extras: record.extras }) : null;
   const savedMs = Math.floor(wallMs);
   const idleEnd = record.idleEnd ? JSON.stringify({ savedMs, end: record.idleEnd }) : null;
@@ -205,7 +206,7 @@ function readRecord(row: Readonly<Record<string, unknown>>): UsageRecord | undef
   const setBack = parseSetBack(row.set_back, wallMs);
   return {
     ruleId: String(row.rule_id),
-    kind: row.kind as BucketName['kind'], // The table enforces this.
+    kind: row.kind as BucketName['kind'], // The table schema guarantees this.
     key,
     payer: String(row.payer),
     used,
@@ -225,8 +226,8 @@ function parseExtras(text: unknown, periodEndMs: number): Extras | undefined {
 }
 
 /**
- * Parses the saved idle expiry. Returns undefined if an older version has since written the row, because the expiry
- * does not reflect the calls that it handled.
+ * Parses the saved idle expiry. Returns undefined if an older Flyball version has written the row since then, because
+ * that version does not update the expiry.
  */
 function parseIdleEnd(text: unknown, wallMs: number): IdleEnd | undefined {
   const { savedMs, end } = mapOf(typeof text === 'string' ? parseJsonText(text) : undefined);
@@ -253,7 +254,7 @@ function invalidFile(file: string, what: string, fix: string): Problem {
   return new Problem('INVALID', `the state file ${file} ${what}; ${fix}`);
 }
 
-/** Converts an error of the state file into a Problem that names the fix. */
+/** Converts a state file error into a Problem that explains the fix. */
 export function toStateProblem(error: unknown, file: string): Problem {
   if (error instanceof Problem) return error;
   const { code } = (error ?? {}) as { readonly code?: unknown };
@@ -288,7 +289,10 @@ export function toStateProblem(error: unknown, file: string): Problem {
   }
 }
 
-/** SQLite reports a full disk as such only when it writes rows, not when it creates its files. */
+/**
+ * SQLite returns its disk-full code only when writing rows. It does not use that code when it fails to create its
+ * files.
+ */
 function isFull(error: unknown, file: string): boolean {
   const code = codeOf(error);
   if (code === CODES.io || code === CODES.cannotOpen) return hasNoRoom(dirname(file));

@@ -19,7 +19,10 @@ import {
   type UsageDatabase,
 } from './usage-database.ts';
 
-/** Read-only options, with a short timeout because a process that opens or closes the file locks it briefly. */
+/**
+ * Options for read-only access. They include a short timeout, because another process locks the file briefly while
+ * opening or closing it.
+ */
 const READ_ONLY = { readOnly: true, timeout: 100 };
 
 /**

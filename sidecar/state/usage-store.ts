@@ -1,4 +1,4 @@
-// The port for storing usage that persists across restarts.
+// The interface for storing usage that persists across restarts.
 
 import type { DueUsage, UsageRecord } from '../../core/key/durable-usage.ts';
 

@@ -1,5 +1,5 @@
-// The admission step for a batch. It denies one whose tool calls would escape the tool rules, or whose models do not
-// fit a limit together.
+// The admission step for a batch. It denies a batch if its tool calls would bypass the tool rules, or if the combined
+// cost of its models exceeds a limit.
 
 import { METERED_UNITS } from '../../core/call/unit.ts';
 import type { Denial, PolicyName } from '../../core/denial/denial.ts';
@@ -27,15 +27,18 @@ export function batchStep(governor: Governor, input: InputSummary): AdmissionSte
   return createStep(governor, toolProblemOf(input));
 }
 
-/** Creates the step for a paid route of a provider that Flyball does not read. Returns undefined unless it is a batch. */
+/**
+ * Creates the step for a paid request to a provider whose batches Flyball does not parse. Returns undefined if the
+ * request is not a batch.
+ */
 export function unreadBatchStep(governor: Governor, path: string): AdmissionStep | undefined {
   if (unmeteredRouteAt(path)?.name !== 'batch') return undefined;
   return createStep(governor, OTHER_PROVIDER);
 }
 
 /**
- * Creates the step. `toolProblem` explains why tool rules cannot be applied to the batch, or is undefined if they do
- * not need to be.
+ * Creates the step. `toolProblem` explains why tool rules cannot be applied to the batch. It is undefined if the batch
+ * needs no tool rules.
  */
 function createStep(governor: Governor, toolProblem: string | undefined): AdmissionStep {
   const judge = (calls: readonly PendingCall[]): DenyObjection | undefined => {
@@ -62,8 +65,8 @@ function toolProblemOf(input: InputSummary): string | undefined {
 }
 
 /**
- * Denies a batch whose models exceed a limit in total. Without this check, one model's call would wait forever for a
- * refund from another call in the batch.
+ * Denies a batch if the combined cost of its models exceeds a limit. Without this check, one model's call would wait
+ * forever for a refund from another call in the batch.
  */
 function denyTogether(governor: Governor, calls: readonly PendingCall[]): DenyObjection | undefined {
   if (calls.some(({ reservations }) => reservations.length > 0)) return undefined;

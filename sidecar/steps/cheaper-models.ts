@@ -23,7 +23,7 @@ import type {
 import type { CallRequest } from '../call/call-request.ts';
 import type { Governor } from '../call/governor.ts';
 
-/** A variant of the call for a cheaper model that a budget offers. */
+/** A variant of the call that uses a cheaper model offered by a budget. */
 type OfferedVariant = ModelVariant & { readonly offer: ModelOffer };
 
 export function cheaperModels(governor: Governor): AdmissionStep {
@@ -64,7 +64,7 @@ class ModelChoice {
   #offers: readonly ModelOffer[] = [];
   /** The accepted offer; undefined while the call uses its original model. */
   #accepted: ModelOffer | undefined;
-  /** The generation of the policies and the wait at which the choice was last checked. */
+  /** The policy generation and the call's wait time when the model choice was last checked. */
   #checkedAt: string;
 
   constructor(governor: Governor, call: PendingCall, model: EditableModelCall) {
@@ -83,7 +83,10 @@ class ModelChoice {
     return this.#accept(this.#findFirst());
   }
 
-  /** Whether the call would get another model if it arrived now. Checked once after each wait or change of policies. */
+  /**
+   * Whether the call would get a different model if it arrived now. This is checked once after each wait or policy
+   * change.
+   */
   isOutdated(): boolean {
     if (this.#checkedAt === this.#stateKey) return false;
     this.#checkedAt = this.#stateKey;
@@ -92,7 +95,7 @@ class ModelChoice {
     if (due?.offer.with === this.#accepted?.with) return false;
     if (this.#accepted === undefined || isForbidden(this.#governor.check(this.call.request))) return true;
     if (fresh.#offers.some(({ spentPercent }) => spentPercent === undefined)) return false;
-    // Keep a model that was chosen after a denial for as long as that denial would recur.
+    // If the model was chosen because of a denial, keep it for as long as that denial would still occur.
     const preview = this.#governor.check(due?.request ?? this.#own);
     return preview.kind !== 'deny' || offersInsteadOf(preview.denial, fresh.#offers).length === 0;
   }
@@ -152,8 +155,8 @@ class ModelChoice {
   }
 
   /**
-   * Returns the call with the offered model, or undefined unless that model can serve it and is cheaper than the
-   * previous one. This guarantees termination.
+   * Returns the call rewritten for the offered model. Returns undefined if that model cannot serve the call, or is not
+   * cheaper than the previous model. Requiring a lower price guarantees that the search terminates.
    */
   #toVariant(offer: ModelOffer): ModelVariant | undefined {
     const { call, cost } = this.#own;
@@ -166,8 +169,8 @@ class ModelChoice {
   }
 
   /**
-   * Whether the call would be forbidden, too large, or denied for a long time by a limit that the original model does
-   * not have.
+   * Whether the call would be blocked on the new model. It is blocked if it is forbidden, too large, or denied for a
+   * long time by a limit that does not apply to the original model.
    */
   #isBlocked(request: CallRequest): boolean {
     const preview = this.#governor.check(request);

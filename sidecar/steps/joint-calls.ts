@@ -22,8 +22,8 @@ import type { Governor } from '../call/governor.ts';
 type Bucket = { readonly id: string; readonly rule: LimitRule };
 
 /**
- * The calls' total demand on one bucket. `call` is the first of them. `httpFallbackReason` comes from one of the contributing
- * calls.
+ * The total demand of several calls on one bucket. `call` is the first of these calls. `httpFallbackReason` comes from
+ * one of them.
  */
 type JointDemand = {
   readonly rule: LimitRule;
@@ -38,8 +38,8 @@ const COUNTED: ReadonlySet<Unit> = new Set(['Requests', 'ToolCalls', 'Concurrenc
 const ONE_AT_A_TIME = 'The request makes several calls at once: send them one at a time.';
 
 export function callsFitTogether(governor: Governor): AdmissionStep {
-  // The call lists that were already planned. It is a WeakSet, because the calls reference a body that must not stay in
-  // memory while its response streams.
+  // The call lists that were already planned. This is a WeakSet because the calls reference the request body, which
+  // must not stay in memory while the response streams.
   const planned = new WeakSet<readonly PendingCall[]>();
   const judge = ({ calls, content }: OpenAdmission): Objection | undefined => {
     if (calls.length < 2 || planned.has(calls)) return undefined;
@@ -110,7 +110,9 @@ function waitForAll(
   return denial === given ? undefined : { kind: 'deny', call: denied, denial };
 }
 
-/** For each bucket, a dry run of the total demand of the calls that have no reservation yet. It holds nothing. */
+/**
+ * Dry-runs the combined demand on each bucket, counting only calls that have no reservation yet. Nothing is reserved.
+ */
 export function previewJointly(
   governor: Governor,
   calls: readonly PendingCall[],
@@ -123,7 +125,7 @@ export function previewJointly(
       addDemands(demands, call, bucketsOf(call.request.call, rulesOf(call)));
   return [...demands.values()].map(({ rule, call, units }) => {
     const cost = Array.from(call.request.cost);
-    // Only a batch has several model calls. Their sum is a known amount, which is not clamped to the capacity.
+    // Only a batch has several model calls. Their total is an exact amount, so it is not clamped to the capacity.
     if (call.request.call.kind === 'LLM' && METERED_UNITS.has(rule.unit))
       for (const block of STRENGTHS) cost[block + rule.unitIndex] = units;
     cost[chargeAtOf(rule)] = units;
@@ -167,8 +169,8 @@ function bucketsOf(call: Call, rules: readonly LimitRule[]): Bucket[] {
 }
 
 /**
- * Returns the request with a cost of 0 for each unit whose buckets were all charged by earlier calls of the same
- * request.
+ * Returns the request without the costs that were already charged. A unit's cost becomes 0 if earlier calls of the same
+ * request charged all of its buckets.
  */
 function withoutCharged(
   request: CallRequest,

@@ -1,5 +1,6 @@
-// The steps that reserve each call's cost: first under the agent's own limits, and then under those of each payer (an
-// agent that delegated work to it). A call keeps its reservations while the next call waits for a limit.
+// The steps that reserve each call's cost. The cost is reserved first under the agent's own limits, and then under the
+// limits of each payer. A payer is an agent that delegated work to this one. A call keeps its reservations while the
+// next call waits for a limit.
 
 import { UNIT_INDEX } from '../../core/call/unit.ts';
 import type { DecideRequest } from '../../core/chain/decide-request.ts';
@@ -52,7 +53,7 @@ abstract class ReservationRun implements StepRun {
     this.admission = admission;
   }
 
-  /** The request for the next reservation that a call needs, or undefined if it has them all. */
+  /** Returns the request for the call's next reservation, or undefined if the call needs no more. */
   protected abstract next(call: PendingCall): CallRequest | undefined;
 
   judge(): Objection | undefined {
@@ -76,8 +77,8 @@ abstract class ReservationRun implements StepRun {
   }
 
   /**
-   * Whether the call is waiting on a limit that no longer selects this sidecar. The owner cannot see labels, so it
-   * would keep holding the call.
+   * Whether the call is waiting on a limit whose selector no longer matches this sidecar. The owner cannot see labels,
+   * so it would keep holding the call.
    */
   #waitsForRemovedLimit(): boolean {
     const { generation, rules } = this.governor.active.policies;
@@ -128,14 +129,18 @@ abstract class ReservationRun implements StepRun {
  * the agent makes it.
  */
 class OwnReservationRun extends ReservationRun {
-  /** For each call that matches a counted one, the function that restores the match. Most requests have none. */
+  /**
+   * Tracks the calls that matched a tool call already counted in a model's response. Each maps to a function that
+   * undoes the match. Most requests have none.
+   */
   #matches: Map<PendingCall, UndoMatch> | undefined;
 
   protected next(call: PendingCall): CallRequest | undefined {
     const { request } = call;
     const ofGroup = request.otherModels && nextGroupRequest(this.governor, call);
     if (ofGroup !== undefined || call.reservations.length > 0) return ofGroup;
-    // A call that was denied or held earlier may still hold its match to a counted call, so release that first.
+    // If this call was denied or held earlier, it may still be matched to an already counted tool call. Undo that match
+    // first.
     this.#removeMatch(call)?.();
     const match = this.governor.countedCalls.consume(request.call);
     if (match === undefined) return request;

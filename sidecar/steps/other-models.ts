@@ -1,4 +1,4 @@
-// Finds the next reservation of a call that can run several models. See core/decide/model-groups.ts.
+// Finds the next reservation to make for a call that can run several models. See core/decide/model-groups.ts.
 
 import type { Call } from '../../core/call/call.ts';
 import { type ModelRequest, nextGroup } from '../../core/decide/model-groups.ts';
@@ -19,8 +19,8 @@ export function reservedBuckets({ reservations }: PendingCall): Set<string> {
 }
 
 /**
- * The request for the next group of buckets; undefined if the call has reserved in all of them. `toCall` maps the call
- * of each model to the one whose limits apply, such as a payer's.
+ * Returns the request for the next group of buckets, or undefined if the call has reservations in all groups. `toCall`
+ * maps each model's call to the call that limits are matched against, such as a payer's call.
  */
 export function nextGroupRequest(
   governor: Governor,
@@ -29,7 +29,7 @@ export function nextGroupRequest(
 ): CallRequest | undefined {
   const { request, reservations } = pending;
   const all: ModelRequest[] = [{ ...request, role: 'requested' }, ...(request.otherModels ?? [])];
-  // The request has one output cap, which every model must accept and every earlier reservation relies on.
+  // The request has a single output cap. Every model must accept that cap, and every earlier reservation relies on it.
   const capTokens = Math.min(
     ...all.map(({ output }) => output?.tokens ?? Number.POSITIVE_INFINITY),
     ...reservations.map(({ decision }) => decision.cap?.tokens ?? Number.POSITIVE_INFINITY),
@@ -40,7 +40,7 @@ export function nextGroupRequest(
     const isForbidden = preview.kind === 'deny' && preview.denial.class === 'FORBIDDEN';
     return { ...model, rules: preview.chain?.rules ?? [], isForbidden };
   });
-  // A forbidden model comes first, so that the call does not wait needlessly for another limit.
+  // Check for a forbidden model first, so that the call does not wait needlessly for another limit.
   const forbidden = models.find(({ isForbidden }) => isForbidden);
   const reserved = reservedBuckets(pending);
   const next = (forbidden && nextGroup([forbidden], reserved)) ?? nextGroup(models, reserved);

@@ -1,4 +1,4 @@
-// A response that is written to memory, so that its call needs no connection.
+// A response that is written to memory, so that the call can continue without a client connection.
 
 import type { CapacityShare } from '../../core/common/member-share.ts';
 import { NO_BYTES } from '../transport/http1/body-piece.ts';
@@ -8,7 +8,8 @@ import type { ResponseWriter } from '../transport/http1/request-handler.ts';
 export const MAX_RESULT_BYTES = 8 * 2 ** 20;
 
 /**
- * This much is buffered regardless of the memory budget, so that a denial is never mistaken for an oversized result.
+ * This many bytes can always be buffered, regardless of the memory budget. Otherwise a denial could be mistaken for an
+ * oversized result.
  */
 const MIN_ROOM_BYTES = 32 * 1_024;
 

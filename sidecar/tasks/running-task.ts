@@ -76,7 +76,7 @@ export class RunningTask {
     response.on('close', () => this.#callerLeft());
     this.#call.start();
     if (waitMs === 'never') this.#acknowledge();
-    // A microtask runs after an immediate denial, and before any timer.
+    // Use a microtask, because it runs after an immediate denial but before any timer.
     else if (waitMs === 0) queueMicrotask(() => this.#acknowledge());
     else this.#callerTimer = setTimeout(() => this.#acknowledge(), waitMs);
   }
@@ -123,8 +123,8 @@ export class RunningTask {
   }
 
   /**
-   * Cancels the call when the caller disconnects, unless the caller sent an idempotency key and may therefore retrieve
-   * the task later.
+   * Cancels the call when the caller disconnects. The call continues if the caller sent an idempotency key, because the
+   * caller may then retrieve the task later.
    */
   #callerLeft(): void {
     if (this.#detachCaller() !== undefined && this.#context.request.idempotency === undefined)

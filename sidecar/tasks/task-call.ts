@@ -1,4 +1,5 @@
-// The call of a task: an ordinary call whose response is buffered. After a denial with a retry delay, it is retried.
+// Makes the call for a task. It is an ordinary call, except that its response is buffered. If it is denied with a retry
+// delay, it is retried.
 
 import { type CapacityShare, SharedCapacity } from '../../core/common/member-share.ts';
 import type { Denial } from '../../core/denial/denial.ts';
@@ -14,7 +15,10 @@ import type { SendRequest, StartCall, StartedCall, TaskOutcome, TaskRequest } fr
 export type TaskCallContext = {
   readonly request: TaskRequest;
   readonly startCall: StartCall;
-  /** Identifies the call to its limits across retries, so that it keeps its position in their queue. */
+  /**
+   * A connection identity that stays the same across retries, so that the call keeps its position in the admission
+   * queue.
+   */
   readonly connection: Messages['connection'];
   readonly budget: CapacityShare;
   readonly clock: Clock;
@@ -24,8 +28,8 @@ export type CallListener = Pick<ResponseListener, 'overflowed'> & {
   /** The call was denied, and will be retried after this time. */
   queued(waitMs: number): void;
   /**
-   * Whether the task's lease is valid. If not, another sidecar may already have marked the task as one that will never
-   * run again.
+   * Whether the task's lease is still valid. If it is not, another sidecar may already have recorded that the task will
+   * never run again.
    */
   hasLease(): boolean;
   /** Called once. `whole` is the response that the caller would have received without a task. */
@@ -65,8 +69,8 @@ export class TaskCall {
   }
 
   /**
-   * Whether a stop matches the call while its response is incomplete: either aborted, or being resumed by ungoverned
-   * requests.
+   * Whether a stop matches the call while its response is incomplete. An incomplete response was either aborted, or is
+   * being resumed by requests that bypass the governor.
    */
   isInterrupted(denialOf: DenialOf): boolean {
     return !this.#hasEnded && this.#response?.isWhole === false && this.#call?.sent.some(denialOf) === true;
@@ -101,7 +105,8 @@ export class TaskCall {
     const wasSent = this.state === 'running';
     clearTimeout(this.#retry);
     this.#response?.destroy();
-    // Close immediately. Otherwise a held call could still be allowed in this turn, after being reported as not run.
+    // Close immediately. Otherwise a held call could still be allowed in this turn of the event loop, after it was
+    // reported as not run.
     if (!wasSent) this.#response?.close();
     if (wasSent && ending.state === 'cancelled' && cancellation !== undefined) this.#send(head, cancellation);
     this.#end({ ...ending, executed: wasSent ? null : false });

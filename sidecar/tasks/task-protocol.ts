@@ -1,4 +1,5 @@
-// The interface by which a protocol recognises task requests to a tool server, and helpers that protocols share.
+// The interface that a protocol implements to recognize task requests sent to a tool server. Also contains helpers
+// shared by the protocols.
 
 import { Problem } from '../../lib/runtime/problem.ts';
 import type { Governor } from '../call/governor.ts';
@@ -29,8 +30,8 @@ export type ServedIntent = { toProblemResponse(problem: Problem): HttpResponse }
 );
 
 /**
- * What a request asks for. `edit` is an ordinary call whose response must advertise task support. For `mends`, see
- * `EditedResponse`.
+ * The classification of a request. `edit` means an ordinary call whose response must be edited to advertise task
+ * support. For `mends`, see `EditedResponse`.
  */
 export type TaskIntent =
   | ServedIntent
@@ -71,8 +72,8 @@ export function toIdempotency(
 }
 
 /**
- * The outcome if the server did not accept the call: it redirected it or returned a status in `denying`. Otherwise
- * undefined.
+ * Returns the outcome for a call that the server did not accept, or undefined if the server accepted it. A call is not
+ * accepted if the response is a redirect or has a status in `denying`.
  */
 export function toNotAccepted(response: WholeResponse, denying: readonly number[]): TaskOutcome | undefined {
   const ending = { state: 'failed', executed: false, response } as const;
@@ -80,7 +81,10 @@ export function toNotAccepted(response: WholeResponse, denying: readonly number[
   return denying.includes(response.status) ? { ...ending, reason: 'UPSTREAM_DENIED' } : undefined;
 }
 
-/** The head for the upstream. It requests an uncompressed response, and `prefer` replaces the caller's preferences. */
+/**
+ * Builds the request head to send upstream. It asks for an uncompressed response, and replaces the caller's Prefer
+ * header with `prefer`.
+ */
 export function toCallHead(head: RequestHead, prefer = fieldValue(head.fields, 'prefer') ?? ''): RequestHead {
   const fields = [
     ...withoutFields(head.fields, ['prefer', 'accept-encoding']),

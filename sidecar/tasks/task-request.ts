@@ -29,13 +29,15 @@ export type TaskRequest = Pick<TaskPlan, 'tool' | 'ttlMs'> & {
   /** The request head to send upstream. */
   readonly head: RequestHead;
   readonly body: Buffer;
-  /** How long the caller waits for the tool's own response. `never`: the caller accepts only a task. */
+  /** How long the caller waits for the tool's own response. `never` means that the caller accepts only a task. */
   readonly waitMs: number | 'never';
   /** The idempotency key, if any. `content` is the same for each retry of the call. */
   readonly idempotency: { readonly key: string; readonly content: string } | undefined;
-  /** The body of a request that cancels the call, if closing its connection does not. */
+  /** The body of a request that cancels the call. Set if closing the connection is not enough to cancel it. */
   readonly cancellation?: Buffer | undefined;
-  /** Wraps `kept`, for a protocol that needs further requests to get the whole response. */
+  /**
+   * Wraps the buffered response `kept`. Used by protocols that need additional requests to get the complete response.
+   */
   follow?(kept: BufferedResponse, send: SendRequest): ResponseWriter;
   /** The response that returns the task to the caller. */
   toAccepted(task: Task): HttpResponse;

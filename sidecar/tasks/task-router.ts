@@ -98,7 +98,9 @@ export class TaskRouter {
     });
   }
 
-  /** Submits a task. If it cannot be stored and the call only prefers a task, the call is made without one. */
+  /**
+   * Submits a task. If the task cannot be stored and the caller does not require one, makes an ordinary call instead.
+   */
   async #submit(submission: Submission): Promise<void> {
     const { request, callback, messages, startCall } = submission;
     try {

@@ -46,7 +46,7 @@ export type TasksContext = TaskRecordsContext & {
 const MAX_OPEN = 1_000;
 const MAX_WATCHERS = 1_000;
 
-/** The memory for the requests and responses of all open tasks. Requests may take half. */
+/** The memory budget for the requests and responses of all open tasks. Requests may use at most half of it. */
 const MEMORY_BYTES = 64 * 2 ** 20;
 
 /** The interval for polling a watched task, because writes by other sidecars are not announced. */
@@ -89,7 +89,7 @@ export class Tasks {
     return this.#open.used;
   }
 
-  /** Returns the team member that this user's tasks are attributed to. */
+  /** Returns the team member to whom this user's tasks are attributed. */
   memberOf(user: string): string | undefined {
     return this.#isTeam ? hash('sha256', user).slice(0, 32) : undefined;
   }
@@ -131,7 +131,10 @@ export class Tasks {
     return this.#runningOf(key)?.task ?? this.#requireRetained(await this.#current(await this.#stored(key)));
   }
 
-  /** A human-readable task status. It mentions if the call has finished but its final state is not stored yet. */
+  /**
+   * Returns a human-readable task status. The status also covers a call that has finished but whose final state is not
+   * stored yet.
+   */
   statusMessageOf(task: Task): string {
     const unstored = isOpen(task) ? this.#runningOf(task)?.unstoredEnd : undefined;
     return unstored === undefined

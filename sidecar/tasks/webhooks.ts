@@ -1,5 +1,5 @@
-// Sends a webhook when a task ends, at least once: CloudEvents 1.0 in JSON, signed by Standard Webhooks 1.0. If a
-// sidecar dies, any sidecar that allows the URL takes over.
+// Sends a webhook when a task ends, with at-least-once delivery. The payload is CloudEvents 1.0 JSON, signed according
+// to Standard Webhooks 1.0. If a sidecar dies, any other sidecar that allows the URL takes over the delivery.
 
 import { claim, isOpen, MIN_NOTIFY_GAP_MS, notified, type Task } from '../../core/tasks/task.ts';
 import type { StoredTask } from '../../core/tasks/task-store.ts';

@@ -9,7 +9,7 @@ export class CatalogUpstreams {
   readonly #options: UpstreamOptions;
   readonly #opened = new Map<string, Upstream>();
 
-  /** `providers` are those whose names no other upstream has taken. */
+  /** `providers` must exclude any provider whose name another upstream already uses. */
   constructor(providers: readonly Provider[], options: UpstreamOptions) {
     this.#providers = providers;
     this.#options = options;

@@ -39,7 +39,10 @@ function toGoogle(target: UpstreamTarget, { providers }: KnownUpstreams): Reques
   return { ...plain, upstream: 'vertex', address: 'vertex', below: 'root' };
 }
 
-/** If the user configured an OpenAI address, it already received these calls, so they are not redirected. */
+/**
+ * Reroutes a call to Azure. If the user configured a custom OpenAI address, the call is left alone, because it would
+ * have gone to that address anyway.
+ */
 function toAzure(target: UpstreamTarget, { providers, upstreams }: KnownUpstreams): RequestTarget {
   const usual = providerOf(providers, 'openai')?.url?.origin;
   if (target.below !== 'base' || upstreams.get(target.address)?.origin !== usual) return target;

@@ -7,15 +7,15 @@ import type {
   Transfer,
 } from '../transport/http1/dispatcher.ts';
 
-/** The statuses with which servers reject an unknown field. */
+/** The status codes that servers return for an unknown field. */
 export const UNKNOWN_FIELD: ReadonlySet<number> = new Set([400, 422]);
 
 /** The alternative request, and when to send it. */
 export type Fallback = {
-  /** The statuses that reject the first form. */
+  /** The status codes that mean the original request was rejected. */
   readonly statuses: ReadonlySet<number>;
   readonly request: OutgoingRequest;
-  /** Called if the upstream responds to either form with a status below 400. */
+  /** Called if the upstream responds to either the original or the alternative request with a status below 400. */
   onAccepted(form: 'first' | 'second'): void;
 };
 

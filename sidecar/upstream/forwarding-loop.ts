@@ -4,7 +4,7 @@ import { providerOf } from '../../lib/agent-env/base-urls.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import type { UpstreamTable } from './upstream-table.ts';
 
-/** The host names of a local sidecar, which rejects requests with any other Host header. */
+/** The host names of a local sidecar. The sidecar rejects requests with any other Host header. */
 const OWN_HOSTS = ['127.0.0.1', 'localhost', '[::1]'];
 
 /** Whether the URL points to the local sidecar on this port. */

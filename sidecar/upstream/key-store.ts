@@ -22,8 +22,8 @@ export function toKeyStore(certificates: readonly string[]): Buffer {
 }
 
 /**
- * The certificates of a trust store, in PEM. JKS and unencrypted PKCS #12 both contain them as plain DER, so they are
- * found by their first bytes. An encrypted store has none.
+ * Extracts the certificates from a trust store, in PEM. JKS and unencrypted PKCS #12 both store certificates as plain
+ * DER, so they can be found by their first bytes. An encrypted store yields no certificates.
  */
 export function fromKeyStore(store: Buffer): string[] {
   const found: string[] = [];

@@ -58,7 +58,10 @@ export class KeyedDispatcher implements Dispatcher {
     return this.#inner.destroy();
   }
 
-  /** Matches only in the provider's key headers. The provider may store other headers, or show them to a model. */
+  /**
+   * Matches the placeholder only in the provider's API key headers. The key must not go into other headers, because the
+   * provider may store them or show them to a model.
+   */
   #isPlaceholder(fields: Fields, at: number): boolean {
     const value = fields[at] ?? '';
     return (
@@ -89,19 +92,19 @@ function withoutKeyParameter(
   };
 }
 
-/** Fails asynchronously, because the caller records its call after dispatching it. */
+/** Fails the transfer asynchronously, because the caller records the call only after dispatching it. */
 export function failSoon(handler: ResponseHandler, error: Error): Transfer {
   const failing = setImmediate(() => handler.onError(error));
   return { pause: () => undefined, resume: () => undefined, abort: () => clearImmediate(failing) };
 }
 
 /**
- * The minimum length of a key that is masked in every response. A shorter key, such as `anything`, may be a word that a
- * model writes, so it is masked only in errors.
+ * Keys of at least this length are masked in every response. Shorter keys are masked only in errors, because a key such
+ * as `anything` may also be a word in the model's output.
  */
 export const MIN_UNIQUE_LENGTH = 16;
 
-// Masks the API key in a response. Providers and gateways quote a key that they reject.
+// Masks the API key in a response, because providers and gateways echo a key when they reject it.
 
 /**
  * Replaces each character of the key with `*`, so lengths do not change. Buffers only bytes that may be the start of

@@ -51,7 +51,10 @@ export class PodCas {
   }
 }
 
-/** The certificates in a PEM file, in a Java trust store, or in the files of a folder, as PEM. None if it cannot be read. */
+/**
+ * Reads the certificates from a PEM file, a Java trust store or a folder, and returns them as PEM. Returns an empty
+ * list if the path cannot be read.
+ */
 export function readCertificates(path: string): string[] {
   return filesAt(path).flatMap(certificatesIn);
 }

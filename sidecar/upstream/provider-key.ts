@@ -1,4 +1,4 @@
-// Reads a provider's API key from the file into which kubelet mounts an entry of a Secret.
+// Reads a provider's API key from a file that kubelet mounts from a Secret.
 
 import { basename, dirname } from 'node:path';
 import { attempt } from '../../core/common/attempt.ts';
@@ -20,7 +20,7 @@ export class ProviderKey {
   readonly #provider: string;
   readonly #file: string;
   readonly #log: Pick<Log, 'warn'>;
-  /** The problem that was logged last; '' while there is a key. */
+  /** The last problem that was logged, or '' if the key is available. */
   #problem = '';
 
   /** `file` ends in SECRET/ENTRY. Logs a warning immediately if it has no key. */

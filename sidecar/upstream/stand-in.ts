@@ -1,4 +1,4 @@
-// Stub upstreams that exist only inside the sidecar. They represent a tool or a server that the client runs itself.
+// Stub upstreams that exist only inside the sidecar. Each represents a tool or server that the client runs itself.
 
 import { OTHER_SERVICE } from '../protocol/providers.ts';
 import type { Dispatcher, OutgoingRequest, ResponseHandler } from '../transport/http1/dispatcher.ts';
@@ -23,7 +23,9 @@ export function toStandInTarget({ agent, run }: OwnTarget, name: string): Upstre
   return { ...ROOT, agent, run, upstream: name, address: name };
 }
 
-/** Creates a stub dispatcher that calls `answer` in a later turn of the event loop, unless the transfer was aborted. */
+/**
+ * Creates a stub dispatcher that calls `respond` in a later turn of the event loop, unless the transfer was aborted.
+ */
 export function createStandIn(
   respond: (handler: ResponseHandler, body: OutgoingRequest['body']) => void,
   onAbort?: () => void,

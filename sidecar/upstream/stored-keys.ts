@@ -1,7 +1,7 @@
-// The API keys that `flyball run --hold-keys` gives to its sidecar, and the upstreams that may receive each.
+// The API keys that `flyball run --hold-keys` gives to its sidecar, and the upstreams that may receive each key.
 //
-// Invariant: if the user has given a provider another address, such as a gateway, its key goes only to that address.
-// Otherwise it goes only to the provider's own hosts.
+// Invariant: if the user has configured a different address for a provider, such as a gateway, the provider's key goes
+// only to that address. Otherwise it goes only to the provider's own hosts.
 
 import { splitUrl } from '../../core/providers/catalog.ts';
 import type { Log } from '../../lib/runtime/log.ts';
@@ -44,7 +44,7 @@ export class StoredKeys {
     this.#log = log;
     this.#keys = keys.map((key) => {
       const redirected = key.providers.flatMap((provider) => {
-        // The user may have given the provider's name to another service.
+        // The user may have assigned this provider's name to a different service.
         const upstream = providers.includes(provider) ? upstreams.get(provider.name) : undefined;
         const isOwn = [provider.url?.origin, ...ownOriginsOf(provider)].includes(upstream?.origin);
         return upstream === undefined || isOwn ? [] : prefixOf(upstream);
@@ -100,8 +100,8 @@ function prefixOf({ origin, paths }: Upstream): string {
 }
 
 /**
- * The fixed origins at which only this provider can read a key. It excludes a default address on plain HTTP, at which
- * any local process can listen, and a host on which each customer has a path.
+ * Returns the fixed origins at which only this provider can read a key. A plain HTTP default address is excluded,
+ * because any local process can listen there. A host on which each customer has its own path is excluded too.
  */
 export function ownOriginsOf({ url, catalog }: Provider): readonly string[] {
   if (catalog === undefined) return url?.protocol === 'https:' ? [url.origin] : [];

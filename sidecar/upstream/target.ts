@@ -18,13 +18,13 @@ import type { UpstreamPaths } from './upstream.ts';
 /** The destination of a request. */
 export type RequestTarget =
   /**
-   * `path` is the path at the provider, without query (`/v1/chat/completions`). `pathAndQuery` is appended to the
-   * upstream path that `below` selects.
+   * `path` is the path at the provider, without the query, such as `/v1/chat/completions`. `below` selects one of the
+   * upstream's path prefixes, and `pathAndQuery` is appended to that prefix.
    */
   | {
       readonly kind: 'upstream';
       readonly agent: string | undefined;
-      /** The id of the run that the base URL names. */
+      /** The run id from the client's base URL. */
       readonly run?: string | undefined;
       readonly upstream: string;
       /** The name of the upstream's address, such as `openai.1`. A provider may have several. */
@@ -60,8 +60,8 @@ const READS: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS']);
  */
 const DISGUISED = /%(?:2[5def]|3\d|[46][1-9a-f]|5[0-9acf]|7[0-9aef]|[01][0-9a-f])/i;
 /**
- * Like DISGUISED, for a path with an id, such as `qwen%2Fqwen3-8b`. It accepts encoded slashes, and percent signs that
- * are not double encoding.
+ * Like DISGUISED, but for a path that contains an id, such as `qwen%2Fqwen3-8b`. Encoded slashes are allowed. Encoded
+ * percent signs are allowed too, unless they are double encoding.
  */
 const DISGUISED_ID = /%(?:2[de]|25[0-9a-f]{2}|3\d|[46][1-9a-f]|5[0-9acf]|7[0-9aef]|[01][0-9a-f])/i;
 const PLAIN_PATH = /^\/[\x21-\x7e]*$/;
@@ -116,14 +116,17 @@ function callerOf(path: string): (Pick<OwnTarget, 'agent' | 'run'> & { readonly 
   return { agent, run, rest: path.slice(end) };
 }
 
-/** `sent` is the part of the path that is appended to the upstream path that `below` selects. */
+/**
+ * `below` selects one of the upstream's path prefixes. `sent` is the part of the request path that is appended to that
+ * prefix.
+ */
 type UpstreamLocation = Pick<UpstreamTarget, 'upstream' | 'address' | 'path' | 'below'> & {
   readonly sent: string;
 };
 
 /**
- * Finds the upstream that the path names. Returns an error message if the name is invalid, and undefined if there is
- * none.
+ * Finds the upstream that the path names. Returns an error message if the name is invalid, and undefined if the path
+ * names no upstream.
  */
 function locationOf(
   providers: Providers,
@@ -138,8 +141,8 @@ function locationOf(
 }
 
 /**
- * Whether the path may contain an id: only in a read or deletion at a provider, or as a Bedrock ARN. Tool and model
- * calls are limited by their paths.
+ * Whether the path may contain an encoded id. That is allowed only for reads and deletions at a provider, and for
+ * Bedrock ARNs. Tool and model calls are excluded, because limits match them by path.
  */
 function hasId(providers: Providers, method: string, { address, path }: UpstreamLocation): boolean {
   return (

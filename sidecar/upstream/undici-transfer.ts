@@ -36,7 +36,7 @@ export class UndiciTransfer implements Transfer, Undici.DispatchHandler {
     if (Array.isArray(body))
       headers.push('content-length', String(body.reduce((sum, { length }) => sum + length, 0)));
     const sent = isStreamed ? this.#toStream(body) : Array.isArray(body) ? toDraining([...body]) : body;
-    // Over HTTP/2 a WebSocket has another handshake (RFC 8441), whose response the client could not verify.
+    // Over HTTP/2, a WebSocket uses a different handshake (RFC 8441), and the client could not verify its response.
     const switching = request.upgrade && { upgrade: request.upgrade, allowH2: false };
     const options = { origin, method, path, headers, body: sent, headersTimeout, bodyTimeout };
     agent.dispatch({ ...options, ...switching }, this);
@@ -99,12 +99,12 @@ export class UndiciTransfer implements Transfer, Undici.DispatchHandler {
     };
     const stream = new Readable({
       read: () => {
-        // After the transfer has ended, the connection watches the rest of the body.
+        // Once the transfer has ended, the client connection consumes the rest of the body.
         if (this.#handler !== undefined) body.watch(pass);
       },
     });
-    // undici destroys the stream with the transfer's error, sometimes after removing its listener. That would crash the
-    // process.
+    // undici destroys the stream with the transfer's error, sometimes after removing its own error listener. Without
+    // this listener, the unhandled error would crash the process.
     return stream.on('error', () => undefined);
   }
 }

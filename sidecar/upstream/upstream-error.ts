@@ -20,14 +20,17 @@ const PROXY_LOGIN =
 
 const TOO_LARGE = `The upstream's response headers are larger than ${MAX_HEAD_BYTES} bytes`;
 
-/** Descriptions of invalid responses, by error code. undici has no header size option for SOCKS proxies. */
+/**
+ * Descriptions of invalid responses, by error code. The header size limit differs behind a SOCKS proxy, because undici
+ * has no option to set it there.
+ */
 const BROKEN: Readonly<Record<string, string>> = {
   MALFORMED_RESPONSE: "The upstream's response is not valid HTTP/1.1.",
   HEAD_TOO_LARGE: `${TOO_LARGE}.`,
   UND_ERR_HEADERS_OVERFLOW: `${TOO_LARGE}, or 16384 behind a SOCKS proxy.`,
 };
 
-/** Errors that guarantee that nothing was sent, by error code. */
+/** The error codes that guarantee the request was never sent. */
 const UNREACHABLE: Readonly<Record<string, string>> = {
   ENOTFOUND: DNS,
   EAI_AGAIN: DNS,

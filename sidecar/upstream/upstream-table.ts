@@ -29,20 +29,20 @@ export type UpstreamTable = {
   readonly upstreams: ReadonlyMap<string, Upstream>;
   /** The fallback for names that are not in `upstreams`. */
   readonly catalog: CatalogUpstreams;
-  /** The providers whose names no other upstream has taken. */
+  /** The active providers. A provider is excluded if another upstream uses its name. */
   readonly providers: readonly Provider[];
   /** The connection options for the upstreams. */
   readonly options: UpstreamOptions;
-  /** Set under `flyball run --hold-keys`. `upstreams` have their keys already. */
+  /** Set when running with `flyball run --hold-keys`. The keys are already attached to `upstreams`. */
   readonly heldKeys?: StoredKeys;
   close(): Promise<void>;
 };
 
 /**
- * Opens every upstream. For the same name, the settings override `builtIn`, which overrides the providers' default
- * URLs.
- * @throws Problem (INVALID) if a provider is given a name under which its calls would not be parsed, or if the
- * certificates or a proxy URL cannot be read.
+ * Opens every upstream. If a name is defined more than once, the settings take precedence, then `builtIn`, then the
+ * providers' default URLs.
+ * @throws Problem (INVALID) if a provider is configured under a name that would prevent its calls from being parsed, or
+ * if the certificates or a proxy URL cannot be read.
  */
 export function openUpstreams(
   settings: SidecarSettings,
@@ -66,7 +66,7 @@ export function openUpstreams(
     dispatchers.set(pool, upstream.dispatcher);
     upstreams.set(name, findingVersion(upstream));
   }
-  // Routes to these hosts would bypass the forward proxy's rules.
+  // Disable catalog upstreams if the forward proxy is enabled, because routes to their hosts would bypass its rules.
   const catalog = new CatalogUpstreams(settings.forwardProxy ? [] : providers, options);
   for (const [address, file] of settings.providerKeys ?? [])
     assignKey(upstreams, providers, { address, file }, log);
@@ -137,8 +137,8 @@ export function toEgress(settings: SidecarSettings, log: Pick<Log, 'warn'>): Egr
 }
 
 /**
- * Appends the API version to the URL if the sidecar removes it from the client's path. A server with `nativePosts` also
- * serves OpenAI's paths without `/v1`, but in a different format.
+ * Appends the API version to the URL if the sidecar removes it from the client's path. This matters for servers with
+ * `nativePosts`, because they use a different format at paths without `/v1`.
  */
 function withVersion(url: URL, { nativePosts, version }: Service, address: Provider | undefined): URL {
   const base = url.href.replace(/\/+$/, '');
@@ -168,7 +168,8 @@ export function readUpstreamCas({ upstreamCa: caFile }: Pick<SidecarSettings, 'u
 }
 
 /**
- * Returns the service of an upstream. `providers` are the entries of `known` whose names no other upstream has taken.
+ * Returns the service of an upstream. `providers` is `known` without the providers whose names are used by other
+ * upstreams.
  */
 function serviceOf(
   { known, providers }: Readonly<Record<'known' | 'providers', readonly Provider[]>>,
@@ -176,14 +177,17 @@ function serviceOf(
   url: UpstreamUrl,
 ): Service {
   const named = providerOf(providers, name);
-  // An optional provider's variable may point to any host, and calls to that host are parsed too.
+  // An optional provider's base URL variable may point to any host. Calls are parsed regardless of the host.
   const isOwn = url.api === undefined && named?.usedIfSet !== undefined;
   const problem = isOwn ? undefined : upstreamProblem(known, name, url);
   if (problem !== undefined) throw new Problem('INVALID', problem);
   return providerOf(known, url.api ?? '') ?? named ?? providerAt(providers, url) ?? OTHER_SERVICE;
 }
 
-/** Gives the key to every name of this provider that has the same URL as `address`, and to no other upstream. */
+/**
+ * Assigns the key to each of this provider's upstreams that has the same URL as `address`. No other upstream gets the
+ * key.
+ */
 function assignKey(
   upstreams: Map<string, Upstream>,
   providers: readonly Provider[],
@@ -209,7 +213,9 @@ function providerAt(providers: readonly Provider[], { hostname }: URL): Provider
   return providers.find(({ url, isKnownByHost }) => isKnownByHost && url?.hostname === hostname);
 }
 
-/** The proxy from the sidecar's environment. In a pod, the proxy of the first container that has one. */
+/**
+ * Returns the proxy from the sidecar's environment. In a pod, it uses the first container that has a proxy configured.
+ */
 export function findProxy({ containers }: Pick<SidecarSettings, 'containers'>): ProxySettings | undefined {
   return knownEnvironments(process.env, containers, PROXY_VARIABLES).map(proxyFromEnv).find(Boolean);
 }
@@ -217,8 +223,9 @@ export function findProxy({ containers }: Pick<SidecarSettings, 'containers'>): 
 const OPENAI_PATH = /^\/(?:chat|completions|embeddings|responses|models|audio|images)(?:[/?]|$)/;
 const NOT_FOUND: ReadonlySet<number> = new Set([404]);
 
-// Detects whether a model server requires `/v1` before OpenAI's paths, if its URL has none. Ollama and vLLM do, but a
-// proxy in front of them may add it itself. So a path is sent as configured, and again with `/v1` if it is not found.
+// Detects whether a model server requires the `/v1` prefix, if the configured URL omits it. Ollama and vLLM require the
+// prefix, but a proxy in front of them may add it itself. A request is therefore sent as configured first, and resent
+// with `/v1` if the path is not found.
 
 /** The first successful request determines the path form for all later ones. */
 class VersionDispatcher implements Dispatcher {

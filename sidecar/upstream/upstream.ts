@@ -33,11 +33,14 @@ export type Upstream = {
   readonly seller?: Seller | undefined;
   /** Whether the upstream is a stand-in for a stdio server that the client runs. */
   readonly isStdio: boolean;
-  /** Set if the upstream is a stand-in for this one call, which the client runs (front-ends/http/reservation-routes.ts). */
+  /**
+   * Set if the upstream is a stub for a single call that the client runs itself. See
+   * front-ends/http/reservation-routes.ts.
+   */
   readonly declared?: CallFacts;
   /** Why the cost of calls cannot be metered. Set for a forward proxy host that serves models. */
   readonly whyUnmetered?: string | undefined;
-  /** The configured name and URL, which may hint at the protocol. '' if they were chosen by a client. */
+  /** The configured name and URL, which may hint at the protocol. Empty if a client chose the name and URL. */
   readonly description: string;
   readonly dispatcher: Dispatcher;
 };
@@ -69,9 +72,11 @@ export type UpstreamTimeouts = {
 /** Options for connecting to upstreams. */
 export type UpstreamOptions = Egress & {
   readonly timeouts: UpstreamTimeouts;
-  /** Resolves the upstream's name, unless a proxy does. By default the system's resolver. */
+  /** Resolves the upstream's host name, unless a proxy does so. Defaults to the system resolver. */
   readonly lookup?: LookupFunction | undefined;
-  /** The dispatcher of another upstream at the same origin, so that one server has one pool. */
+  /**
+   * Reuses the dispatcher of another upstream with the same origin, so that each server has a single connection pool.
+   */
   readonly dispatcher?: Dispatcher | undefined;
 };
 
@@ -99,8 +104,8 @@ export function createUpstream(name: string, url: URL, service: Service, options
 }
 
 /**
- * Returns the catalog seller at this URL. OpenAI's and Anthropic's SDKs are often pointed at another provider, whose
- * prices then apply.
+ * Returns the catalog seller at this URL. OpenAI's and Anthropic's SDKs are often pointed at another provider. In that
+ * case, the other provider's prices apply.
  */
 function catalogSellerAt(url: URL, service: Service): Seller | undefined {
   if (service === OTHER_SERVICE) return undefined;
@@ -169,7 +174,10 @@ export class RegionalDispatcher implements Dispatcher {
 
 type PodCas = NonNullable<Egress['podCas']>;
 
-/** How many old dispatchers are kept for their calls in flight. An older one is destroyed with its calls. */
+/**
+ * Maximum number of replaced dispatchers that are kept open for their in-flight calls. Beyond this, the oldest is
+ * destroyed together with its calls.
+ */
 const MAX_EARLIER = 16;
 
 /**

@@ -1,5 +1,5 @@
-// The `BatchApi` of Anthropic's Message Batches. The request that starts a batch contains its input. Only requests that
-// succeed are billed, and only their results report usage.
+// The `BatchApi` for Anthropic's Message Batches. A batch's input is sent in the request that creates the batch. Only
+// successful requests are billed, and only their results report usage.
 
 import { isNonNegativeInteger } from '../../../core/common/plain-value.ts';
 import type { Steps } from '../../../lib/runtime/slices.ts';

@@ -9,7 +9,7 @@ import { type FamilyReading, type LimitFamily, readFamilies } from '../limit-fam
 import type { DenialContext, HttpResponse } from '../protocol.ts';
 import { renderDenial } from '../render-denial.ts';
 
-/** `error.type` of the envelope: the provider's own names. */
+/** Maps each denial class to the `error.type` that Anthropic uses in its own error responses. */
 const ERROR_TYPES: Readonly<Record<DenyClass, string>> = {
   THROTTLED: 'rate_limit_error',
   DEFERRED: 'rate_limit_error',

@@ -3,8 +3,8 @@
 import { routePatterns } from '../route-patterns.ts';
 
 /**
- * The free POST paths. Those that start or continue a session, a dream or a deployment are excluded, because they run a
- * model.
+ * The free POST paths. Paths that start or continue an Anthropic session, dream or deployment are excluded, because
+ * those operations run a model.
  */
 export const FREE_POSTS = routePatterns(
   '/agents',

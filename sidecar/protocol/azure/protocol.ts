@@ -15,14 +15,14 @@ const FREE: Route = { kind: 'free' };
 const PATH =
   /^(?:\/openai|\/models(?=\/(?:chat|embeddings)))?(?:\/v1|\/deployments\/([\w.-]{1,256}))?(\/.+)$/;
 
-/** The endpoint of a Foundry project serves the same APIs as that of its resource. */
+/** A Foundry project endpoint serves the same APIs as the endpoint of its parent resource. */
 const PROJECT = /^\/api\/projects\/[^/]+(?=\/)/;
 
 const ANTHROPIC = '/anthropic/v1';
 
 /**
- * The chat route always uses the newer cap field, which all models accept. A deployment's name does not reveal whether
- * its model rejects `max_tokens`.
+ * The chat route always uses the newer output cap field, which all models accept. `max_tokens` is not safe, because the
+ * deployment name does not reveal whether the model rejects it.
  */
 const CHAT: Route = {
   kind: 'metered',
@@ -35,7 +35,7 @@ const CHAT: Route = {
 
 export const azure: Protocol = { route, ...COMPATIBLE_ERRORS };
 
-// Maps the paths of Azure OpenAI to routes. They are OpenAI's, below `/openai`, `/openai/v1` or a deployment.
+// Maps Azure OpenAI paths to routes. Azure uses OpenAI's paths, prefixed with `/openai`, `/openai/v1` or a deployment.
 
 /** A deployment in the path overrides the model in the body. */
 function route(method: string, written: string): Route | undefined {

@@ -24,18 +24,21 @@ export type TotalUsage = {
 };
 
 export interface BatchApi {
-  /** Reads the body that starts a batch. Returns its input, or the id of the uploaded file that has the input. */
+  /**
+   * Reads the request body that creates a batch. Returns a summary of the input, or a file id if the input was uploaded
+   * separately.
+   */
   readCreation(body: Buffer, estimate: InputEstimator): Steps<InputSummary | { readonly file: string }>;
   /** Reads an uploaded file. Returns undefined if it is not meant for a batch. Absent if the API has no such files. */
   readUpload?(body: Buffer, contentType: string, estimate: InputEstimator): Steps<InputSummary | undefined>;
   toStatus(batch: JsonObject): BatchStatus;
-  /** Creates the reader for one line of the results of a batch on this endpoint. */
+  /** Creates a reader for one line of batch results. `endpoint` is the API that the batch's requests called. */
   createLineReader(endpoint: string): JsonResponseReader;
-  /** Whether a line without usage reports a request that is not billed. */
+  /** Called for a result line that has no usage. Returns true if its request is not billed. */
   isUnbilled(line: JsonResponseReader): boolean;
   /**
-   * Replaces the URLs from which clients fetch results. `toUrl` gets their path without the version. Absent if
-   * batches have no such URLs.
+   * Rewrites the result URLs in a response. `toUrl` receives each URL's path without the version prefix. Absent if the
+   * API has no result URLs.
    */
   rewriteUrls?(response: Buffer, toUrl: (path: string) => string): Buffer;
 }

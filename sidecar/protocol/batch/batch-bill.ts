@@ -1,4 +1,4 @@
-// Totals the cost per model of a finished batch, at the batch prices in effect when it started.
+// Totals the cost of a finished batch for each model. It uses the batch prices that applied when the batch started.
 
 import * as z from 'zod/mini';
 import { countedTokens, totalInputTokens } from '../../../core/call/counted-tokens.ts';
@@ -19,7 +19,7 @@ import type { BatchInput } from './batch-input.ts';
 /** The minimum prompt length that OpenAI caches. */
 const MIN_CACHED_TOKENS = 1_024;
 
-/** The schema of the data stored with an open batch for the process that settles it. */
+/** The schema of the details stored with an open batch. The process that later settles the batch reads them. */
 export const BATCH_DETAILS = z.object({
   endpoint: z.string(),
   requests: z.number(),
@@ -82,7 +82,10 @@ export class BatchBill {
       this.#add(this.#requestedAs(part.served), { ...part, isPriceGuessed: whole.isPriceGuessed === true });
   }
 
-  /** Adds the total of all requests. Returns false, and adds nothing, if the total does not determine the bill. */
+  /**
+   * Adds the total usage of all requests. Returns false, and adds nothing, if the cost cannot be computed from the
+   * total alone.
+   */
   addTotal({ usage, showsCacheWrites }: TotalUsage): boolean {
     const { models, details, isRegional } = this.#batch;
     if (details.hasExtras || !isPlausible(usage)) return false;
@@ -128,7 +131,10 @@ export class BatchBill {
     });
   }
 
-  /** Maps a served model to the most similar requested name, since a result may report the target of an alias. */
+  /**
+   * Maps the model in a result to the most similar requested model name. The names may differ, because a result can
+   * report the target of an alias.
+   */
   #requestedAs(served = ''): string {
     const { models } = this.#batch;
     return (

@@ -17,7 +17,10 @@ import type { BatchInput, ModelInput, SizeClass } from './batch-input.ts';
 
 export const BATCH_TIER = 'batch';
 
-/** Returns the batch rates for prompts of this length as a flat price, which can be applied to summed tokens. */
+/**
+ * Returns a flat price with the batch rates for this prompt length. A flat price can be applied to the summed tokens of
+ * many requests.
+ */
 export function toFlatPrice(price: Price, promptTokens: number): Price {
   const tier = price.tiers.get(BATCH_TIER) ?? price;
   const rates = tier.longContext.findLast(({ aboveInputTokens }) => promptTokens > aboveInputTokens) ?? tier;
@@ -25,7 +28,8 @@ export function toFlatPrice(price: Price, promptTokens: number): Price {
 }
 
 /**
- * Combines the requests for one model into a single call. Its output cap is the sum of theirs, if they all have one.
+ * Combines all requests for one model into a single call. If every request has an output cap, the call's cap is their
+ * sum.
  */
 export function toBatchCall({ user, session }: BatchInput, { model, sizes }: ModelInput): CallFacts {
   const isCapped = sizes.every(({ uncapped }) => uncapped === 0);

@@ -1,5 +1,5 @@
-// Summarizes the requests of a batch: how many tokens each model can use. A summary has no prompt text and no prices,
-// so it can be stored when a file is uploaded, and priced when its batch starts.
+// Summarizes how many tokens each model in a batch can use. A summary contains no prompt text and no prices. It can
+// therefore be stored when a file is uploaded, and priced later when the batch starts.
 
 import * as z from 'zod/mini';
 import type { Steps } from '../../../lib/runtime/slices.ts';
@@ -24,7 +24,7 @@ const count = z.number().check(z.nonnegative());
 
 const SIZE_CLASS = z.object({
   requests: count,
-  /** Input token counts are the estimates used for strict limits. */
+  /** Both input token counts are estimated the same way as for strict limits. */
   longestPrompt: count,
   inputTokens: count,
   /** The sum of the output caps. */
@@ -42,7 +42,7 @@ const MODEL_INPUT = z.object({
   hasReferences: z.boolean(),
   /** Whether any request chooses a region, which may cost a surcharge. */
   isRegional: z.boolean(),
-  /** Whether any request has the provider run tools or other models, whose cost cannot be capped. */
+  /** Whether any request lets the provider run tools or other models. The cost of such a request cannot be capped. */
   isUnbounded: z.boolean(),
 });
 
@@ -71,7 +71,7 @@ export type BatchInput = z.infer<typeof BATCH_INPUT>;
 export type InputSummary = z.infer<typeof INPUT_SUMMARY>;
 export type UnreadableInput = Exclude<InputSummary, BatchInput>;
 
-/** Returns the input tokens that a strict limit reserves for a call. */
+/** Estimates how many input tokens to reserve for a call under a strict limit. */
 export type InputEstimator = (call: CallFacts, body: Buffer) => number;
 
 export function unreadable(why: string): UnreadableInput {
@@ -103,7 +103,7 @@ export class InputTally {
       input.user = isFirst || input.user === call.user ? call.user : undefined;
       input.session = isFirst || input.session === call.session ? call.session : undefined;
       input.offersTools ||= offersTools(endpoint, body);
-      // Each fallback or helper may be billed in addition to the requested model.
+      // Each fallback model or tool model may be billed in addition to the requested model.
       const others = modelsBeside(call)?.map(({ model }) => model) ?? [];
       for (const model of new Set([call.model, ...others])) this.#addCall({ ...call, model }, parsed.facts);
     }
@@ -152,7 +152,7 @@ function added<Item>(list: Item[], item: Item): Item {
   return item;
 }
 
-/** Whether the model can call a tool. A prompt that the provider stores may have tools too. */
+/** Whether the model can call a tool. The tools may also come from a prompt stored at the provider. */
 function offersTools({ tools }: Endpoint, body: Buffer): boolean {
   if (tools === undefined) return false;
   const request = new RequestDocument(body);

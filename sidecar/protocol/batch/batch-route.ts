@@ -43,8 +43,8 @@ const MENTIONS_BATCH = /\/(?:batches|files)/i;
 type BatchServer = { readonly service: Service; readonly seller?: Seller | undefined };
 
 /**
- * The role of a request in a batch; undefined if it has none, or if the server's batches are not metered. Other
- * providers of the same API bill batches differently.
+ * Returns the batch route of a request. Returns undefined if the request is unrelated to batches, or if the server's
+ * batches are not metered. Other providers that serve the same API bill batches differently.
  */
 export function batchRouteOf(
   { service: { batchApi: api, version }, seller }: BatchServer,

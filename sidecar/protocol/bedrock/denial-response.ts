@@ -34,13 +34,16 @@ export function toDenialResponse(denial: Denial, context: DenialContext): HttpRe
     headers: [['x-amzn-errortype', type], ['x-amzn-requestid', context.decisionId], ...retry],
     toBody: (fitted) => {
       const message = toMessage(fitted);
-      // The SDKs of OpenAI and Anthropic call Bedrock too, and read `error`.
+      // Include `error`, because the OpenAI and Anthropic SDKs can also call Bedrock and they read that field.
       return { message, error: { type, message }, flyball: toBackpressure(fitted, context) };
     },
   });
 }
 
-/** Renders the body of a denial as the last frame of a stream. Clients retry every other type of stream exception. */
+/**
+ * Renders a denial body as an exception frame that ends a stream. The type is `validationException`, because clients
+ * retry every other type of stream exception.
+ */
 export function toExceptionFrame(body: string): Buffer {
   return toFrame('exception', 'validationException', body);
 }

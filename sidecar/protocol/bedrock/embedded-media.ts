@@ -1,5 +1,5 @@
-// Finds the media in a request to a Bedrock embedding model that bills per image or per second. The response reports
-// neither, so the cost is derived from the request.
+// Finds the media in a Bedrock embedding request. Some embedding models bill per image or per second. Their responses
+// report neither quantity, so the cost is derived from the request.
 
 import type { Sold } from '../../../core/call/usage.ts';
 import { exactly, NO_TOKENS, type Quote } from '../../../core/prices/quote.ts';
@@ -27,7 +27,10 @@ const NOVA_UNITS = {
 /** Cohere models that bill per image. Later models count images as tokens. */
 const BILLS_BY_IMAGE = /cohere\.embed-\w+-v3/;
 
-/** Consumes Nova's `singleEmbeddingParams`, which have one input. Returns its media, or undefined for text. */
+/**
+ * Consumes Nova's `singleEmbeddingParams`, which contains one input. Returns the billable media, or undefined if the
+ * input is text.
+ */
 export function* readNovaInput(scan: JsonScan, input: InputMeter): Steps<Sold | undefined> {
   let sold: Sold | undefined;
   yield* readObjectInSteps(scan, NOVA_INPUTS, (name) => {
@@ -40,7 +43,10 @@ export function* readNovaInput(scan: JsonScan, input: InputMeter): Steps<Sold | 
   return sold;
 }
 
-/** Returns the images of a request to Cohere, or undefined if they cost tokens. */
+/**
+ * Returns the number of billable images in a Cohere request. Returns undefined if there are no images, or if the model
+ * bills images as tokens.
+ */
 export function toCohereImages(model: string, count: number): Sold | undefined {
   return count > 0 && BILLS_BY_IMAGE.test(model) ? { unit: 'image', count } : undefined;
 }

@@ -1,4 +1,5 @@
-// The endpoints of Bedrock by the last segment of their paths. This file is loaded with the first call to one of them.
+// Selects a Bedrock endpoint by the last segment of the path. This file is loaded lazily, on the first call to one of
+// these endpoints.
 
 import type { Endpoint } from '../protocol.ts';
 import { converse } from './converse/endpoint.ts';

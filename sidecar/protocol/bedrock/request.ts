@@ -1,5 +1,5 @@
-// Parses the cost from the body of converse, or of invoke for a model that is not Anthropic's. It takes one pass and
-// copies nothing. Model families use different fields, but their meanings never conflict.
+// Parses the cost from a Bedrock request body, in one pass and without copying. It handles converse requests, and
+// invoke requests to non-Anthropic models. Model families use different fields, but their meanings never conflict.
 
 import type { Sold } from '../../../core/call/usage.ts';
 import type { Steps } from '../../../lib/runtime/slices.ts';
@@ -49,7 +49,10 @@ const BUDGET = new JsonKeyTable(['budget_tokens']);
 export type CalledModel = {
   readonly model: string;
   readonly stream: boolean;
-  /** `converse`: the body may have `inferenceConfig`. `native`: its form is unknown. `embedding`: there is no output. */
+  /**
+   * The body format. A `converse` body may have `inferenceConfig`. A `native` body has an unknown format. An
+   * `embedding` call has no output.
+   */
   readonly form: 'converse' | 'native' | 'embedding';
   /** Whether the model's tool calls use a format that cannot be parsed. */
   readonly hidesCalls?: boolean;

@@ -18,14 +18,14 @@ const BOTH_WAYS: Route = {
 
 const MODEL_CALL = /^\/model\/(.+)\/([a-z-]+)$/;
 
-/** The paths in which an ARN identifies a model or a guardrail. SDKs encode its slashes. */
+/** Matches paths that identify a model or a guardrail by ARN. SDKs percent-encode the slashes in the ARN. */
 export const PATH_WITH_ARN = /^\/(?:model|guardrail)\/arn(?::|%3A)aws[^/]+(?:\/version\/\w+)?\/[a-z-]+$/i;
 
 const METERED = /^(?:converse|converse-stream|invoke|invoke-with-response-stream)$/;
 
 /**
- * The endpoints module, loaded on the first model call. After that, routes are `metered`, which is required for
- * switching to a cheaper model.
+ * The endpoints module, loaded on the first model call. Once it is loaded, routes have the kind `metered`. Only such
+ * routes support switching to a cheaper model.
  */
 let loaded: typeof import('./endpoints.ts') | undefined;
 

@@ -1,4 +1,4 @@
-// The Converse service tier, which both requests and responses specify in `serviceTier` and `performanceConfig`.
+// Reads the Converse service tier. Both requests and responses specify it in `serviceTier` and `performanceConfig`.
 
 import { JsonKeyTable } from '../json/json-keys.ts';
 import { toTier } from '../tier.ts';
@@ -8,7 +8,7 @@ export const TIER_KEYS = new JsonKeyTable(['type', 'latency']);
 
 export type TierFields = { [Name in (typeof TIER_KEYS.names)[number]]?: string | undefined };
 
-/** Optimized latency is priced as a tier, unless the call has another one. */
+/** Optimized latency is priced as a service tier, unless the call already specifies a different tier. */
 export function tierOf({ type, latency }: TierFields): string | undefined {
   return toTier(type) ?? toTier(latency);
 }

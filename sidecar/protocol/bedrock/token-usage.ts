@@ -60,7 +60,7 @@ export class BedrockUsage implements UsageCollector {
   }
 }
 
-/** Consumes the list of cache writes by their lifetime. */
+/** Consumes the list that breaks cache writes down by lifetime. Returns the tokens cached for one hour. */
 function readHourWrites(scan: JsonScan): number | undefined {
   if (scan.peek() !== OPEN_ARRAY) {
     scan.skip();

@@ -1,5 +1,5 @@
-// The `Protocol` of the catalog's providers. Each puts a prefix of its own before a known API, and many have several
-// prefixes, so an endpoint is recognized by the end of its path.
+// The `Protocol` for providers in the catalog. Each provider serves a known API under its own path prefix, and many
+// have several prefixes. An endpoint is therefore recognized by the end of its path.
 
 import { COMPATIBLE_ERRORS } from '../compatible/protocol.ts';
 import { createRoute } from '../compatible/route.ts';
@@ -18,14 +18,15 @@ const ENDING_SEGMENTS = [3, 2, 1];
 const OTHER_MESSAGES = /\/(?!(?:v\d+|anthropic)\/)[^/]+\/messages$/;
 
 /**
- * Matches an empty or dot segment. With one, the end of the path does not determine which endpoint a server selects.
+ * Matches an empty or dot segment. If a path contains one, its suffix does not reliably identify the endpoint that a
+ * server will select.
  */
 const AMBIGUOUS_SEGMENT = /\/\.{0,2}\//;
 
 const GEMINI_ENDING = /\/models\/[^/]+:[a-zA-Z]+$/;
 
 /**
- * The prefixes under which a POST may be free: the root or a version, where no server can interpret the path
+ * A POST can be free only if its prefix is empty or ends in a version, because no server can interpret such a path
  * differently.
  */
 const PLAIN_PREFIX = /^(?:(?:\/[\w-]+)*\/v\d+)?$/;

@@ -10,7 +10,10 @@ import type { Protocol, Route } from '../protocol.ts';
 export type ServerRoutes = {
   /** Whether streams report usage without the usage option. */
   readonly alwaysReportsUsage?: boolean;
-  /** Whether the server's API version differs from `/v1`, which calls to the OpenAI base URL still use. */
+  /**
+   * Whether the server uses an API version other than `/v1`. Calls sent to the OpenAI base URL still have the `/v1`
+   * prefix.
+   */
   readonly hasOtherVersion?: boolean;
   /** Additional paths, without the version, that have the format of chat completions. */
   readonly chatPaths?: readonly string[];

@@ -1,5 +1,5 @@
-// Renders a denial in Google's error format: `google.rpc.Status` as JSON, with the details that its clients expect and
-// the Backpressure object.
+// Renders a denial in Google's error format, which is `google.rpc.Status` as JSON. It includes the details that
+// Google's clients expect, and the Backpressure object.
 
 import { toBackpressure } from '../../../core/denial/backpressure.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
@@ -12,7 +12,7 @@ import { renderDenial } from '../render-denial.ts';
 
 const TYPE = 'type.googleapis.com/google.rpc.';
 
-/** Gemini CLI retries a 429 that announces no wait, unless the message contains this text. */
+/** Gemini CLI retries a 429 that has no retry delay, unless the message contains this text. */
 const NO_RETRY_TEXT = 'Spending cap reached.';
 
 /** Renders a denial for Google's SDKs. The body is JSON of at most 2 KiB, and never quotes the request. */

@@ -9,8 +9,10 @@ function below(...paths: readonly string[]): readonly RegExp[] {
 }
 
 /**
- * The free POST paths. They exclude storage that is billed by time (cached contents), text that is embedded when stored
- * (chunks, imports into file search stores), and requests that start a later run (batches, tuning, triggers).
+ * The free POST paths. The following are not listed, because they cost money:
+ * - cached contents, whose storage is billed by time
+ * - chunks and imports into file search stores, whose text is embedded when it is stored
+ * - batches, tuning and triggers, which start a later run
  */
 export const FREE_POSTS = [
   ...below(

@@ -1,6 +1,6 @@
-// How Google bills grounding: per query to Search or Maps, but not for the tokens that they retrieve. The input from
-// all other tools is billed. Responses report one count for both, so that count is free only if no other tool
-// contributed to it.
+// Computes the usage of Google's grounding tools. Google bills each Search or Maps query, but not the tokens that the
+// query retrieves. Input from all other tools is billed. Responses report a single token count for both kinds, so that
+// count is free only if no other tool contributed to it.
 
 import { MEDIA, type Usage } from '../../../core/call/usage.ts';
 
@@ -10,7 +10,7 @@ export type ProviderToolUsage = {
   readonly input: Pick<Usage, 'inputTokens' | 'media'>;
   readonly webSearches: number;
   readonly mapsSearches: number;
-  /** Whether a tool ran whose input is billed: it read a URL or a file, or ran code. */
+  /** Whether the call ran a tool whose input is billed. Such tools read a URL, read a file or run code. */
   readonly hasBilledInput: boolean;
 };
 

@@ -54,7 +54,8 @@ export function route(method: string, path: string): Route | undefined {
 }
 
 /**
- * Returns the route for Imagen and Veo only. Other models have these methods too, but with different bodies and prices.
+ * Returns a route only for Imagen and Veo. Other models also have the predict methods, but with different bodies and
+ * prices.
  */
 function predictRoute(model: string, call: string): Route | undefined {
   const load = () => import('./predict/endpoint.ts');

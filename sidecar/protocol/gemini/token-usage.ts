@@ -43,7 +43,7 @@ const KEYS = new JsonKeyTable([
 /** Maximum number of queries tracked. It far exceeds any real call, and bounds the memory used for a faulty stream. */
 const MAX_QUERIES = 10_000;
 
-/** The response fields that indicate that a tool with billed input has run. */
+/** If a response has one of these fields, the call ran a tool whose input is billed. */
 const BILLED_TOOLS = ['urlMetadata', 'retrievedContext', 'codeExecutionResult'];
 
 type Counts = { [Name in (typeof COUNTS)[number]]?: number | undefined };
@@ -125,7 +125,10 @@ export class TokenUsage implements UsageCollector {
   }
 }
 
-/** Consumes any value. Returns the hashes of the strings in a list, except empty ones, which are not billed. */
+/**
+ * Consumes any value. If it is a list, returns the hashes of its strings. Empty strings are skipped, because empty
+ * queries are not billed.
+ */
 function readQueries(scan: JsonScan): readonly number[] {
   if (scan.peek() !== OPEN_ARRAY) {
     scan.skip();
@@ -141,8 +144,8 @@ function readQueries(scan: JsonScan): readonly number[] {
 }
 
 /**
- * The prompt count includes cache reads. The thoughts have a separate count, as does the input from provider tools,
- * which is excluded here. The API omits counts of 0. If the output counts are missing, they are derived from the total.
+ * The prompt count includes cache reads. Thoughts and provider tool input have separate counts, and the tool input is
+ * excluded here. The API omits counts of 0. If the output counts are missing, they are derived from the total.
  */
 function toUsage(counts: Counts): Usage {
   const prompt = counts.promptTokenCount ?? 0;

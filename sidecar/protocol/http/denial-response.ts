@@ -37,7 +37,7 @@ const PROBLEMS: Readonly<Record<DenyClass, Problem>> = {
   UNAVAILABLE: TEMPORARY_REDUCED_CAPACITY,
 };
 
-/** For statuses that differ from the status of their class. */
+/** The problem types for denials whose HTTP status is not the usual one for their class. */
 const PROBLEMS_BY_STATUS: ReadonlyMap<number, Problem> = new Map([
   [426, plain('Upgrade Required')],
   [504, plain('Gateway Timeout')],
@@ -66,7 +66,10 @@ export function toDenialResponse(denial: Denial, context: DenialContext, toText 
   );
 }
 
-/** The draft's `violated-policies` member: the names from `RateLimit-Policy`, each once. */
+/**
+ * Builds the `violated-policies` member of the RateLimit draft. It lists the names from `RateLimit-Policy`, without
+ * duplicates.
+ */
 function toViolatedPolicies(denial: Denial): { readonly 'violated-policies'?: readonly string[] } {
   const names = countedViolations(denial).map(({ policy, limit }) => limitName(policy.name, limit));
   return names.length === 0 ? {} : { 'violated-policies': [...new Set(names)] };

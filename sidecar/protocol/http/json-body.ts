@@ -1,4 +1,5 @@
-// Parses the JSON body of a tool call, and detects duplicate keys, which its server might read differently.
+// Parses the JSON body of a tool call. It also detects duplicate keys, because the tool server might resolve them
+// differently.
 
 import { isUtf8 } from 'node:buffer';
 import { runToCompletion, type Steps } from '../../../lib/runtime/slices.ts';
@@ -9,8 +10,8 @@ import { parseValue } from '../json/json-value.ts';
 export type JsonBody = {
   readonly value: unknown;
   /**
-   * The depth of the outermost object with a duplicate key, ignoring case. 1 is the body itself; Infinity if there is
-   * none.
+   * The depth of the outermost object that has a duplicate key, ignoring case. The top-level object has depth 1.
+   * Infinity if there are no duplicates.
    */
   readonly repeatDepth: number;
   /** Gives access to details that `value` loses, such as the digits of a large number. Read with `scan.again()`. */
@@ -42,7 +43,10 @@ export function* readJsonInSteps(scan: JsonScan): Steps<JsonBody | undefined> {
   }
 }
 
-/** A key as case-insensitive parsers, such as Go's, see it. They treat a long s (U+017F) as an s. */
+/**
+ * Folds a key the way that case-insensitive parsers such as Go's do. Those parsers also treat a long s (U+017F) as an
+ * s.
+ */
 export function foldKey(key: string): string {
   return key.toUpperCase().toLowerCase();
 }
@@ -56,7 +60,7 @@ class RepeatedKeys implements JsonVisitor {
   depth = Number.POSITIVE_INFINITY;
   count = 0;
   readonly #bytes: Buffer;
-  /** The keys of each open container; undefined before the first. */
+  /** The keys seen so far in each open container. An entry is undefined until its container's first key. */
   readonly #open: (Set<string> | undefined)[] = [];
 
   constructor(bytes: Buffer) {

@@ -1,5 +1,5 @@
-// JSON-RPC 2.0 ids, which a response must echo exactly. Some do not round-trip through a double, such as
-// 9007199254740993 and 1.0.
+// Preserves JSON-RPC 2.0 ids, because a response must echo the id exactly. Some ids, such as 9007199254740993 and 1.0,
+// do not round-trip through a double.
 
 import { isMap } from '../../../core/common/plain-value.ts';
 import { type RawNumber, rawJSON } from '../json/json.ts';
@@ -11,8 +11,8 @@ export type RpcId = string | number | RawNumber;
 const OPEN_OBJECT = 0x7b;
 
 /**
- * The id at this path of keys in one message, or in each of a batch; undefined where there is none. `scan` is over the
- * bytes that `value` was parsed from, and is not moved.
+ * Reads the id of each message in a batch, or of a single message, by following a path of keys. An entry is undefined
+ * if its message has no id. `scan` must cover the bytes that `value` was parsed from. Its position is not changed.
  */
 export function readIds(
   { value, scan }: { readonly value: unknown; readonly scan: JsonScan },
@@ -36,7 +36,9 @@ function idAt(value: unknown, [key, ...rest]: readonly string[]): string | numbe
   return typeof value === 'string' || typeof value === 'number' ? value : undefined;
 }
 
-/** Consumes one value. Returns the number at this path in it as it is written, or ''. */
+/**
+ * Consumes one value. Returns the source text of the number at the given key path, or '' if there is no such number.
+ */
 function numberTextAt(scan: JsonScan, [key, ...rest]: readonly string[]): string {
   const first = scan.peek();
   const start = scan.pos;
@@ -54,8 +56,8 @@ function numberTextAt(scan: JsonScan, [key, ...rest]: readonly string[]): string
 }
 
 /**
- * Returns a key for exact id comparison. 1 and 1.0 share a key; "1" does not, nor do two large numbers that round to
- * the same double.
+ * Returns a key for exact id comparison. 1 and 1.0 have the same key, but "1" has a different one. Two large numbers
+ * have different keys even if they round to the same double.
  */
 export function exactKeyOf(id: RpcId): string {
   const isShort = typeof id === 'object' && Number.isSafeInteger(Number(id.rawJSON));

@@ -14,8 +14,8 @@ export const http: Protocol = { route, toDenialResponse };
 // model call.
 
 /**
- * A call to a tool server costs no tokens or dollars, unless its path ends like a model call. Otherwise a provider
- * configured under another name would bypass token and dollar limits.
+ * A call to a tool server costs no tokens or dollars, unless its path suffix looks like a model call. Without this
+ * exception, a provider configured under another name would bypass token and dollar limits.
  */
 function route(method: string, path: string): Route {
   const tools = toolNamesOf(path);

@@ -12,9 +12,9 @@ const ONE_PLAIN_NAME = /^\/[a-z0-9_-]{1,128}$/;
 const MAX_SEGMENTS = 64;
 
 /**
- * The tool names of an HTTP call: its decoded path segments, in order. Each also appears without its parameters,
- * because some servers read `search;v=1` as `search`. The root is UNKNOWN. Returns undefined if a segment cannot be
- * decoded or there are too many.
+ * Returns the tool names of an HTTP call, which are its decoded path segments in order. Each segment is also listed
+ * without its parameters, because some servers read `search;v=1` as `search`. The root path has the name UNKNOWN.
+ * Returns undefined if a segment cannot be decoded or there are too many.
  */
 export function toolNamesOf(path: string): string[] | undefined {
   if (ONE_PLAIN_NAME.test(path)) return [path.slice(1)];

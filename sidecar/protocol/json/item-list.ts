@@ -1,5 +1,5 @@
-// Indexes a document's items while its outline is built, and selects which runs (sequences of adjacent items) to cache
-// for matching later documents.
+// Indexes a document's items while its outline is built. It also selects which runs (sequences of adjacent items) to
+// cache, so that they can be recognized in later documents.
 
 import type { Steps } from '../../../lib/runtime/slices.ts';
 import type { Item } from './json-scan.ts';
@@ -13,7 +13,7 @@ export type RunAt = { readonly start: number; readonly run: Run };
 type PlacedRun = RunStart & RunAt;
 
 /**
- * Maximum number of indexed items, which keeps the index no larger than about the document. Items beyond it are always
+ * Maximum number of indexed items. This keeps the index roughly no larger than the document. Further items are always
  * rescanned.
  */
 const MAX_ITEMS = 10_000;
@@ -27,7 +27,10 @@ export class ItemList {
   /** The runs that were recognized, in order. */
   readonly runs: RunAt[] = [];
   readonly #finder: RunFinder;
-  /** Groups of adjacent items in one array: either known runs, or new items as single-item runs. */
+  /**
+   * Groups of adjacent items in one array. A group contains either known runs or new items. Each new item is stored as
+   * a single-item run.
+   */
   readonly #rows: { readonly runs: PlacedRun[]; readonly isKnown: boolean; readonly startsList: boolean }[] =
     [];
   #maxItems: number;
@@ -47,7 +50,8 @@ export class ItemList {
     const run = this.#finder.find(place);
     if (run === undefined) return undefined;
     if (this.items.size + run.items.length > this.#maxItems + 1) {
-      // Stop indexing here. With many identical items, the same run would otherwise be verified again at each one.
+      // Stop indexing here. Otherwise, in a list of many identical items, the same run would be verified again at every
+      // item.
       this.#maxItems = 0;
       return undefined;
     }
@@ -102,8 +106,9 @@ function toJoin(runs: readonly PlacedRun[], isWholeList: boolean): PlacedRun[][]
 }
 
 /**
- * Splits new items into runs that double in length from the end, where agents move their cache markers. A short
- * remainder at the start of a list is skipped, because agents put per-call content there.
+ * Splits new items into runs that double in length, starting from the end of the list. The runs are shortest there
+ * because agents move their cache markers near the end. A short remainder at the start of a list is skipped, because
+ * agents put per-call content there.
  */
 function toSplit(items: readonly PlacedRun[], minBytes: number, startsList: boolean): PlacedRun[][] {
   const groups: PlacedRun[][] = [];

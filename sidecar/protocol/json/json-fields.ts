@@ -11,8 +11,8 @@ const MAX_TYPE_BYTES = 64;
 const TYPES = new WeakMap<Item, { readonly type: string | undefined; readonly values: number }>();
 
 /**
- * Consumes an object. Calls `read` for each member in `keys`, which must consume its value, and skips all others. A
- * duplicate name is an error, because parsers disagree about which one wins.
+ * Consumes an object. Calls `read` for each member in `keys`, and skips all others. `read` must consume the member's
+ * value. A duplicate name is an error, because parsers disagree about which one wins.
  */
 export function readFields<Name extends string>(
   scan: JsonScan,
@@ -31,8 +31,8 @@ export function readFields<Name extends string>(
 }
 
 /**
- * The index of the member whose key was just consumed. Returns NO_KEY if the member was skipped, or is invalid. `seen`
- * has a bit for each index that was already read.
+ * Looks up the key that was just consumed, and returns its index in `keys`. Returns NO_KEY if the member was skipped or
+ * is invalid. `seen` has a bit set for each index that was already read.
  */
 function fieldToRead(scan: JsonScan, keys: JsonKeyTable, seen: number): number {
   const index = scan.keyIn(keys);
@@ -53,7 +53,7 @@ export function readFieldsIfObject<Name extends string>(
   else scan.skip();
 }
 
-/** Consumes the value of a field, either synchronously or in the steps that it returns. */
+/** Consumes the value of a field. It either does so synchronously, or returns the steps that do so. */
 // biome-ignore lint/suspicious/noConfusingVoidType: most have nothing to return
 export type FieldReader<Name> = (name: Name) => Steps<unknown> | void;
 
@@ -94,7 +94,10 @@ export function consumeValue(scan: JsonScan): Buffer {
   return scan.bytes.subarray(start, scan.pos);
 }
 
-/** Consumes any value. Returns its `type` if it is an object with one, or '' if that is not a short string. */
+/**
+ * Consumes any value. If the value is an object with a `type` field, returns that field. Returns '' if the field is not
+ * a short string.
+ */
 export function* consumeType(scan: JsonScan): Steps<string | undefined> {
   const item = scan.peekItem();
   const known = item && TYPES.get(item);

@@ -13,7 +13,7 @@ const MAX_ASCII = 0x7f;
 /** The length of a `\u` escape. A name of n letters that is fully escaped has 6n bytes. */
 const ESCAPE_BYTES = 6;
 
-/** The one mixed-case field that Vercel's gateway adds to APIs whose own fields are all lower case. */
+/** Vercel's gateway adds this mixed-case field to APIs that otherwise use only lower-case fields. */
 const FOREIGN_NAME = 'providerOptions';
 
 type Candidate = { readonly index: number; readonly name: readonly number[] };
@@ -87,7 +87,10 @@ function groupByLength(names: readonly string[]): (readonly Candidate[])[] {
   return groups;
 }
 
-/** 0 if the bytes at `start` are the name, CASE_BIT if they differ only in that bit, otherwise any other number. */
+/**
+ * Compares the bytes at `start` with the name. Returns 0 if they are equal, CASE_BIT if they differ only in that bit,
+ * and some other number otherwise.
+ */
 function differingBits(bytes: Buffer, start: number, name: readonly number[]): number {
   let bits = 0;
   // Compare from both ends. That halves the iterations, and quickly separates names with a common prefix.
@@ -149,7 +152,7 @@ function fold(unit: number): number {
   return unit >= UPPER_A && unit <= UPPER_Z ? unit + 0x20 : unit;
 }
 
-/** Whether the key has escapes or non-ASCII letters, and so could be a name despite its length. */
+/** Whether the key has escapes or non-ASCII letters. Such a key can match a name even if their byte lengths differ. */
 function isOdd(bytes: Buffer, start: number, end: number): boolean {
   for (let pos = start; pos < end; pos += 1) {
     const byte = bytes[pos] ?? 0;

@@ -48,8 +48,9 @@ const CLOSE_OBJECT = 0x7d;
 const outlines = new WeakMap<Buffer, JsonOutline>();
 
 /**
- * Creates a scan of a whole document, with an outline if it is large. The bytes must not change afterwards. With
- * `toFinder`, content seen in earlier documents is not rescanned; `minBytes` is the minimum document size for this.
+ * Creates a scan of a whole document, and builds an outline if the document is large. The bytes must not change
+ * afterwards. If `toFinder` is given and the document has at least `minBytes`, content seen in earlier documents is not
+ * rescanned.
  */
 export function* scanOf(
   bytes: Buffer,
@@ -213,7 +214,7 @@ class Outliner {
     return yield* this.#runEnd(digitsEnd, hasSign ? end + 2 : end + 1);
   }
 
-  /** The offset after a run of one or more matching bytes; MALFORMED if there is none. */
+  /** Returns the offset after a sequence of bytes that `endOf` accepts, or MALFORMED if the sequence is empty. */
   *#runEnd(endOf: typeof spaceEnd, start: number): Steps<number> {
     for (let from = start; ; from += this.#stepBytes) {
       const found = endOf(this.#bytes, from, Math.min(from + this.#stepBytes, this.#bytes.length));
@@ -284,7 +285,7 @@ class Outliner {
   }
 
   #fail(isTooDeep: boolean): void {
-    // Match `JsonScan`, which counts a value before it finds that the value is missing.
+    // Count the same way as `JsonScan`, which increments the count before it notices that a value is missing.
     const values = this.#expected === 'comma' ? this.#values : this.#values + 1;
     for (const { start, valuesBefore } of this.#open)
       this.#parts.set(start, { end: MALFORMED, values: values - valuesBefore, isTooDeep });
@@ -292,7 +293,10 @@ class Outliner {
   }
 }
 
-/** The offset after the token or whitespace at `start`; at least MALFORMED if there is none. */
+/**
+ * Returns the offset after the token or whitespace at `start`. Returns MALFORMED or a larger value if there is no valid
+ * token.
+ */
 function tokenEnd(bytes: Buffer, start: number): number {
   const byte = bytes[start] ?? 0;
   if (byte === QUOTE) return stringEnd(bytes, start + 1, bytes.length) + 1;

@@ -12,8 +12,8 @@ export const MAX_NUMBER_BYTES = 64;
 /** Maximum number of values in a document. No prompt has that many, and skipping them would block all other calls. */
 const MAX_VALUES = 250_000;
 /**
- * Maximum number of consecutive numbers, which are skipped in about 20 ms. They are token ids, of which a request may
- * have 300,000 or more.
+ * Maximum number of consecutive numbers. Skipping this many takes about 20 ms. Such numbers are token ids, and a
+ * request may have 300,000 or more.
  */
 const MAX_NUMBERS = 2_000_000;
 /** Returned by `peek` at the end of the input. */
@@ -39,8 +39,8 @@ const TOO_MANY_NUMBERS = `the body must not contain more than ${MAX_NUMBERS} num
 const TOO_DEEP = `the body must not nest deeper than ${MAX_DEPTH} levels`;
 
 /**
- * Receives the tokens that `walk` passes. Offsets refer to the scanned bytes; for keys and strings they exclude the
- * quotes.
+ * Receives the tokens that `walk` visits. Offsets refer to the scanned bytes. The offsets of keys and strings exclude
+ * the quotes.
  */
 export interface JsonVisitor {
   /** The key of the value that comes next. */
@@ -155,14 +155,17 @@ export class JsonScan {
     return byte === (this.bytes[this.pos] === OPEN_ARRAY ? CLOSE_ARRAY : CLOSE_OBJECT);
   }
 
-  /** Whether the caller should yield. True once for each step of bytes consumed; never without an outline. */
+  /**
+   * Whether the caller should yield. Returns true each time another `stepBytes` bytes have been consumed. Always
+   * returns false if the scan has no outline.
+   */
   isDue(): boolean {
     if (this.pos < this.pauseAt || this.outline === undefined) return false;
     this.pauseAt = this.pos + this.outline.stepBytes;
     return true;
   }
 
-  /** Whether the next value is a well-formed container that takes more than a step. */
+  /** Whether the next value is a well-formed container that is too long to read in one step. */
   isLongContainer(): boolean {
     const first = this.peek();
     const part = first === OPEN_ARRAY || first === OPEN_OBJECT ? this.partAt(this.pos) : undefined;
@@ -211,7 +214,7 @@ export class JsonScan {
     return decodeString(this.bytes, start, this.pos - 1);
   }
 
-  /** Consumes one value. Returns it if it is a number of at most MAX_NUMBER_BYTES. */
+  /** Consumes one value. Returns the value if it is a number no longer than MAX_NUMBER_BYTES. */
   readNumber(): number | undefined {
     const first = this.peek();
     const start = this.pos;
@@ -233,7 +236,7 @@ export class JsonScan {
     return item === undefined ? this.walk(undefined) : this.pass(item, item.values);
   }
 
-  /** The next value, if it is an item that stays within the bound on values. */
+  /** Returns the next value if it is an indexed item and skipping it would not exceed MAX_VALUES. */
   peekItem(): Item | undefined {
     const items = this.outline?.items;
     const item = items === undefined || this.peek() === END ? undefined : items.get(this.pos);
@@ -282,8 +285,9 @@ export class JsonScan {
   }
 
   /**
-   * Consumes the next value if it is short or the visitor has it cached, and otherwise returns the steps that consume
-   * it. A generator for each cached message would cost more than the rest of the walk.
+   * Consumes the next value if it is short or the visitor has it cached. Otherwise, returns the steps that consume it.
+   * This method is not a generator, because creating one for each cached message would cost more than the rest of the
+   * walk.
    */
   private walkIfShort(visitor: JsonVisitor): Steps | undefined {
     const item = this.peekItem();
@@ -332,8 +336,8 @@ export class JsonScan {
     return this.problem === undefined;
   }
 
-  // The methods below keep the position in locals, which is twice as fast as in a field. The offset that each returns
-  // never moves backwards and is at most MALFORMED, so they terminate on any input.
+  // The methods below keep the position in local variables, which is twice as fast as using a field. They terminate on
+  // any input, because the returned offset never moves backwards and never exceeds MALFORMED.
 
   private valueEnd(pos: number, depth: number): number {
     this.values += 1;

@@ -48,8 +48,8 @@ export function stringEnd(bytes: Buffer, start: number, end: number): number {
 }
 
 /**
- * Finds the closing quote, starting at the `first` quote, which may be escaped. Escaped quotes come in clusters: JSON
- * inside JSON.
+ * Finds the closing quote. The search starts at the quote at `first`, which may be escaped. Escaped quotes tend to come
+ * in clusters, because strings often contain JSON.
  */
 function closingQuote(bytes: Buffer, start: number, first: number, end: number): number {
   const words = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
@@ -59,7 +59,7 @@ function closingQuote(bytes: Buffer, start: number, first: number, end: number):
   return quote < end ? quote : MALFORMED;
 }
 
-/** Advances in steps of four bytes, until those contain a quote or cross `end`. */
+/** Advances four bytes at a time. Stops when the next four bytes contain a quote or cross `end`. */
 function skipToQuote(words: DataView, start: number, end: number): number {
   let pos = start;
   for (; pos + 4 <= end; pos += 4) {
@@ -71,8 +71,8 @@ function skipToQuote(words: DataView, start: number, end: number): number {
 }
 
 /**
- * The next quote, escaped or not; `end` or more if there is none. Unrolled, because the loop's checks cost more than
- * its comparisons.
+ * Returns the offset of the next quote, escaped or not. The result is at least `end` if there is none. The loop is
+ * unrolled, because its bounds checks cost more than its comparisons.
  */
 function nextQuote(bytes: Buffer, start: number, end: number): number {
   const near = Math.min(start + NEAR_BYTES, end - 3);
@@ -87,7 +87,7 @@ function nextQuote(bytes: Buffer, start: number, end: number): number {
   return quote < 0 ? end : quote;
 }
 
-/** True if an odd number of backslashes precedes `at`. None of them may belong to an escape before `start`. */
+/** True if an odd number of backslashes precedes `at`. `start` must not be in the middle of an escape sequence. */
 export function isEscaped(bytes: Buffer, start: number, at: number): boolean {
   let pos = at;
   while (pos > start && bytes[pos - 1] === BACKSLASH) pos -= 1;
@@ -207,8 +207,8 @@ function isPlain(bytes: Buffer, start: number, end: number): boolean {
 const ESCAPE_BYTES = 6;
 
 /**
- * Returns the offset at which to split a long string, for a piece that begins at `start`. It is about `pieceBytes`
- * further, at most `end`, and never inside an escape or a character.
+ * Returns the offset at which to split a long string. The piece begins at `start` and is about `pieceBytes` long. The
+ * offset is at most `end`, and never falls inside an escape or a character.
  */
 export function pieceEnd(bytes: Buffer, start: number, end: number, pieceBytes: number): number {
   let cut = start + Math.max(pieceBytes, ESCAPE_BYTES);

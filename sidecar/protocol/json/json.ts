@@ -12,7 +12,7 @@ export type JsonObject = Readonly<Record<string, unknown>>;
  */
 const LONG_NUMBER = /\d\d\d\d\d\d\d\d\d{8}(?<=[:,[]\s*-?\d{16})/;
 
-/** A number that `JSON.stringify` writes as this text. */
+/** A number that `JSON.stringify` serializes verbatim as `rawJSON`. */
 export type RawNumber = { readonly rawJSON: string };
 
 // Available since Node 21.
@@ -33,8 +33,8 @@ function keepLongNumber(_key: string, value: unknown, context?: { source?: strin
 }
 
 /**
- * The arguments of a tool as plain data, from JSON text or from a value. Missing arguments are `{}`. Undefined if they
- * are not an object.
+ * Converts tool arguments to plain data. They may be given as JSON text or as a parsed value. Missing arguments become
+ * `{}`. Returns undefined if the arguments are not an object.
  */
 export function toArguments(given: unknown): JsonObject | undefined {
   try {

@@ -13,7 +13,7 @@ const COLON = 0x3a;
 export class KeySearch {
   /** The key with its quotes. */
   private readonly word: Buffer;
-  /** How far to shift forward, by the byte at the word's last position. */
+  /** The Horspool shift table. It is indexed by the byte that is aligned with the end of the word. */
   private readonly shifts: Uint8Array;
 
   constructor(name: string) {

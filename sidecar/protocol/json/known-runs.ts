@@ -28,8 +28,8 @@ const BYTES_PER_WEIGHT = 300;
 const RUN_WEIGHT = 4;
 const SAMPLE_BYTES = 8;
 /**
- * The number of bytes sampled for a key at each end of a run's first `minBytes`. It is enough to cover an id or a line,
- * which matters because runs with the same key evict each other.
+ * A run's cache key samples this many bytes from each end of its first `minBytes`. That is enough to cover an id or a
+ * line of text. Keys must be distinctive, because runs with the same key evict each other.
  */
 const EDGE_BYTES = 128;
 /** After this many false matches, the rest of a document is read in full. */
@@ -38,7 +38,8 @@ const MAX_MISTAKES = 16;
 /**
  * An LRU cache of runs, shared by all callers.
  *
- * Sampled bytes only select a candidate. It matches if its scope, depth and full digest are equal.
+ * The sampled bytes only select a candidate run. The candidate matches only if its scope, depth and full digest are all
+ * equal.
  */
 export class KnownRuns {
   readonly minBytes: number;
@@ -86,8 +87,8 @@ export class KnownRuns {
   }
 
   /**
-   * Returns one key for each doubling of the length up to `most`, so that runs of very different lengths can start with
-   * the same bytes.
+   * Returns one cache key for each doubling of the length, up to `most`. Separate keys let the cache store runs that
+   * start with the same bytes but have very different lengths.
    */
   #keysAt({ bytes, start }: RunStart, seed: number, most: number): number[] {
     const { minBytes } = this;

@@ -1,4 +1,4 @@
-// Builds an `Endpoint` from a function that reads the cost of a call from the fields of its request.
+// Builds an `Endpoint` from a function that computes a call's cost from its request fields.
 
 import { UNREADABLE_MODEL } from '../../../core/call/call.ts';
 import type { Quote } from '../../../core/prices/quote.ts';
@@ -34,8 +34,8 @@ const UNREADABLE: MediaRequest = {
 };
 
 /**
- * Creates the endpoint. It never rejects a body: an unparsable one becomes a call of unknown cost, since the provider
- * may still accept it.
+ * Creates the endpoint. It never rejects a body, because the provider may accept one that cannot be parsed here. Such a
+ * body becomes a call of unknown cost.
  */
 export function mediaEndpoint<Name extends string>(api: MediaApi<Name>): Endpoint {
   const readFields = createFieldReader(api);

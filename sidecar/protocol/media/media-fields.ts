@@ -39,7 +39,7 @@ export type FieldNames<Name extends string> = {
 
 type FormPart = { readonly name: string; readonly value: Buffer };
 
-/** Limits on the number of form parts and their header size, far above what any API uses. */
+/** Limits on the number of form parts and their header size. They are far above what any API uses. */
 const MAX_PARTS = 1_024;
 const MAX_HEAD_BYTES = 4_096;
 
@@ -135,8 +135,8 @@ export function wordOf(field: MediaField | undefined, absent: string): string {
   return field === undefined ? absent : (field.text ?? '');
 }
 
-// Splits a multipart/form-data body (RFC 7578) into its parts, without copying. It accepts only forms that every server
-// reads in the same way, because their fields set the price.
+// Splits a multipart/form-data body (RFC 7578) into its parts, without copying. The form fields determine the price, so
+// a form is accepted only if every server would parse it the same way.
 
 /** Returns the parts in order, or undefined if the body is not an unambiguous form. */
 export function* readForm(body: Buffer, contentType: string): Steps<FormPart[] | undefined> {

@@ -34,13 +34,13 @@ export class CallPricing {
     this.#imageModel = call.imageModel ?? TOOL_IMAGE_MODEL;
     this.#seller = seller;
     this.#isRegional = isRegional;
-    // Never guess a per-image or per-second price. A model family's price is a poor guess for it, and no response will
-    // correct it.
+    // Never guess a per-image or per-second price. The prices of related models are a poor guide, and the response will
+    // not correct the guess.
     this.#unpriced = call.quote && 'deny';
     this.#wallMs = prices.wallMs();
   }
 
-  /** The price of the call, if this model served it in this tier. */
+  /** Returns the price of the call for the given serving model and tier. */
   priceOf(served: string | undefined, tier: string | undefined): Price | undefined {
     const call = { served, tier, seller: this.#seller, unpriced: this.#unpriced, wallMs: this.#wallMs };
     return this.#prices.of(this.#requestedAs(served) ?? this.#model, call);
@@ -95,7 +95,7 @@ export class CallPricing {
     return this.#prices.of(this.#imageModel, { wallMs: this.#wallMs });
   }
 
-  /** A cost reported in the response is used only if the provider bills by it. */
+  /** Uses the cost reported in the response only if the provider bills that amount. */
   #priced(usage: Usage): MeteredUsage {
     let isPriceGuessed = false;
     const noted = (price: Price | undefined, tier?: string): Price | undefined => {

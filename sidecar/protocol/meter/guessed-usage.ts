@@ -10,7 +10,7 @@ import type { Price } from '../../../core/prices/price.ts';
 import { type ServiceClass, strictUsageOf } from '../../../core/prices/spend.ts';
 import type { CutOff } from './meter.ts';
 
-/** What is known about the call, apart from how it ended. */
+/** The attributes of the call that do not depend on how it ended. */
 type GuessedCall = {
   readonly estimator: Estimator;
   readonly input: EstimateInput;
@@ -56,7 +56,10 @@ export function guessUsage(call: GuessedCall, { outputBytes, cut, mostOutput, cu
   return price ? inCostliestMedia(price, usage, false) : usage;
 }
 
-/** The output of a call that was cut off after `seen` tokens, including what the provider did not send. */
+/**
+ * Estimates the billed output of a call that was cut off after `seen` tokens. The estimate includes output that the
+ * provider generated but did not send.
+ */
 function guessBilledOutput(
   call: GuessedCall,
   seen: number,
@@ -64,7 +67,8 @@ function guessBilledOutput(
 ): number {
   const { estimator, input, estimate, choices, silentMs } = call;
   const cap = estimate.strict.output;
-  // A stream shows thinking only in part, or not at all, so only the elapsed time bounds it.
+  // A stream shows only part of the model's thinking, or none of it. The elapsed time is therefore the only upper
+  // bound.
   if (isStrict)
     return mayContinue ? cap : Math.min(cap, seen + Math.ceil(ranMs * MAX_TOKENS_PER_MS * choices));
   const thinking = silentMs < MIN_THINKING_MS ? 0 : estimator.unseenOutput(input, silentMs);
@@ -72,20 +76,20 @@ function guessBilledOutput(
   return mayContinue ? estimator.outputToReserve(input, written) : written;
 }
 
-/** The assumed maximum size of a token: four times that of a typical prose token. */
+/** The assumed maximum size of a token, in bytes. This is four times the size of a typical token in prose. */
 const MAX_BYTES_PER_TOKEN = 16;
 
 /**
- * The upper bound for an output estimate. There is none if the response is too long for its cap, which means that the
- * server ignores the cap.
+ * Returns the output cap, as an upper bound for the output estimate. Returns Infinity if there is no cap, or if the
+ * response is so long that the server must have ignored the cap.
  */
 export function obeyedCap(cap: number | undefined, outputBytes: number): number {
   return cap !== undefined && outputBytes <= cap * MAX_BYTES_PER_TOKEN ? cap : Number.POSITIVE_INFINITY;
 }
 
 /**
- * Estimates the output of a response that may hide part of it. A response that only lacks usage reports for some
- * choices does contain all its output.
+ * Estimates the output tokens of a response that may not show everything the model generated. Nothing is hidden if the
+ * response merely lacks usage reports for some choices.
  */
 function guessPlainOutput(outputBytes: number, expected: number, cut: Usage | undefined): number {
   return cut?.summedChoices === 'some' ? outputBytes : Math.max(seenOutputTokens(outputBytes), expected);

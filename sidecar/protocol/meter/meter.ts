@@ -36,7 +36,7 @@ export type EstimateError = {
   readonly output: number | undefined;
 };
 
-/** The circumstances of a call whose response ended early. */
+/** Describes a call whose response ended early. */
 export type CutOff = {
   /** Whether the provider may keep generating after the connection closes. */
   readonly mayContinue: boolean;
@@ -58,17 +58,23 @@ export interface MeteredModelCall {
   /** Why the cost is unreadable or unbounded, and the fix. See `DecideRequest.why`. */
   readonly why?: string | undefined;
   readonly isWithoutTokens?: boolean;
-  /** Whether the request determines the cost, so that `guessed` is exact once the provider has accepted the call. */
+  /**
+   * Whether the cost is known from the request alone. If so, `guessed` is exact once the provider has accepted the
+   * call.
+   */
   readonly isExact?: boolean;
   /**
    * Meters the provider's report and trains the estimator. `error` is undefined if the estimator cannot learn from the
-   * report. `isCut`: the response ended at a cap that Flyball imposed.
+   * report. Set `isCut` if the response ended at an output cap that Flyball imposed.
    */
   reported(
     usage: Usage,
     isCut?: boolean,
   ): { readonly use: MeteredUsage; readonly error: EstimateError | undefined };
-  /** The progress `ranMs` after the call was allowed, with `outputBytes` of output seen. See also `guessed`. */
+  /**
+   * Returns the progress of the call. `ranMs` is the time since the call was allowed, and `outputBytes` is the output
+   * seen so far. See also `guessed`.
+   */
   progress(outputBytes: number, ranMs: number, mostOutput?: number): MeteredProgress;
   /**
    * Estimates the usage of a call without a complete report; `cut` is the partial report, if any.
@@ -89,7 +95,7 @@ export interface MeteredModelCall {
   guessed(outputBytes: number, cut?: Usage, mostOutput?: number, cutOff?: CutOff): MeteredUsage;
 }
 
-/** The facts of a request that determine how much output its response shows, and what it costs. */
+/** The request attributes that affect the cost, or how much of the output is visible in the response. */
 export type MeterRequestFacts = Pick<RequestFacts, 'stream' | 'background' | 'output'> & {
   readonly body: { readonly length: number } | undefined;
   /** Whether the request goes to a regional endpoint, which has a surcharge. */

@@ -27,7 +27,7 @@ const NO_USAGE: MeteredUsage = { usage: NO_TOKENS, tokens: countedTokens(NO_TOKE
 
 type Terms = Omit<MeteredModelCall, 'reported' | 'progress' | 'guessed'>;
 
-/** Creates a meter that trains `estimator`, and charges each call at the `prices` in effect when it started. */
+/** Creates a meter that trains `estimator`. Each call is charged at the `prices` that applied when the call started. */
 export function createModelMeter(
   estimator: Estimator,
   prices: PriceSource,
@@ -139,8 +139,8 @@ type CappedEstimate = Pick<CallPrice, 'price' | 'service'> & {
 };
 
 /**
- * The output cap of a call. Its minimums and price are computed only if the cap must be lowered. It is a class because
- * each call has one, and an object literal with getters takes microseconds to create.
+ * The output cap of a call. Its minimums and price are computed only if the cap must be lowered. This is a class
+ * because every call creates one, and an object literal with getters takes microseconds to create.
  */
 class EstimatedCap implements OutputCap {
   readonly tokens: number;
@@ -213,7 +213,7 @@ function openQuotedCall(quote: Quote, price: Price | undefined, pricing: CallPri
     purchase === undefined ? { ...NO_USAGE, spendMicros: undefined } : pricing.toMeteredUsage(purchase.most);
   const toReported = (usage: Usage): MeteredUsage => {
     const sold = purchase?.most.sold && (usage.sold ?? purchase.most.sold);
-    // A report in units other than the model's billing unit does not determine the cost.
+    // The cost cannot be computed from a report that uses a unit other than the model's billing unit.
     const isInOtherUnits = sold === undefined && usage.sold !== undefined && totalInputTokens(usage) === 0;
     return isInOtherUnits ? most : pricing.toMeteredUsage({ ...usage, sold });
   };

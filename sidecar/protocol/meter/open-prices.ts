@@ -30,7 +30,10 @@ export type PriceContext = { readonly clock: Clock; readonly lifecycle: Lifecycl
 
 export type PriceParts = {
   readonly log: Log;
-  /** The user's state folder for reading and, if this process may write to it, for writing. */
+  /**
+   * The user's state folder. `stopFolder` is used for reading. `recordFolder` is used for writing, and is set only if
+   * this process may write there.
+   */
   readonly stopFolder?: string | undefined;
   readonly recordFolder?: string | undefined;
 };
@@ -97,7 +100,7 @@ export async function openPrices(
   };
 }
 
-/** The newest prices on this machine. The processes of one user share them through the state folder. */
+/** The newest prices on this machine. All of a user's processes share them through the state folder. */
 class LocalPrices implements PriceKeeper {
   update: PriceUpdate | undefined;
   readonly #folders: readonly string[];
@@ -122,7 +125,7 @@ class LocalPrices implements PriceKeeper {
         file,
         error,
       });
-      // A corrupt file is ignored. Only deleting the file restores the built-in prices.
+      // Keep the current prices if the file is corrupt. The built-in prices are restored only if the file is deleted.
       last = this.update;
     });
     [this.update] = [saved, last, this.#unsaved]

@@ -1,4 +1,4 @@
-// The price of a call, by the model names that its caller and its provider use.
+// Looks up the price of a call, by the requested model name and by the name that the provider reports.
 
 import { UNREADABLE_MODEL } from '../../../core/call/call.ts';
 import { asGuess, type DatedPrice, type PriceBook } from '../../../core/prices/list/price-book.ts';
@@ -70,7 +70,7 @@ export class Prices {
   readonly #log: Log;
   /** Keyed by seller name (or ''), then by model. */
   readonly #entries = new Map<string, Map<string, Entry>>();
-  /** By upstream, the model that last served each deployment. */
+  /** For each upstream, maps a deployment to the model that last served it. */
   readonly #deployments = new WeakMap<Seller, Map<string, string>>();
   readonly #logged = new Set<string>();
 
@@ -118,7 +118,9 @@ export class Prices {
     return price;
   }
 
-  /** Learns the model of a deployment from a response, and returns the last one that is known. */
+  /**
+   * Records which model serves a deployment, if the response names it. Returns the last known model of the deployment.
+   */
   #servedModel(model: string, { served = model, seller }: PricedCall): string {
     if (seller?.billing !== 'deployment') return served;
     const known = this.#deployments.getOrInsertComputed(seller, () => new Map<string, string>());

@@ -1,4 +1,4 @@
-// The file in a state folder that holds the prices of the last `flyball prices update` or daily fetch.
+// Stores prices in a file in the state folder. The file is written by `flyball prices update` and by the daily fetch.
 
 import { unwatchFile, watchFile } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -14,8 +14,8 @@ export function savedPricesFile(folder: string): string {
 }
 
 /**
- * The newest update in these folders, if it is not older than the built-in prices. A file that cannot be used is passed
- * to `ignored`. Never rejects.
+ * Returns the newest price update in these folders, unless it is older than the built-in prices. Calls `ignored` for
+ * each file that cannot be used. Never rejects.
  */
 export async function readSavedPrices(
   folders: readonly string[],

@@ -2,10 +2,13 @@
 
 const DEFAULT_PORT = 11_434;
 
-/** With these hosts, the variable tells the server to listen on all interfaces. */
+/** Matches the OLLAMA_HOST values that make the server listen on all interfaces. */
 const ANY_HOST = /^(?:\w+:\/\/)?(?:0\.0\.0\.0|\[::\]|::|(?=:\d))(?::\d+)?\/*$/;
 
-/** Adds the scheme and the port, which the variable may omit. Undefined if the value is a server listen address. */
+/**
+ * Adds the default scheme and port if OLLAMA_HOST omits them. Returns undefined if the value is a wildcard listen
+ * address.
+ */
 export function completeHost(value: string): string | undefined {
   if (ANY_HOST.test(value)) return undefined;
   if (value.includes('://')) return value;

@@ -1,5 +1,5 @@
-// The `BatchApi` of OpenAI. The input of a batch is a file that was uploaded before, with one request on each line.
-// A finished batch reports the sum of its usage, and names the file with the results of the requests that are billed.
+// The `BatchApi` for OpenAI. A batch's input is a previously uploaded file with one request per line. A finished batch
+// reports its total usage and a result file. That file contains the results of the billed requests.
 
 import { totalInputTokens } from '../../../core/call/counted-tokens.ts';
 import { isNonNegativeInteger } from '../../../core/common/plain-value.ts';
@@ -152,7 +152,7 @@ function toStatus(batch: JsonObject): BatchStatus {
   if (!ENDED.has(batch.status) || !isNonNegativeInteger(completed)) return { id, billedRequests: undefined };
   const total = toTotal(batch);
   const resultFile = textOf(batch.output_file_id) || undefined;
-  // Counts that contradict the rest of the status are not final.
+  // If the counts contradict the rest of the batch status, they are not final yet.
   if (completed === 0 && (total ?? resultFile) !== undefined) return { id, billedRequests: undefined };
   return { id, billedRequests: completed, total, resultFile };
 }

@@ -12,8 +12,8 @@ import type { DenialContext, HttpResponse } from '../protocol.ts';
 import { renderDenial } from '../render-denial.ts';
 
 /**
- * `type` and `code` of the envelope. `insufficient_quota` makes frameworks stop instead of backing off; the other
- * codes are the provider's own where it has one.
+ * The error `type` and `code` for each denial class. `insufficient_quota` makes frameworks stop instead of backing off.
+ * The other classes use OpenAI's own code if one exists.
  */
 const ERROR_NAMES: Readonly<Record<DenyClass, { readonly type: string; readonly code: string }>> = {
   THROTTLED: { type: 'rate_limit_error', code: 'rate_limit_exceeded' },
@@ -55,8 +55,8 @@ export function toDenialResponse(denial: Denial, context: DenialContext): HttpRe
 }
 
 /**
- * Events of the Responses API need a type and an increasing sequence number, and have the error's fields at the top
- * level.
+ * Error events in the Responses API need a type and an increasing sequence number. They also have the error's fields at
+ * the top level.
  */
 export function toErrorEvent(body: string, path: string): string {
   if (!/\/responses(?:\/|$)/.test(path)) return `data: ${body}\n\n`;

@@ -3,8 +3,8 @@
 import { routePatterns } from '../route-patterns.ts';
 
 /**
- * The free POST paths. They exclude storage that is billed by time (containers, vector stores), and requests that start
- * or continue a later run.
+ * The free POST paths. Containers and vector stores are excluded, because their storage is billed by time. Requests
+ * that start or continue a later run are excluded too.
  */
 export const FREE_POSTS = routePatterns(
   '/agents',

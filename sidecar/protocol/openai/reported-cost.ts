@@ -32,7 +32,10 @@ const TICKS_PER_MICRO = 1e4;
 export class ReportedCost {
   private ticks: number | undefined = undefined;
   private upstreamTicks = 0;
-  /** Whether OpenRouter used the user's own key at the model's provider, which bills separately. */
+  /**
+   * Whether OpenRouter called the model provider with the user's own API key. In that case the provider bills
+   * separately.
+   */
   private hasOwnKey = false;
 
   read(scan: JsonScan, field: CostField): void {

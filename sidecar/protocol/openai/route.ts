@@ -64,7 +64,7 @@ const MEDIA: ReadonlyMap<string, Route> = new Map<string, Route>([
 /** A chat completion at Azure. The deployment overrides the model in the body. */
 const DEPLOYMENT = /^(?:\/openai)?\/deployments\/([\w.-]{1,256})\/chat\/completions$/;
 
-/** The id of a response. LiteLLM's are in base64, whose `+` and `=` some clients escape. */
+/** Matches a response id. LiteLLM's ids are base64, and some clients escape the `+` and `=` in them. */
 const ID = String.raw`((?:[\w+=-]|%2[Bb]|%3[Dd])+)`;
 
 /** Fetches or cancels a response. */

@@ -76,7 +76,10 @@ type Counts = {
   media: { [Name in Medium]?: MediaTokens } | undefined;
 };
 
-/** Collects the reports of one response. The last one wins, except for counts of 0. */
+/**
+ * Collects the usage reports of one response. The last report wins, but a count of 0 does not overwrite an earlier
+ * count.
+ */
 export class LastUsage implements UsageCollector {
   usage: Usage | undefined = undefined;
   private readonly readUsage: ReadUsage;

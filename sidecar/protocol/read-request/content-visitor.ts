@@ -5,7 +5,7 @@ import type { Item, JsonVisitor } from '../json/json-scan.ts';
 import { MODEL_TOOL_TYPES } from './other-models.ts';
 import { TextTally } from './text-tally.ts';
 
-/** How the value of a key counts. */
+/** How a key's value is counted in the token estimate. */
 type Treatment = 'text' | 'code' | 'media' | 'nothing' | 'type' | 'source' | 'field';
 
 /**
@@ -13,7 +13,7 @@ type Treatment = 'text' | 'code' | 'media' | 'nothing' | 'type' | 'source' | 'fi
  * input goes uncounted.
  */
 const TREATMENTS: readonly (readonly [key: string, treatment: Treatment | 'data'])[] = [
-  // Metadata, or not charged.
+  // These keys hold metadata, or content that is not billed.
   ['role', 'nothing'],
   ['type', 'type'],
   ['id', 'nothing'],
@@ -92,16 +92,18 @@ export class ContentVisitor implements JsonVisitor {
   private readonly bytes: Buffer;
   private readonly fileDepths: readonly number[];
   private depth = 0;
-  /** How the next value counts: set by its key; text for the items of arrays. */
+  /** How the next value is counted. In an object, the key determines this. Array items count as text. */
   private next: Treatment = 'text';
-  /** The depth inside a container whose strings are not classified one by one; 0 outside of any. */
+  /**
+   * The nesting depth inside a container whose strings are all counted the same way. It is 0 outside such containers.
+   */
   private sealed = 0;
   private codeStart = -1;
   /** The innermost open source. */
   private source: Source | undefined = undefined;
   private beforeItem: readonly number[] = [];
 
-  /** `fileDepths` are the numbers of enclosing containers at which a `data` member is a file. */
+  /** `fileDepths` lists the nesting depths at which a `data` member contains a file. */
   constructor(bytes: Buffer, fileDepths: readonly number[] = []) {
     this.fileDepths = fileDepths;
     this.bytes = bytes;
@@ -224,7 +226,7 @@ export class ContentVisitor implements JsonVisitor {
     if (treatment === 'media') this.media += 1;
   }
 
-  /** The source whose own members are being visited. */
+  /** Returns the open `source` object, if the visitor is directly inside it. */
   private openSource(): Source | undefined {
     const source = this.source;
     return source !== undefined && source.depth === this.depth ? source : undefined;

@@ -1,4 +1,5 @@
-// Collects the estimator's features of one request, in the same pass that skips its messages.
+// Collects a request's input features for the token estimator. It does so in the same pass that skips over the
+// messages.
 
 import type { InputFeatures } from '../../../core/estimate/features.ts';
 import type { Steps } from '../../../lib/runtime/slices.ts';
@@ -8,7 +9,7 @@ import type { JsonScan } from '../json/json-scan.ts';
 import { ContentVisitor } from './content-visitor.ts';
 import { type ModelPath, OtherModelReader, runsModel } from './other-models.ts';
 
-/** Whether the client runs a tool. Its JSON lies between `start` and the position of the scan. */
+/** Whether the client runs a tool. The tool's JSON extends from `start` to the current scan position. */
 type RunnerTest = (type: string, start: number) => boolean;
 
 const OPEN_ARRAY = 0x5b;
@@ -22,7 +23,7 @@ const LOWER_N = 0x6e;
 export class InputMeter {
   /** The start and end offset of each history item. See `RequestFacts.itemBounds`. */
   readonly itemBounds: number[] = [];
-  /** Receives the models of the tools that are read here. */
+  /** Collects the models named by the tools that this meter reads. */
   readonly otherModels = new OtherModelReader();
   private readonly scan: JsonScan;
   private readonly visitor: ContentVisitor;
@@ -129,17 +130,17 @@ export class InputMeter {
   }
 
   /**
-   * Consumes tool definitions, and counts them and their code. Returns how many the provider runs: those with a type
-   * for which `isRunByCaller` is false.
+   * Consumes tool definitions, counting the tools and their JSON. Returns the number of provider tools. A tool is a
+   * provider tool if `isRunByCaller` returns false for its type.
    */
   readTools(isRunByCaller?: RunnerTest): Steps<number> {
     return this.readToolList(() => this.consumeTool(isRunByCaller));
   }
 
   /**
-   * Consumes tool sets. The keys in `functions` list the tools that the client runs. Every other member is a tool that
-   * the provider runs, whose results the model reads, and which may name a model at `modelPath`. Returns the number of
-   * provider tools.
+   * Consumes tool sets, and returns the number of provider tools. The members named in `functions` list the tools that
+   * the client runs. Every other member is a provider tool. The model reads the results of provider tools, and such a
+   * tool may name a model at `modelPath`.
    */
   readToolSets(functions: JsonKeyTable, modelPath: ModelPath): Steps<number> {
     return this.readToolList(() => this.consumeToolSet(functions, modelPath));
@@ -168,8 +169,8 @@ export class InputMeter {
   }
 
   /**
-   * Consumes a list as code. `takeItem` consumes one item and returns its number of provider tools, whose results are
-   * input too.
+   * Consumes a list, and counts it as code. `takeItem` consumes one item and returns the number of provider tools in
+   * it. The results of those tools also count as input.
    */
   private *readToolList(takeItem: () => Steps<number>): Steps<number> {
     const { scan } = this;
@@ -230,7 +231,10 @@ export class InputMeter {
     return isRunByCaller === undefined || isRunByCaller(type, start) ? 0 : 1;
   }
 
-  /** Consumes one item of an array of texts, or a run of tokens up to the next yield. Returns true for tokens. */
+  /**
+   * Consumes either one string or a sequence of token ids from an input array. A sequence stops at the next yield.
+   * Returns true if it consumed token ids.
+   */
   private *readTokensOrText(): Steps<boolean> {
     const { scan } = this;
     if (scan.isDue()) yield;

@@ -56,7 +56,7 @@ const MODEL_TOOLS: ReadonlyMap<string, ModelTool> = new Map<string, ModelTool>([
   ['openrouter:subagent', AT_OPENROUTER],
 ]);
 
-/** A conversation can define such a tool only in an object with one of these types. */
+/** Tools that run a model can be defined inside a conversation, but only in objects of these types. */
 export const MODEL_TOOL_TYPES: readonly string[] = ['tool_definition', ...MODEL_TOOLS.keys()];
 
 /** Whether a tool of this type runs a model. */
@@ -79,7 +79,7 @@ export const OTHER_MODEL_FIELDS = ['models', 'fallbacks', 'preset', 'providerOpt
 export class OtherModelReader {
   /** The model of the `image_generation` tool; undefined without that tool. */
   imageModel: string | undefined;
-  /** Whether a tool runs a model, so no output cap bounds the call's cost. */
+  /** Whether any tool runs a model. If so, the output cap does not bound the call's cost. */
   hasHelper = false;
   #models: OtherModel[] | undefined;
 
@@ -93,7 +93,8 @@ export class OtherModelReader {
     if (field === 'providerOptions') yield* this.readPath(scan, GATEWAY_MODELS, 'fallback');
     else if (field !== 'preset' && scan.peek() === OPEN_ARRAY)
       yield* readItems(scan, () => this.#readFallback(scan));
-    // The model list is known only to the provider: a preset's list, or the default list for `fallbacks: "default"`.
+    // Only the provider knows which models these are. They come from a preset, or from the default list for `fallbacks:
+    // "default"`.
     else if (readIsGiven(scan)) this.add(UNREADABLE_MODEL, 'fallback');
   }
 
@@ -106,7 +107,10 @@ export class OtherModelReader {
     return last;
   }
 
-  /** Reads a tool whose `type` satisfies `runsModel`. `outer` has just consumed it, beginning at `start`. */
+  /**
+   * Reads a tool whose `type` satisfies `runsModel`. The tool starts at offset `start`, and `outer` has just consumed
+   * it.
+   */
   *readTool(outer: JsonScan, start: number, type: string): Steps {
     const tool = toModelTool(type);
     if (tool === undefined) return;
@@ -129,7 +133,10 @@ export class OtherModelReader {
     if (scan.problem !== undefined) this.add(UNREADABLE_MODEL, 'unreported-helper');
   }
 
-  /** Adds a model by the name that the request gives it. Returns the name that limits see; undefined for ''. */
+  /**
+   * Adds a model by its name in the request. Returns the name that limits are matched against, or undefined if the name
+   * is empty.
+   */
   add(written: string, role: ModelRole): string | undefined {
     if (written === '') return undefined;
     this.#models ??= [];
@@ -171,7 +178,7 @@ function* readNames(scan: JsonScan, path: ModelPath, found: (name: string) => vo
   else yield* readObjectInSteps(scan, keys, () => readNames(scan, rest, found));
 }
 
-/** Consumes a list. A list inside it is skipped: no API has one, and it would let the recursion grow without bound. */
+/** Consumes a list. Nested lists are skipped, because no API uses them and they would allow unbounded recursion. */
 function* readItems(scan: JsonScan, readItem: () => Steps): Steps {
   scan.enterArray();
   while (scan.nextItem()) {
@@ -181,13 +188,16 @@ function* readItems(scan: JsonScan, readItem: () => Steps): Steps {
   }
 }
 
-/** Names under which the provider chooses the model: the routers of OpenRouter, Azure, Bedrock and Vertex AI, and presets. */
+/**
+ * Matches model names that let the provider choose the model. These are presets, and the routers of OpenRouter, Azure,
+ * Bedrock and Vertex AI.
+ */
 const ROUTER =
   /^openrouter\/(?!free$|.*-alpha$)[^/]+$|@preset\/|^model-router$|prompt-router\/|^model-optimizer/;
 
 /**
- * The models to check besides the requested one: the other models of the call, and an unknown one if any of its models
- * is a router. Returns undefined if there are none.
+ * Returns the models to check in addition to the requested one, or undefined if there are none. If any model of the
+ * call is a router, the result also includes an unknown model.
  */
 export function modelsBeside({
   model: requested,

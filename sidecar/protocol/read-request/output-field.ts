@@ -12,7 +12,7 @@ type Field = ByteRange & {
   readonly name: string;
   readonly isNull: boolean;
   /**
-   * The maximum tokens that any server generates for this value. Some servers treat a string, or a number below 1, as
+   * The most tokens that a server might generate for this value. Some servers treat a string, or a number below 1, as
    * no limit.
    */
   readonly most: number;
@@ -31,11 +31,14 @@ export class OutputFields implements OutputField {
   least = 1;
   /** The field to add if the request has none. */
   name = 'max_tokens';
-  /** The offset of the body's closing brace, which follows another member. */
+  /** The offset of the body's closing brace. The body must have at least one member. */
   closingBrace = 0;
   /** Where to add the cap instead of at `closingBrace`, and the text around it. */
   added: { readonly at: number; readonly before: string; readonly after: string } | undefined = undefined;
-  /** An alternative cap field, the only one that some servers honor; undefined if the API has a single cap field. */
+  /**
+   * The name of an alternative cap field. Some servers honor only this field. Undefined if the API has a single cap
+   * field.
+   */
   secondName: string | undefined = undefined;
   private readonly scan: JsonScan;
   private fields = NONE;
@@ -67,7 +70,10 @@ export class OutputFields implements OutputField {
     if (tokens !== undefined) this.largest = Math.max(this.largest ?? 0, tokens);
   }
 
-  /** Consumes a field that one server prefers to the standard fields, and others ignore. It can only raise the cap. */
+  /**
+   * Consumes a nonstandard cap field. One server prefers it to the standard fields, and other servers ignore it. It can
+   * only raise the cap.
+   */
   readOverride(name: string): void {
     const [field, tokens = 0] = this.readField(name);
     if (!field.isNull) this.overrides = [...this.overrides, field];
@@ -102,7 +108,10 @@ export class OutputFields implements OutputField {
     return [{ name, isNull: first === LOWER_N, most, at, removedBytes: this.scan.pos - at }, tokens];
   }
 
-  /** The fields that get a new cap. A null next to a number stays null, because a model may reject two caps. */
+  /**
+   * Returns the fields to overwrite with a new cap. If one field has a number, null fields stay null, because a model
+   * may reject a request with two caps.
+   */
   private writtenFields(): readonly Field[] {
     const given = this.fields.filter(({ isNull }) => !isNull);
     return given.length > 0 ? given : this.fields.filter(({ name }) => name === this.name);

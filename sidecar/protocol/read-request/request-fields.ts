@@ -1,6 +1,6 @@
-// Reads the common kinds of request field. Each function consumes the next value of a scan; null means "not given".
-// Only the model must be valid. An unusual value in any other field leads to an estimate, because the provider may
-// accept it.
+// Reads the common kinds of request field. Each function consumes the next value of a scan, and treats null as absent.
+// Only the model must be valid. An unusual value in any other field is estimated rather than rejected, because the
+// provider may accept it.
 
 import { toPrintable } from '../../../lib/runtime/printable.ts';
 import type { JsonScan } from '../json/json-scan.ts';
@@ -15,7 +15,9 @@ const OPEN_ARRAY = 0x5b;
 const LOWER_N = 0x6e;
 const LOWER_T = 0x74;
 
-/** Consumes a model name; '' for null. It selects limits and prices, so it must be exact and printable. */
+/**
+ * Consumes a model name, or returns '' for null. The name selects limits and prices, so it must be exact and printable.
+ */
 export function readModel(scan: JsonScan): string {
   if (consumeNull(scan)) return '';
   const model = scan.readString(MAX_FIELD_BYTES);
@@ -47,9 +49,9 @@ export function toId(text: string): string | undefined {
 }
 
 /**
- * Consumes a number of tokens or choices, which lenient servers also accept as a string. Rounds it up, to at most
- * Number.MAX_SAFE_INTEGER. Returns undefined for anything else, and for a negative number, which many servers read as
- * "no limit".
+ * Consumes a number of tokens or choices. The number may be given as a string, because lenient servers accept that. It
+ * is rounded up, and capped at Number.MAX_SAFE_INTEGER. Returns undefined for any other value. Also returns undefined
+ * for a negative number, which many servers read as "no limit".
  */
 export function readCount(scan: JsonScan): number | undefined {
   const text = readText(scan) ?? '';

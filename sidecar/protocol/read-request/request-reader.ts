@@ -8,7 +8,7 @@ import type { Endpoint, ParsedRequest, RequestFacts } from '../protocol.ts';
 
 /** Reads the fields of one request. */
 export interface RequestReader<Field extends string> {
-  /** Consumes the value of a field, either synchronously or in the steps that it returns. */
+  /** Consumes the value of a field. It either does so synchronously, or returns the steps that do so. */
   read(field: Field): Steps<unknown> | undefined;
   /** The facts, after all fields are read. `closingBrace` is the offset of the last brace. */
   facts(closingBrace: number): RequestFacts;

@@ -8,8 +8,8 @@ const LOWER_N = 0x6e;
 const LOWER_U = 0x75;
 
 /**
- * The size of one sample: large enough to distinguish code from prose, and small enough to detect where one changes to
- * the other.
+ * The size of one sample. It is large enough to distinguish code from prose, and small enough to detect a switch
+ * between the two.
  */
 const WINDOW_BYTES = 60;
 const MAX_WINDOWS = 16;
@@ -65,8 +65,8 @@ export class TextTally {
   private seenEscapes = 0;
 
   /**
-   * Adds `bytes[start, end)`: the content of a string or, with `isCode`, a piece of JSON whose ASCII part always counts
-   * as code.
+   * Adds `bytes[start, end)`, which is normally the content of a string. With `isCode`, it is a piece of JSON, and all
+   * of its ASCII bytes count as code.
    */
   add(bytes: Buffer, start: number, end: number, isCode: boolean): void {
     const length = end - start;

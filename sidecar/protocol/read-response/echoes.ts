@@ -31,8 +31,8 @@ export class Echoes {
   }
 
   /**
-   * Frees the copies immediately, because by the end of a stream they are in V8's old generation and would be collected
-   * late.
+   * Frees the copies immediately. By the end of a stream they are in V8's old generation, so the garbage collector
+   * would free them late.
    */
   clear(): void {
     for (const { buffer } of this.values.splice(0)) freeBuffer(buffer);

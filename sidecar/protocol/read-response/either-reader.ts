@@ -40,7 +40,7 @@ class EitherReader implements UsageReader {
   private inner: UsageReader;
   private hasBegun = false;
 
-  /** `isStream` is the default for a body whose first byte matches neither format. */
+  /** `isStream` is used as the default if the first byte of the body matches neither format. */
   constructor(create: CreateReader, isStream: boolean) {
     this.create = create;
     this.inner = create(isStream);

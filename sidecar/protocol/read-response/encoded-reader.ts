@@ -124,7 +124,7 @@ export function readerFor(
   return coding === 'identity' ? decoded : new EncodedReader(coding, decoded, hasText);
 }
 
-/** With more encoded bytes queued than this, the decoder applies backpressure. */
+/** The decoder applies backpressure once more than this many encoded bytes are queued. */
 const MAX_WAITING_BYTES = 1_048_576;
 
 /** Decodes one response. Invalid data, or growth beyond `maxResponseBytes`, ends decoding early. */

@@ -43,7 +43,7 @@ export function toJobState(id: string | undefined, status: string | undefined): 
   return id === undefined ? undefined : { id, isOver: status !== undefined && OVER.has(status) };
 }
 
-/** An open container whose members are read, or a list of such containers. */
+/** One nesting level that is being read. It is either an object whose members are read, or a list of such objects. */
 type Level = { readonly shape: ResponseShape; readonly isObject: boolean };
 
 /**
@@ -93,7 +93,8 @@ export class JsonResponseReader implements UsageReader {
   }
 
   /**
-   * A job is not over before the document ends, because usage may still follow. A document without a status has no job.
+   * The job is not reported as finished until the document ends, because usage may still follow. Undefined if the
+   * document has no status.
    */
   get job(): JobState | undefined {
     const { id, status } = this.words;
@@ -106,7 +107,7 @@ export class JsonResponseReader implements UsageReader {
   }
 
   get ending(): ResponseEnding {
-    // A JSON list is a stream, so the items before an error were generated.
+    // A JSON list is a stream, so the items before the error were still generated.
     if (this.isList && this.hasError) return 'failed';
     if (!this.isOver) return 'open';
     // Some servers report errors in their own format. Such a document has no result.
@@ -132,8 +133,8 @@ export class JsonResponseReader implements UsageReader {
   }
 
   /**
-   * The fast path: most responses arrive in one chunk, and one scan costs half as much. False if the chunk is not a
-   * whole document.
+   * The fast path for a response that arrives in one chunk, as most do. A single scan costs half as much as incremental
+   * reading. Returns false if the chunk is not a complete document.
    */
   private readWhole(chunk: Buffer): boolean {
     const { shape, report } = this;
@@ -271,7 +272,7 @@ export class JsonResponseReader implements UsageReader {
     this.enter(this.levels.at(-1)?.isObject === false ? shape : undefined);
   }
 
-  /** Reads the buffered report or detail, if the value that ends at `end` is one. */
+  /** If the value that ends at `end` is a buffered usage report or detail, reads it. */
   private closeReport(chunk: Buffer, end: number): void {
     const { span, part, report } = this;
     if (!this.isKeeping || this.depth !== this.levels.length) return;

@@ -9,7 +9,8 @@ const QUOTE = 0x22;
 const OPEN_OBJECT = 0x7b;
 const CLOSE_OBJECT = 0x7d;
 /**
- * The prefixes of deltas with a single string. Nearly all deltas of chat completions, messages and converse have one.
+ * The prefixes of deltas that contain a single string. Nearly all Chat Completions, Messages and Converse deltas start
+ * with one of these.
  */
 const USUAL_STARTS = [
   '{"content":"',
@@ -80,8 +81,8 @@ export class OutputMeter implements JsonVisitor {
   }
 
   /**
-   * Counts a string, clamped to the event. In a truncated event, the scan may find the string's end in the bytes after
-   * the event.
+   * Counts a string, but only up to the end of the event. If the event is truncated, the scan may have found the
+   * closing quote beyond it.
    */
   private add(start: number, end: number): void {
     this.outputBytes += Math.max(0, Math.min(end, this.end) - start);
@@ -97,7 +98,7 @@ export class OutputMeter implements JsonVisitor {
   }
 }
 
-/** The offset of the first choice's text in an older completion; negative if there is none. */
+/** Returns the offset of `text` in the first choice of a legacy completion. The result is negative if there is none. */
 function textIn(bytes: Buffer, start: number, end: number): number {
   const choices = CHOICES.find(bytes, start, end);
   const text = choices < 0 ? choices : TEXT.find(bytes, choices, end);

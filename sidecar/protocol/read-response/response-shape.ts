@@ -1,4 +1,4 @@
-// Describes where a response or event has the few fields that the sidecar needs, and reads them.
+// Describes where the fields that the sidecar needs are located in a response or event, and reads those fields.
 
 import { JsonKeyTable } from '../json/json-keys.ts';
 import type { JsonScan, JsonVisitor } from '../json/json-scan.ts';
@@ -14,8 +14,8 @@ export const MAX_USAGE_BYTES = 65_536;
 /** Maximum length of a retained `Word`. */
 export const MAX_WORD_BYTES = 256;
 /**
- * Maximum length of a response id. It is large because gateways encode their routing in the id, which is needed to
- * settle a background response.
+ * Maximum length of a response id. It is large because gateways encode routing information in the id. The id is needed
+ * to settle a background response.
  */
 const MAX_ID_BYTES = 2_048;
 
@@ -68,7 +68,7 @@ export type ResponseShape = {
   readonly mayBeList?: boolean;
 };
 
-/** Creates the shape of an object. `others` is whether the unlisted members are skipped or count as text. */
+/** Creates the shape of an object. `others` specifies whether unlisted members are skipped or counted as text. */
 export function shapeOf(
   members: Readonly<Record<string, Part>>,
   others: 'others' | 'text' = 'others',

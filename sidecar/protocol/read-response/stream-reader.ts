@@ -26,25 +26,27 @@ const OPEN_OBJECT = 0x7b;
 const DONE = Buffer.from('[DONE]');
 const EMPTY = Buffer.alloc(0);
 
-/** The format of an API's streams. An event has its text in a `delta`, or where its shape says. */
+/**
+ * The format of an API's streams. An event's text is either in a `delta` or at the location given by the event's shape.
+ */
 export type StreamShape = {
   readonly event: ResponseShape;
   /** Like `event`, but including the delta's text. It is used for an event that is too long to buffer and search. */
   readonly longEvent: ResponseShape;
-  /** The key of an object that is in every event with a usage report. */
+  /** Searches for a key that every usage-reporting event contains. The key's value is an object. */
   readonly report: KeySearch;
   /** Whether events with a usage report repeat earlier text. */
   readonly repeatsText: boolean;
   /**
-   * The text-only events, which are counted without being parsed. Their text must equal what `OutputMeter` would find
-   * in them.
+   * Matches text-only events, which are counted without being parsed. It must count the same text that `OutputMeter`
+   * would.
    */
   readonly texts?: TextEvents;
 };
 
 /** Removes events from a stream. */
 export interface EventFilter {
-  /** Called when `events` is at a complete event, unless that is one of the shape's `texts`. */
+  /** Called for each complete event, except the text-only events that match the shape's `texts`. */
   onEvent(events: SseEvents, hasReport: boolean): void;
   /** Called after all events of the chunk. Returns the bytes for the client. */
   filterChunk(events: SseEvents, chunk: Buffer): Buffer;
@@ -57,7 +59,7 @@ function isBareError(chunk: Buffer): boolean {
   return chunk[0] === OPEN_OBJECT && /^\{\s*"error"/.test(chunk.toString('latin1', 0, 64));
 }
 
-/** Whether the key has an object as its value, even if another key of the same name is null. */
+/** Whether any occurrence of the key has an object as its value. Other occurrences may be null. */
 function hasObject(key: KeySearch, bytes: Buffer, start: number, end: number): boolean {
   for (let at = key.find(bytes, start, end); at >= 0; at = key.find(bytes, at + 1, end))
     if (bytes[key.valueOfFound(bytes, at, end)] === OPEN_OBJECT) return true;
@@ -71,9 +73,9 @@ const LAST_TYPE = 'message_stop';
 const DONE_TYPE = 'response.done';
 
 /**
- * Reads the events of one stream. Without a filter, all bytes are forwarded unchanged. An event with text and no usage
- * report is not parsed: it is matched against the shape's `texts`, or else searched. The first event is always parsed,
- * because some servers name the model only in events with text.
+ * Reads the events of one stream. Without a filter, all bytes are forwarded unchanged. Events that have text and no
+ * usage report are not parsed. Instead, they are matched against the shape's `texts`, or else searched. The first event
+ * is always parsed, because some servers name the model only in events with text.
  */
 export class StreamReader implements UsageReader {
   ending: ResponseEnding = 'open';
@@ -166,7 +168,8 @@ export class StreamReader implements UsageReader {
 
   private readObject(bytes: Buffer, start: number, end: number): boolean {
     const { report, repeatsText, event } = this.shape;
-    // The repeated response contains the client's tools and metadata, in which the key may occur again.
+    // The event may repeat the whole response. That includes the client's tools and metadata, which may contain the
+    // same key.
     const hasReport = repeatsText
       ? report.find(bytes, start, end) >= 0
       : hasObject(report, bytes, start, end);

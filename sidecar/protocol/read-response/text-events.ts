@@ -10,32 +10,35 @@ const UNESCAPED = String.raw`[^"\\\0-\x1f]*`;
 /** The pattern for the text of an event: a non-empty JSON string. */
 export const TEXT = String.raw`"(?!")(${UNESCAPED}(?:\\(?:["\\/bfnrt]|u[\da-fA-F]{4})${UNESCAPED})*)"`;
 
-/** The pattern for a metadata field whose key matches `keys`, with a trivial value: a word, a number, null or `[]`. */
+/**
+ * Builds the pattern for a metadata field. Its key must match `keys`, and its value must be a word, a number, null or
+ * `[]`.
+ */
 export function label(keys: string): string {
   return String.raw`"(?:${keys})":(?:"${UNESCAPED}"|null|0|[1-9]\d*|\[\])`;
 }
 
-/** The pattern of an object with this member once, and any number of metadata fields around it. */
+/** Builds the pattern for an object that contains `member` once, surrounded by any number of metadata fields. */
 export function objectWith(member: string, labels: string): string {
   return String.raw`\{(?:${labels},)*${member}(?:,${labels})*\}`;
 }
 
 /**
- * The prefix of a stream's last text event, up to its text. Comparing it with the next event is cheaper than a regex
- * match.
+ * The part of the stream's last text event that precedes the text. Comparing this prefix with the next event is cheaper
+ * than a regex match.
  */
 export type LastHead = { text?: string | undefined };
 
 /** The text events of one API. */
 export class TextEvents {
-  /** After `count`, the offset after the last event that it counted. */
+  /** The offset after the last event that `count` counted. */
   end = 0;
   private readonly headPattern: RegExp | undefined;
   private readonly pattern: RegExp;
 
   /**
-   * `data` is the pattern of an event's JSON, with `TEXT` in it once and outside any group. With `repeatsHead`, the
-   * events of a stream are usually the same up to their text.
+   * `data` is the pattern for an event's JSON. It must contain `TEXT` exactly once, outside any group. Set
+   * `repeatsHead` if the events of a stream usually have an identical prefix before their text.
    */
   constructor(data: string, { repeatsHead = false } = {}) {
     const event = String.raw`(?:event: [\w.]+\n)?data: ${data} *\n\n`;
@@ -44,7 +47,10 @@ export class TextEvents {
     this.pattern = new RegExp(event.slice(headLength), 'y');
   }
 
-  /** The size of the text, with escapes as written, in the complete text events that follow `start`. `piece` is latin1. */
+  /**
+   * Returns the total text size of the complete text events that follow `start`. Escapes are counted as written.
+   * `piece` is latin1.
+   */
   count(piece: string, start: number, last: LastHead = {}): number {
     const pattern = this.pattern;
     let textBytes = 0;
@@ -61,7 +67,10 @@ export class TextEvents {
     return textBytes;
   }
 
-  /** The offset from which `pattern` must match in the event at `end`; -1 if it is not a text event. */
+  /**
+   * Returns the offset at which to start matching `pattern` in the next event, which begins at `end`. Returns -1 if
+   * that event is not a text event.
+   */
   private headEnd(piece: string, last: LastHead): number {
     const headPattern = this.headPattern;
     const end = this.end;

@@ -10,7 +10,7 @@ import { COPIES, type ResponseMemory } from './response-memory.ts';
 type Editing = {
   readonly edit: MessageEdit;
   readonly maxBytes: number;
-  /** An error status whose response is also edited. If the edit changes its JSON body, the status becomes 200. */
+  /** Responses with this error status are edited too. If the edit changes the JSON body, the status becomes 200. */
   readonly mends?: number | undefined;
   readonly room?: ResponseMemory;
 };
@@ -137,9 +137,9 @@ export type MessageEdit = (message: Buffer) => Buffer;
 const DATA_LINE = /^((?:\xef\xbb\xbf)?data: ?)(.*)(\r\n|\r|\n|$)/gm;
 
 /**
- * Buffers one message until it is complete; a message over `maxBytes` passes unparsed. Unedited bytes are passed on
- * unchanged, however they were split into chunks. Unlike `SseEvents` it keeps all fields of an event, because clients
- * resume by its id.
+ * Buffers one message until it is complete. A message over `maxBytes` is forwarded without being parsed. Unedited bytes
+ * are forwarded unchanged, however they were split into chunks. Unlike `SseEvents`, this class keeps all fields of an
+ * event, because clients use the event id to resume.
  */
 export class MessageStream {
   readonly #isEvents: boolean;

@@ -17,7 +17,10 @@ const JSON_LINES = /^application\/x-ndjson/i;
 /** How long to wait for the rest of a partly sent event. */
 const REST_OF_EVENT_MS = 250;
 
-/** What the client receives: `answer` if no response has started, or `event` as the last server-sent event. */
+/**
+ * What the client receives when it is interrupted. It gets `response` if no response has started, and otherwise `event`
+ * as the last server-sent event.
+ */
 export type Interruption = { readonly response: HttpResponse; readonly event: string };
 
 type Closing = { readonly event: Buffer; readonly timer: NodeJS.Timeout; ended(): void };
@@ -60,7 +63,7 @@ export class InterruptibleResponse implements ResponseWriter {
   }
 
   /**
-   * Ends an open response. Sends `answer` if the response has not started. In an event stream, sends `event` after the
+   * Ends an open response. Sends `response` if nothing has been sent yet. In an event stream, sends `event` after the
    * current event. Otherwise, or if the current event does not end in time, destroys the response. Calls `ended` once,
    * never from within a write.
    */
@@ -129,7 +132,7 @@ export class InterruptibleResponse implements ResponseWriter {
     const rest = end < 0 ? data : data.subarray(0, end);
     if (rest.length > 0) this.#out.write(rest);
     if (end < 0) return;
-    // Send the error as a separate chunk, because Google's JavaScript client detects it only there.
+    // Send the error as a separate chunk, because Google's JavaScript client does not detect it otherwise.
     this.#out.end(this.#closing?.event ?? Buffer.alloc(0));
     this.#finish();
   }

@@ -1,8 +1,8 @@
 // The interface through which a buffered response is charged to the body memory budget.
 
 /**
- * The memory multiplier for a body that is parsed or edited. It exists as received, as parsed values, as edited parts,
- * and as sent.
+ * The memory multiplier for a body that is parsed or edited. Four copies exist: the received bytes, the parsed values,
+ * the edited parts and the sent bytes.
  */
 export const COPIES = 4;
 

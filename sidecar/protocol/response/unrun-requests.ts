@@ -1,5 +1,5 @@
-// Inspects a tool server's response to find the requests that it reports as not executed. The response is never delayed
-// or modified.
+// Inspects a tool server's response to find out which requests the server did not execute. The response is never
+// delayed or modified.
 
 import { NO_BYTES } from '../../transport/http1/body-piece.ts';
 import { mayBeJson } from '../http/json-body.ts';
@@ -40,10 +40,13 @@ export class UnrunRequests {
     if (room > 0) this.#start = Buffer.concat([this.#start, data.subarray(0, room)]);
   }
 
-  /** Whether the request with this id did not run. Call this after the response has ended with this status. */
+  /**
+   * Whether the request with this id was not executed. Call this after the response has ended, and pass its HTTP
+   * status.
+   */
   has(id: RpcId | undefined, status: number): boolean {
-    // Trust the status only if there is no result, because a server may give a batch the status of one error although
-    // it ran the other requests.
+    // Trust the status only if the body has no result. A server may return an error status for a whole batch when just
+    // one of its requests failed.
     if (STATUSES.includes(status) && !this.#start.includes('"result"')) return true;
     if (id === undefined || !this.#start.includes('"error"')) return false;
     // One request's error must not be attributed to another request with the same id.

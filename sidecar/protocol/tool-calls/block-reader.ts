@@ -13,13 +13,15 @@ type Part = Record<string, unknown>;
 export abstract class BlockReader extends CallReader {
   /** The latest block at each index. Events without an index use the key `undefined`. */
   readonly #latest = new Map<unknown, Part>();
-  /** The JSON text so far of each call that the provider runs. */
+  /** The JSON arguments received so far for each provider-run call. */
   readonly #providerInputs = new Map<Part | undefined, string>();
 
-  /** The object with the `name` and `input` of a call. */
+  /** Returns the object that contains a call's `name` and `input`. */
   protected abstract useOf(part: Part): Part;
 
-  /** The part in which to assemble a new block, and who runs it if it calls a tool. */
+  /**
+   * Creates the part in which a new block is assembled. If the block is a tool call, also returns who runs the tool.
+   */
   protected abstract toPart(block: JsonObject): [part: Part, runner?: 'agent' | 'provider'];
 
   protected at(index: unknown): Part | undefined {

@@ -14,12 +14,12 @@ import {
 export type UnfinishedCall = {
   /** The index from the call's first event, unvalidated. */
   readonly index: unknown;
-  /** The key by which fragments refer to the call, in APIs where `index` identifies a choice. */
+  /** The key that fragments use to refer to this call. Used in APIs where `index` identifies a choice instead. */
   readonly key: unknown;
   /** The assembled call. */
   part: Record<string, unknown>;
   readonly pieces: JsonObject[];
-  /** The JSON text of its arguments so far, in an API that streams text. */
+  /** The JSON text of the call's arguments so far. Used in APIs that stream arguments as text. */
   input: string;
   /** Whether clients might assemble different arguments than the sidecar does. */
   isAmbiguous: boolean;
@@ -76,8 +76,8 @@ export abstract class CallReader implements ToolCallReader {
 }
 
 /**
- * Assigns a fragment to the matching calls, and returns the latest of them. A fragment shared by several calls reaches
- * the agent only if all are allowed.
+ * Assigns a fragment to the matching calls, and returns the latest of them. If several calls share a fragment, the
+ * agent receives it only if all of those calls are allowed.
  */
 export function assign(piece: JsonObject, calls: readonly UnfinishedCall[]): UnfinishedCall | undefined {
   for (const call of calls) {

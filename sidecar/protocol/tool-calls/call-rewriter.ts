@@ -4,8 +4,8 @@ import type { JsonObject } from '../json/json.ts';
 import type { ModelResponseRewriter, Notices, ToolCall } from './tool-dialect.ts';
 
 /**
- * The replacement text for each fragment of the withheld calls: the notice for a call's first fragment, and otherwise
- * ''.
+ * Maps each fragment of a withheld call to its replacement text. A call's first fragment maps to the notice, and the
+ * others map to ''.
  */
 export type Texts = ReadonlyMap<JsonObject, string>;
 
@@ -13,7 +13,7 @@ export abstract class CallRewriter implements ModelResponseRewriter {
   /** The response id that the agent has seen. */
   protected readonly id: string;
   protected readonly numbers = new PartNumbers();
-  /** The events that end the current response. A non-streaming response is such an event. */
+  /** The events that end the current response. A non-streaming response counts as one such event. */
   protected closing: JsonObject[] = [];
   protected isFirst = true;
 
@@ -57,13 +57,13 @@ export function withTexts(parts: readonly JsonObject[], texts: Texts): JsonObjec
     .map((part) => (texts.has(part) ? { text: texts.get(part) } : part));
 }
 
-/** Renumbers the parts of a stream for the agent, so that there are no gaps, across several responses. */
+/** Renumbers the parts of a stream, so that the agent sees consecutive indexes even across several responses. */
 class PartNumbers {
   #first = 0;
   #next = 0;
   #leftOut: number[] = [];
 
-  /** The agent's index for the part with this provider index. */
+  /** Maps the provider's index of a part to the index that the agent sees. */
   of(index: number): number {
     const number = this.#toNumber(index);
     this.#next = Math.max(this.#next, number + 1);
@@ -71,8 +71,8 @@ class PartNumbers {
   }
 
   /**
-   * Returns the index for the notice of a withheld part. Returns none if it has no notice, in which case later parts
-   * are renumbered to close the gap.
+   * Returns the index for the notice that replaces a withheld part. Returns an empty list if the part has no notice.
+   * Later parts are then renumbered to close the gap.
    */
   forNotice(index: number, hasNotice: boolean): number[] {
     if (hasNotice) return [this.of(index)];
@@ -82,7 +82,8 @@ class PartNumbers {
   }
 
   /**
-   * Call when the provider reuses the index of a removed part for the next one, so that later parts are not renumbered.
+   * Call this when the provider gives the next part the same index as a removed part. Later parts then need no
+   * renumbering.
    */
   reuse(index: number): void {
     if (this.#leftOut.at(-1) === index) this.#leftOut.pop();

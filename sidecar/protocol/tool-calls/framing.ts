@@ -7,9 +7,12 @@ import type { ToolDialect } from './tool-dialect.ts';
 
 /** A frame is an event together with its delimiters. */
 export interface EventFraming {
-  /** The text that may be sent between frames to keep a client waiting. */
+  /** The keep-alive text that may be sent between frames. */
   readonly keepAlive: string;
-  /** Consumes the next piece of the body. Returns the offset at which its last frame ends; 0 if none ends in it. */
+  /**
+   * Consumes the next piece of the body. Returns the end offset of the last complete frame, or 0 if no frame ends in
+   * this piece.
+   */
   cut(piece: string): number;
   /** Splits a text that starts with a frame. The last frame may be incomplete. */
   split(text: string): string[];
@@ -69,7 +72,8 @@ const JSON_LINES: EventFraming = {
   keepAlive: ' ',
   cut: (piece) => piece.lastIndexOf('\n') + 1,
   split: (text) => text.split(/(?<=\n)/).filter((line) => line !== ''),
-  // Treat a line from inside an object as invalid JSON too, so that a call that spans lines cannot pass unchecked.
+  // A line that starts in the middle of an object is also treated as invalid JSON. Otherwise a call that spans several
+  // lines could pass unchecked.
   dataOf: (frame) => (/^\s*(?:\{|$)/.test(frame) ? frame : '{'),
   isLast: () => false,
   write: (event, given) => (given?.endsWith('\n') ? given : `${toData(event)}\n`),
@@ -119,7 +123,9 @@ class EventStream implements EventFraming {
   }
 }
 
-/** A JSON list whose objects come one by one, as Gemini streams without `alt=sse`. */
+/**
+ * The framing of a JSON list that is streamed one object at a time. Gemini uses this format if `alt=sse` is not set.
+ */
 class JsonList implements EventFraming {
   readonly keepAlive = ' ';
   #depth = 0;

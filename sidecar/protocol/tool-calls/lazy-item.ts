@@ -15,7 +15,7 @@ const MIN_LAZY_BYTES = 256;
 
 const heads = new WeakMap<Item, Head>();
 
-/** The result of `parse`, or a read-only object that behaves like it and calls `parse` only when it must. */
+/** Returns the result of `parse`, or a read-only stand-in that calls `parse` only when needed. */
 export function parseLazily(item: Item | undefined, parse: () => unknown): unknown {
   if (item === undefined || item.bytes < MIN_LAZY_BYTES) return parse();
   const head = heads.get(item);

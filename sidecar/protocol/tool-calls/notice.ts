@@ -6,12 +6,12 @@ import { toCause } from '../../../core/denial/message.ts';
 import { toToolResultText } from '../../../core/denial/tool-result.ts';
 
 /**
- * The text that replaces a withheld call. `id` is random, because anyone who knows it can have the call restored in a
- * request.
+ * The text that replaces a withheld call. `id` is random, because anyone who knows the id can get the call restored in
+ * a request.
  */
 export type ToolNotice = { readonly id: string; readonly text: string };
 
-/** A string that appears in every request that contains or refers to a notice. */
+/** If a request contains or refers to a notice, this string appears in it. */
 export const NOTICE_MARKER = 'flyball';
 
 const NOTICE = /\n{0,2}\[The tool [^[\]]{1,2000}\(flyball ([0-9a-f]{24})(?:, decision \w{26})?\)\]\n{0,2}/g;

@@ -13,8 +13,8 @@ export const FREEFORM_SCHEMA = { properties: { input: { type: 'string' } } };
 export type Narrow = (tool: JsonObject) => JsonObject | undefined;
 
 /**
- * Narrows the tools of a request. If that removes the last one, also removes the `companions`, which APIs accept only
- * with tools, and returns true.
+ * Filters the tools of a request. If no tool is left, returns true and also removes the `companions` fields, because
+ * APIs accept those only together with tools.
  */
 export function narrowTools(
   request: RequestDocument,
@@ -31,7 +31,7 @@ export function narrowTools(
   return kept.length === 0;
 }
 
-/** Narrows the list of tools or tool names in a field of `group`. Returns undefined if that removes the last one. */
+/** Filters the list of tools or tool names in `group[field]`. Returns undefined if the last entry is removed. */
 export function narrowGroup(group: JsonObject, field: string, narrow: Narrow): JsonObject | undefined {
   const tools = listOf(group[field]);
   const kept = narrowAll(tools, narrow);
@@ -39,7 +39,10 @@ export function narrowGroup(group: JsonObject, field: string, narrow: Narrow): J
   return kept.length === 0 ? undefined : { ...group, [field]: kept };
 }
 
-/** The fields on the path from a message or a tool to a reference. None of them holds the arguments of a call. */
+/**
+ * The fields to descend into when searching a message or a tool for tool references. None of them holds the arguments
+ * of a call.
+ */
 const CONTAINER_FIELDS = [
   'content',
   'tool_references',
@@ -51,8 +54,9 @@ const CONTAINER_FIELDS = [
 ];
 
 /**
- * Removes references to removed tools from the messages or tools in a field, because APIs reject such references.
- * Content that becomes empty is replaced with the block `standIn`, because APIs reject empty content too.
+ * Deletes references to removed tools, because APIs reject such references. It searches the messages or tools in one
+ * request field. Content that becomes empty is replaced with the block `standIn`, because APIs reject empty content
+ * too.
  */
 export function removeReferences(
   request: RequestDocument,
@@ -75,8 +79,8 @@ export function removeReferences(
 }
 
 /**
- * Applies `narrow` to each tool. The cache marker of a removed tool moves to the last preceding tool that can have one,
- * which excludes deferred tools.
+ * Applies `narrow` to each tool. If a removed tool has a cache marker, the marker moves to the nearest preceding tool.
+ * Deferred tools are skipped, because they cannot have a marker.
  */
 function narrowAll(tools: readonly unknown[], narrow: Narrow): unknown[] {
   const kept: unknown[] = [];

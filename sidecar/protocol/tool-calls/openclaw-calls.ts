@@ -1,5 +1,5 @@
-// Finds the tools that OpenClaw runs for a call: by a name that it auto-corrects, through `tool_call`, or from a
-// program.
+// Finds the tools that OpenClaw actually runs for a call. OpenClaw may auto-correct the tool name, dispatch through
+// `tool_call`, or run a program that calls tools.
 
 import { namesOfTool } from '../../../core/call/tool-name.ts';
 import { isMap } from '../../../core/common/plain-value.ts';
@@ -38,7 +38,10 @@ type Names = {
 /** The code at a position; empty for a string. */
 type TextAt = (at: number) => string;
 
-/** The names of a tool that a model calls directly. OpenClaw runs `exec` for `Bash`, and `write` for `functions.write:0`. */
+/**
+ * Returns the names that OpenClaw may resolve a direct tool call to. For example, it runs `exec` for `Bash`, and
+ * `write` for `functions.write:0`.
+ */
 export function namesInOpenClaw(names: readonly string[]): readonly string[] {
   const written = names.at(-1) ?? '';
   const [head = ''] = written
@@ -61,9 +64,9 @@ const SELECTORS = ['id', 'toolId', 'name'];
 const DOTTED = 'args.';
 
 /**
- * Extracts the call that `tool_call` makes. Its arguments are under `args` or `input`, next to the name, or in
- * `args.NAME` keys. If they are next to the name, OpenClaw uses whichever selector matches one of its tools, so every
- * selector counts.
+ * Extracts the inner call from a `tool_call`. The inner arguments can be under `args` or `input`, in `args.NAME` keys,
+ * or next to the tool name. In the last case, several fields could name the tool. OpenClaw uses whichever one matches a
+ * tool, so all of them are checked.
  */
 export function callsOfSelector(outer: JsonObject): readonly InnerCall[] {
   const given = withSelector(outer);
@@ -102,7 +105,10 @@ function namesOfSelected(id: string): readonly string[] {
   return tool === undefined ? namesOfTool(name) : [...namesOfTool(tool, server), name];
 }
 
-/** The calls of `tool_search_code`, each `openclaw.tools.call(ID, ARGS)`. Undefined if a tool is not named by a literal. */
+/**
+ * Extracts the calls from a `tool_search_code` program. Each has the form `openclaw.tools.call(ID, ARGS)`. Returns
+ * undefined if a tool id is not a literal.
+ */
 export function callsOfBridge(source: string): readonly InnerCall[] | undefined {
   const program = new ModelProgram(source);
   const calls = program.referencesTo('openclaw').map(({ path, values }): readonly InnerCall[] | undefined => {
@@ -114,15 +120,15 @@ export function callsOfBridge(source: string): readonly InnerCall[] | undefined 
   return hidesNames(program) ? undefined : allOf(calls);
 }
 
-/** Code mode globals that are not tools, other than capitalized names. */
+/** The globals in code mode that are not tools. Capitalized names are not listed. */
 const HELPERS: ReadonlySet<string> = new Set(
   `catalog clearTimeout console decodeURI decodeURIComponent encodeURI encodeURIComponent escape isFinite isNaN json log
   parseFloat parseInt phase results setTimeout skills text unescape yield_control`.split(/\s+/),
 );
 
 /**
- * The calls of a program in code mode, where each tool is a global function, or `MCP.SERVER.TOOL`. Undefined if it
- * calls a tool that it does not name, such as a result of `catalog.search`.
+ * Extracts the tool calls from a code mode program. In code mode, each tool is a global function or `MCP.SERVER.TOOL`.
+ * Returns undefined if the program calls a tool without naming it, such as a result of `catalog.search`.
  */
 export function callsOfCodeMode(source: string): readonly InnerCall[] | undefined {
   const program = new ModelProgram(source);
@@ -225,7 +231,7 @@ function isAssigned(textAt: TextAt, at: number): boolean {
   return textAt(at + 1) === '=' && textAt(at + 2) !== '=' && textAt(at + 2) !== '>';
 }
 
-/** Pairs the brackets, and finds the uses that are bound by a list of parameters or by a destructuring. */
+/** Pairs the brackets, and finds the names that are declared by a parameter list or a destructuring pattern. */
 function findPatterns(length: number, textAt: TextAt, uses: ReadonlySet<number>) {
   const closers = new Map<number, number>();
   const bound: number[][] = [];

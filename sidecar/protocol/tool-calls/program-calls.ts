@@ -6,7 +6,10 @@ import { type Token, tokensOf } from './program-tokens.ts';
 
 export type ProgramCall = {
   readonly name: string;
-  /** A string argument is put under `input`, as for a custom tool. Undefined if the program computes the arguments. */
+  /**
+   * The call's arguments, or undefined if the program computes them. A string argument is stored under `input`, as for
+   * a custom tool.
+   */
   readonly args: Readonly<Record<string, unknown>> | undefined;
 };
 
@@ -42,7 +45,8 @@ export type Reference = {
   /** The name, followed by its statically known members. */
   readonly path: readonly string[];
   /**
-   * The arguments up to the first non-literal one, which is undefined. `[undefined]` if the reference is not called.
+   * The literal arguments of the call. The list ends with undefined at the first non-literal argument. It is
+   * `[undefined]` if the reference is not called.
    */
   readonly values: readonly unknown[];
 };
@@ -72,8 +76,8 @@ function isCode(token: Token | undefined, text: string): boolean {
 }
 
 /**
- * Finds each `const NAME = "text";` whose name occurs only once more, so it cannot be shadowed. Models write patches
- * this way.
+ * Finds each `const NAME = "text";` whose name is used only once, and so cannot be shadowed. Models pass patches to
+ * tools this way.
  */
 function constantsOf(tokens: readonly Token[]): ReadonlyMap<string, string> {
   const occurrences = new Map<string, number>();

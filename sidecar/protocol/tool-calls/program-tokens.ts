@@ -89,7 +89,7 @@ class Tokenizer {
     this.#consume(FLAGS);
   }
 
-  /** Reads up to and including the first unescaped one of `ends`. */
+  /** Reads up to and including the first unescaped character in `ends`. */
   #readThrough(ends: readonly string[]): { readonly raw: string; readonly end: string } {
     const source = this.#source;
     const start = this.#at;

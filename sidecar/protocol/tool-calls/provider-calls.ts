@@ -1,9 +1,9 @@
-// Counts the tools that the provider itself ran in one response, and collects the types of call that are unknown.
+// Counts the tool calls that the provider ran itself in one response. It also collects any unknown call types.
 
 import { namesOfTool } from '../../../core/call/tool-name.ts';
 import { textOf } from '../json/json.ts';
 
-/** Maximum number of calls to one tool that are counted in one response. Providers stop far earlier. */
+/** Maximum number of calls counted per tool in one response. Providers stop far earlier. */
 const MAX_CALLS = 1_000;
 
 const MAX_UNKNOWN_TYPES = 16;
@@ -21,22 +21,28 @@ export function namesOfProviderTool(name: string): string[] {
   return common === name ? [name] : [common, name];
 }
 
-/** The names of a whole MCP server that the provider calls. The pattern `mcp__SERVER__*` matches them. */
+/**
+ * Returns the tool names that stand for an entire provider-called MCP server. The pattern `mcp__SERVER__*` matches
+ * them.
+ */
 export function namesOfRemoteServer(server: string): string[] {
   return ['remote_mcp', `mcp__${server}__`];
 }
 
-/** The names of one tool of such a server. */
+/** Returns the names of one tool on a provider-called MCP server. */
 export function namesOfRemoteTool(name: unknown, server: unknown): string[] {
   return [...namesOfTool(textOf(name), textOf(server)), 'remote_mcp'];
 }
 
 /**
- * Counts the calls that the provider ran, using its usage report. For tools that the report does not name, it counts
- * the parts of the response.
+ * Counts the calls that the provider ran, using its usage report. If the report omits a tool, that tool's calls are
+ * counted from the response parts instead.
  */
 export class ProviderCalls {
-  /** The types of call in the response that the API's `Classifier` does not know, whoever runs them. */
+  /**
+   * The call types in the response that the API's `Classifier` does not recognize. This includes both agent and
+   * provider calls.
+   */
   readonly unknownTypes = new Set<string>();
   readonly #seen: (readonly string[])[] = [];
   readonly #reported = new Map<string, number>();

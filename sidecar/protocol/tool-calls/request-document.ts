@@ -21,8 +21,8 @@ const EDIT_DEPTH = 6;
 const MIN_DIGESTED_BYTES = 64;
 
 /**
- * A record of everything that was read from a document. Code that reads only these values produces the same result for
- * any document that `matches`.
+ * A record of everything that was read from a document. If another document `matches` this record, code that reads only
+ * these values produces the same result for it.
  */
 export type DocumentReads = {
   /** The JSON of each field as latin1, or its digest; undefined if the field is absent. */
@@ -89,7 +89,10 @@ export class RequestDocument {
     this.#tracked = { names: new Set(), absentTexts: new Set() };
   }
 
-  /** What was read since `trackReads`; undefined after an edit or a match of `includes`, or if a field is too large. */
+  /**
+   * Returns the reads since `trackReads` was called. Returns undefined if the document was edited, `includes` found a
+   * match, or a field is too large.
+   */
   trackedReads(): DocumentReads | undefined {
     if (this.#tracked === undefined) return undefined;
     const { names, absentTexts } = this.#tracked;
@@ -103,7 +106,7 @@ export class RequestDocument {
     };
   }
 
-  /** Whether these reads of another document would have the same results in this one. Parses nothing. */
+  /** Whether the reads recorded from another document would give the same results for this document. Parses nothing. */
   matches({ fields, absentTexts }: DocumentReads): boolean {
     for (const [name, content] of fields) if (!hasContent(this.#fields.get(name), content)) return false;
     return !absentTexts.some((text) => this.includes(text));
@@ -125,7 +128,9 @@ export class RequestDocument {
     return bytes[0] === OPEN_ARRAY ? itemsOf(scan.again(startOf(bytes))).map(parse) : parse(bytes);
   }
 
-  /** Finds the bytes of the objects in a value that is replaced, because its replacement may reuse them. */
+  /**
+   * Records the original bytes of each object in a value that is being replaced. The new value may reuse those objects.
+   */
   #keepSources(value: unknown, bytes: Buffer | undefined, depth: number): void {
     if (bytes === undefined || depth === 0) return;
     if (Array.isArray(value))

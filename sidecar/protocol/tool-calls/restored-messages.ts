@@ -6,15 +6,17 @@ import type { RequestDocument } from './request-document.ts';
 import { type PartForms, restoreResponses, withResults } from './restored-responses.ts';
 import type { WithheldCall, WithheldCalls } from './tool-dialect.ts';
 
-/** Consecutive messages of one role, and those of their calls for which the agent has no result. */
+/**
+ * A turn, which is a sequence of messages with the same role. It also lists the turn's calls that still need a result.
+ */
 export type RestoredTurn = {
   readonly messages: readonly JsonObject[];
   readonly owed?: readonly WithheldCall[];
 };
 
 /**
- * Restores withheld calls turn by turn. `addResults` receives the turn that follows one with withheld calls; at the end
- * of the history that turn is empty.
+ * Restores withheld calls turn by turn. If a turn has withheld calls, `addResults` is called with the next turn. At the
+ * end of the history, the next turn is empty.
  */
 export function restoreTurns(
   request: RequestDocument,
@@ -41,7 +43,7 @@ export type MessageLayout = { readonly field: string; readonly resultRole: strin
 
 const USUAL_LAYOUT: MessageLayout = { field: 'messages', resultRole: 'user' };
 
-/** How an API writes messages whose content is a list of blocks, as Anthropic and Bedrock do. */
+/** The message format of an API that represents content as a list of blocks, such as Anthropic or Bedrock. */
 export type MessageForms = PartForms & {
   /** Default: `messages`, with results in user messages. */
   readonly layout?: MessageLayout;
@@ -85,8 +87,8 @@ export function addExchange(
 }
 
 /**
- * Removes thinking that belongs to an earlier response, because one message must not contain the thinking of two. Only
- * the thinking after a notice whose call is no longer stored is kept.
+ * Removes thinking that belongs to an earlier response, because a message must not contain thinking from two responses.
+ * This happens when a notice's call is no longer stored. Only the thinking after that notice is kept.
  */
 function withOneThinking(message: JsonObject, { signatureOf }: PartForms): JsonObject {
   const blocks = blocksOf(message);

@@ -10,7 +10,7 @@ export type PartForms = {
   signatureOf(part: JsonObject): string;
 };
 
-/** One restored response. `owed` lists its calls for which the agent has no result. */
+/** One restored response. `owed` lists the calls that still need a result. */
 export type RestoredResponse = { readonly parts: JsonObject[]; readonly owed: WithheldCall[] };
 
 export type Piece = { readonly part: JsonObject; readonly call?: WithheldCall };
@@ -33,7 +33,7 @@ export function toResponses(pieces: readonly Piece[], forms: PartForms): Restore
   for (const { part, call } of pieces) {
     // Bedrock's cache marker is a separate part, which belongs with the preceding content.
     if (part.cachePoint && responses.at(-1)?.parts.push(part)) continue;
-    // If the model was asked again, the earlier response had no call for the agent. A call therefore starts the next
+    // The model is asked again only if its response had no call for the agent. A call must therefore belong to the next
     // response, even if the client dropped parts.
     if (partsLeft === 0 || (Number.isFinite(partsLeft) && forms.isCall(part))) {
       responses.push({ parts: [], owed: [] });
@@ -47,8 +47,8 @@ export function toResponses(pieces: readonly Piece[], forms: PartForms): Restore
 }
 
 /**
- * Splitting a part duplicates no fields: the cache marker stays at the end, and the last text part keeps the other
- * fields.
+ * Splits a part without duplicating any field. The cache marker stays at the end, and the last text part keeps the
+ * other fields.
  */
 function toPieces(part: JsonObject, withheld: WithheldCalls, { signatureOf }: PartForms): Piece[] {
   const pieces = splitAtNotices(textOf(part.text), (id) => withheld.findByNotice(id));

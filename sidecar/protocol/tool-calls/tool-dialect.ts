@@ -14,15 +14,18 @@ import type { ToolNotice } from './notice.ts';
 import type { ProviderCalls } from './provider-calls.ts';
 import type { RequestDocument } from './request-document.ts';
 
-/** Maximum number of tool calls in one response. Each costs a decision, and a file if it is withheld. */
+/**
+ * Maximum number of tool calls in one response. Each call needs a decision, and each withheld call is also saved to a
+ * file.
+ */
 export const MAX_CALLS = 1_024;
 
 /** Thrown when a response cannot be parsed, so tool calls could pass unchecked. The message is shown to the client. */
 export class UnreadableResponse extends Error {}
 
 /**
- * Matches these words, and also any escaped letter. An escape would hide a word from the sidecar, but not from the
- * client.
+ * Builds a pattern that matches these words, and also any escaped letter. Otherwise an escape could hide a word from
+ * the sidecar while the client still decodes it.
  */
 export function toMarker(words: RegExp): RegExp {
   return new RegExp(String.raw`${words.source}|\\u00[4-7]`);
@@ -49,8 +52,8 @@ export type ToolCall = {
 };
 
 /**
- * Wraps a fragment that belongs to no open call as a nameless call. It is not decided: while a rule is enforced, it is
- * removed without a notice.
+ * Wraps a stray fragment, which belongs to no open call, as a nameless call. Rules are not evaluated for it. If any
+ * rule is enforced, it is removed without a notice.
  */
 export function toStray(piece: JsonObject, index: number): ToolCall {
   return { part: piece, names: [], args: undefined, index, pieces: [piece] };
@@ -63,7 +66,7 @@ export type Notices = ReadonlyMap<ToolCall, ToolNotice | undefined>;
 export type ModelResponse = {
   readonly id: string;
   readonly parts: readonly JsonObject[];
-  /** The container in which the model's code waits for the results. */
+  /** The code execution container in which the model's code is waiting for tool results. */
   readonly container?: string;
   /** The length of each thinking field, for APIs whose clients concatenate the thinking of several responses. */
   readonly thinkingLengths?: Readonly<Record<string, number>>;
@@ -72,7 +75,8 @@ export type ModelResponse = {
 };
 
 /**
- * Reads one response. To find calls, it needs only the events that match the marker, and all events while `isInCall`.
+ * Reads the tool calls in one response. To find them, it needs the events that match the marker, plus every event while
+ * `isInCall` is true.
  */
 export interface ToolCallReader {
   /**
@@ -88,7 +92,7 @@ export interface ToolCallReader {
   readonly response: ModelResponse;
 }
 
-/** Rewrites a response from its first withheld call on. An unchanged event is returned as the same object. */
+/** Rewrites a response, starting at its first withheld call. An unchanged event is returned as the same object. */
 export interface ModelResponseRewriter {
   /** `calls` are all calls in these events. Events that end the response are buffered until `end`. */
   rewrite(events: readonly JsonObject[], calls: readonly ToolCall[], notices: Notices): JsonObject[];
@@ -98,20 +102,22 @@ export interface ModelResponseRewriter {
   end(hasCalls: boolean): JsonObject[];
 }
 
-/** A withheld call, with what later requests need to restore it. */
+/** A withheld call, with the data needed to restore it in later requests. */
 export type WithheldCall = {
   readonly part: JsonObject;
   /** The error result for the model. */
   readonly result: JsonObject;
-  /** The number of calls before it in its response. */
+  /** The number of calls that precede this one in its response. */
   readonly callsBefore: number;
-  /** The number of parts after it in its response. Set only if the model was asked again after this call. */
+  /**
+   * The number of parts that follow this call in its response. Set only if the model was asked again after this call.
+   */
   readonly partsAfter?: number | undefined;
   /** The length of each thinking field in the call's response. See `ModelResponse.thinkingLengths`. */
   readonly thinkingLengths?: Readonly<Record<string, number>> | undefined;
 };
 
-/** How a conversation that the provider stores differs from the agent's view of it. */
+/** The differences between a provider-stored conversation and the agent's view of it. */
 export type Continuation = {
   /** The id of the last response. The agent knows only the id of the first. */
   readonly answerId: string;
@@ -122,7 +128,7 @@ export type Continuation = {
 /** Looks up withheld calls for one request. Each call is returned only once. */
 export interface WithheldCalls {
   findByNotice(id: string): WithheldCall | undefined;
-  /** The calls that were removed without a notice, after the thinking with this signature. */
+  /** Returns the calls that followed the thinking block with this signature and were removed without a notice. */
   findAfterThinking(signature: string): WithheldCall[];
   /** Whether any call of this agent was removed without a notice. */
   readonly hasUnmarked: boolean;
@@ -150,7 +156,10 @@ export type OfferFilter = (offer: Offer, isForced: boolean) => boolean;
 /** How withheld calls are stored, and written into requests. */
 export interface ToolHistory {
   toResult(call: JsonObject, error: string): JsonObject;
-  /** The call as it may be stored: without arguments, unless a signature in its response may cover them. */
+  /**
+   * Returns the form of the call to store. The arguments are removed, unless a signature in the response may cover
+   * them.
+   */
   toStored(call: JsonObject, response: ModelResponse): JsonObject;
   /** The signature of a thinking part; '' for any other part. */
   signatureOf(part: JsonObject): string;
@@ -163,7 +172,7 @@ export interface ToolHistory {
   resume?(request: RequestDocument, continuation: Continuation): void;
   /** Whether the request resumes a response that was cut off. The model is then not asked again. */
   isResumption?(request: RequestDocument): boolean;
-  /** Turns the request into the follow-up to this response and these results. */
+  /** Turns the request into a follow-up request, by appending the response and the tool results. */
   toFollowUp(request: RequestDocument, response: ModelResponse, results: readonly JsonObject[]): void;
 }
 
@@ -172,9 +181,9 @@ export interface ToolDialect extends ToolHistory {
   readonly name: string;
   /** Matches every event that has a piece of a tool call, or reports a provider's call. See `toMarker`. */
   readonly marker: RegExp;
-  /** Set if streams repeat their finished calls in a list, and the reader never treats those repeats as new calls. */
+  /** Set if streams repeat their finished calls in a list. The reader must never treat those repeats as new calls. */
   readonly listsCallsAgain?: true;
-  /** The text that keeps a client waiting in an event stream. */
+  /** The keep-alive text for an event stream. */
   readonly keepAlive: string;
   /** Whether the API's events have an `event: TYPE` line. */
   readonly namesEvents: boolean;
@@ -190,8 +199,8 @@ export interface ToolDialect extends ToolHistory {
   /** Whether the request asks for JSON output, which a notice would break. */
   wantsJson(request: RequestDocument): boolean;
   /**
-   * Passes every tool to `keeps`, and removes those that it rejects. Returns true if the request requires a tool call
-   * but no tool is left. The tools are cached, so they must depend only on what is read from `request`.
+   * Passes every tool to `keeps`, and removes the rejected tools. Returns true if the request requires a tool call but
+   * no tool is left. The list of tools is cached, so it must depend only on values read from `request`.
    */
   filterOffers(request: RequestDocument, keeps: OfferFilter): boolean;
 }

@@ -12,7 +12,7 @@ import type { ToolCall } from './tool-dialect.ts';
 export type NamedCall = Pick<ToolCall, 'names' | 'args'> & { readonly isWrapper?: boolean };
 
 type Wrapper = {
-  /** Finds the calls in its arguments. Undefined if it makes a call that cannot be read. */
+  /** Finds the calls nested in the wrapper's arguments. Returns undefined if a nested call cannot be parsed. */
   unwrap(args: ToolCall['args']): readonly NamedCall[] | undefined;
   /** The rules that apply to the wrapper itself. */
   readonly rules: 'all' | 'named' | 'none';
@@ -46,14 +46,17 @@ const CODE_MODE: Wrapper = {
   rules: 'none',
 };
 
-/** `exec` when the request does not indicate code mode. It may then be the shell, regardless of its arguments. */
+/**
+ * The wrapper for `exec` if the request does not indicate code mode. In that case `exec` may be the shell tool,
+ * regardless of its arguments.
+ */
 const SHELL_OR_CODE_MODE: Wrapper = { unwrap: (args) => callsOfCodeMode(textOf(args?.code)), rules: 'all' };
 
 /** A tool in a model request or response, as its agent interprets it. */
 export type Unwrapped = {
   /** The call itself; empty if no rule applies to it. */
   readonly outer: readonly NamedCall[];
-  /** The calls that it makes. Undefined if they cannot be read. */
+  /** The nested calls. Undefined if they cannot be parsed. */
   readonly inner: readonly NamedCall[] | undefined;
 };
 
@@ -65,7 +68,7 @@ export function unwrap({ names: written, args }: NamedCall, openClaw?: OpenClawC
   const wrapper = name === 'exec' && openClaw !== undefined ? ofExec : WRAPPERS.get(name);
   if (wrapper === undefined) return { outer: [{ names, args }], inner: [] };
   const inner = wrapper.unwrap(args);
-  // Another agent may have a tool of the same name that wraps nothing.
+  // In other agents, a tool with the same name may not be a wrapper.
   const isWrapper = wrapper.rules === 'named' && (openClaw !== undefined || Boolean(inner?.length));
   return { outer: wrapper.rules === 'none' ? [] : [{ names, args, isWrapper }], inner };
 }

@@ -1,5 +1,6 @@
-// Reduces a call and its result to the hashes that the "nothing new" rule compares. For a success, only time values are
-// ignored, so a new id counts as progress. For a failure, ids, paths and text echoed from the call are ignored too.
+// Reduces a call and its result to hashes. The "nothing new" rule compares these hashes to detect an agent that makes
+// no progress. For a success, only time values are ignored, so a new id counts as progress. For a failure, ids, paths
+// and text echoed from the call are ignored too.
 //
 // Every regular expression runs in linear time: each repetition is bounded, or is tried once per run of its characters.
 
@@ -7,7 +8,7 @@ import { crc32 } from 'node:zlib';
 import type { NewItem } from '../../../core/runaways/conversation.ts';
 
 export type CallResult = {
-  /** The tool and its arguments; for a message, what the model said before it. */
+  /** The tool name and arguments. If the result is a message, this is the model's preceding text. */
   readonly call: string;
   readonly text: string;
   /** The API's own error flag. If it is not set, failure is inferred from the text. */
@@ -46,7 +47,7 @@ const NUMBERS = /\d[\d.:-]*/g;
 /** Random values in failure output: UUIDs, memory addresses and temporary paths. */
 const RANDOM = /\b(?:0x[\da-f]+|[\da-f]{8}[\w-]*)|[/\\](?:te?mp|var\/folders)[/\\][\w./\\-]+/gi;
 const NOISE = [CLOCKS, SCRIPTS, REQUEST_IDS, RANDOM];
-/** Values labelled as ids, paths, addresses and words with digits. Amounts and small numbers are kept. */
+/** Matches labelled ids, paths, addresses and words that contain digits. Amounts and small numbers do not match. */
 const IDS = anyOf(
   'gi',
   /\d(?<=(?:id|ref|reference|line|column|position|port|job|run|build|retry.after)\W{1,4}\d|[#[]\d)[\w-]*/,
@@ -55,7 +56,8 @@ const IDS = anyOf(
 );
 
 /**
- * How frameworks, shells, HTTP clients, test runners and Flyball report a failure, near the start or end of the text.
+ * Matches the failure messages of frameworks, shells, HTTP clients, test runners and Flyball. They appear near the
+ * start or end of the text.
  */
 const FAILURE = anyOf(
   'i',
@@ -76,20 +78,22 @@ const RECORD = /^\s*(?:[{[]\s*["{]|\[?\d+[:-]\d)/;
 const MISS = /not[ _-]?found|no such|n[o']t exist|\b404\b|no match|already|duplicate|taken|out of stock/i;
 /** A natural-language search query. */
 const SEARCH = /(?:search|query|question|"q")[^{]{0,40}"[\p{L}\d'-]+(?: [\p{L}\d'?-]+){1,30}"/u;
-/** Matches words for an agent's dependencies, as opposed to items that it looks up. */
+/** Matches words that refer to an agent's dependencies, rather than to an item that the agent is looking up. */
 const DEPENDENCY_WORDS =
   /command|module|\bfile|director|string|replace|\btable|column|relation\b|repository|element|\btool\b/i;
-/** Failures that trying a different item would not avoid, unless the message names the item. */
+/** Matches failures that would also occur with a different item. This does not apply if the message names the item. */
 const BARRIER =
   /denied|forbidden|unauth|credential|api.key|token|quota|rate.?limit|too many|no space|unavailable|internal|\b(?:40[13]|429|50[023])\b/i;
-/** The words in a failure message that gives no cause, such as `grep` finding no match. */
+/** Matches the words of a failure message that states no cause, such as when `grep` finds no match. */
 const NO_CAUSE =
   /error|command|process|failed|exit(?:ed)?|with|return|code|status|std(?:out|err)|output|\d/gi;
 
 const END_LENGTH = 400;
-/** The longest text that different calls or results are expected to share, such as "ok" or the arguments of a poll. */
+/**
+ * Text up to this length may repeat across unrelated calls or results. Examples are "ok" and the arguments of a poll.
+ */
 const SHORT = 200;
-/** Maximum number of fragments of a call to search for in its failure message. */
+/** Maximum number of call fragments that are searched for in the call's failure message. */
 const MAX_QUOTES = 32;
 
 /** Runs in time proportional to both lengths, so the caller must shorten long inputs. */
@@ -118,8 +122,8 @@ function readsAsFailure(text: string, ends: string): boolean {
 }
 
 /**
- * Fingerprints a successful result. Results count as similar if they come from searches, or from the same long call,
- * and differ only in numbers. The same long result from different calls also counts as similar.
+ * Fingerprints a successful result. Results that differ only in numbers count as similar if they come from searches or
+ * from the same long call. Identical long results also count as similar, even if they come from different calls.
  */
 function fingerprintSuccess(call: string, result: string, ends: string): Pick<NewItem, 'same' | 'alike'> {
   const text = withoutAtEnds(result, CLOCKS);

@@ -8,8 +8,8 @@ import { parseValue } from '../json/json-value.ts';
 import type { ConversationPiece, TurnDialect } from './turn-dialect.ts';
 
 /**
- * How many items are searched for the first user message. They are cached, because they may also belong to the last
- * turn.
+ * The number of leading items that are searched for the first user message. These items are cached, because they may
+ * also belong to the last turn.
  */
 export const MAX_FIRST_ITEMS = 8;
 
@@ -44,7 +44,10 @@ export class History {
     return this.#scan.outline?.items?.get(this.#startAt(at));
   }
 
-  /** Parses an item. With `skipsInput`, returns no pieces if an earlier request showed that the model did not write it. */
+  /**
+   * Parses an item. With `skipsInput`, returns no pieces for an item that is known from an earlier request not to be
+   * model output.
+   */
   *piecesAt(at: number, { skipsInput = false } = {}): Steps<ConversationPiece[]> {
     const item = this.itemAt(at);
     const known = skipsInput && item !== undefined && inputs.has(item) ? [] : this.#firstPieces[at];
@@ -65,7 +68,7 @@ export class History {
   }
 }
 
-/** Whether the model wrote the item that has these pieces. */
+/** Whether these pieces come from an item that the model wrote. */
 export function isOfModel(pieces: readonly ConversationPiece[]): boolean {
   return pieces.some(({ kind }) => kind === 'call' || kind === 'answer');
 }

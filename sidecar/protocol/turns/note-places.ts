@@ -1,9 +1,9 @@
 // Finds the position of a note in later requests of its conversation.
 //
-// A provider's prompt cache and signed reasoning both need an append-only history, so a note that must persist is
-// written into each later request at the same place. A place follows one of the caller's items, and is identified by
-// its position and a digest of the items since the preceding response. If those change, the agent has already
-// invalidated the prefix itself.
+// A provider's prompt cache and signed reasoning both need an append-only history. A persistent note is therefore
+// written at the same place in each later request. A place comes directly after one of the caller's items. It is
+// identified by its position and by a digest of the items since the preceding response. If those items change, the
+// agent has already invalidated the prefix itself.
 
 import { createHash, type Hash } from 'node:crypto';
 import { type NoteWriter, roleOf } from './note-writer.ts';
@@ -14,13 +14,16 @@ import { MAX_PIECES } from './turn-reader.ts';
 export type NotePlace = {
   readonly at: number;
   readonly digest: string;
-  /** Whether the preceding response has a signature or a call id, so no other conversation has this place. */
+  /**
+   * Whether the preceding response has a signature or a call id. If so, this place cannot occur in any other
+   * conversation.
+   */
   readonly isUnique: boolean;
 };
 
 /**
- * The places in the caller's last turn. `reply` follows the last tool result, or else the first message: some agents
- * append context that their next request lacks.
+ * The places for a note in the caller's last turn. `reply` follows the last tool result, or the first message if there
+ * is no result. It can differ from `end`, because some agents append context that they omit from their next request.
  */
 export type TurnPlaces = { readonly reply: NotePlace; readonly end: NotePlace };
 
@@ -28,8 +31,8 @@ export type TurnPlaces = { readonly reply: NotePlace; readonly end: NotePlace };
 const SIGNATURE = /(?<=ignature":\s?")[^"]*/g;
 
 /**
- * Finds where notes can go. Returns undefined unless the history ends with a reply to a response, and its last turn is
- * short enough to read.
+ * Finds where notes can be inserted. Returns undefined unless the history ends with the caller's reply to a model
+ * response. Also returns undefined if the last turn is too long to read.
  */
 export function findPlaces(history: NoteWriter): TurnPlaces | undefined {
   const last = history.lastAt();
@@ -52,8 +55,8 @@ export function endsTurn(history: NoteWriter, at: number): boolean {
 }
 
 /**
- * Returns the note places after the items at these positions. An item has a place if the caller wrote it, and it
- * follows a response within `MAX_PIECES` items. No item is read twice.
+ * Returns the note places after the items at these positions. A note can follow an item only if the caller wrote the
+ * item, and a response precedes it by at most `MAX_PIECES` items. No item is read twice.
  */
 export function placesAt(history: NoteWriter, positions: readonly number[]): Map<number, NotePlace> {
   const places = new Map<number, NotePlace>();
@@ -73,7 +76,7 @@ export function placesAt(history: NoteWriter, positions: readonly number[]): Map
   return places;
 }
 
-/** The items up to `at`, from the last response on. Only those after `afterAt` are read. */
+/** Reads the items from the last response up to position `at`. Items at or before `afterAt` are not read. */
 function readBack(history: NoteWriter, at: number, afterAt: number): ConversationPiece[][] {
   const items: ConversationPiece[][] = [];
   for (let each = at; each > afterAt && roleOf(items[0] ?? []) !== 'model'; each -= 1)
@@ -81,7 +84,7 @@ function readBack(history: NoteWriter, at: number, afterAt: number): Conversatio
   return items;
 }
 
-/** A response, and the hash of the items that have been read from it onward. */
+/** The position of a response, and a running hash of the items read from that position onward. */
 type OpenTurn = { readonly at: number; readonly hash: Hash; readonly isUnique: boolean };
 
 function openTurn(history: NoteWriter, at: number, pieces: readonly ConversationPiece[]): OpenTurn {

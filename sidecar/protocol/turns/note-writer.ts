@@ -1,4 +1,5 @@
-// Writes notes for the model into a request's history. An agent never sees a note, so its next request lacks it.
+// Inserts notes for the model into a request's history. The agent never sees a note, so the note is missing from its
+// next request.
 
 import { applySplices, type Splice } from '../json/body-splice.ts';
 import { type JsonObject, mapOf, parseJson } from '../json/json.ts';
@@ -8,7 +9,10 @@ import type { ConversationPiece, TurnDialect } from './turn-dialect.ts';
 /** A note that follows the history item at this position. */
 export type PlacedNote = { readonly at: number; readonly text: string };
 
-/** The notes of one request. Later requests repeat those in `kept`, but not `transient`, which goes to the end. */
+/**
+ * The notes of one request. The notes in `kept` are repeated in later requests. The `transient` note is added at the
+ * end of this request only.
+ */
 export type Notes = { readonly kept: readonly PlacedNote[]; readonly transient: string | undefined };
 
 export const NO_NOTES: Notes = { kept: [], transient: undefined };
@@ -60,7 +64,10 @@ export class NoteWriter {
     return applySplices(this.#body, splices);
   }
 
-  /** The last item before any system messages: Anthropic rejects a user message that follows one. */
+  /**
+   * Returns the position of the last item, ignoring trailing system messages. Anthropic rejects a user message that
+   * follows a system message.
+   */
   lastAt(): number {
     let at = this.length - 1;
     while (at > 0 && this.roleAt(at) === 'system') at -= 1;

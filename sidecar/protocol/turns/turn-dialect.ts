@@ -14,8 +14,8 @@ export type ConversationPiece =
 export interface TurnDialect {
   piecesOf(item: JsonObject): ConversationPiece[];
   /**
-   * How the sidecar appends a note: as a new item, or joined to the last item where possible. Later requests repeat a
-   * note that `isKept`.
+   * How the sidecar appends a note. The note is either added as a new item, or merged into the last item where
+   * possible. If `isKept` is true, the note is repeated in later requests.
    */
   readonly note:
     | { readonly kind: 'added'; toItem(text: string): JsonObject }
@@ -25,7 +25,7 @@ export interface TurnDialect {
       };
   /** Whether the provider would reject this request with a note. */
   rejectsNote?(request: JsonObject): boolean;
-  /** Whether the signature of reasoning may cover the earlier messages, so that later requests must repeat a note. */
+  /** Whether the reasoning signature may also cover earlier messages. If so, later requests must repeat a note. */
   signsHistory?(request: JsonObject): boolean;
 }
 

@@ -1,5 +1,5 @@
-// Reads what a model request adds to its conversation. Only the first message, the last turn and the end of the
-// response before it are parsed.
+// Reads what a model request adds to its conversation. It parses only the first message, the last turn, and the end of
+// the preceding response.
 
 import { crc32 } from 'node:zlib';
 import { isApprovalWait } from '../../../core/approvals/approval-denials.ts';
@@ -22,7 +22,7 @@ export type ReadTurn = ConversationTurn & {
   readonly opening: number;
   /** The link to the previous call of the conversation, or undefined if the last turn is too long to read. */
   readonly link?: TurnLink | undefined;
-  /** The tool that all calls in the last response used; undefined if they differ. */
+  /** The tool that the last response called. Undefined if the response called several different tools. */
   readonly tool: string | undefined;
   readonly notes: NoteWriter;
 };
@@ -30,7 +30,8 @@ export type ReadTurn = ConversationTurn & {
 type ToolResult = Extract<ConversationPiece, { kind: 'result' }>;
 
 /**
- * How much of a call or result (half at each end) is searched for timestamps and ids. The middle is compared exactly.
+ * How many characters of a call or result are searched for timestamps and ids. Half are taken from each end. The middle
+ * is compared exactly.
  */
 const SEARCHED_LENGTH = { call: 2_048, result: 32_768 };
 
@@ -73,7 +74,7 @@ type ResponseItem = { readonly at: number; readonly pieces: readonly Conversatio
 type LastTurn = {
   readonly responsePieces: readonly ConversationPiece[];
   readonly added: readonly ConversationPiece[];
-  /** The last item of `answer`; undefined in a first call. */
+  /** The last item of the model's last response. Undefined for the first call of a conversation. */
   readonly response: ResponseItem | undefined;
   /** The number of items at the start of the history that were not read. */
   readonly unread: number;
@@ -109,7 +110,7 @@ function* linkOf(history: History, { response, unread }: LastTurn, opening: numb
     const previous = yield* responseHashAt(history, at);
     if (previous !== undefined) return { own, previous: mix(previous, at) };
   }
-  // Without a first message, the history is stored at the provider, so the previous call is unknown.
+  // If there is no first message, the history is stored at the provider and the previous call is unknown.
   return { own, previous: opening === SEED || unread > MAX_PIECES ? undefined : opening };
 }
 
@@ -150,7 +151,8 @@ function* toNewItems(
     if (needsPauses) yield;
   }
   const byId = new Map(calls.map(({ id }, at) => [id, texts[at]]));
-  // A result such as "ok" means nothing without its call. If the call is unknown, the id makes the result count as new.
+  // A result such as "ok" means nothing without its call. If the call is unknown, use its id instead, so that the
+  // result counts as new.
   const callOf = (id: string): string => {
     const next = texts.shift();
     return (id === '' ? next : byId.get(id)) ?? id.slice(0, SEARCHED_LENGTH.call);
@@ -173,8 +175,8 @@ function* fingerprintResult(call: string, { content, isFailure = false }: ToolRe
 }
 
 /**
- * Fingerprints a message. Numbers are ignored in the tagged reminders that clients add alongside tool results, because
- * their token or turn counts change.
+ * Fingerprints a message. Some clients add tagged reminders alongside tool results. Numbers in those reminders are
+ * ignored, because they contain token or turn counts that keep changing.
  */
 function fingerprintMessage(said: string | undefined, text: string): NewItem {
   const isReminder = said === undefined && text.startsWith('<');
@@ -183,8 +185,8 @@ function fingerprintMessage(said: string | undefined, text: string): NewItem {
 }
 
 /**
- * Returns the model's text, or only its action if it has one. An agent without tool calls writes its thoughts first,
- * and then its action.
+ * Returns the model's text. If the text contains an action, returns only the action. Agents that do not use tool calls
+ * write their thoughts first, and then their action.
  */
 function* modelTextOf(responsePieces: readonly ConversationPiece[]): Steps<string> {
   const text = responsePieces

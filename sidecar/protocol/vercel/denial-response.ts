@@ -1,4 +1,4 @@
-// Renders a denial in the AI Gateway's error format, from whose `type` the AI SDK chooses an error class.
+// Renders a denial in the AI Gateway's error format. The AI SDK chooses an error class from the `type` field.
 
 import { toBackpressure } from '../../../core/denial/backpressure.ts';
 import type { Denial, DenyClass } from '../../../core/denial/denial.ts';
@@ -14,7 +14,7 @@ const ERROR_TYPES: Readonly<Record<DenyClass, string>> = {
   TOO_LARGE: 'invalid_request_error',
   FORBIDDEN: 'forbidden',
   INVALID: 'invalid_request_error',
-  // For `authentication_error`, the SDK would replace the message with advice about the gateway's key.
+  // Avoid `authentication_error`, because the SDK would replace the message with advice about the gateway's key.
   UNAUTHENTICATED: 'forbidden',
   UPSTREAM_FAILED: 'internal_server_error',
   UNAVAILABLE: 'internal_server_error',

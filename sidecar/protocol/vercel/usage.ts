@@ -18,8 +18,8 @@ const COUNT_KEYS = new JsonKeyTable(['total', 'cacheRead', 'cacheWrite']);
 type Counts = { [Key in (typeof COUNT_KEYS.names)[number]]?: number | undefined };
 
 /**
- * The shape of `providerMetadata`. Both costs are dollars in a string. `cost` is 0 if the user's own key was used at the
- * model's provider, who then bills `marketCost`.
+ * The shape of `providerMetadata`. Both costs are dollar amounts, encoded as strings. If the user's own provider key
+ * was used, `cost` is 0 and the model provider bills `marketCost`.
  */
 export const METADATA = shapeOf({ gateway: shapeOf({ cost: 'detail', marketCost: 'detail' }) });
 

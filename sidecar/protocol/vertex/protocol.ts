@@ -25,7 +25,9 @@ const FREE: Route = { kind: 'free' };
 /** The location, and the path below it. `routeOf` has removed `/v1`. */
 const PATH = /^(?:\/v1(?:beta1)?)?(?:\/projects\/[\w.:-]+\/locations\/([\w-]+))?(\/.+)$/;
 
-/** A publisher's model, or an endpoint with a tuned one, and the method. */
+/**
+ * Matches a model call. The path has either a publisher's model or a tuned model's endpoint, followed by the method.
+ */
 const MODEL_CALL = /^\/(?:publishers\/([\w-]+)\/models|(endpoints))\/((?:[\w.@-]|%40){1,200}):([a-zA-Z]+)$/;
 
 const CHAT_PATH = /^\/endpoints\/[\w-]+\/chat\/completions$/;
@@ -38,7 +40,7 @@ const FREE_POST =
 /** A PATCH on a tuned model changes only its name or description. */
 const TUNED_MODEL = /\/models\/[\w@-]+$/;
 
-/** The models whose `predict` embeds text. */
+/** Matches the models that use `predict` for text embeddings. */
 const EMBEDS_TEXT = /^(?:text|gemini)[\w-]*embedding/;
 
 export const vertex: Protocol = {

@@ -1,4 +1,4 @@
-// Parses an upstream's response head for adaptive limits: the wait that it requests and its remaining quota.
+// Parses the upstream response headers that adaptive limits use: the requested retry delay and the remaining quota.
 
 import type { ProviderLimit } from '../../../core/adaptive/provider-headroom.ts';
 import type { TargetResponse } from '../../../core/adaptive/watched-call.ts';

@@ -1,4 +1,4 @@
-// Reports the progress of one forwarded request's response to the adaptive limits that watch its calls.
+// Reports the progress of an upstream response to the adaptive limits that observe the request.
 
 import type { WatchedCall } from '../../../core/adaptive/watched-call.ts';
 import { hashString } from '../../../core/common/hash-string.ts';
@@ -44,7 +44,7 @@ export class WatchedResponse {
     const response = toTargetResponse(status, fields, this.#clock.wallMs());
     const key = hashString(KEY_HEADERS.map((name) => fieldValue(request.fields, name)).join('\n'));
     for (const call of this.#calls) call.recordResponse(response, key, this.#clock.nowMs());
-    // A client that only listens, as MCP clients do, may get no event for hours.
+    // A client that only listens on an event stream, as MCP clients do, may receive no event for hours.
     if (request.method === 'GET' && fieldValue(fields, 'content-type')?.startsWith('text/event-stream'))
       for (const call of this.#calls) call.served(this.#clock.nowMs());
   }

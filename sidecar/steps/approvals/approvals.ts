@@ -1,10 +1,12 @@
-// The step that requests human approval: for a tool call before any limit is checked, and for a budget after the budget
-// has denied a call.
+// The step that requests human approval. Approval for a tool call is requested before any limit is checked. Approval
+// for more budget is requested after the budget has denied a call.
 //
-// Invariant: a call owns an approval only during the pass that allows it, or during a lookup before that pass. While
-// held for any other reason, the call releases the approval so that it can still be withdrawn, and reclaims it once it
-// has its reservations. There is one exception: the call keeps the approval while an identical call in the same request
-// is awaiting approval, because that call would claim it.
+// Invariant: a call owns an approval only during the pass that allows the call, or during a lookup before that pass. If
+// the call is held for any other reason, it releases the approval so that the approval can still be withdrawn. It
+// reclaims the approval once it has its reservations.
+//
+// There is one exception. The call keeps the approval while an identical call in the same request is awaiting approval,
+// because that call would otherwise claim it.
 
 import type { ApprovalVerdict, Question } from '../../../core/approvals/approval.ts';
 import {
@@ -45,7 +47,10 @@ type ApprovalParts = {
   readonly governor: Governor;
   readonly clock: Clock;
   readonly parked: ParkedCalls;
-  /** Tool calls that a person approved in a model's response, and that the agent may still make. */
+  /**
+   * Tool calls that a person approved when they appeared in a model's response. The agent may still make these calls
+   * without a second approval.
+   */
   readonly approvedInResponses: CountedCalls;
 };
 
@@ -90,7 +95,7 @@ class ApprovalRun implements StepRun {
   readonly #admission: OpenAdmission;
   /** The approved calls. A call that currently owns its approval maps to a function that releases it. */
   readonly #approved = new Map<PendingCall, (() => void) | undefined>();
-  /** The approval subjects of the calls that were approved here. */
+  /** The approval subject of each call that this step approved. */
   readonly #subjects = new WeakMap<PendingCall, string>();
   #pendingApproval: PendingApproval | undefined;
 
@@ -141,7 +146,10 @@ class ApprovalRun implements StepRun {
     this.#approved.clear();
   }
 
-  /** Remembers the approval of a model's tool call, so that the agent's call needs no second one. */
+  /**
+   * Remembers that a tool call in a model's response was approved. The agent then needs no second approval when it
+   * makes the call.
+   */
   #rememberApproval(pending: PendingCall): void {
     const { call } = pending.request;
     const rule = ruleOf(this.#parts.governor, call);
@@ -157,7 +165,7 @@ class ApprovalRun implements StepRun {
     });
   }
 
-  /** Requests approval for the first of these calls that needs it, unless it would be denied even with it. */
+  /** Requests approval for the first call that needs it. No request is made if that call would be denied anyway. */
   #requestApproval(calls: readonly PendingCall[]): Objection | undefined {
     const { governor } = this.#parts;
     for (const call of calls) {
@@ -176,8 +184,8 @@ class ApprovalRun implements StepRun {
   }
 
   /**
-   * Consumes an approval given for a model's tool call. It covers only those exact arguments, so it does not apply to a
-   * call that has a query or no arguments.
+   * Consumes an approval that was given for a tool call in a model's response. The approval covers only those exact
+   * arguments, so it never applies to a call with a query string or without arguments.
    */
   #consumeResponseApproval(pending: PendingCall, { policy }: ApprovalRule): boolean {
     const { call, target } = pending.request;
@@ -192,7 +200,10 @@ class ApprovalRun implements StepRun {
     return detail !== undefined;
   }
 
-  /** Waits for the verdict on an approval request. For a budget approval, `ofBudget` is the denial that it concerns. */
+  /**
+   * Waits for the verdict on an approval request. For a budget approval, `ofBudget` is the denial that triggered the
+   * request.
+   */
   #waitFor(
     call: PendingCall,
     question: Question,

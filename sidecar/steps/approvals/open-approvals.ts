@@ -1,4 +1,5 @@
-// Sets up approvals in a sidecar. The control plane stores the requests if there is one, otherwise the sidecar does.
+// Sets up approvals in a sidecar. Approval requests are stored in the control plane if there is one, and otherwise in
+// the sidecar.
 
 import type { Question } from '../../../core/approvals/approval.ts';
 import {
@@ -18,8 +19,8 @@ type ApprovalsContext = Pick<KeeperParts, 'budgets'> & {
 };
 
 /**
- * Creates the approval service. With a control plane, `keeper` stays empty, because verdicts are not submitted to a
- * sidecar.
+ * Creates the approval service. If there is a control plane, `keeper` stays empty, because verdicts are then not
+ * submitted to the sidecar.
  */
 export function openApprovals(
   parts: Pick<HostProgram, 'log' | 'recordFolder' | 'onEvent'> & { readonly team?: object | undefined },

@@ -1,8 +1,9 @@
-// The calls that wait for a person's approval. Calls with the same approval request form a group, which polls the
-// approval store once. They wait outside the decider, so they hold no slot, share or place in a queue.
+// The calls that wait for a person's approval. Calls with the same approval request form a group, and the group polls
+// the approval store on behalf of all of them. They wait outside the decider, so they occupy no slot, share or place in
+// a queue.
 //
-// Invariant: a group has at most one lookup at a time. Two would carry the same claim, and the approval store would
-// give both the same approval.
+// Invariant: a group has at most one lookup in flight. Concurrent lookups would use the same claim id, so the approval
+// store would give both the same approval.
 
 import { randomUUID } from 'node:crypto';
 import type { ApprovalVerdict, Question } from '../../../core/approvals/approval.ts';
@@ -21,13 +22,13 @@ const POLL_MS = 250;
 type ParkedCall = (verdict: ApprovalVerdict | undefined, giveBack?: () => void) => void;
 
 type Group = {
-  /** The approval request of the newest call, because the period of a budget may have changed. */
+  /** The approval request of the newest call. The newest is used because the budget period may have changed. */
   question: Question;
   /** The waiting calls, in order of arrival. */
   readonly calls: Set<ParkedCall>;
   /**
-   * The claim id. It is reused until it has claimed an approval, so that a retry finds an approval whose reply was
-   * lost.
+   * The claim id. It is reused until an approval is claimed, so that a retry still finds the approval if the store's
+   * reply was lost.
    */
   claim: string;
   isConsulting: boolean;
@@ -38,13 +39,16 @@ export class ParkedCalls {
   readonly #clock: Clock;
   readonly #opened: (question: Question, id: string) => void;
   readonly #groups = new Map<string, Group>();
-  /** The newest request ids for which `opened` was called. */
+  /** The ids of the most recent approval requests that were passed to `opened`. */
   readonly #announcedIds = new BoundedMap<true>(2 * MAX_OPEN);
-  /** Lookups wait for this, so that a retried call finds the approval that was returned for it. */
+  /**
+   * Resolves when pending approval releases have finished. Lookups wait for it, so that a retried call finds the
+   * released approval.
+   */
   #givingBack: Promise<unknown> = Promise.resolve();
   #timer: NodeJS.Timeout | undefined;
 
-  /** `opened` is called once for each open approval request that a call here waits for. */
+  /** `opened` is called once for each open approval request that has a waiting call in this sidecar. */
   constructor(service: ApprovalService, clock: Clock, opened: (question: Question, id: string) => void) {
     this.#service = service;
     this.#clock = clock;
@@ -68,8 +72,8 @@ export class ParkedCalls {
     group.question = question;
     group.calls.add(call);
     this.#timer ??= setInterval(() => this.#poll(), POLL_MS).unref();
-    // Look up a tool call immediately. Until it has a verdict, its request keeps the approvals of its other calls,
-    // which then cannot be withdrawn.
+    // Look up a tool call immediately. While it waits for a verdict, the other calls in its request keep their
+    // approvals, and those approvals cannot be withdrawn.
     const isDue = known === undefined || (question.budget === undefined && !group.isConsulting);
     if (isDue) void this.#consult(subject, group);
     return () => group.calls.delete(call);
@@ -100,9 +104,9 @@ export class ParkedCalls {
     const isClaimed = verdict?.kind === 'yes' && !isRaised;
     if (isClaimed) this.#handOver(group, verdict);
     else notifyAll(group, verdict);
-    // A verdict may have led to an identical call being parked, which has started the next lookup.
+    // Delivering the verdict may have parked an identical call, which would already have started the next lookup.
     if (group.isConsulting) return;
-    // The other calls have no verdict yet, and wait for one even beyond their deadlines.
+    // Look up again for the remaining calls. They have no verdict yet, and they wait for one even past their deadlines.
     if (isClaimed && calls.size > 0) return this.#consult(subject, group);
     // After a budget approval, its calls may be parked again immediately. Keeping the group prevents a busy loop of
     // lookups.
@@ -129,7 +133,7 @@ export class ParkedCalls {
   }
 }
 
-/** Calls may leave and join the group meanwhile. */
+/** Calls may leave and join the group while it is being notified. */
 function notifyAll({ calls }: Group, verdict: ApprovalVerdict | undefined): void {
   for (const call of [...calls]) if (calls.has(call)) call(verdict);
 }

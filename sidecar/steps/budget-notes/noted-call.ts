@@ -1,7 +1,7 @@
 // Tells a model, once in each conversation, that a budget with `tellModelAtPercent` is nearly spent.
 //
-// It also repeats the notes that the conversation already has, regardless of the current policies: without them the
-// provider would miss its cache, or reject the model's signed reasoning.
+// It also repeats the conversation's earlier notes, regardless of the current policies. Without those notes the
+// provider would miss its prompt cache, or reject the model's signed reasoning.
 
 import { hash } from 'node:crypto';
 import {
@@ -44,12 +44,12 @@ type NoteMemory = { readonly store: RecordStore; readonly sent: SentPlaces };
 /** The notes of a request's conversation. */
 type Conversation = {
   readonly key: string;
-  /** A digest of the caller's user. */
+  /** A digest of the calling user's identity. */
   readonly user: string;
   readonly places: TurnPlaces | undefined;
   /** Earlier notes, in order. They must be kept, because the model may have responded to them. */
   readonly earlier: readonly SavedNote[];
-  /** A note in the last turn, from an earlier attempt of this request, that may still be removed. */
+  /** A note that an earlier attempt of this request added to the last turn. It may still be removed. */
   readonly attempted: SavedNote | undefined;
 };
 
@@ -74,9 +74,12 @@ export class NotedCall implements StepRun {
   /** A fingerprint of the notes currently in the request. */
   #written = '';
   #rewrites = 0;
-  /** The note positions at which the request is counted until its response starts. */
+  /** The note positions that this request is counted against, until its response starts. */
   #sentAt: readonly SentPlace[] = [];
-  /** A follow-up request after withheld tool calls is built from the decided one, and so has its notes. */
+  /**
+   * Whether the request has been decided. A follow-up request after withheld tool calls is built from the decided
+   * request, so it already contains the notes.
+   */
   #isDecided = false;
 
   constructor(governor: Governor, memory: NoteMemory, admission: OpenAdmission) {
@@ -96,7 +99,10 @@ export class NotedCall implements StepRun {
     return objection;
   }
 
-  /** Checks again, because a grant can report new balances, and a fork may have received a note during a wait. */
+  /**
+   * Checks the notes again. A grant may have reported new balances, or a fork of the conversation may have received a
+   * note while this call waited.
+   */
   confirm(): Objection | undefined {
     const [call] = this.#admission.calls;
     const own = call?.reservations[0];
@@ -166,8 +172,8 @@ export class NotedCall implements StepRun {
     const places = this.#conversation?.places ?? (turn?.link && history && findPlaces(history));
     const own = history === undefined ? [] : findNotes(this.#memory.store, key, history, user);
     const last = own.at(-1);
-    // If there is no position for a retraction, remove the stale note, because it would make the model stop working.
-    // Removing an unsigned note costs only a cache miss.
+    // If there is no position for a retraction, remove the stale note instead. Otherwise the note would make the model
+    // stop working. Removing an unsigned note costs only a cache miss.
     const isRemovable =
       last !== undefined &&
       isInLastTurn(last, places) &&
@@ -208,7 +214,7 @@ export class NotedCall implements StepRun {
     return undefined;
   }
 
-  /** Finds the position for a new note, and reports `outcome`, or why there is no position. */
+  /** Finds the position for a new note. Reports `outcome` if it finds one, and otherwise reports why it did not. */
   #findPlace(
     { places, earlier }: Conversation,
     outcome: NoteOutcome,
@@ -221,7 +227,8 @@ export class NotedCall implements StepRun {
     if (places === undefined) return undefined;
     const place = isSent(places.reply) || places.reply.at <= lastAt ? toTurnEnd(places) : places.reply;
     const { isAccepted, isSigned = false } = turn?.notes?.inspect(place.at) ?? {};
-    // A note in a retried request would also be written into the signed history that followed the original.
+    // Do not add a note to a retried request. The note would also be inserted into the signed history that followed the
+    // original request.
     const isFixed = isSigned && place.isUnique && isSent(place);
     if (!isAccepted || isFixed || place.at <= lastAt) return undefined;
     this.#report = toReport(outcome, rule, isSigned);
@@ -233,7 +240,7 @@ export class NotedCall implements StepRun {
     if (this.#conversation?.places === undefined) return;
     const { key, places, earlier, attempted } = this.#conversation;
     const { store, sent } = this.#memory;
-    // This process did not see the request that added such a note, so assume that it succeeded.
+    // If this process did not see the request that added an earlier note, assume that the request succeeded.
     for (const note of earlier)
       if (isInLastTurn(note, places) && sent.countAt(note) === undefined) sent.add(note, 1);
     this.#sentAt = [places.reply, toTurnEnd(places)];
@@ -241,7 +248,10 @@ export class NotedCall implements StepRun {
     if (this.#added !== attempted) replaceNote(store, key, attempted, this.#added);
   }
 
-  /** Returns the note record if a budget ends a conversation whose model was never warned; otherwise undefined. */
+  /**
+   * Returns a note record if a budget denial ends the conversation and the model was never warned. Otherwise returns
+   * undefined.
+   */
   #reportDenied({ reason, violations }: Denial): BudgetNote | undefined {
     if (reason !== 'BUDGET_EXHAUSTED' || this.#conversation?.earlier.at(-1)?.told !== undefined)
       return undefined;
@@ -254,8 +264,9 @@ export class NotedCall implements StepRun {
 }
 
 /**
- * The only user who gets the note, or undefined for any. A signed note must stay in its conversation even if the user
- * changes, which is possible only if no other conversation shares its position.
+ * Returns the user that the note is restricted to, or undefined if it applies to any user. A signed note must stay in
+ * its conversation even if the user changes. It is therefore unrestricted, provided that no other conversation shares
+ * its position.
  */
 function audienceOf(
   { isSigned, isUnique }: FoundPlace,
@@ -273,7 +284,7 @@ function isInLastTurn({ at }: SavedNote, places: TurnPlaces | undefined): boolea
   return places !== undefined && at >= places.reply.at;
 }
 
-/** The position for a fork's note, which the parent conversation does not share. */
+/** Returns the note position for a forked conversation. The parent conversation does not share this position. */
 function toTurnEnd({ end }: TurnPlaces): NotePlace & SentPlace {
   return { ...end, needsTurnEnd: true };
 }

@@ -1,5 +1,5 @@
-// The budget notes that models have received, so that later requests of their conversations can repeat them. A record
-// has digests and the sidecar's own text, but no prompt content.
+// Stores the budget notes that were sent to models, so that later requests in the same conversation can repeat them. A
+// record contains digests and the sidecar's own text, but no prompt content.
 
 import type { AnnouncedBudget } from '../../../core/budget-notes/budget-note.ts';
 import { isMap, listOf } from '../../protocol/json/json.ts';
@@ -12,22 +12,26 @@ export type SavedNote = NotePlace & {
   /** The budget status that the note reports. Omitted if the note withdraws an earlier one. */
   readonly told?: AnnouncedBudget;
   /**
-   * If true, the note applies only to histories whose turn ends at its position, because another branch continued past
-   * that position without it.
+   * If true, the note applies only if the turn ends at the note's position. This is set when another branch of the
+   * conversation continued past that position without the note.
    */
   readonly needsTurnEnd?: boolean;
   /** Whether the provider signs later reasoning together with the note. */
   readonly isSigned: boolean;
-  /** A digest of the only user whose conversations get the note. Undefined if it is for any user. */
+  /** A digest of the user that the note is restricted to. Undefined if the note applies to any user. */
   readonly user?: string | undefined;
 };
 
 /**
- * Maximum number of notes across all conversations of an agent that start with the same message. The newest are kept.
+ * Maximum number of notes per key. An agent's conversations share a key if they start with the same message. The newest
+ * notes are kept.
  */
 const MAX_NOTES = 256;
 
-/** The notes under this key that belong to the history, in history order. `user` is the digest of the caller's user. */
+/**
+ * Returns the notes under this key that apply to this history, in history order. `user` is a digest of the calling
+ * user's identity.
+ */
 export function findNotes(store: RecordStore, key: string, history: NoteWriter, user: string): SavedNote[] {
   const all = readNotes(store, key).filter((note) => (note.user ?? user) === user);
   const places = placesAt(

@@ -1,5 +1,5 @@
-// Counts the recent requests that included each note position, excluding known failures. A response may depend on what
-// those requests had at that position, so a fork or retry must not change it.
+// Counts the recent requests that included each note position. Requests known to have failed are excluded. A fork or
+// retry must not change the content at such a position, because an earlier response may depend on it.
 
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
 import type { SavedNote } from './saved-notes.ts';

@@ -1,5 +1,5 @@
-// The response to a model call whose tool calls are decided while it streams. It merges consecutive responses of the
-// provider into one. A response that cannot be parsed is blocked, unless no tool rule is enforced.
+// Wraps a model response so that its tool calls are decided while it streams. It merges consecutive provider responses
+// into one. If any tool rule is enforced, a response that cannot be parsed is blocked.
 
 import { type Coding, decodeResponse, toCoding } from '../../protocol/content-encoding.ts';
 import { COPIES, type ResponseMemory } from '../../protocol/response/response-memory.ts';
@@ -24,8 +24,8 @@ export interface ResponseGuard extends ToolJudge {
   /** Headers that are added to the response. */
   readonly fields: Fields;
   /**
-   * Called when a response has ended, before the agent can act on it. Returns true if another response is requested,
-   * which requires `isWhole`.
+   * Called when a response has ended, before the agent can act on it. Returns true if a follow-up response is
+   * requested. That is possible only if `isWhole` is true.
    */
   onResponseEnd(latest: Pick<ResponseFilter, 'assemble' | 'providerCalls'>, isWhole: boolean): boolean;
   /** Ends the client's response with an error. */
@@ -65,7 +65,7 @@ export class GuardedResponse implements ResponseWriter {
     this.#room = room;
     this.#out = out;
     this.#guard = guard;
-    // Deferred, because the governor is in the middle of waking other calls.
+    // Defer the callback, because the governor is in the middle of waking other calls.
     this.#filter = new ResponseFilter(guard.dialect, guard, guard.maxBytes, () =>
       queueMicrotask(() => this.#next()),
     );
@@ -173,7 +173,7 @@ export class GuardedResponse implements ResponseWriter {
       if (this.#state === 'read' && !this.#filter.isHeld) this.#endResponse(output);
       else this.#send(output);
     } catch (error) {
-      // Other errors come, for example, from JSON that nests too deeply to be serialized.
+      // Other errors are possible too, for example if the JSON is nested too deeply to serialize.
       this.#giveUp(error instanceof UnreadableResponse ? error.message : 'it has an unexpected format');
     }
   }
@@ -207,8 +207,8 @@ export class GuardedResponse implements ResponseWriter {
   }
 
   /**
-   * Decompresses the body. Returns undefined while it is incomplete or waiting for memory, since even a small body can
-   * expand to any size.
+   * Decompresses the body. Returns undefined while the body is incomplete or no memory is available. Memory must be
+   * reserved because even a small body can expand to any size.
    */
   #unpack(data: Buffer): Buffer | undefined {
     const packed = this.#packed;
@@ -225,8 +225,8 @@ export class GuardedResponse implements ResponseWriter {
       this.#room.setResponseBytes(COPIES * maxBytes);
       if (!this.#mayGrow()) return undefined;
       body = decodeResponse(packed.coding, bytes, maxBytes, { isLarge: true });
-      // Release the reservation. Otherwise the maximum size would stay counted, and pause other responses, for as long
-      // as a tool call is held.
+      // Release the memory reservation. Otherwise the maximum size would stay reserved while a tool call is held, which
+      // would pause other responses.
       this.#room.setResponseBytes(0);
     }
     if (body === undefined) throw new UnreadableResponse(UNDECODABLE);

@@ -1,5 +1,5 @@
-// Splits a provider's response into passages as it arrives: text without tool calls, and the events of each call,
-// grouped.
+// Splits a provider's response into batches of frames as it arrives. A batch contains either text without tool calls,
+// or the grouped events of tool calls.
 
 import type { JsonObject } from '../../protocol/json/json.ts';
 import { type EventFraming, framingOf, parseEvent, toData } from '../../protocol/tool-calls/framing.ts';
@@ -15,8 +15,8 @@ import {
 import { TextSpool } from './text-spool.ts';
 
 /**
- * Up to this size a response is kept raw, and parsed only if a call is withheld. A larger one is assembled, which takes
- * far less memory.
+ * A response up to this size is stored unparsed, and is parsed only if a call is withheld. A larger response is
+ * assembled as it arrives, which takes far less memory.
  */
 const MAX_UNREAD_BYTES = 256 * 1_024;
 
@@ -43,7 +43,7 @@ export class IncomingResponse {
   #assembler: ToolCallReader | undefined;
   /** The start of an incomplete frame. */
   #tail = '';
-  /** The passage of calls that are not yet complete. */
+  /** The frame batch whose calls are not yet complete. */
   #open: FrameBatch | undefined;
   /** The text that the assembler has not read. */
   readonly #unread = new TextSpool();
@@ -53,34 +53,35 @@ export class IncomingResponse {
   #calls = 0;
 
   /**
-   * `maxBytes` limits the size of one event, the events of one call, and a response that the sidecar can continue from.
+   * `maxBytes` limits three sizes: a single event, all events of one call, and a response that can be continued in a
+   * follow-up request.
    */
   constructor(dialect: ToolDialect, maxBytes: number) {
     this.#dialect = dialect;
     this.#maxBytes = maxBytes;
   }
 
-  /** The event framing, detected from the first non-blank passage. */
+  /** The event framing, detected from the first non-blank part of the body. */
   get framing(): EventFraming | undefined {
     return this.#framing;
   }
 
-  /** Whether any received text is still buffered outside a passage. */
+  /** Whether any received text is still buffered and has not been returned in a frame batch. */
   get isKeeping(): boolean {
     return this.#tail !== '' || this.#open !== undefined;
   }
 
-  /** The size of the text that is not yet in a passage. */
+  /** The size of the text that has not yet been returned in a frame batch. */
   get openBytes(): number {
     return this.#tail.length + (this.#open?.text.length ?? 0);
   }
 
-  /** The size of what is kept for `assemble`, and of the finished calls. */
+  /** The size of the data retained for `assemble`, plus the size of the finished calls. */
   get bufferedBytes(): number {
     return this.#unread.length + this.#assembledBytes + this.#finishedBytes;
   }
 
-  /** Returns the passages that this chunk completes. Concatenating all passages gives the body. */
+  /** Returns the frame batches that this chunk completes. Concatenating all batches gives the body. */
   push(piece: string): FrameBatch[] {
     this.#framing ??= framingOf(piece, this.#dialect);
     const end = this.#framing?.cut(piece) ?? 0;
@@ -92,7 +93,7 @@ export class IncomingResponse {
     return passages;
   }
 
-  /** Returns the remaining passages. */
+  /** Returns the remaining frame batches. */
   end(): FrameBatch[] {
     const passages = this.#consume(this.#tail);
     this.#open?.calls.push(...this.#count(this.#finder?.end() ?? []));
@@ -113,7 +114,7 @@ export class IncomingResponse {
     return this.#bytes > this.#maxBytes ? { ...response, canContinue: false } : response;
   }
 
-  /** Frees what is kept for `assemble`. */
+  /** Frees the data retained for `assemble`. */
   close(): void {
     this.#unread.clear();
   }
@@ -152,9 +153,9 @@ export class IncomingResponse {
   }
 
   /**
-   * Whether the frame may contain a new call. Skips the finished calls that a list repeats byte for byte, each once and
-   * in order. So the last event of a response, which also repeats the instructions and tools, is parsed only if it has
-   * anything else with a marker.
+   * Whether the frame may contain a new call. Some events list the finished calls again. Byte-for-byte repeats are
+   * skipped, each once and in order. The last event of a response is large, because it also repeats the instructions
+   * and tools. It is parsed only if something else in it matches the marker.
    */
   #mayHaveNewCall(frame: string): boolean {
     let from = 0;

@@ -41,7 +41,7 @@ export type TurnHost = {
   readonly agent: string;
   readonly response: ResponseWriter;
   readonly room: ResponseMemory;
-  /** Whether the request fetches a response that the provider has stored, possibly several times. */
+  /** Whether the request fetches a response stored at the provider. The same response may be fetched several times. */
   readonly isFetched: boolean;
   toCaller(): ModelCaller;
   /** Decides and sends a follow-up model call. Its response is written to the turn's response. */
@@ -70,7 +70,7 @@ export class ModelTurn implements ResponseGuard {
   #body: Buffer | undefined;
   #document: RequestDocument | undefined;
   #facts: CallFacts | undefined;
-  /** Whether the request carries tool results that the provider's stored conversation was waiting for. */
+  /** Whether the request carries the tool results that a provider-stored conversation is waiting for. */
   #settlesConversation = false;
   #firstId: string | undefined;
   #followUpsLeft = 0;
@@ -112,8 +112,8 @@ export class ModelTurn implements ResponseGuard {
   }
 
   /**
-   * Returns the body to send, which is `body` itself if nothing changes, or a denial. Unless this is called, no
-   * follow-up request is sent.
+   * Returns the body to send, or a denial. If nothing changes, it returns `body` itself. Follow-up requests are sent
+   * only if this method was called.
    */
   prepare(body: Buffer, facts: CallFacts, isBackground: boolean): Buffer | Denial {
     this.#body = body;
@@ -136,7 +136,7 @@ export class ModelTurn implements ResponseGuard {
     this.#document = undefined;
   }
 
-  /** The request after `edit`, without the tools that may not be offered now. */
+  /** Applies `edit` and returns the request body. Tools that are currently denied are removed. */
   #toBody(body: Buffer, edit?: () => void): Buffer | Denial {
     try {
       edit?.();
@@ -208,14 +208,17 @@ export class ModelTurn implements ResponseGuard {
 
   get #decider(): ToolDecisions {
     this.#decisions ??= new ToolDecisions(this.#context, this.#host.toCaller(), (names) => {
-      // A response that is fetched later has no request with tools.
+      // If the response is fetched later, the fetch request contains no tool definitions.
       this.#parametersOf ??= this.#context.toolCatalog.learn(this.#host.agent, NO_TOOLS);
       return this.#parametersOf(names);
     });
     return this.#decisions;
   }
 
-  /** Created lazily, because most requests are never inspected. A request that was not read has no fields. */
+  /**
+   * The request document. It is created lazily, because most requests are never inspected. If the body was not read,
+   * the document has no fields.
+   */
   get #request(): RequestDocument {
     this.#document ??= new RequestDocument(this.#body ?? Buffer.from('{}'));
     return this.#document;
@@ -239,7 +242,7 @@ export class ModelTurn implements ResponseGuard {
     if (!governor.active.readsToolCallsInResponses) return undefined;
     const { restrictsActions } = governor.active.policies.toolPolicies;
     const caller = this.#host.toCaller();
-    // Not stored in `#decisions`, because the model that makes the calls is chosen later.
+    // Do not store this in `#decisions`, because the final model has not been chosen yet.
     const decisions = new ToolDecisions(this.#context, caller);
     const scope = JSON.stringify([this.dialect.name, this.#host.agent, caller.call.user, restrictsActions]);
     const cached = offerCache.find(scope, this.#request);
@@ -269,7 +272,10 @@ export class ModelTurn implements ResponseGuard {
       this.#parametersOf = this.#context.toolCatalog.learn(this.#host.agent, toolSet);
   }
 
-  /** Parses the request's tools, and removes the denied ones. The request is denied if it forces one of those. */
+  /**
+   * Parses the request's tools, and removes the denied ones. If the request forces a denied tool, the whole request is
+   * denied.
+   */
   #removeDenied(decisions: ToolDecisions): {
     offers: Offer[];
     hasForced: boolean;
@@ -320,12 +326,13 @@ export class ModelTurn implements ResponseGuard {
   }
 
   #remember(modelResponse: ModelResponse, denied: readonly DeniedToolCall[], sendsFollowUp: boolean): void {
-    // After an empty response, the provider still waits for the tool results of the previous one.
+    // After an empty response, the provider is still waiting for the tool results of the previous response.
     if (this.#firstId !== undefined && modelResponse.id === '' && denied.length === 0) return;
     this.#firstId ??= modelResponse.id;
     this.#memory.storeWithheld(denied, modelResponse, sendsFollowUp);
     if (this.dialect.resume === undefined) return;
-    // The agent has already received the responses that followed the one that it now fetches.
+    // The agent may be fetching an older response after it has received the later ones. Keep the newer continuation in
+    // that case.
     const kept = this.#host.isFetched ? this.#memory.continuationOf(modelResponse.id) : undefined;
     if (kept !== undefined && kept.answerId !== modelResponse.id) return;
     const continuation = { answerId: modelResponse.id, results: denied.map(({ result }) => result) };

@@ -1,5 +1,5 @@
-// Remembers the tools of recent requests. An agent offers the same ones in every turn, and parsing them and their
-// schemas would be the most expensive part of tool rules. Rules are still applied to each tool of each request.
+// Caches the tools of recent requests. An agent offers the same tools in every turn, and parsing their schemas would be
+// the most expensive part of applying tool rules. Rules are still applied to each tool of each request.
 
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
 import type { DocumentReads, RequestDocument } from '../../protocol/tool-calls/request-document.ts';
@@ -24,7 +24,7 @@ export type RequestOffers = {
 
 type Entry = RequestOffers & { readonly reads: DocumentReads; readonly weight: number };
 
-/** Caches tools by scope, which identifies the caller, the API and anything else that a request's tools depend on. */
+/** Caches tools by scope. A scope identifies the caller, the API and anything else that affects a request's tools. */
 export class OfferCache {
   /** The entries of a scope are newest first. */
   readonly #scopes = new BoundedMap<readonly Entry[]>(MAX_WEIGHT, (entries) =>
@@ -32,14 +32,14 @@ export class OfferCache {
   );
 
   /**
-   * The tools of an earlier request that matches this one in every field that was read. They have no schemas or
-   * descriptions.
+   * Returns the cached tools of an earlier request, if every field read from that request is the same in this one.
+   * Cached tools have no schemas or descriptions.
    */
   find(scope: string, request: RequestDocument): RequestOffers | undefined {
     return this.#scopes.get(scope)?.find(({ reads }) => request.matches(reads));
   }
 
-  /** Remembers the tools that were read from `request` since its `trackReads`. */
+  /** Caches the tools that were read from `request` since `trackReads` was called. */
   add(scope: string, request: RequestDocument, { offers: given, toolSet }: RequestOffers): void {
     const reads = given.length > 0 ? request.trackedReads() : undefined;
     if (reads === undefined) return;

@@ -44,7 +44,7 @@ export class RecordStore {
   #hasWarned = false;
   #scannedWallMs = 0;
 
-  /** The folder is created when the first record is written. `content` names the records in a warning. */
+  /** The folder is created when the first record is written. `content` describes the records in warning messages. */
   constructor(
     folder: string | undefined,
     clock: Pick<Clock, 'wallMs'>,
@@ -58,7 +58,9 @@ export class RecordStore {
     this.#scan();
   }
 
-  /** True if there is no record. The first one that another process saves may go unnoticed for a second. */
+  /**
+   * True if the store has no records. If another process saves the first record, this may stay true for up to a second.
+   */
   get isEmpty(): boolean {
     if (this.#entries.weight > 0 || this.#diskBytes > 0) return false;
     if (this.#folder === undefined) return true;
@@ -87,7 +89,8 @@ export class RecordStore {
   }
 
   /**
-   * Stores a record. `stored` is the form that is written to disk; it is also kept in memory if `record` is too large.
+   * Stores a record. `stored` is the version that is written to disk. If `record` is too large, `stored` is also used
+   * in memory.
    */
   set(key: string, record: unknown, stored = record): void {
     const whole = JSON.stringify({ format: FORMAT, record });
@@ -162,7 +165,7 @@ export class RecordStore {
   }
 }
 
-/** Writes the file atomically. Otherwise each attempt on a full disk would leave an empty file. */
+/** Writes the file atomically. Otherwise each failed write on a full disk would leave an empty file. */
 function writeAtomically(file: string, text: string): void {
   const draft = `${file}.${process.pid}`;
   try {

@@ -1,5 +1,5 @@
-// Filters a provider's responses into the single response that the agent gets. Each tool call is buffered until it is
-// decided, and so is everything after it.
+// Filters a provider's responses into the single response that the agent receives. A tool call and all output after it
+// are buffered until the call is decided.
 
 import type { JsonObject } from '../../protocol/json/json.ts';
 import { COPIES } from '../../protocol/response/response-memory.ts';
@@ -15,7 +15,7 @@ import type {
 } from '../../protocol/tool-calls/tool-dialect.ts';
 import { type FrameBatch, IncomingResponse, parseMarked } from './incoming-response.ts';
 
-/** The result for a withheld call. `notice` is undefined if no text may replace the call. */
+/** The outcome for a withheld call. `notice` is undefined if the call must be removed without replacement text. */
 export type Withholding = { readonly notice: ToolNotice | undefined };
 
 export interface ToolJudge {
@@ -40,7 +40,7 @@ export class ResponseFilter {
   readonly #passages: FrameBatch[] = [];
   #incoming: IncomingResponse;
   #rewritten: RewrittenResponse | undefined;
-  /** The decisions for the calls in the first passage. */
+  /** The decisions for the calls in the first frame batch. */
   #verdicts: (Withholding | undefined)[] = [];
   #isHeld = false;
   #waitingBytes = 0;
@@ -138,7 +138,7 @@ export class ResponseFilter {
     this.#incoming.close();
   }
 
-  /** Submits the calls of a passage for a decision. Returns true once they are all decided. */
+  /** Submits the calls in a frame batch for a decision. Returns true once they are all decided. */
   #decide({ calls }: FrameBatch): boolean {
     if (this.#isHeld || this.#verdicts.length === calls.length) return !this.#isHeld;
     let isLater = false;
@@ -218,8 +218,8 @@ class RewrittenResponse {
   }
 
   /**
-   * Starts the next response (see `ModelResponseRewriter.next`). If that response has no event, the previous one ends the
-   * body.
+   * Starts the next response (see `ModelResponseRewriter.next`). If that response has no events, the body ends with the
+   * closing events of the previous response.
    */
   next(): void {
     this.#awaitsResponse = true;
@@ -231,8 +231,8 @@ class RewrittenResponse {
   }
 
   /**
-   * Parses a frame. One with a marker is parsed strictly, because it repeats finished calls, and one of those may have
-   * been withheld.
+   * Parses a frame. A frame that matches the marker is parsed strictly, because it repeats finished calls and may
+   * include a withheld one.
    */
   #parse(frame: string): JsonObject | undefined {
     const data = this.#framing.dataOf(frame);

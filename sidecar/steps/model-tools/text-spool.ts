@@ -1,5 +1,5 @@
-// Keeps the text of a long stream outside the heap. As strings it would survive into V8's old generation, which only a
-// full collection frees.
+// Stores the text of a long stream outside the heap. Strings would survive into V8's old generation, which only a full
+// collection frees.
 
 import { freeBuffer } from '../../../lib/runtime/spent-buffers.ts';
 

@@ -1,5 +1,5 @@
-// What one sidecar has learned about the tools that agents offer to models. It warns once about each thing that tool
-// rules cannot inspect.
+// Records what a sidecar has learned about the tools that agents offer to models. It logs a one-time warning for
+// anything that tool rules cannot inspect.
 
 import type { ActionParameter } from '../../../core/call/action-parameter.ts';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
@@ -9,14 +9,14 @@ import { isNew, keyOf, MAX_REMEMBERED_TOOLS } from './tool-keys.ts';
 import type { ToolSet } from './tool-set.ts';
 import { UnrecognizedTools } from './unrecognized-tools.ts';
 
-/** The parameters of a tool with these names that can perform an action; undefined if it has none. */
+/** Looks up a tool by its names. Returns the parameters that can perform an action, or undefined if there are none. */
 export type ParameterLookup = (names: readonly string[]) => readonly ActionParameter[] | undefined;
 
 export class ToolCatalog {
   readonly #log: Pick<Log, 'warn'>;
   /**
-   * Keyed by agent and tool. A conversation that the provider stores may call tools that only an earlier request
-   * offered.
+   * Keyed by agent and tool. Entries outlive their request, because a provider-stored conversation may call tools that
+   * only an earlier request offered.
    */
   readonly #parameters = new BoundedMap<readonly ActionParameter[]>(MAX_REMEMBERED_TOOLS);
   readonly #unrecognized: UnrecognizedTools;
@@ -49,8 +49,8 @@ export class ToolCatalog {
     const onCall = this.#unrecognized.check(agent, toolSet);
     return (names) => {
       onCall?.();
-      // The last name is the one that the model wrote. OpenClaw corrects it, and runs the tool under one of the earlier
-      // names.
+      // The last name is the one that the model wrote. OpenClaw auto-corrects that name, and runs the tool under one of
+      // the earlier names in the list.
       const parameters = names
         .map((name) => keyOf(agent, [name]))
         .map((key) => toolSet.parameters.get(key) ?? this.#parameters.get(key))

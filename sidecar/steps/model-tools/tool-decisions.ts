@@ -1,5 +1,5 @@
-// Decides the tools of one model call: those that the request offers, those that the response calls, and those that the
-// provider ran.
+// Decides on the tools of one model call. This covers the tools that the request offers, the tool calls in the
+// response, and the tools that the provider ran.
 
 import { type Call, UNKNOWN } from '../../../core/call/call.ts';
 import { createToolCost } from '../../../core/call/cost.ts';
@@ -57,7 +57,7 @@ export type ModelCaller = {
 type ResponseToolCall = {
   readonly toolCall: ToolCall;
   denied?: RecordedDenial | undefined;
-  /** Set once the tool call is allowed: the calls that it makes, each with the limits that counted it. */
+  /** Set once the tool call is allowed. Lists the calls that it makes, and the limits that counted each of them. */
   counted?: readonly CallRequest[];
   /** The calls in `counted` that a person approved. */
   approved?: readonly CallRequest[];
@@ -69,7 +69,7 @@ export class ToolDecisions {
   /** A single admission for all calls, because they share the client's timeout. */
   readonly #admission: Admission;
   readonly #parametersOf: ParameterLookup | undefined;
-  /** The denial that ended each sequence of the current response. See `ToolCall.sequence`. */
+  /** Maps each call sequence in the current response to the denial that ended it. See `ToolCall.sequence`. */
   readonly #endedSequences = new Map<string | undefined, RecordedDenial>();
 
   /** Without `parametersOf`, `restrictedActions` recognizes tools only by their names. */
@@ -85,9 +85,9 @@ export class ToolDecisions {
   }
 
   /**
-   * Decides calls that reach the agent together, each on its own. Calls `decided` once, synchronously or later, with the
-   * denial of each call; a call without one is allowed and counted. Rules that arrive while one call is held apply to
-   * the calls before it too.
+   * Decides a group of calls that will reach the agent together. Each call is decided separately. Calls `decided` once,
+   * synchronously or later, with one entry per call. The entry is a denial, or undefined if the call was allowed and
+   * counted. If the rules change while one call is held, the new rules also apply to the earlier calls.
    */
   decide(toolCalls: readonly ToolCall[], decided: (denials: (RecordedDenial | undefined)[]) => void): void {
     const calls: ResponseToolCall[] = toolCalls.map((toolCall) => ({ toolCall }));
@@ -146,15 +146,15 @@ export class ToolDecisions {
       ...request,
       countedBy: [...(request.countedBy ?? []), ...(allowed[at]?.chain.rules ?? []).map(({ id }) => id)],
     }));
-    // Keep only the calls that a rule would still hold. If the approval was only for a budget, no rule holds the call
-    // once it is counted.
+    // Keep only the calls that a rule would still hold. A call that only needed a budget approval is dropped, because
+    // no rule holds it once it is counted.
     responseCall.approved = responseCall.counted.filter(
       (request, at) => allowed[at]?.decided.waited.heldFor && admissions.preview(request).kind === 'hold',
     );
     for (const call of allowed) call.settle(HANDED_OVER);
   }
 
-  /** Whether an allowed call would no longer be allowed immediately under the rules that are active now. */
+  /** Whether the current rules would now hold or deny a call that was already allowed. */
   #isOutdated({ denied, counted = [], approved = [] }: ResponseToolCall): boolean {
     const objects = (request: CallRequest): boolean => {
       const { kind } = this.#context.admissions.preview(request);
@@ -164,8 +164,8 @@ export class ToolDecisions {
   }
 
   /**
-   * The reason to remove this tool from the request; undefined if it may stay. Tools that the provider runs are checked
-   * now, because they cannot be withheld later.
+   * Returns the denial that removes this tool from the request, or undefined if the tool may stay. Provider-run tools
+   * are checked now, because their calls cannot be withheld later.
    */
   denialOf({ names, isRunByProvider, isFixed }: Offer): Denial | undefined {
     if (isFixed) return undefined;
@@ -180,7 +180,7 @@ export class ToolDecisions {
     return preview.kind === 'deny' ? preview.denial : undefined;
   }
 
-  /** Charges the calls that the provider has run. Each is given by the names of its tool. */
+  /** Charges the calls that the provider has run. Each entry of `calls` lists the names of the tool that was called. */
   charge(calls: readonly (readonly string[])[]): void {
     const byTool = new Map<string, [readonly string[], number]>();
     for (const names of calls) {
@@ -191,7 +191,7 @@ export class ToolDecisions {
       this.#context.governor.charge(this.#toRequest(names), count);
   }
 
-  /** Call when a response has ended. The calls of the next one start new sequences. */
+  /** Call this when a response has ended. The calls in the next response start new sequences. */
   endResponse(): void {
     this.#endedSequences.clear();
   }
@@ -201,7 +201,10 @@ export class ToolDecisions {
     this.#admission.abandon();
   }
 
-  /** Adds a hint about what to change inside the wrapper, since the model is only told that the wrapper did not run. */
+  /**
+   * Adds a hint about which nested call to change. Without the hint, the model learns only that the wrapper tool did
+   * not run.
+   */
   #withHint(denial: Denial, inner: readonly NamedCall[]): Denial {
     if (denial.class !== 'FORBIDDEN') return denial;
     const calls = inner.map((call) => this.#toCall(call));

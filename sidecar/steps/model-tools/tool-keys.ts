@@ -1,4 +1,4 @@
-// Bounds what a sidecar remembers about agents and tools, whose names are client-supplied.
+// Limits how much a sidecar remembers about agents and tools, because clients choose their names.
 
 export const MAX_REMEMBERED_TOOLS = 512;
 /** Maximum number of warnings of each kind. */
@@ -11,7 +11,7 @@ export function keyOf(agent: string, names: readonly string[]): string {
   return JSON.stringify([agent, names.at(-1)?.slice(0, MAX_NAME_LENGTH)]);
 }
 
-/** Adds the subject of a warning to `seen`, and returns whether the warning is due. */
+/** Adds `value` to `seen`, and returns whether a warning about it should be logged. */
 export function isNew(seen: Set<string>, value: string): boolean {
   if (seen.has(value) || seen.size >= MAX_WARNED) return false;
   seen.add(value);

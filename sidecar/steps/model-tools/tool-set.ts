@@ -1,5 +1,5 @@
-// What tool rules need to know about the tools of one request. It depends on no policy, and keeps no schema or
-// description, so it can be reused for every request with the same tools.
+// Summarizes the tools of one request for tool rules. The summary is independent of policies and contains no schemas or
+// descriptions. It can therefore be reused for every request with the same tools.
 
 import { findActionParameters } from '../../../core/action/tool-schema.ts';
 import type { ActionParameter } from '../../../core/call/action-parameter.ts';
@@ -9,10 +9,10 @@ import { keyOf } from './tool-keys.ts';
 
 /** The tools that the agent runs, as `restrictedActions` sees them. */
 export type ToolSet = {
-  /** The names of each tool, and its `keyOf`, in the same order. */
+  /** The names of each tool, and the `keyOf` result for each tool. Both lists have the same order. */
   readonly names: readonly (readonly string[])[];
   readonly keys: readonly string[];
-  /** By key, for each tool with a schema: the parameters that can perform an action. */
+  /** Maps a tool's key to the parameters that can perform an action. Only tools with a schema have an entry. */
   readonly parameters: ReadonlyMap<string, readonly ActionParameter[]>;
   /** The names of each tool whose schema is too large to read completely. */
   readonly partial: readonly (readonly string[])[];
@@ -31,7 +31,7 @@ export function readToolSet(agent: string, offers: readonly Offer[], isForced: b
   const partial: (readonly string[])[] = [];
   for (const { names, schema, description } of own) {
     if (schema === undefined) continue;
-    // Namespaces may have tools of the same name.
+    // Different namespaces may contain tools with the same name.
     const key = keyOf(agent, names);
     const found = findActionParameters({ name: names[0] ?? '', description, schema }, parameters.get(key));
     if (!found.isComplete) partial.push(names);

@@ -11,14 +11,18 @@ import type { ToolSet } from './tool-set.ts';
 const MAX_NAMED = 8;
 
 /**
- * Reports each set of tools once, unless all of its tools were already reported or were offered alongside a recognized
- * tool, as a subagent's tools are. A single tool is often just the output format of a side request, such as generating
- * a title, so it is reported only if the model chooses to call it or the agent offers it twice in a row.
+ * Reports each set of unrecognized tools once. A set is skipped if all of its tools were already reported or were
+ * offered alongside a recognized tool. A subagent's tools are an example.
+ *
+ * A single tool is often just the output format of a side request, such as title generation. It is reported only if the
+ * model chooses to call it, or if the agent offers it twice in a row.
  */
 export class UnrecognizedTools {
   readonly #log: Pick<Log, 'warn'>;
   readonly #familiar = new BoundedMap<true>(MAX_REMEMBERED_TOOLS);
-  /** For each agent whose last request with tools offered only one, that tool. */
+  /**
+   * Maps an agent to the single tool that it offered last. There is no entry if its last tool list had several tools.
+   */
   readonly #lastSingle = new BoundedMap<string>(MAX_REMEMBERED_TOOLS);
   readonly #warned = new Set<string>();
 
@@ -26,7 +30,7 @@ export class UnrecognizedTools {
     this.#log = log;
   }
 
-  /** If the warning depends on the response, returns a function to call when the model calls a tool. */
+  /** If the warning depends on the response, returns a callback. Invoke the callback when the model calls a tool. */
   check(agent: string, { names, keys, hasRecognized, isForced }: ToolSet): (() => void) | undefined {
     const [first] = keys;
     if (first === undefined) return undefined;

@@ -14,8 +14,8 @@ import type {
 import type { RecordStore } from './record-store.ts';
 
 /**
- * Maximum lookups per request, which is more than the store holds. Each may read the disk, which blocks all other
- * calls.
+ * Maximum lookups per request. This exceeds the number of records that the store can hold. A limit is needed because
+ * each lookup may read the disk, which blocks all other calls.
  */
 const MAX_LOOKUPS = 10_000;
 
@@ -105,7 +105,8 @@ export class WithheldMemory implements WithheldCalls {
   }
 
   /**
-   * The key of a call that follows this thinking part. Undefined without a signature: such a call need not be restored.
+   * Returns the storage key for a call that follows this thinking part. Returns undefined if the part has no signature,
+   * because the call then does not need to be restored.
    */
   #keyAfterThinking(part: JsonObject = {}): string | undefined {
     const signature = this.#dialect.signatureOf(part);

@@ -12,7 +12,7 @@ import {
 } from '../../call/admission-step.ts';
 import type { RunawayWatch } from './runaway-watch.ts';
 
-/** Watches every model call whose turn was read. */
+/** Creates a step that watches every model call whose conversation turn was parsed. */
 export function cacheMisses(watch: RunawayWatch, clock: Clock): AdmissionStep {
   return {
     begin: (admission) =>

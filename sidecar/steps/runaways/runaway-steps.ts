@@ -34,7 +34,7 @@ export function conversations(watch: RunawayWatch, clock: Clock): AdmissionStep 
   };
 }
 
-/** Holds or denies a call that repeats a denied call before its wait is over. */
+/** Holds or denies a retry of a denied call, if it arrives before the retry delay has elapsed. */
 export function earlyRetries(watch: RunawayWatch, clock: Clock): AdmissionStep {
   return {
     begin: (admission) => watch.plan && admission.content.sent && new JudgedRetry(watch, admission, clock),
@@ -135,7 +135,8 @@ class JudgedConversation implements StepRun {
     this.#headerText = treatment.note;
     if (treatment.kind === 'note') return undefined;
     this.#headerText ??= treatment.cause.detail;
-    // Subtract earlier holds. Otherwise a client that times out and retries would never get through.
+    // Subtract the time already spent in earlier holds. Otherwise a client that times out and retries would never get
+    // through.
     this.#hold.start(
       call,
       deadline.remainingForRule(call.request.hold) - treatment.waitedMs,

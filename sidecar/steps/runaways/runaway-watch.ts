@@ -34,7 +34,10 @@ export type WatchParts = {
   readonly active: ActiveRules;
   readonly stops: Pick<StopSources, 'mayQuarantine' | 'quarantine' | 'toResume'>;
   readonly onEvent: OnEvent;
-  /** Receives reports for notices. Quarantined runaways are omitted, because their stop already causes a notice. */
+  /**
+   * Receives runaway reports to send as notices. Quarantined runaways are omitted, because their stop already triggers
+   * a notice.
+   */
   readonly reported: ((report: RunawayReport) => void) | undefined;
 };
 
@@ -56,7 +59,7 @@ export class RunawayWatch {
   /** One entry for each held call. */
   readonly held = new Set<object>();
   readonly ladder = new Ladder();
-  /** Receives the dollars that repeated cache misses have cost, for the usage records. */
+  /** Receives the cost of repeated cache misses, for the usage records. */
   onCacheLoss: ((call: Call, micros: number) => void) | undefined;
   readonly #parts: WatchParts;
   readonly #rules = new RunawayRules();
@@ -77,14 +80,17 @@ export class RunawayWatch {
     return this.plan !== undefined && this.plan.action !== 'Alert';
   }
 
-  /** The denial of a call that matches a quarantine. */
+  /** Returns the denial for this call if it matches a quarantine. */
   stopOf(call: Call, seen: HashedCall): Denial | undefined {
     const { active } = this.#parts;
     if (active.stops.length === 0 || !this.isEnforced) return undefined;
     return active.stopDenialOf(call, this.#rules.subjectsOf(seen).map(toRunawayId));
   }
 
-  /** Counts a call and returns its treatment; undefined if it proceeds unchanged. For `tool`, see `toNote`. */
+  /**
+   * Counts a call and returns the action to take. Returns undefined if the call proceeds unchanged. For `tool`, see
+   * `toNote`.
+   */
   judge(call: Call, seen: HashedCall, tool: string | undefined): RuleAction | undefined {
     const { plan } = this;
     const { clock, stops } = this.#parts;
@@ -111,7 +117,8 @@ export class RunawayWatch {
   }
 
   /**
-   * Counts a call of any kind toward escalation and returns its treatment, or undefined if it may proceed immediately.
+   * Counts a call of any kind toward escalation, and returns the action to take. Returns undefined if the call may
+   * proceed immediately.
    */
   judgeRepeat(
     call: Call,
@@ -129,7 +136,10 @@ export class RunawayWatch {
     return act === 'hold' ? { forMs, cause } : { denial: denyFor('LOOPING', forMs, cause) };
   }
 
-  /** Counts an allowed call of any kind, to detect slow but sustained usage. That is only reported, never enforced. */
+  /**
+   * Counts an allowed call of any kind, to detect slow but sustained usage. Such usage is only reported, and never
+   * blocked.
+   */
   allowed(call: Call): void {
     const { plan } = this;
     const { clock, metrics, onEvent, reported } = this.#parts;
@@ -144,7 +154,8 @@ export class RunawayWatch {
   }
 
   /**
-   * Counts a finished model call to detect cache misses. Their cost is recorded, and under any action also reported.
+   * Counts a finished model call to detect cache misses. Their cost is always recorded. It is also reported if a policy
+   * enables runaway detection, whatever its action.
    */
   countCacheUsage(call: Call, ended: ReportedCall): void {
     const loss = this.#cacheMisses.count(ended);

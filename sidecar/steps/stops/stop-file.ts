@@ -1,5 +1,6 @@
-// The stops of one user on one machine: a file with one line per stop or resume, which all of the user's flyball
-// processes watch. Each line is appended in one write, so writers need no lock and the file is also the history.
+// The stop file, which stores a user's stops on this machine. It has one line per stop or resume, and all of the user's
+// flyball processes watch it. Each line is appended in one write, so writers need no lock. The file also serves as the
+// history.
 //
 // While the disk is full, lines go to a spare file in shared memory, which is read as a continuation of the main file.
 // The next successful append moves them to disk.
@@ -17,7 +18,7 @@ import { isMissing } from '../../../lib/state-file/replace-file.ts';
 /** The interval for polling the file. */
 const POLL_MS = 200;
 
-/** An in-memory file system on Linux. /tmp is often on the same disk as the state folder. */
+/** An in-memory file system on Linux. /tmp is not used, because it is often on the same disk as the state folder. */
 const MEMORY = '/dev/shm';
 
 export class StopFile {
@@ -59,8 +60,9 @@ export class StopFile {
   }
 
   /**
-   * Calls `changed` with all actions before it resolves, and whenever the file changes. While the file is unreadable the
-   * stops stay unchanged, which is logged once. Resolves to a function that ends the watch.
+   * Watches the file, and resolves to a function that ends the watch. Calls `changed` with all actions once before
+   * resolving, and again whenever the file changes. If the file becomes unreadable, the error is logged once and the
+   * stops stay unchanged.
    */
   async watch(
     changed: (actions: readonly StopAction[]) => void,
@@ -99,8 +101,7 @@ export class StopFile {
   }
 
   /**
-   * Finds the spare file. A file of that name that another user created is ignored, so that it cannot stop or resume
-   * anything.
+   * Finds the spare file. It is ignored if another user created it, so that other users cannot stop or resume anything.
    */
   async #findSpare(): Promise<Stats | undefined> {
     const found = await lstat(this.#sparePath).catch(() => undefined);

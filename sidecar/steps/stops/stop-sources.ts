@@ -24,7 +24,7 @@ type StopParts = Pick<
   'workload' | 'log' | 'stopFolder' | 'recordFolder' | 'onEvent' | 'confirmation'
 >;
 
-/** Sends a quarantine to the control plane, if that is reachable. */
+/** Sends a quarantine to the control plane, if the control plane is reachable. */
 type Control = { quarantine(quarantine: Quarantine): void; toResume(flags: string): string };
 
 /** Maximum number of active quarantines per process. It is bounded because each call is compared with each stop. */
@@ -41,7 +41,7 @@ export class StopSources {
   #unconfirmed: readonly StopAction[] = [];
   readonly #actions = new Map<StopSource, readonly StopAction[]>();
   #inFile: readonly StopAction[] = [];
-  /** This machine's stops, if lifting one needs the confirmation code. */
+  /** This machine's stops. Set only if lifting a stop requires the confirmation code. */
   #guarded: GuardedStops | undefined;
 
   constructor(active: Pick<ActiveRules, 'setStops'>, clock: Clock, parts: StopParts, control?: Control) {
@@ -51,7 +51,7 @@ export class StopSources {
     this.#control = control;
   }
 
-  /** The stops from commands and the quarantines, but not the stops from policies. Some may have expired. */
+  /** The stops created by commands and quarantines. Stops from policies are not included. Some may have expired. */
   get acts(): readonly StopAction[] {
     return [...this.#unconfirmed, ...[...this.#actions.values()].flat()];
   }
@@ -62,9 +62,9 @@ export class StopSources {
   }
 
   /**
-   * Starts a quarantine immediately, and sends it to the control plane or the stop file, where `flyball stops` lists it
-   * and `resume` lifts it. If sending fails, it stays active in this process until it expires. A process without
-   * persistence keeps it in memory, where `resume` can also lift it.
+   * Starts a quarantine immediately, and sends it to the control plane or the stop file. From there, `flyball stops`
+   * can list it and `resume` can lift it. If sending fails, the quarantine stays active in this process until it
+   * expires. A process without persistence stores the quarantine in memory, where `resume` can also lift it.
    */
   quarantine(quarantine: Quarantine): Stop {
     const { workload, recordFolder, log } = this.#parts;
@@ -83,7 +83,7 @@ export class StopSources {
     return action;
   }
 
-  /** The command that lifts the quarantine of this id. */
+  /** Returns the command that lifts the quarantine with this id. */
   toResume(runaway: string): string {
     const flags = `--runaway ${runaway}`;
     return (
@@ -153,7 +153,8 @@ export class StopSources {
   }
 
   /**
-   * Reads the file without waiting for the poll. Otherwise a very recent stop would be seen only after it was lifted.
+   * Reads the file now, instead of waiting for the next poll. Otherwise a very recent stop might not be noticed until
+   * after it was lifted.
    */
   async #readFile(): Promise<void> {
     const { stopFolder } = this.#parts;
@@ -178,8 +179,8 @@ export class StopSources {
   }
 
   /**
-   * Whether the stop can match a call of this process. Lifting a stop should not require the confirmation code of an
-   * unaffected run.
+   * Whether the stop can match any call in this process. If it cannot, lifting the stop should not require this run's
+   * confirmation code.
    */
   #appliesHere({ target: { namespace = '*', agent = '*' } }: StopAction): boolean {
     const { tenant, agents } = this.#parts.workload;

@@ -33,7 +33,7 @@ export const httpTasks: TaskProtocol = ({ tasks, governor, messages: { request }
   const toRequest = (body: Buffer | undefined): TaskRequest => {
     if (body === undefined) throw new Problem('TOO_LARGE', TOO_LARGE);
     return {
-      // Use the path segment that a policy names as the tool, because the other segments may be arguments.
+      // For the tool name, use the path segment that a policy refers to. The other segments may be arguments.
       tool: cleanId(
         names.find((name) => governor.active.policies.toolPolicies.longRunningOf([name]) !== undefined),
       ),

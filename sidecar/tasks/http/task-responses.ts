@@ -13,7 +13,7 @@ export const TASKS_PATH = '/v1/tasks';
 /** `agent` is the agent named in the request path. */
 export type ViewContext = { readonly tasks: Tasks; readonly agent: string | undefined };
 
-/** The JSON view of a task. `body` is its result's body, which is included if it is text. */
+/** Builds the JSON view of a task. `body` is the body of the task's result, and is included only if it is text. */
 export function toView({ tasks, agent }: ViewContext, task: Task, body?: Buffer) {
   const { isDurable } = tasks.records.storage;
   const self = `${agent === undefined ? '' : `/@${agent}`}${TASKS_PATH}/${task.id}`;

@@ -105,7 +105,7 @@ async function cancel(context: ViewContext, { response }: Messages, key: TaskKey
   );
 }
 
-/** Reads a task, waiting for it to finish for up to the time in the Prefer header. */
+/** Reads a task. If it is still running, waits for up to the time given in the Prefer header. */
 function read({ tasks }: ViewContext, { request, connection }: Messages, key: TaskKey): Promise<Task> {
   const { waitMs = 0 } = parsePrefer(fieldValue(request.fields, 'prefer'));
   return waitMs === 0 ? tasks.get(key) : tasks.watch(key, connection, waitMs);

@@ -23,8 +23,8 @@ import { Problem } from '../../../lib/runtime/problem.ts';
 const FORMAT = 1;
 
 /**
- * A replaced row gets a revision that no row has had before. Rows with invalid JSON are deleted, as they would fail
- * every sweep.
+ * The database schema. Replacing a row always assigns a revision that was never used before. Rows with invalid JSON are
+ * deleted, because they would make every sweep fail.
  */
 const SCHEMA = `
   PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA secure_delete = ON;
@@ -118,8 +118,8 @@ export class SqliteTaskStore implements TaskStore {
     const used = this.#sizeOf('true');
     if (!fits(used, added, NAMESPACE_BOUNDS))
       throw new Problem('EXHAUSTED', `the task store is full; ${fix}`);
-    // Finding a member's tasks requires parsing all tasks. Skip that if the member's share would fit even if it owned
-    // all current usage.
+    // Finding a team member's tasks requires parsing all tasks. Skip that if the member would stay within their share
+    // even if all current usage were theirs.
     if (member === undefined || fitsShare(used, used, added)) return;
     if (!fitsShare(used, this.#sizeOf(`json ->> 'member' = ?`, member), added))
       throw new Problem('EXHAUSTED', `your share of the task store is full; ${fix}`);

@@ -38,7 +38,10 @@ const WARNING_GAP_MS = 60_000;
  */
 export class TaskRecords {
   readonly storage: TaskStorage;
-  /** Events for this process's writes: `ended`, and each change under the id of its task. */
+  /**
+   * Emits events for this process's writes. Every change is emitted under its task's id, and `ended` is emitted when a
+   * task ends.
+   */
   readonly events = new EventEmitter<Record<string, [StoredTask]>>().setMaxListeners(0);
   readonly #context: TaskRecordsContext;
   readonly #spool = new Spool();
@@ -94,7 +97,7 @@ export class TaskRecords {
     );
   }
 
-  /** The body of a task's result. Undefined if there is none, or if this process cannot reach it. */
+  /** Returns the body of a task's result. Returns undefined if there is none, or if this process cannot access it. */
   async body(task: Task): Promise<Buffer | undefined> {
     if (task.result === undefined) return undefined;
     if (task.result.bytes === 0) return NO_BYTES;
@@ -138,7 +141,7 @@ const MAX_BYTES = 32 * 2 ** 20;
 
 /** Holds results that do not fit in the store. They stay in the worker's memory until they expire or are evicted. */
 export class Spool {
-  /** By task id, the oldest first. */
+  /** Keyed by task id, oldest first. */
   readonly #entries = new Map<string, { readonly body: Buffer; readonly expiry: NodeJS.Timeout }>();
   #bytes = 0;
 

@@ -5,8 +5,8 @@ import type { Fields } from './fields.ts';
 export const NO_BYTES: Buffer = Buffer.alloc(0);
 
 /**
- * `data` is the body content in these bytes, without framing, up to the end or the first malformed byte. It may be
- * empty.
+ * The result of one read. `data` is the decoded body content, and may be empty. It extends to the end of the input, or
+ * to the first malformed byte.
  */
 export type BodyPiece =
   | { readonly kind: 'more' | 'malformed'; readonly data: Buffer }

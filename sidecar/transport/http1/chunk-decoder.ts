@@ -1,4 +1,4 @@
-// Decodes a chunked body (RFC 9112, 7.1). The chunks of one read are compacted in place, so a thousand small chunks
+// Decodes a chunked body (RFC 9112, 7.1). All chunks in one read are compacted in place, so a thousand small chunks
 // become one piece and one write.
 
 import { type BodyDecoder, type BodyPiece, NO_BYTES } from './body-piece.ts';
@@ -17,7 +17,7 @@ const TOKEN = "[\\w!#$%&'*+.^`|~-]+";
 const QUOTED = String.raw`"(?:[\t !#-[\]-~\x80-\xff]|\\[\t -~\x80-\xff])*"`;
 const EXTENSIONS = new RegExp(`^(?:;${TOKEN}(?:=(?:${TOKEN}|${QUOTED}))?)+$`);
 
-/** Trailers are parsed as a head with this first line. */
+/** Trailers are parsed with the head parser, using this as the first line. */
 const LAST_CHUNK = Buffer.from('0\r\n');
 
 /** The value of each byte as a hexadecimal digit, or -1. */

@@ -1,4 +1,5 @@
-// The connection pool for one origin. It has as many connections as open calls, each with one request at a time.
+// The connection pool for one origin. Each connection carries one request at a time, so there is one connection per
+// open call.
 
 import type { LookupFunction } from 'node:net';
 import { ConnectionSet, uptimeMs } from './connection-set.ts';
@@ -40,12 +41,13 @@ export class ConnectionPool implements Dispatcher, ConnectionSource {
   /** Idle connections, reused in LIFO order so that the extra connections from a burst expire. */
   readonly #idle: PooledConnection[] = [];
   /**
-   * Connections returned in this turn of the event loop. A close right after a response is only read in the next turn.
+   * Connections returned in this turn of the event loop. They are not reused yet, because a close that directly follows
+   * a response is not seen until the next turn.
    */
   readonly #returned: PooledConnection[] = [];
   /**
-   * For each aborted connection that was not yet replaced: the time by which the upstream should have seen the close,
-   * in ascending order.
+   * One deadline for each aborted connection that has not been replaced yet, in ascending order. The upstream should
+   * have seen the close by that time.
    */
   readonly #closingUntilMs: number[] = [];
   #isDestroyed = false;
@@ -70,8 +72,9 @@ export class ConnectionPool implements Dispatcher, ConnectionSource {
   }
 
   takeIdle(): PooledConnection | undefined {
-    // A call that takes the slot of an aborted call would reach the upstream together with the close, and the upstream
-    // would count both as open. Opening a new connection lets the close arrive one round trip earlier.
+    // This call may have taken the slot of an aborted call. On an idle connection it would reach the upstream at the
+    // same time as the close, and the upstream would count both calls as open. Opening a new connection lets the close
+    // arrive one round trip earlier.
     const closingUntilMs = this.#closingUntilMs.pop();
     if (closingUntilMs !== undefined && closingUntilMs > uptimeMs()) return undefined;
     for (let connection = this.#idle.pop(); connection !== undefined; connection = this.#idle.pop()) {
@@ -109,7 +112,8 @@ export class ConnectionPool implements Dispatcher, ConnectionSource {
   #offerReturned(): void {
     for (const connection of this.#returned.splice(0)) {
       const { socket } = connection;
-      // Only now is it known whether the whole request was sent, because TLS reports a write one turn late.
+      // Check only now whether the whole request was sent, because TLS reports a completed write one event loop turn
+      // late.
       if (socket.writable && socket.writableLength === 0) this.#idle.push(connection);
       else socket.destroy();
     }

@@ -1,5 +1,5 @@
-// Tracks open connections and their deadlines. One timer checks them all, so a call sets a number instead of its own
-// timer.
+// Tracks open connections and their deadlines. A single timer checks all of them, so a call only has to set a timestamp
+// instead of creating a timer.
 
 import type { Socket } from 'node:net';
 
@@ -8,7 +8,7 @@ const CHECK_INTERVAL_MS = 500;
 
 export const NO_DEADLINE = Number.POSITIVE_INFINITY;
 
-/** The clock for socket deadlines. It is monotonic, and separate from the clock of limits. */
+/** The clock for socket deadlines. It is monotonic, and separate from the clock that limits use. */
 export function uptimeMs(): number {
   return 1_000 * process.uptime();
 }
@@ -17,7 +17,7 @@ export interface TimedConnection {
   readonly socket: Socket;
   /** The deadline, on the `uptimeMs()` clock. */
   readonly deadlineMs: number;
-  /** Called at every check while the deadline has passed. */
+  /** Called on every check after the deadline has passed. */
   onDeadline(): void;
 }
 

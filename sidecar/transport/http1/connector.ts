@@ -5,7 +5,10 @@ import type { SecureContext } from 'node:tls';
 import { secureContextOf } from '../../../lib/runtime/outbound/egress.ts';
 import { createOnReadOptions } from './socket-reads.ts';
 
-/** The TCP keep-alive delay. A model may think for minutes, and gateways drop connections without traffic. */
+/**
+ * The TCP keep-alive delay. Probes are needed because a model may think for minutes, and gateways drop connections that
+ * have no traffic.
+ */
 const PROBE_AFTER_MS = 60_000;
 
 export class Connector {

@@ -16,7 +16,7 @@ export type OutgoingRequest = {
    * array of buffers once the final response headers have arrived.
    */
   readonly body: Buffer | Buffer[] | IncomingBody;
-  /** The timeouts for the head of the response, and between two chunks of its body. */
+  /** The timeout for the response head, and the timeout between two chunks of the response body. */
   readonly headMs: number;
   readonly idleTimeoutMs: number;
   /** The protocol to switch to. The handler must then have `onSwitched`. */
@@ -29,7 +29,7 @@ export function joinParts(body: Buffer | Buffer[]): Buffer {
   return body.length === 1 && body[0] !== undefined ? body[0] : Buffer.concat(body);
 }
 
-/** A connection to an upstream that has switched protocols. Its receiver must close it. */
+/** An upstream connection that has switched protocols. The handler that receives it must close it. */
 export type Switched = {
   readonly fields: Fields;
   readonly stream: Duplex;
@@ -57,8 +57,8 @@ export interface ResponseHandler {
 /** One request in flight. After it has ended, these methods do nothing. */
 export interface Transfer {
   /**
-   * Whether the upstream connection closes with the client's, so that the response cannot be read after the client
-   * disconnects.
+   * Whether the upstream connection closes when the client's connection does. If so, the response cannot be read after
+   * the client disconnects.
    */
   readonly endsWithClient?: boolean;
   /**
@@ -86,7 +86,10 @@ export interface Dispatcher {
   destroy(): Promise<void>;
 }
 
-/** A transfer that `send` starts when `ready` resolves, unless it was aborted before. `ready` must not reject. */
+/**
+ * Returns a transfer that calls `send` once `ready` resolves, unless the transfer is aborted first. `ready` must not
+ * reject.
+ */
 export function sendAfter<T>(ready: Promise<T>, send: (value: T) => Transfer | undefined): Transfer {
   let transfer: Transfer | undefined;
   let isAborted = false;

@@ -39,7 +39,10 @@ function withoutSpaces(text: string, from: number, to: number): string {
   return text.slice(start, end);
 }
 
-/** Copies a string. In V8 a slice retains its source, so a user name kept as a key would retain a whole head. */
+/**
+ * Copies a string. In V8 a slice retains its source string, so storing a user name as a key would retain the entire
+ * request head.
+ */
 export function detached(slice: string): string {
   return ` ${slice}`.slice(1);
 }

@@ -16,7 +16,7 @@ export class HeadReader {
   readonly #maxBytes: number;
   readonly #prefix: string;
   #text = '';
-  /** The last characters of the text, in which the end of the head may have started. */
+  /** The last few characters read. They may contain the start of the empty line that ends the head. */
   #tail = '';
 
   /** Every head must start with `prefix`. */
@@ -31,8 +31,8 @@ export class HeadReader {
   }
 
   /**
-   * Reads the next bytes. Another protocol is reported as malformed immediately, because it may never send an empty
-   * line.
+   * Reads the next bytes. Bytes from a different protocol are reported as malformed immediately, because the peer may
+   * never send an empty line.
    */
   read(bytes: Buffer): HeadResult {
     const from = this.hasBegun ? 0 : afterEmptyLines(bytes);

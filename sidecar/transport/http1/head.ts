@@ -28,7 +28,7 @@ export type ResponseHead = {
   readonly fields: Fields;
 };
 
-/** A response head, with the framing that its connection needs. */
+/** A response head, plus the framing information that the connection needs. */
 export type FramedResponseHead = ResponseHead & {
   readonly framing: BodyFraming;
   readonly keepsAlive: boolean;
@@ -73,7 +73,8 @@ export function parseResponseHead(text: string, method: string): FramedResponseH
   if (declared === 'malformed') return undefined;
   const status = Number(code);
   const framing = hasResponseBody(method, status) ? (declared ?? 'until-close') : 0;
-  // If a body is declared although none is permitted, it might still arrive. So the connection is not reused.
+  // If a response declares a body where none is permitted, the body might still arrive. The connection is therefore not
+  // reused.
   const isKept =
     framing === (declared ?? 0) && keepsAlive(fieldValue(fields, 'connection') ?? '', minor === '0');
   return { status, reason, fields, framing, keepsAlive: isKept };
@@ -85,7 +86,8 @@ export function hasResponseBody(method: string, status: number): boolean {
 }
 
 /**
- * The framing that the fields declare, or undefined. A repeated field has a comma in its value, and so is malformed.
+ * Returns the framing that the headers declare, or undefined. A repeated header is malformed, because its values are
+ * joined with a comma.
  */
 export function declaredFraming(fields: Fields): number | 'chunked' | 'malformed' | undefined {
   const length = fieldValue(fields, 'content-length');

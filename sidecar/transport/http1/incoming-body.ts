@@ -5,12 +5,12 @@ import { countBuffer } from '../../../lib/runtime/spent-buffers.ts';
 import { NO_BYTES } from './body-piece.ts';
 import type { RequestHead } from './head.ts';
 
-/** How many bytes are read from a client before a consumer asks for the body. */
+/** How many bytes may be read ahead from a client before a consumer asks for the body. */
 export const READ_AHEAD_BYTES = 64 * 1_024;
 
 /**
- * The number of pieces after which they are joined, so that a body in one-byte pieces uses no more memory than its
- * size.
+ * Buffered pieces are joined once there are this many. Otherwise a body sent in one-byte pieces would use more memory
+ * than its size.
  */
 const MAX_PIECES = 1_024;
 /** Pieces are not joined once they total this many bytes, because that would block other calls. */
@@ -26,7 +26,10 @@ export interface BodySource {
 
 /** Decides when a body may be read into memory. */
 export interface BodyGate {
-  /** Calls `granted` when this many bytes may be read, synchronously if possible. Otherwise it ends the request. */
+  /**
+   * Calls `granted` once this many bytes may be read, synchronously if possible. If the reservation fails, it ends the
+   * request instead.
+   */
   reserve(bytes: number, granted: () => void): void;
   /** Returns the buffer for a reserved body of this length. It is uninitialized. */
   allocate(length: number): Buffer;
@@ -41,10 +44,11 @@ const IN_MEMORY: BodySource = { sendContinue: () => undefined, adjustFlow: () =>
 export class IncomingBody {
   readonly framing: RequestHead['framing'];
   /**
-   * Consulted before a watcher with a limit above `READ_AHEAD_BYTES` receives more than that, or the end of the body.
+   * Controls memory for watchers whose limit exceeds `READ_AHEAD_BYTES`. The gate is consulted before such a watcher
+   * receives more than `READ_AHEAD_BYTES`, or receives the end of the body.
    */
   gate: BodyGate | undefined;
-  /** Whether something other than the exchange references the body until the response has ended. */
+  /** Whether code outside the exchange keeps a reference to the body until the response ends. */
   isRetained = false;
   readonly #source: BodySource;
   #pieces: Buffer[] = [];
@@ -116,7 +120,10 @@ export class IncomingBody {
     else this.#pass();
   }
 
-  /** Whether this watcher would be notified of more bytes: it is still registered, and is not blocked by the gate. */
+  /**
+   * Whether this watcher would be notified of more bytes. That is the case if it is still registered and is not blocked
+   * by the gate.
+   */
   isFeeding(watcher: () => void): boolean {
     return watcher === this.#watcher && this.#gateState !== 'asked';
   }
@@ -136,7 +143,7 @@ export class IncomingBody {
     return runToCompletion(this.takeInSteps());
   }
 
-  /** Like `take`. The first step takes the pieces, and the later steps join them. */
+  /** Like `take`, but in steps. The first step removes the pieces, and the later steps join them. */
   *takeInSteps(): Steps<Buffer> {
     const length = this.#waitingBytes;
     const pieces = this.#preallocated === undefined ? this.#pieces : [this.#preallocated.subarray(0, length)];
@@ -200,8 +207,8 @@ export class IncomingBody {
   }
 
   /**
-   * Allocates a single buffer for a large body of known length that may be fully buffered. Its pages use memory only
-   * once written.
+   * Allocates a single buffer for the whole body. This applies to large bodies that have a known length and may be
+   * fully buffered. The buffer's pages use no memory until they are written.
    */
   #preallocate(): Buffer | undefined {
     const { framing } = this;

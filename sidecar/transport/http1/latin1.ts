@@ -1,4 +1,5 @@
-// Caches the latin1 text of a body chunk, which the writer, the usage reader and the tool rules request in turn.
+// Caches the latin1 text of a body chunk. The writer, the usage reader and the tool rules each need this text, one
+// after another.
 
 import { NO_BYTES } from './body-piece.ts';
 

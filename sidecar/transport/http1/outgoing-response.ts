@@ -58,8 +58,9 @@ export class OutgoingResponse {
   }
 
   /**
-   * Sets the single listener of an event. This is a method because V8 allocates a function assigned as `a.b = () => c`
-   * in the old generation. There it would retain its whole call until a full collection.
+   * Sets the single listener for an event. This is a method rather than a property, because V8 allocates a function
+   * assigned as `a.b = () => c` in the old generation. The function would then keep the whole call in memory until a
+   * full garbage collection.
    */
   on(event: ResponseEvent, listener: () => void): void {
     if (event === 'close') this.#onClose = listener;
@@ -126,7 +127,10 @@ export function toHeadLines(status: number, fields: Fields, reason = STATUS_CODE
   return `HTTP/1.1 ${status} ${reason}\r\n${toFieldLines(fields)}`;
 }
 
-/** Whether the rest of a body is short and already being sent, so that the next request can be read after it. */
+/**
+ * Whether the rest of the request body can be skipped to reach the next request. It must be short, and the client must
+ * already be sending it.
+ */
 function isSkippable({ isComplete, isWithheld, framing }: IncomingBody): boolean {
   return isComplete || (!isWithheld && framing !== 'chunked' && framing <= READ_AHEAD_BYTES);
 }

@@ -1,4 +1,5 @@
-// One connection to an upstream. Its events go to the transfer that uses it. Any event on an idle connection closes it.
+// One connection to an upstream. Socket events are forwarded to the transfer that is using the connection. Any event on
+// an idle connection closes it.
 
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
@@ -49,7 +50,7 @@ export class PooledConnection implements TimedConnection {
     this.#userOrClose()?.onDeadline();
   }
 
-  /** Hands the connection over to another protocol. `rest` is what followed the head of the response. */
+  /** Hands the connection over to another protocol. `rest` contains the bytes received after the response head. */
   switchProtocols(rest: Buffer): Duplex {
     const { stream, receive: onBytes } = switchSocket(this.socket, rest);
     const ignore = (): void => undefined;

@@ -13,7 +13,9 @@ import type { ConnectionUser, PooledConnection } from './pooled-connection.ts';
 import { RequestSender } from './request-sender.ts';
 import { TransferError } from './transfer-error.ts';
 
-/** Safe methods (RFC 9110, 9.2.1) may be retried. Any other call is counted once, so it is never sent twice. */
+/**
+ * Safe methods (RFC 9110, 9.2.1) may be retried. Other calls are never sent twice, because limits count them only once.
+ */
 const SAFE_METHODS: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS']);
 
 /** The pool operations that a transfer uses. */

@@ -19,19 +19,19 @@ export type Messages = {
   /** The same object for all requests of one connection. It does not retain the socket. */
   readonly connection: { readonly id: number; readonly isOpen: boolean };
   /**
-   * Only for an upgrade without a body. Responds with 101 and these fields instead of `response`, and returns the
-   * connection. `response` still reports `close`.
+   * Set only for an upgrade request without a body. Sends a 101 response with these fields, bypassing `response`, and
+   * returns the connection. `response` still reports `close`.
    */
   readonly switchProtocols?: (fields: Fields) => Duplex;
   /**
-   * Set only for a CONNECT, or an upgrade without a body. Like `switchProtocols`, but writes nothing. `isHttp` later
-   * receives the client's first bytes. If it returns true, the stream must be dropped: `response` reports `close`, and
-   * the connection serves these bytes as its next request.
+   * Set only for a CONNECT request, or an upgrade request without a body. Like `switchProtocols`, but writes nothing.
+   * `isHttp` is later called with the client's first bytes. If it returns true, the caller must drop the stream.
+   * `response` then reports `close`, and the connection parses these bytes as its next request.
    */
   readonly handOver?: (isHttp: (first: Buffer) => boolean) => Duplex;
 };
 
-/** Why a request cannot be read. `too-large` refers to its head. */
+/** Why a request cannot be read. `too-large` means that the request head is too large. */
 export type RequestFault = 'malformed' | 'too-large' | 'too-slow';
 
 /** The error message for each fault. */
@@ -48,8 +48,8 @@ export interface RequestHandler {
   /** Called when a head has arrived. The next request is not parsed until this response has ended. */
   onRequest(messages: Messages): void;
   /**
-   * Returns the last response on a connection whose request cannot be read. `request` is undefined if the fault is in
-   * the head.
+   * Returns the error response to send before closing a connection whose request cannot be read. `request` is undefined
+   * if the fault is in the head.
    */
   onFault(fault: RequestFault, request: RequestHead | undefined): WholeResponse;
   /**
@@ -58,7 +58,10 @@ export interface RequestHandler {
   onHttp2?(socket: Socket, handover: Handover): Promise<HandedOverConnection>;
 }
 
-/** What another protocol needs to serve a connection. `bytes` is all that has been read from it. */
+/**
+ * The state that another protocol needs to take over a connection. `bytes` contains everything read from the connection
+ * so far.
+ */
 export type Handover = {
   readonly id: number;
   readonly bytes: Buffer;
@@ -77,7 +80,10 @@ export interface HandedOverConnection {
 /** The size limit and the timeouts for clients. */
 export type ServerBounds = {
   readonly maxHeadBytes: number;
-  /** The timeouts from the first byte of a request to the end of its head, and to the end of its body. */
+  /**
+   * The timeouts for receiving the request head and the request body. Both are measured from the first byte of the
+   * request.
+   */
   readonly headMs: number;
   readonly requestMs: number;
   /** The timeout between requests. */

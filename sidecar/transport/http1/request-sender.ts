@@ -7,12 +7,12 @@ import { NO_FIELDS, toFieldLines } from './fields.ts';
 import { IncomingBody } from './incoming-body.ts';
 import { MessageWriter } from './message-writer.ts';
 
-/** Methods for which servers expect a body, and so a content-length even if it is 0 (RFC 9110, 8.6). */
+/** Methods for which servers expect a body. These requests get a content-length even if it is 0 (RFC 9110, 8.6). */
 const WITH_BODY: ReadonlySet<string> = new Set(['POST', 'PUT', 'PATCH', 'QUERY', 'PROPFIND', 'PROPPATCH']);
 
 /**
- * Maximum number of bytes of an in-memory body that are written in one turn of the event loop. TLS encrypts each write
- * synchronously.
+ * An in-memory body is written in slices of at most this size, one per turn of the event loop. This bounds blocking,
+ * because TLS encrypts each write synchronously.
  */
 const SLICE_BYTES = 512 * 1_024;
 

@@ -28,12 +28,13 @@ import { flushBatch } from './write-batch.ts';
  */
 const MAX_DROPPED_BYTES = 8 * 1_024 * 1_024;
 /**
- * A body with a declared length up to this size is fully drained, so that the client receives an out-of-memory denial.
+ * A body is fully drained if its declared length is at most this size. This ensures that the client receives an
+ * out-of-memory denial.
  */
 const MAX_DECLARED_BYTES = 32 * 1_024 * 1_024;
 const MAX_DROPPING_MS = 2_000;
 
-/** Added to the announced idle timeout, for a request that is already in transit. */
+/** A margin added to the advertised idle timeout, in case a request is already in transit. */
 const IDLE_MARGIN_MS = 1_000;
 
 /** The HTTP/2 preface starts like a request head (RFC 9113, 3.4). */

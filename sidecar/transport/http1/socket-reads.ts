@@ -1,5 +1,5 @@
-// Reads all sockets into one shared buffer, bypassing Node's streams. Those allocate 64 KiB and a new ArrayBuffer for
-// each read.
+// Reads all sockets into one shared buffer. This bypasses Node's streams, which allocate 64 KiB and a new ArrayBuffer
+// for each read.
 
 import { type OnReadOpts, Socket, type SocketConstructorOpts } from 'node:net';
 
@@ -36,10 +36,13 @@ export function createOnReadOptions(onBytes: OnBytes, nextRoom?: NextRoom): OnRe
   };
 }
 
-/** Returns the socket of a connection, whose bytes then go to `onBytes`. */
+/** Returns the socket for a connection. From then on, the socket's bytes are passed to `onBytes`. */
 export type OpenSocket = (onBytes: OnBytes, nextRoom?: NextRoom) => Socket;
 
-/** Like `takeOver`, for a paused connection from which exactly `first` has been read. */
+/**
+ * Like `takeOver`, but for a paused connection that has already been read from. `first` must contain exactly the bytes
+ * read so far.
+ */
 export function takeOverAfter(accepted: Socket, first: Buffer): OpenSocket {
   return (onBytes, nextRoom) => {
     queueMicrotask(() => onBytes(first));
@@ -48,8 +51,8 @@ export function takeOverAfter(accepted: Socket, first: Buffer): OpenSocket {
 }
 
 /**
- * Moves a connection that a server accepted with `pauseOnConnect` to a new socket that reads into the shared buffer.
- * The server no longer counts the connection.
+ * Moves an accepted connection to a new socket that reads into the shared buffer. The server must have accepted it with
+ * `pauseOnConnect`. Afterwards the server no longer counts the connection.
  */
 export function takeOver(accepted: Socket, onBytes: OnBytes, nextRoom?: NextRoom): Socket {
   // Node's server has no `onread` option, so create a new socket from the handle, as the server does internally.

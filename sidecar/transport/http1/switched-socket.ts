@@ -1,11 +1,14 @@
-// A stream on a socket that has switched from HTTP to another protocol. The socket reads into the shared buffer, so it
-// has no `data` events itself.
+// Wraps a socket in a stream after it has switched from HTTP to another protocol. The socket reads into the shared
+// buffer, so it emits no `data` events itself.
 
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { flushAndDestroy, writeInBatch } from './write-batch.ts';
 
-/** A WebSocket writes two pieces for each frame. Up to this size, a copy costs less than a write for each. */
+/**
+ * A WebSocket writes each frame as two pieces. Up to this size, copying them into one buffer is cheaper than two
+ * writes.
+ */
 const MAX_JOINED_BYTES = 16 * 1_024;
 
 /** A socket after a protocol switch. Its owner must pass all bytes that it reads to `receive`. */

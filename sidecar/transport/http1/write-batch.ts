@@ -1,5 +1,5 @@
-// Batches the short writes of one turn of the event loop. Calls then run one after another through code that is still
-// in the CPU cache, and a sleeping peer is woken only once. A single write is not delayed.
+// Batches the short writes made during one turn of the event loop. The writes then run back to back while their code is
+// still in the CPU cache, and a sleeping peer is woken only once. A single write is not delayed.
 
 import { writeSync, writevSync } from 'node:fs';
 import type { Socket } from 'node:net';
@@ -30,7 +30,8 @@ export function writeInBatch(socket: Socket, text: string, written?: () => void)
     write(socket, text, written);
     return;
   }
-  // TLS delivers each record separately, and providers send one record per event.
+  // Coalesce consecutive writes to one socket. They are common, because TLS delivers each record separately and
+  // providers send one record per event.
   const last = waiting.at(-1);
   if (last?.socket === socket && last.written === undefined && last.text.length < MAX_JOINED_BYTES) {
     last.text += text;

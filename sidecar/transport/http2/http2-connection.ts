@@ -29,7 +29,8 @@ export class Http2Connection implements HandedOverConnection {
     const { maxHeadBytes, idleMs } = handover.bounds;
     const settings = {
       maxConcurrentStreams: MAX_STREAMS,
-      // Node resets a stream beyond this, without a message. HTTP/2 counts 32 more bytes for each field.
+      // Node resets a stream without an error message if its headers exceed this size. HTTP/2 adds 32 bytes per field
+      // when it computes the size.
       maxHeaderListSize: 8 * maxHeadBytes,
       initialWindowSize: WINDOW_BYTES,
     };

@@ -66,8 +66,8 @@ export class StreamResponse implements ResponseWriter {
 
   end(data: Buffer, trailers = NO_FIELDS): void {
     this.#trailers = trailers;
-    // Node's client hangs if the stream is reset while it is sending, and accepts no response headers while it has over
-    // 10 MB left to send.
+    // Wait for the request to end first. Node's client hangs if the stream is reset while it is sending. It also
+    // accepts no response headers while it has more than 10 MB left to send.
     if (this.#dropRequest()) this.#stream.once('end', () => this.#finish(data));
     else this.#finish(data);
   }
@@ -77,7 +77,10 @@ export class StreamResponse implements ResponseWriter {
     this.#stream.destroy(new Error('the response is incomplete'));
   }
 
-  /** Ends the stream of a request that cannot be read: with this response, unless another has begun. */
+  /**
+   * Ends the stream of a request that cannot be read. Sends this error response, unless another response has already
+   * begun.
+   */
   fail({ status, fields, body }: WholeResponse): void {
     if (this.hasBegun) {
       this.destroy();

@@ -1,7 +1,7 @@
-// Decides whether the sidecar re-signs a request, and with which credentials. A signature covers host and path, so the
-// client's signature is invalid once the request is proxied. By default only a signature that verifies is replaced:
-// signing every request would give the user's role to any local process. Temporary credentials differ between
-// processes, so roles and SSO need `--aws-signing any`.
+// Decides whether the sidecar re-signs a request, and with which credentials. A signature covers the host and path, so
+// the client's signature is invalid once the request is proxied. By default, a request is re-signed only if its
+// original signature verifies, because signing every request would give the user's role to any local process. Temporary
+// credentials differ between processes, so roles and SSO need `--aws-signing any`.
 
 import { timingSafeEqual } from 'node:crypto';
 import { rememberLast } from '../../../core/common/remember-last.ts';
@@ -41,7 +41,7 @@ export type SigningResult =
 
 const SERVICES: ReadonlySet<string> = new Set(['bedrock', 'bedrock-mantle', 'aws-external-anthropic']);
 
-/** The region in the name of an endpoint: public, FIPS or in a VPC. */
+/** Extracts the region from the host name of a public, FIPS or VPC endpoint. */
 const REGION_IN_HOST = /(?:^|\.)(?:bedrock[a-z-]*|aws-external-anthropic)\.([a-z]{2,4}(?:-[a-z]+)+-\d+)\./;
 
 const RUNTIME_HOST = /(?:^|\.)bedrock-runtime(?:-fips)?\./;
@@ -136,11 +136,11 @@ export class AwsSigner {
   }
 }
 
-/** Extracts the region and service from the host name, where it includes them. */
+/** Extracts the region and the service from the host name, if it contains them. */
 const readOrigin = rememberLast((origin: string) => {
   const { host } = new URL(origin);
-  // OpenAI's SDK derives the service name from the host, and signs for Bedrock Mantle at any host that it does not
-  // recognize.
+  // OpenAI's SDK derives the service name from the host. If it does not recognize the host, it signs for Bedrock
+  // Mantle.
   const service = RUNTIME_HOST.test(host) ? 'bedrock' : undefined;
   return { host, region: REGION_IN_HOST.exec(host)?.[1], service };
 });
@@ -189,7 +189,10 @@ type Signing = {
 const LOST_KEYS =
   "Failed to refresh the sidecar's AWS credentials: log in again, or check the sidecar's role.";
 
-/** A dispatcher that signs requests. A body that the sidecar has not read must already have arrived completely. */
+/**
+ * A dispatcher that signs requests. If the sidecar has not read the request body, the body must already have been fully
+ * received.
+ */
 class SigningDispatcher implements Dispatcher {
   readonly #inner: Dispatcher;
   readonly #signing: Signing;

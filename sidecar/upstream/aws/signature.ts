@@ -1,5 +1,5 @@
-// AWS Signature Version 4: reads a client's signature, and computes signatures. AWS's own library is the reference in
-// tests, but is not used here because it takes longer than the rest of a call.
+// Parses and computes AWS Signature Version 4 signatures. Tests compare the results with AWS's own library. That
+// library is not used here, because it takes longer than the rest of the call.
 
 import { createHmac, createSecretKey, hash, type KeyObject, webcrypto } from 'node:crypto';
 import { rememberLast } from '../../../core/common/remember-last.ts';
@@ -66,8 +66,8 @@ export async function hashBody(body: Buffer): Promise<string> {
 }
 
 /**
- * The headers that sign the request: `authorization`, `x-amz-date`, and the session token if the keys have one. The last
- * two are always covered.
+ * Returns the headers that sign the request: `authorization`, `x-amz-date`, and the session token if the keys have one.
+ * The signature always covers the last two.
  */
 export function sign(request: SignedParts, scope: SigningScope, keys: AwsKeys, time: string): Fields {
   const own = ['x-amz-date', time];

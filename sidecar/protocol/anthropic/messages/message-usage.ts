@@ -17,7 +17,7 @@ const TOKENS = [
   'cache_read_input_tokens',
   'cache_creation_input_tokens',
 ] as const;
-/** Counts within `cache_creation` and `server_tool_use`. */
+/** The counts that are nested inside `cache_creation` and `server_tool_use`. */
 const INNER = ['ephemeral_1h_input_tokens', 'web_search_requests'] as const;
 const COUNTS = [...TOKENS, ...INNER] as const;
 const WORDS = ['type', 'model', 'service_tier', 'speed', 'inference_geo'] as const;
@@ -43,7 +43,10 @@ type Iteration = { readonly type: string | undefined; readonly usage: Usage };
 /** The per-attempt details of a response, in addition to its top-level counts. */
 type Attempts = {
   readonly iterations: readonly Iteration[];
-  /** For each model that triggered a fallback, in order: whether its refusal was in an unbilled category. */
+  /**
+   * One entry for each model that triggered a fallback, in order. An entry is true if that model's refusal was in an
+   * unbilled category.
+   */
   readonly freeHandovers: readonly boolean[];
   /** Whether the last model's refusal was in an unbilled category. */
   readonly isFreeStop: boolean;
@@ -75,7 +78,9 @@ export class MessageUsage implements UsageCollector, Attempts {
     return this.readReport(scan, false);
   }
 
-  /** Reads the `usage` with which a stream starts, the `trigger` of a fallback block, or `stop_details`. */
+  /**
+   * Reads one of three fields: the initial `usage` of a stream, the `trigger` of a fallback block, or `stop_details`.
+   */
   readDetail(scan: JsonScan, key: string): (() => void) | undefined {
     if (key === 'usage') return this.readReport(scan, true);
     const isFree = readIsFreeRefusal(scan);
@@ -109,7 +114,8 @@ export class MessageUsage implements UsageCollector, Attempts {
 
 /**
  * Merges a usage report into the earlier ones. Counts are cumulative, so the last one wins. An absent or null field
- * keeps its earlier value. So does an input count of 0, which some servers send for counts that they do not repeat.
+ * keeps its earlier value. An input count of 0 is ignored too, because some servers send 0 instead of repeating a
+ * count.
  */
 function merge(known: ReportedFields, reported: ReportedFields): ReportedFields {
   const merged: ReportedFields = {};
@@ -195,8 +201,8 @@ function readIsFreeRefusal(scan: JsonScan): boolean {
 }
 
 /**
- * Returns the billed usage of a message with these top-level counts: the last attempt, plus every other billed prompt.
- * Web searches are counted in the total only, not per attempt.
+ * Returns the billed usage of a message, given its top-level counts. The result covers the last attempt, plus every
+ * other billed prompt. Web searches are counted in the total only, not per attempt.
  */
 function billedUsage(message: Usage, { iterations, freeHandovers, isFreeStop }: Attempts): Usage {
   if (iterations.length === 0 && !isFreeStop) return message;
@@ -223,7 +229,7 @@ function billedUsage(message: Usage, { iterations, freeHandovers, isFreeStop }: 
 }
 
 /**
- * Returns the usage of the billed prompts that precede a fallback's final prompt. A model has several prompts if it
+ * Returns the usage that was billed before the fallback model's final prompt. One model can have several prompts if it
  * runs provider tools.
  */
 function billedBefore(iterations: readonly Iteration[], freeHandovers: readonly boolean[]): Usage[] {

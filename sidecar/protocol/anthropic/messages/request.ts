@@ -68,7 +68,7 @@ class MessagesRequest implements RequestReader<Field> {
   private stream = false;
   private readonly cap: OutputFields;
   private isUnbounded = false;
-  /** Whether the request lists fallbacks, which models without fallback support reject. */
+  /** Whether the request lists fallback models. Models without fallback support reject such a request. */
   private listsFallbacks = false;
   private previousResponseId: string | undefined = undefined;
   private speed: string | undefined = undefined;
@@ -201,10 +201,13 @@ class MessagesRequest implements RequestReader<Field> {
 }
 
 /**
- * Splits `metadata.user_id` into the end user, and the session that agents built on Anthropic's tooling put in it.
+ * Splits `metadata.user_id` into the end user and the session. Agents built on Anthropic's tooling put both in this
+ * field.
  *
- * Three shapes are known: JSON `{"device_id","account_uuid","session_id"}`, where the user is the account, or the device
- * when there is no account; the older `user_…_account_…_session_<uuid>`; and anything else, which is a user.
+ * Three formats are supported:
+ * - JSON `{"device_id","account_uuid","session_id"}`. The user is the account, or the device if there is no account.
+ * - The older `user_…_account_…_session_<uuid>`.
+ * - Any other string, which is used as the user.
  */
 function parseUserId(text: string): UserId {
   return (text.startsWith('{') ? parseJsonUserId(text) : undefined) ?? parseLegacyUserId(text);

@@ -9,12 +9,12 @@ const runnerOfFamily = toClassifier({
   provider: `web_search web_fetch code_execution advisor tool_search_tool_bm25 tool_search_tool_regex mcp_toolset`,
 });
 
-/** A tool's type without the date of its version. */
+/** Strips the version date from a tool type. */
 export function withoutVersion(type: unknown): string {
   return textOf(type).replace(/_\d{8}$/, '');
 }
 
-/** Classifies who runs a tool, which is the same for all its versions. */
+/** Classifies who runs a tool. All versions of a tool have the same runner. */
 export const runnerOfTool: Classifier = (type) => runnerOfFamily(withoutVersion(type));
 
 export const runnerOfBlock: Classifier = toClassifier({

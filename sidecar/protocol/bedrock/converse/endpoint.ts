@@ -27,7 +27,10 @@ export function converse(model: string, stream: boolean): Endpoint {
   return { ...jsonParsers((scan) => parseInSteps(scan, called)), createUsageReader, tools: TOOLS, turns };
 }
 
-/** The shape of a non-streaming response, the `metadata` event, and a delta that is too long to buffer. */
+/**
+ * This shape covers three cases: a non-streaming response, the `metadata` event, and a delta that is too long to
+ * buffer.
+ */
 const RESPONSE_SHAPE = shapeOf({
   output: 'text',
   delta: shapeOf({ text: 'text', toolUse: 'text', reasoningContent: shapeOf({ text: 'text' }) }),

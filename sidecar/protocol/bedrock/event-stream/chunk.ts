@@ -1,4 +1,5 @@
-// The event of invoke-with-response-stream: `{"bytes":"…"}`, with an event of the model's own API in base64.
+// Encodes and decodes invoke-with-response-stream events. Each has the form `{"bytes":"…"}`, where the value is the
+// model's native event in base64.
 
 import { KeySearch } from '../../json/key-search.ts';
 
@@ -7,7 +8,7 @@ export const CHUNK = 'chunk';
 const QUOTE = 0x22;
 const BYTES = new KeySearch('bytes');
 
-/** The model's event in the payload `bytes[start, end)`; empty if there is none. */
+/** Decodes the model event in the payload `bytes[start, end)`. Returns an empty buffer if there is none. */
 export function decodeChunk(bytes: Buffer, start: number, end: number): Buffer {
   const from = base64At(bytes, start, end);
   const quote = bytes.indexOf(QUOTE, from);
@@ -38,7 +39,7 @@ export function encodeChunk(json: string): string {
   return `{"bytes":"${Buffer.from(json).toString('base64')}"}`;
 }
 
-/** The offset after the opening quote of the value; `end` if there is none. */
+/** Returns the offset at which the base64 value starts, or `end` if there is no value. */
 function base64At(bytes: Buffer, start: number, end: number): number {
   const key = BYTES.find(bytes, start, end);
   return key < 0 ? end : Math.min(BYTES.valueOfFound(bytes, key, end) + 1, end);

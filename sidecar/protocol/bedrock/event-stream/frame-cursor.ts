@@ -34,7 +34,9 @@ export class FrameCursor {
     return end;
   }
 
-  /** Consumes all bytes. Returns the offset at which the last frame ends; 0 if none ends in them. */
+  /**
+   * Consumes all of `bytes`. Returns the end offset of the last complete frame, or 0 if no frame ends in these bytes.
+   */
   pass(bytes: Buffer): number {
     let last = 0;
     for (let end = this.next(bytes, 0); end >= 0; end = this.next(bytes, end)) last = end;

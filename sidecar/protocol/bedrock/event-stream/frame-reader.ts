@@ -15,7 +15,10 @@ export interface PayloadReader extends Pick<UsageReader, 'usage' | 'outputBytes'
   readonly isWhole: boolean;
   /** Reads the payload `bytes[start, end)`. */
   read(type: string, bytes: Buffer, start: number, end: number): void;
-  /** Starts a payload that is too long to buffer. Returns the function that receives its fragments and the checksum. */
+  /**
+   * Starts reading a payload that is too long to buffer. The returned function receives the payload fragments, followed
+   * by the checksum.
+   */
   readLong(type: string): (piece: Buffer) => void;
 }
 

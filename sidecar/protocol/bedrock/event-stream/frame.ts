@@ -20,14 +20,14 @@ const STRING = 7;
 /** The size of a header's value, by its type. -1 means that the value starts with its length, in two bytes. */
 const VALUE_BYTES = [0, 0, 1, 2, 4, 8, -1, -1, 8, 16];
 
-/** The length of the frame whose complete prelude is at `at`; 0 if the prelude is invalid. */
+/** Returns the length of the frame at offset `at`, or 0 if its prelude is invalid. The prelude must be complete. */
 export function frameBytesAt(bytes: Buffer, at: number): number {
   const frameBytes = bytes.readUInt32BE(at);
   const isValid = frameBytes <= MAX_FRAME_BYTES && payloadAt(bytes, at) - at + CHECKSUM_BYTES <= frameBytes;
   return isValid ? frameBytes : 0;
 }
 
-/** The offset of the payload of the frame whose complete prelude is at `at`. */
+/** Returns the payload offset of the frame at offset `at`. The prelude must be complete. */
 export function payloadAt(bytes: Buffer, at: number): number {
   return at + PRELUDE_BYTES + bytes.readUInt32BE(at + 4);
 }
@@ -46,7 +46,10 @@ export function eventTypeOf(headers: Buffer): string {
   return isEvent ? type : FAILURE;
 }
 
-/** Returns the end offset of the value whose type is at `typeAt`, or the end of the headers if the type is unknown. */
+/**
+ * Returns the end offset of a header value. `typeAt` is the offset of its type byte. For an unknown type, returns the
+ * end of the headers.
+ */
 function valueEnd(headers: Buffer, typeAt: number): number {
   const size = VALUE_BYTES[headers[typeAt] ?? VALUE_BYTES.length];
   if (size === undefined || (size < 0 && typeAt + 3 > headers.length)) return headers.length;

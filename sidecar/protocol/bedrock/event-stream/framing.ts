@@ -1,4 +1,4 @@
-// The `EventFraming` of Amazon event streams, through which tool rules read and rewrite them.
+// The `EventFraming` for Amazon event streams. Tool rules use it to read and rewrite those streams.
 
 import type { JsonObject } from '../../json/json.ts';
 import type { EventFraming, FramedDialect } from '../../tool-calls/framing.ts';
@@ -79,7 +79,10 @@ class Frames implements EventFraming {
   }
 }
 
-/** The length that the frame at `at` declares; Infinity if that is cut off or too small. */
+/**
+ * Returns the declared length of the frame at `at`. Returns Infinity if the length field is truncated or its value is
+ * too small.
+ */
 function lengthAt(text: string, at: number): number {
   let length = 0;
   for (let place = at; place < at + 4; place++) length = length * 256 + text.charCodeAt(place);

@@ -23,8 +23,8 @@ const AMAZON_FORMAT = { turns, tools: inFrames(converseTools, 'chunks') };
 const OPENAI_FORMAT = { ...chat, tools: inFrames(chatTools, 'chunks') };
 
 /**
- * Returns the streaming or non-streaming endpoint for a model. A model behind an opaque ARN is assumed to be
- * Anthropic's.
+ * Returns the streaming or non-streaming endpoint for a model. If an opaque ARN hides the model, it is assumed to be an
+ * Anthropic model.
  */
 export function invoke(model: string, stream: boolean): Endpoint {
   const maker = makerOf(model);

@@ -70,7 +70,8 @@ export function generate(model: string, stream: boolean): Endpoint {
   };
 }
 
-// Calls and results are paired by order, as the API does, because clients invent ids for results whose calls have none.
+// Pair calls and results by order, as the API does. Ids are unreliable, because clients invent an id for a result if
+// its call has none.
 
 function toCalls(part: JsonObject): ConversationPiece[] {
   const call = fieldOf(part, 'functionCall');

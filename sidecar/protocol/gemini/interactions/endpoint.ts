@@ -1,5 +1,5 @@
-// The `Endpoint`s for POST /interactions and /decisions, which uses a subset of the same format. Tool calls in their
-// responses are not read.
+// The `Endpoint`s for POST /interactions and POST /decisions. The latter uses a subset of the same format. Tool calls
+// in their responses are not read.
 
 import { UNREADABLE_MODEL } from '../../../../core/call/call.ts';
 import type { Steps } from '../../../../lib/runtime/slices.ts';
@@ -46,7 +46,7 @@ const NO_CAP =
   'Flyball cannot cap an interaction, and the limit is strict: set `generation_config.max_output_tokens`, or give the limit `reserve: Learned`.';
 
 export const interactions = endpointOf(undefined);
-/** A decision has no output tokens. */
+/** Calls to /decisions have no output tokens. */
 export const decisions = endpointOf(0);
 
 function endpointOf(cap: number | undefined): Endpoint {

@@ -59,7 +59,7 @@ const KEYS = new JsonKeyTable([
 ]);
 const GROUNDING_KEYS = new JsonKeyTable(['type', 'count']);
 
-/** The steps with the results of the provider's tools whose input is billed. */
+/** Matches the result steps of provider tools that are billed for their input. */
 const BILLED_STEP = /^(?!google_search_|google_maps_|function_)\w+_result$/;
 
 /** One usage object. `grounding` has the number of queries for each tool. */
@@ -108,7 +108,7 @@ class InteractionUsage implements UsageCollector {
   }
 }
 
-/** The input includes cache reads. The input from the provider's tools, and thoughts, have counts of their own. */
+/** The input count includes cache reads. Provider tool input and thoughts are counted separately. */
 function readReport(scan: JsonScan): Report | undefined {
   const totals = new Map<string, number>();
   const grounding = new Map<string, number>();

@@ -122,7 +122,8 @@ class NativeRequest implements RequestReader<Field> {
   private toOutput(closingBrace: number): OutputField | undefined {
     const { cap } = this;
     const otherOptions = this.otherOptions;
-    // Without a model there may be no member to append to, and Ollama rejects the call.
+    // A body without a model may be an empty object, with no member to append the cap after. Ollama rejects such a call
+    // anyway.
     if (this.model === '') return undefined;
     cap.added ??= { at: closingBrace, before: `,"options":{"${CAP}":`, after: '}' };
     if (otherOptions === undefined) return cap;

@@ -139,7 +139,7 @@ export class LinesReader implements UsageReader {
     this.depth = Math.max(0, this.depth - 1);
     if (this.depth > 0) return;
     const { input, output } = this;
-    // Ollama omits a count of 0. A response that only loads a model has none, and used no tokens.
+    // Ollama omits counts of 0. A response that only loads a model has no counts, because it used no tokens.
     const isReport = this.hasCounts || (this.isLast && this.outputBytes === 0 && this.member !== 'embedding');
     if (isReport && Number.isSafeInteger(input) && Number.isSafeInteger(output))
       this.reported = { inputTokens: input, cacheReadTokens: 0, cacheWriteTokens: 0, outputTokens: output };

@@ -35,8 +35,8 @@ const CHUNK = { ...OUTERMOST, choices: shapeOf(REPORT), x_groq: shapeOf(REPORT) 
 const DELTA = shapeOf({ content: 'text', reasoning: 'text', reasoning_content: 'text', tool_calls: 'text' });
 
 /**
- * Matches a choice whose delta has one text field. A choice with `logprobs` tokens does not match, because they may
- * reveal a tool call.
+ * Matches a choice whose delta has one text field. A choice with `logprobs` tokens does not match, because those tokens
+ * may reveal a tool call.
  */
 const TEXT_DELTA = objectWith(
   `"(?:content|reasoning|reasoning_content)":${TEXT}`,
@@ -56,7 +56,10 @@ export const texts = new TextEvents(
   { repeatsHead: true },
 );
 
-/** A stream of chunks. If requested, `usage` is near the end of every chunk, and is null in all but one. */
+/**
+ * The format of a chat completion stream. If usage was requested, every chunk has a `usage` field near its end. The
+ * field is null in all chunks but one.
+ */
 const CHAT_STREAM: StreamShape = {
   event: shapeOf(CHUNK),
   longEvent: shapeOf({ ...CHUNK, choices: shapeOf({ ...REPORT, delta: DELTA, text: 'text' }) }),
@@ -79,10 +82,10 @@ function createUsageReader(requested: ResponseOptions, head: ResponseHeadInfo): 
 }
 
 /**
- * Collects the usage of a response with several choices. Most servers report it for all choices together, once or
- * cumulatively. llama-server reports each choice separately in a stream, and only the first one in a non-streaming
- * response. Like its own metrics, it counts the prompt for each choice. Its `timings` field identifies it, regardless
- * of the upstream's name.
+ * Collects the usage of a response with several choices. Most servers report the usage of all choices together, either
+ * once or cumulatively. llama-server is different. In a stream it reports each choice separately, and in a
+ * non-streaming response it reports only the first choice. It counts the prompt once per choice, as its own metrics do.
+ * llama-server is recognized by its `timings` field, regardless of the upstream's name.
  */
 class ChoiceUsage implements UsageCollector {
   readonly #choices: number;
@@ -91,7 +94,7 @@ class ChoiceUsage implements UsageCollector {
   #reports = 0;
   #hasTimings = false;
 
-  /** `choices` is how many the request asked for, over all its prompts. */
+  /** `choices` is the number of choices requested, summed over all prompts. */
   constructor(choices: number) {
     this.#choices = choices;
   }

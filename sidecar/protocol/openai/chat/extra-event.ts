@@ -12,7 +12,7 @@ import type { EventFilter } from '../../read-response/stream-reader.ts';
 const LOWER_N = 0x6e;
 
 /**
- * The fields that identify a usage-only chunk. All but the first two carry response content, which a server sends
+ * The fields that identify a usage-only chunk. All but the first two carry response content, so a server sends them
  * whether or not usage was requested.
  */
 const FIELDS = new JsonKeyTable([
@@ -43,11 +43,12 @@ const MAX_BUFFERED_BYTES = MAX_EVENT_BYTES;
 
 /**
  * Removes the extra usage events from one stream. Complete events are forwarded with the chunk in which they arrived.
- * An incomplete event is buffered only while it could be a usage event: until a non-empty `choices` appears, and for at
- * most 64 KiB. This delays no client, because an event takes effect only at its terminating empty line.
+ * An incomplete event is buffered only while it could still be a usage event. Buffering stops when a non-empty
+ * `choices` appears, or after 64 KiB. Clients see no delay, because an event takes effect only at its terminating empty
+ * line.
  */
 export class ExtraEventFilter implements EventFilter {
-  /** The start and end offsets, in the stream, of this chunk's extra events. */
+  /** The extra events in this chunk, as start and end offsets in the stream. */
   private cuts: (readonly [from: number, to: number])[] = [];
   private readonly buffered = new ChunkSpan(MAX_BUFFERED_BYTES);
   /** The stream offset of the buffered bytes; -1 if nothing is buffered. */
@@ -157,7 +158,7 @@ function isUsageChunk(bytes: Buffer, start: number, end: number): boolean {
   return scan.atEnd() && (seen & NEEDED) === NEEDED;
 }
 
-/** Whether a usage chunk may have the next value in this field. */
+/** Whether the next value is what a usage-only chunk would have in this field. */
 function isAtUsualValue(scan: JsonScan, field: (typeof FIELDS.names)[number] | undefined): boolean {
   const first = scan.peek();
   if (field === 'usage') return first === OPEN_OBJECT;

@@ -134,7 +134,7 @@ class ChatRequest implements RequestReader<Field> {
     return undefined;
   }
 
-  /** Consumes a field that reaches a model, or that names one. */
+  /** Consumes a field that contains model input or a model name. */
   private readContent(field: ContentField): Steps<unknown> | undefined {
     const { scan, input } = this;
     switch (field) {
@@ -231,7 +231,10 @@ function* readStreamOptions(scan: JsonScan): Steps<Splice | undefined> {
   return splice;
 }
 
-/** The splice for a body without `stream_options` whose last member ends before the `}` at `at`. */
+/**
+ * Returns the splice that adds `stream_options` to a body that lacks it. `at` is the offset of the closing `}`, which
+ * must follow another member.
+ */
 function addStreamOptions(at: number): Splice {
   return { at, removedBytes: 0, inserted: ',"stream_options":{"include_usage":true}' };
 }

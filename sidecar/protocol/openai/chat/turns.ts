@@ -17,8 +17,8 @@ export const turns: TurnDialect = {
     kind: 'joined',
     toItem: (text, { content, ...last }, isKept) => {
       const part = mapOf(listOf(content).at(-1));
-      // Some clients convert a string to a text part while it has a cache marker. Both forms must produce the same
-      // prompt.
+      // Some clients send a string as a text part for as long as it carries a cache marker. Both forms must produce the
+      // same prompt.
       if (isKept && part.type === 'text')
         return {
           ...last,

@@ -28,7 +28,7 @@ type Name = (typeof NAMES)[number];
 /** An input image takes up to 1,536 tokens, and up to 6,240 more at high fidelity. */
 const PICTURE_TOKENS = { expected: 1_000, most: 8_000 };
 const PARTIAL_IMAGE_TOKENS = 100;
-/** Allowance for the text that some models write while they plan an image, and for the framing of the prompt. */
+/** A token allowance for the prompt's framing, and for the text that some models write while planning an image. */
 const PLAN_TOKENS = 1_000;
 const FRAME_TOKENS = 100;
 const BYTES_PER_TOKEN = 4;
@@ -152,7 +152,9 @@ function read(fields: MediaFields<Name>): MediaRequest | undefined {
   };
 }
 
-/** The model that writes an SVG. A form names it in `svg[model]`, or has `svg` as JSON. */
+/**
+ * Returns the model that generates an SVG. A form request names it in `svg[model]`, or in a JSON-valued `svg` field.
+ */
 function svgAuthorOf(fields: MediaFields<Name>): MediaRequest['otherModels'] {
   const reader = new OtherModelReader();
   reader.add(wordOf(fields.get('svg[model]'), ''), 'helper');
@@ -204,7 +206,7 @@ function createUsageReader(requested: ResponseOptions, head: ResponseHeadInfo): 
   );
 }
 
-/** The sum of the token counts, and of the image tokens among them. */
+/** Adds two usage reports, including their image token counts. */
 function addUsage(a: Usage, b: Usage): Usage {
   return {
     ...addTokens(a, b),

@@ -27,7 +27,7 @@ export function readSvgUsage(scan: JsonScan): Usage | undefined {
   return usage && { ...usage, model: modelIn(scan.again(start, scan.pos)) };
 }
 
-/** The field that names the model of an SVG, in the request and in the report. */
+/** The field that names the SVG model, in both the request and the usage report. */
 export const MODEL = new JsonKeyTable(['model']);
 
 function modelIn(scan: JsonScan): string | undefined {

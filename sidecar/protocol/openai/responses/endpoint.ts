@@ -54,7 +54,10 @@ function createUsageReader(requested: ResponseOptions, head: ResponseHeadInfo): 
 const TOOLS = new JsonKeyTable(['web_search', 'image_gen']);
 const SEARCHES = new JsonKeyTable(['num_requests']);
 
-/** The last reported tokens, and the web searches, images and SVGs that are billed in addition. */
+/**
+ * Collects the last reported token counts. It also collects web searches, images and SVGs, which are billed in
+ * addition.
+ */
 export class ResponseUsage implements UsageCollector {
   private tokens: Usage | undefined = undefined;
   private webSearches: number | undefined = undefined;
@@ -132,8 +135,8 @@ const STATE = {
 } as const;
 
 /**
- * Counts the searches among the output items, because `tool_usage` omits file searches and may be absent. In that case
- * each web search call is billed, except those that only read a page.
+ * Counts the search calls among the output items, because `tool_usage` omits file searches and may be absent. If it is
+ * absent, every web search call is billed, except calls that only read a page.
  */
 const countItem: SearchCount = (type, searches) => {
   if (type === 'web_search_call') searches.webSearches += 1;

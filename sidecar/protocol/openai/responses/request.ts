@@ -141,7 +141,7 @@ class ResponsesRequest implements RequestReader<Field> {
     const { models, hasHelper, imageModel } = this.input.otherModels;
     this.cap.closingBrace = closingBrace;
     const call = toModelCall({
-      // A stored prompt may name the model, which is then known only from the response.
+      // If the model is set in a stored prompt, it is not known until the response arrives.
       model: this.model === '' && this.hasStoredPrompt ? UNREADABLE_MODEL : this.model,
       // Ollama reads 0 as no cap, and OpenAI rejects it.
       maxOutputTokens: tokens ? Math.min(tokens * answers, Number.MAX_SAFE_INTEGER) : undefined,

@@ -37,8 +37,8 @@ export function isAgentTool(tool: JsonObject): boolean {
 }
 
 /**
- * Whether this item asks the agent to run something. If it does not say who runs it, a `call_id` implies that the agent
- * must return a result.
+ * Whether this item asks the agent to run something. If the item does not say who runs it, a `call_id` implies that the
+ * agent must return a result.
  */
 export function isCall(item: JsonObject): boolean {
   const runner = runnerOfItem(item.type);

@@ -21,10 +21,13 @@ const GATEWAY = new JsonKeyTable(['gateway']);
 const GATEWAY_FIELDS = new JsonKeyTable(['user', 'serviceTier']);
 const FALLBACKS = modelPath(['gateway', 'anthropic'], ['models', 'fallbacks']);
 
-/** The id of a tool that runs another model, or an escape that could hide it. */
+/** Matches the id of a tool that runs another model. Also matches any escape that could hide such an id. */
 const ADVISOR = toMarker(/advisor_\d/);
 
-/** How deep in `prompt` a file has its `data`: in a message's content, and in the content of a tool result. */
+/**
+ * The nesting depths in `prompt` at which `data` contains a file. The first is for message content, and the second for
+ * tool result content.
+ */
 const FILE_DEPTHS = [4, 7];
 
 /** Parses a request. `model` and `stream` come from its headers. */

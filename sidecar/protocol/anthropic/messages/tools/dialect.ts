@@ -10,9 +10,9 @@ import { MessageRewriter } from './rewriter.ts';
 export const tools: ToolDialect = {
   ...history,
   name: 'anthropic/messages',
-  // Matches the suffixes of "tool_use" and "partial_json", whose shared first characters make the search faster than
-  // for the full words. "input" finds calls of unknown types, and "incomplete" finds the end of a provider call that is
-  // not counted.
+  // Matches only the endings of "tool_use" and "partial_json". Both endings start with the same characters, so the
+  // search is faster than for the full words. "input" finds calls of unknown types. "incomplete" finds unfinished
+  // provider calls, which must not be counted.
   marker: toMarker(/l_(?:use|json)"|"in(?:put"|complete": ?true)/),
   keepAlive: 'event: ping\ndata: {"type":"ping"}\n\n',
   namesEvents: true,

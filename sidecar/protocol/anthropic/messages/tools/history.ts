@@ -14,7 +14,7 @@ const FORMS: MessageForms = {
 
 export const history: ToolHistory = {
   signatureOf,
-  // The API rejects the result of a toolset's action without the name of the toolset.
+  // The result of a toolset action must include the toolset name, or the API rejects it.
   toResult: ({ id, toolset_name }, content) => ({
     type: 'tool_result',
     tool_use_id: id,

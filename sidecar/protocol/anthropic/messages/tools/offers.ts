@@ -32,7 +32,7 @@ function toolsInMessages(request: RequestDocument): JsonObject[] {
     .filter(isMap);
 }
 
-/** A tool of an unknown type counts as the provider's, so that it is removed if a rule denies it. */
+/** A tool of an unknown type is treated as a provider tool, so that it is removed if a rule denies it. */
 function offerOf(tool: JsonObject): Offer {
   const type = textOf(tool.type ?? 'custom');
   const name = textOf(tool.name ?? familyOf(type) ?? type);
@@ -47,7 +47,7 @@ function offerOf(tool: JsonObject): Offer {
   return { names: namesOfProviderTool(name), isRunByProvider: true, unknownType: runner ? undefined : type };
 }
 
-/** The identifier shared by a tool or a server's toolset, and by references to it. */
+/** Returns the identifier of a tool or an MCP server's toolset. A reference has the same identifier as its target. */
 function idOf({ name, tool_name, server_name, mcp_server_name }: JsonObject): string {
   const server = textOf(server_name ?? mcp_server_name);
   return server === '' ? textOf(tool_name ?? name) : `server ${server}`;
@@ -59,7 +59,8 @@ function removeDanglingReferences(request: RequestDocument, removed: ReadonlySet
   if (request.includes('_reference"'))
     for (const field of ['tools', 'messages'])
       removeReferences(request, field, isGone, { type: 'text', text: NO_TOOL });
-  // The API rejects a list in which every tool is deferred, and no search tool would be left to load them.
+  // Clear `defer_loading` if every tool is deferred. The API rejects such a list, and no search tool is left to load
+  // the tools.
   const tools = mapsOf(request.get('tools'));
   if (tools.length > 0 && tools.every(({ defer_loading }) => defer_loading))
     request.set(

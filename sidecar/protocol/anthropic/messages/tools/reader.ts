@@ -70,7 +70,9 @@ export class MessageReader extends BlockReader {
     return this.stop(index, event).map((call) => ({ ...call, names: [], args: undefined }));
   }
 
-  /** Reads the message in `message_start`. Tool calls made by the model's own code arrive complete in that event. */
+  /**
+   * Reads the message in `message_start`. If the model's own code makes tool calls, they arrive complete in that event.
+   */
   #readMessage({ id, stop_reason, usage, content, container }: JsonObject): ToolCall[] {
     this.id ||= textOf(id);
     this.#container = container ?? this.#container;

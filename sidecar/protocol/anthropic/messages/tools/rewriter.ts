@@ -34,7 +34,7 @@ export class MessageRewriter extends PieceRewriter {
     const message = mapOf(event.message);
     const blocks = this.#blocksOf(message, texts).flatMap(([index, block]) => toEvents(index, block));
     const { stop_reason, container, usage } = message;
-    // A message that is complete in message_start has no message_delta.
+    // If the message is already complete in message_start, no message_delta follows.
     if (typeof stop_reason === 'string')
       this.closing.push({ type: 'message_delta', delta: { stop_reason, container }, usage });
     if (this.isFirst)
@@ -59,7 +59,7 @@ export class MessageRewriter extends PieceRewriter {
     const given = numberOf(event.index);
     const text = texts.get(event);
     if (text !== undefined) {
-      // The block after an incomplete one has the same index.
+      // The provider reuses the index of an incomplete block for the next block.
       if (event.incomplete === true) this.numbers.reuse(given);
       const replaced = event.type === 'content_block_start' ? this.#replace(given, text) : [];
       return replaced.flatMap(([index, block]) => toEvents(index, block));

@@ -1,19 +1,20 @@
-// Anthropic's toolsets, such as the browser. One entry in `tools` declares a family of actions. A call is named by its
-// action, and has the family in `toolset_name`.
+// Supports Anthropic's toolsets, such as the browser. One entry in `tools` declares a family of actions. A call has the
+// action as its name, and the family in `toolset_name`.
 
 import { type JsonObject, mapOf, textOf } from '../../../json/json.ts';
 import type { OfferFilter, ToolCall } from '../../../tool-calls/tool-dialect.ts';
 import { withoutVersion } from '../tool-types.ts';
 import { TOOLSET_ACTIONS } from './toolset-actions.ts';
 
-/** The family of a toolset with this type; undefined for any other tool. */
+/** Returns the toolset family for a tool type, or undefined if the tool is not a toolset. */
 export function familyOf(type: unknown): string | undefined {
   return /^(.+)_toolset$/.exec(withoutVersion(type))?.[1];
 }
 
 /**
  * Adds the toolset family to an action call. `action` is added to its arguments, as in the older `computer` tool, so
- * that one rule covers both. A family's actions form a sequence: the SDK also skips the rest after a failure.
+ * that one rule covers both. The actions of a family form a sequence, because the SDK also skips the remaining actions
+ * after one fails.
  */
 export function toActionCall(call: ToolCall, family: string): ToolCall {
   const action = textOf(call.part.name);
@@ -32,7 +33,8 @@ export function narrowActions(
   keeps: OfferFilter,
 ): JsonObject | undefined {
   const actions = TOOLSET_ACTIONS.get(textOf(toolset.type));
-  // The API rejects action names that a version does not support. Calls for an unknown version are still decided.
+  // Leave an unknown toolset version unchanged, because the API rejects action names that a version does not support.
+  // Rules still apply to its calls.
   if (actions === undefined) return toolset;
   const configs = mapOf(toolset.configs);
   const enabled = Object.keys(actions).filter((action) => mapOf(configs[action]).enabled ?? actions[action]);

@@ -13,7 +13,7 @@ const FORMS: MessageForms = {
 
 export const history: ToolHistory = {
   signatureOf,
-  // The result has no `status`, because most families of models reject that field. Its text says that it failed.
+  // Omit `status`, because most model families reject that field. The result text already says that the call failed.
   toResult: ({ toolUse }, text) => ({
     toolResult: { toolUseId: mapOf(toolUse).toolUseId, content: [{ text }] },
   }),

@@ -39,7 +39,7 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
     removed.has(mapOf(mapOf(toolAddition ?? toolRemoval).tool).name);
   if (request.includes('"toolAddition"') || request.includes('"toolRemoval"'))
     removeReferences(request, 'messages', isGone, { text: NO_TOOL });
-  // A cache point must follow something to cache.
+  // A cache point is valid only if a tool precedes it.
   const tools = kept.filter(({ cachePoint }, at) => !cachePoint || isTool(kept[at - 1] ?? {}));
   if (tools.some(isTool)) {
     request.set('toolConfig', { ...config, tools });

@@ -7,7 +7,9 @@ import type { ModelResponse, ToolCall } from '../../../tool-calls/tool-dialect.t
 import { runnerOfBlock } from './tool-types.ts';
 
 export class ConverseReader extends BlockReader {
-  /** Whether the response has a block that is not assembled, such as an image or the result of a provider's tool. */
+  /**
+   * Whether the response has a block that this reader does not assemble, such as an image or a provider tool result.
+   */
   #lacksPart = false;
 
   override get response(): ModelResponse {
@@ -76,7 +78,7 @@ function addReasoning(known: JsonObject, { text, signature, redactedContent }: J
   return { reasoningText: { text: textOf(before.text) + textOf(text), signature: signed || undefined } };
 }
 
-/** Converts streamed text with citations to the block type that requests use for it. */
+/** Converts streamed text that has citations to the block format used in requests. */
 function withCitations(part: JsonObject): JsonObject {
   const { text, citations } = part;
   return citations === undefined ? part : { citationsContent: { content: [{ text }], citations } };

@@ -59,8 +59,8 @@ function partsOf(turn: readonly JsonObject[]): JsonObject[] {
 }
 
 /**
- * Adds the placeholder signature if needed. Only the first call of a response has a signature, so if that call cannot
- * be restored, the next one gets the placeholder.
+ * Adds the placeholder signature if needed. Only the first call of a response has a signature. If that call cannot be
+ * restored, the next call gets the placeholder instead.
  */
 function withSignature(turn: readonly JsonObject[], { hasUnmarked }: WithheldCalls): readonly JsonObject[] {
   const parts = partsOf(turn);

@@ -10,7 +10,7 @@ import type { Offer, OfferFilter } from '../../../tool-calls/tool-dialect.ts';
 import { fieldOf, nameIn, toSnakeCase } from './spelling.ts';
 import { runnerOfTool } from './tool-types.ts';
 
-/** Returns the request's functionCallingConfig, with normalized names for the fields that tool rules edit. */
+/** Returns the request's functionCallingConfig. The fields that tool rules edit are normalized to one spelling. */
 export function callingOf(request: RequestDocument): JsonObject {
   const calling = mapOf(fieldOf(mapOf(request.get(nameIn(request, 'toolConfig'))), 'functionCallingConfig'));
   return {

@@ -5,8 +5,9 @@ import { isMap, type JsonObject, mapOf, mapsOf, parseExactly, textOf } from '../
 const STEP = /\.([^.[]+)|\[(\d+)\]|\['([^'\\]*)'\]|\["([^"\\]*)"\]/gy;
 
 /**
- * Builds the part that a non-streaming response would contain. The result is ambiguous if a path is invalid or assigned
- * twice, because clients handle that differently: @google/genai leaves reassembly to the agent.
+ * Reassembles fragments into the part that a non-streaming response would contain. The result is marked as ambiguous if
+ * a path is invalid or assigned twice. Clients may disagree in those cases, because @google/genai leaves reassembly to
+ * the agent.
  */
 export function joinPieces(pieces: readonly JsonObject[]): { part: JsonObject; isAmbiguous: boolean } {
   const calls = pieces.map(({ functionCall }) => mapOf(functionCall));
@@ -25,7 +26,7 @@ export function joinPieces(pieces: readonly JsonObject[]): { part: JsonObject; i
   return { part: { ...fields, functionCall: { ...first, args } }, isAmbiguous };
 }
 
-/** `continues` is true if the string at this path was marked as continuing in the next fragment. */
+/** `continues` is true if an earlier fragment marked the string at this path as incomplete. */
 function addValue(args: unknown, arg: JsonObject, continues: boolean): boolean {
   const value =
     arg.stringValue ?? arg.numberValue ?? arg.boolValue ?? ('nullValue' in arg ? null : undefined);
@@ -46,7 +47,7 @@ function enter(parent: unknown, key: string | number, nextKey: unknown): unknown
   return parent[key];
 }
 
-/** Splits a JSON path into keys. Returns none unless the path selects a single value. */
+/** Splits a JSON path into keys. Returns an empty list unless the path selects a single value. */
 function keysOf(path: string): (string | number)[] {
   const steps = [...path.slice(1).matchAll(STEP)];
   if (path !== `$${steps.map(([step]) => step).join('')}`) return [];

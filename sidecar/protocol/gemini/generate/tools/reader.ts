@@ -49,8 +49,8 @@ export class ContentReader extends CallReader {
   }
 
   /**
-   * A fragment continues the open calls whose id and name are compatible with it. Otherwise, a named fragment starts a
-   * new call.
+   * A fragment continues every open call that has a compatible id and name. If no call matches and the fragment has a
+   * name, it starts a new call.
    */
   #readFragment(index: number, piece: JsonObject, { id, name, args, willContinue }: JsonObject): ToolCall[] {
     const fits = (known: JsonObject): boolean =>

@@ -4,7 +4,7 @@ import { type JsonObject, mapOf, mapsOf } from '../../../json/json.ts';
 import { PieceRewriter, type Texts, withTexts } from '../../../tool-calls/call-rewriter.ts';
 import { partsOf } from './reader.ts';
 
-/** Rewrites Gemini responses, each of which ends with the event that has `finishReason`. */
+/** Rewrites Gemini responses. A response ends with the event that has `finishReason`. */
 export class ContentRewriter extends PieceRewriter {
   /**
    * The candidates from the previous response's closing events. Their parts and sources are sent with the next event.

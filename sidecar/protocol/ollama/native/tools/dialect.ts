@@ -13,7 +13,7 @@ export const tools: ToolDialect = {
   ...history,
   name: 'ollama/chat',
   marker: toMarker(new RegExp(`tool_calls"|${SILENT_TOKENS.source}`)),
-  // Clients parse every line, including empty ones. A space just becomes part of the next line.
+  // Use a space, because clients parse every line, including empty ones. The space just becomes part of the next line.
   keepAlive: ' ',
   namesEvents: false,
   hasJsonLines: true,

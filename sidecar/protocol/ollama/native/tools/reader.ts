@@ -6,7 +6,9 @@ import { hasSilentTokens } from '../../../openai/chat/tools/logprobs.ts';
 import { CallReader, toToolCall, type UnfinishedCall } from '../../../tool-calls/call-reader.ts';
 import type { ModelResponse, ToolCall } from '../../../tool-calls/tool-dialect.ts';
 
-/** The parts of the assembled response are the message without its calls, and then each call. */
+/**
+ * The first part of the assembled response is the message without its tool calls. Each call follows as a separate part.
+ */
 export class NativeChatReader extends CallReader {
   readonly #message: Record<string, unknown> = { role: 'assistant', content: '' };
   #awaitsCall = false;

@@ -5,11 +5,13 @@ import { addMessage, merge } from '../../../openai/chat/tools/deltas.ts';
 import { hasSilentTokens } from '../../../openai/chat/tools/logprobs.ts';
 import { PieceRewriter, type Texts } from '../../../tool-calls/call-rewriter.ts';
 
-/** Rewrites Ollama chat responses, each of which ends with the line that has `done`. */
+/** Rewrites Ollama chat responses. A response ends with the line that has `done`. */
 export class NativeChatRewriter extends PieceRewriter {
   /** The message in the previous response's closing line. It is sent with the next line. */
   #carried: Record<string, unknown> | undefined;
-  /** Notices follow all the text of their response, so that they mark where it ends. */
+  /**
+   * The pending notices. They are sent after all the text of a response, so that they mark the end of that response.
+   */
   #notices = '';
 
   protected rewriteEvent(given: JsonObject, texts: Texts): JsonObject[] {

@@ -25,7 +25,8 @@ export const history: ToolHistory = {
     return { role: 'tool', tool_call_id: call.id, content };
   },
   toStored(call) {
-    // `extra_content` has Gemini's signature, which may cover the arguments.
+    // Keep the call intact if it has `extra_content`. That field holds Gemini's signature, which may cover the
+    // arguments.
     if (call.extra_content !== undefined) return call;
     if (isMap(call.custom)) return { ...call, custom: { ...call.custom, input: '' } };
     return { ...call, function: { ...mapOf(call.function), arguments: '{}' } };

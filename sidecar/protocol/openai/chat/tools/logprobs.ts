@@ -9,7 +9,7 @@ import { type JsonObject, mapOf, mapsOf, textOf } from '../../../json/json.ts';
  */
 export const SILENT_TOKENS = /logprobs":[[{](?<=""\},"\w+":\w+,"logprobs":.)/;
 
-/** Whether `logprobs` has tokens that are not the text of this message or delta. */
+/** Whether `logprobs` contains tokens that do not appear in the text of this message or delta. */
 export function hasSilentTokens(logprobs: unknown, message: JsonObject): boolean {
   const tokens = mapsOf(mapOf(logprobs).content ?? logprobs).map(({ token }) => textOf(token));
   return tokens.length > 0 && !Object.values(message).includes(tokens.join(''));

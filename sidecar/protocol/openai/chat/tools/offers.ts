@@ -24,7 +24,7 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
   return narrowTools(request, narrow, ['tool_choice', 'parallel_tool_calls']) && choice === 'required';
 }
 
-/** Passes the tools that a request offers outside of `tools` to the filter. */
+/** Passes the filter any tools that the request offers outside the `tools` field. */
 function showOtherOffers(request: RequestDocument, keeps: OfferFilter): void {
   // Models that accept this field always run a web search.
   if (isMap(request.get('web_search_options')))

@@ -27,7 +27,10 @@ const COMPLETE_FINISH_REASONS: ReadonlySet<unknown> = new Set(['tool_calls', 'fu
  * call.
  */
 export class ChatReader extends CallReader {
-  /** All calls in a choice stay unfinished until the choice ends, and no fragments are retained. */
+  /**
+   * The limit is higher here, because all calls in a choice stay unfinished until the choice ends. This reader retains
+   * no fragments.
+   */
   protected override readonly maxUnfinished = MAX_CALLS;
   readonly #message: Record<string, unknown> = { role: 'assistant' };
   #hasChoices = false;
@@ -98,8 +101,9 @@ export class ChatReader extends CallReader {
   }
 
   /**
-   * Finds the open call that a delta continues. An id takes precedence over an index, unless the delta names a tool. A
-   * delta with neither continues the last call without an index, or else the last call.
+   * Finds the open call that a delta continues. An id takes precedence over an index, unless the delta names a tool. If
+   * the delta has neither, it continues the last call that has no index. If there is no such call, it continues the
+   * last call.
    */
   #openCallOf(choice: number, key: unknown, delta: JsonObject): UnfinishedCall | undefined {
     const own = this.unfinished(choice).filter((open) => (open.key === LEGACY) === (key === LEGACY));
@@ -126,8 +130,8 @@ export function mayContinue({ part, args }: ToolCall): boolean {
 }
 
 /**
- * Whether a choice is from a non-streaming response. Some servers add an empty delta to a non-streaming response, and
- * the message so far to a delta.
+ * Whether a choice is from a non-streaming response. The fields alone are not conclusive: some servers add an empty
+ * `delta` to a non-streaming response, and some add the `message` so far to a stream chunk.
  */
 export function isPlain({ object }: JsonObject, { message, delta }: JsonObject): boolean {
   if (!isMap(message) || !isMap(delta)) return isMap(message);
@@ -151,7 +155,7 @@ function beginsAnother(call: JsonObject, delta: JsonObject): boolean {
   return beginsArguments && Boolean(known.arguments) && toArguments(known.arguments) !== undefined;
 }
 
-/** Whether these are arguments whose id and index match no named call. */
+/** Whether this part contains arguments that belong to no named call, by either id or index. */
 function isStray(part: JsonObject): boolean {
   return !mapOf(part.function ?? part.custom).name;
 }

@@ -1,4 +1,5 @@
-// Rewrites a chat completion, adding notices to its content. The allowed calls follow them, each in one chunk.
+// Rewrites a chat completion, adding notices to its content. The allowed calls are sent after the notices, each in a
+// single chunk.
 
 import { isMap, type JsonObject, mapOf, mapsOf, numberOf } from '../../../json/json.ts';
 import { CallRewriter } from '../../../tool-calls/call-rewriter.ts';
@@ -11,7 +12,7 @@ import { isPlain, mayContinue } from './reader.ts';
 export class ChatRewriter extends CallRewriter {
   /** The number of calls that the agent has received, by choice. */
   readonly #callCounts = new Map<number, number>();
-  /** The joined message of non-streaming responses, by choice. */
+  /** For each choice, the message merged from all non-streaming responses so far. */
   readonly #messages = new Map<number, Record<string, unknown>>();
 
   constructor(id: string, callsBefore: number, details = 0) {
@@ -121,8 +122,8 @@ function withoutTokens(choice: JsonObject, message: unknown, notices: Notices): 
 
 /**
  * Returns the part to forward for an allowed call. If the server gives two calls the same id and index, malformed
- * arguments may contain fragments of a withheld call. They are replaced with other invalid JSON, so that the agent does
- * not run the tool with no arguments.
+ * arguments may contain fragments of a withheld call. Such arguments are therefore replaced. The replacement is also
+ * invalid JSON, so that the agent does not run the tool with no arguments.
  */
 function toOwn(call: ToolCall, notices: Notices): JsonObject {
   const { part, args } = call;

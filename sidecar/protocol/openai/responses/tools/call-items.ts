@@ -1,4 +1,4 @@
-// The item types with which a response asks the agent to run something.
+// The output item types that ask the agent to run something.
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import { type JsonObject, textOf, toArguments } from '../../../json/json.ts';
@@ -15,7 +15,7 @@ type CallItem = {
    * result.
    */
   readonly lacksErrorResult?: true;
-  /** Empty fields that replace the arguments; absent if the API accepts no call without real ones. */
+  /** Empty fields that replace the arguments. Absent if the API requires real arguments for this call type. */
   readonly blank?: JsonObject;
 };
 
@@ -85,7 +85,7 @@ const UNKNOWN_CALL: CallItem = {
   lacksErrorResult: true,
 };
 
-/** Extracts the arguments of a call that has them as top-level fields, next to its metadata. */
+/** Extracts the arguments from a call type that stores them as top-level fields, next to its metadata. */
 function ownFieldsOf({ type, id, call_id, status, execution, caller, ...fields }: JsonObject): JsonObject {
   return fields;
 }

@@ -10,8 +10,9 @@ import { ResponseRewriter } from './rewriter.ts';
 export const tools: ToolDialect = {
   ...history,
   name: 'openai/responses',
-  // Finds "_call", the "call_id" of a call of an unknown type, and "num_requests", the count of web searches. A pattern
-  // that starts with the underscore is three times slower, because every event has several.
+  // Matches three strings: "_call", "call_id" (for calls of unknown types) and "num_requests" (the web search count).
+  // The pattern does not start with the underscore, because every event has several and the search would be three times
+  // slower.
   marker: toMarker(/call(?:["_](?<=_call.)|_id"(?<="call_id"))|quests"(?<=_requests"): ?[1-9]/),
   listsCallsAgain: true,
   // Codex does not count an SSE comment as activity.

@@ -38,8 +38,8 @@ export const history: ToolHistory = {
     const choice = mapOf(request.get('tool_choice'));
     if (request.get('tool_choice') !== 'auto')
       request.set('tool_choice', choice.type === 'allowed_tools' ? { ...choice, mode: 'auto' } : undefined);
-    // Reasoning that is neither stored nor returned encrypted cannot be sent back, and neither can the ids that depend
-    // on it.
+    // Reasoning can be sent back only if the provider stored it or returned it encrypted. Otherwise, drop the reasoning
+    // and the item ids that depend on it.
     const isLost =
       request.get('store') === false && parts.some((item) => isReasoning(item) && !item.encrypted_content);
     const output = isLost
@@ -90,8 +90,8 @@ function restoreItem(item: JsonObject, withheld: WithheldCalls): Piece[] {
 }
 
 /**
- * Removes the id from a function call if the client has dropped the reasoning of its response. The API requires that
- * reasoning for a call with an id.
+ * Removes the id from a function call if the client has dropped the reasoning that came with it. The API accepts a call
+ * with an id only together with that reasoning.
  */
 function fitCall(call: JsonObject, input: readonly JsonObject[]): JsonObject {
   const isOutput = (item: JsonObject): boolean =>
@@ -101,8 +101,9 @@ function fitCall(call: JsonObject, input: readonly JsonObject[]): JsonObject {
 }
 
 /**
- * Adds a notice whose call is no longer stored. The API rejects reasoning without its following item, and ids that it
- * did not issue.
+ * Adds a notice as a plain assistant message, because its withheld call is no longer stored. The notice's id and the
+ * preceding reasoning are dropped. The API rejects ids that it did not issue, and reasoning that lacks its following
+ * item.
  */
 function addForgotten(input: JsonObject[], notice: JsonObject): void {
   while (isReasoning(input.at(-1) ?? {})) input.pop();

@@ -51,8 +51,8 @@ function narrowInput(request: RequestDocument, narrow: Narrow): void {
 }
 
 /**
- * Keeps deferred tools and the tool search consistent. The API rejects deferred tools without a tool search, and a
- * hosted tool search without deferred tools. For the return value, see `narrowTools`.
+ * Keeps deferred tools and the tool search consistent. The API rejects deferred tools if there is no tool search. It
+ * also rejects a hosted tool search if there are no deferred tools. For the return value, see `narrowTools`.
  */
 function fitSearch(request: RequestDocument): boolean {
   const tools = mapsOf(request.get('tools'));

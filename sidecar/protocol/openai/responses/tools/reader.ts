@@ -17,8 +17,8 @@ function isRunning({ status }: JsonObject): boolean {
 }
 
 /**
- * Reads the tool calls of a Responses API response. The part of an unfinished call contains only an id until an event
- * other than arguments arrives.
+ * Reads the tool calls of a Responses API response. If only argument events have arrived for a call so far, its part
+ * contains just an id.
  */
 export class ResponseReader extends CallReader {
   readonly #closedIds = new Set<unknown>();
@@ -37,8 +37,8 @@ export class ResponseReader extends CallReader {
   }
 
   /**
-   * Returns the unfinished calls. Arguments without a call, and a repeated start of a finished call, are reported as
-   * stray calls.
+   * Returns the unfinished calls. Two cases are reported as stray calls: arguments that belong to no call, and a second
+   * start event for a finished call.
    */
   override end(): ToolCall[] {
     return this.unfinished().flatMap(({ part, index, pieces }): ToolCall[] =>
@@ -66,8 +66,8 @@ export class ResponseReader extends CallReader {
   }
 
   /**
-   * The calls that may own arguments with an unseen id and index: open calls with no conflicting index, or else a call
-   * that has not started yet.
+   * Returns the candidate calls for arguments whose id and index have not been seen before. The candidates are the open
+   * calls without a conflicting index. If there are none, opens a new call.
    */
   #mayOwn(id: unknown, index: unknown): UnfinishedCall[] {
     const calls = this.unfinished().filter((call) => index === undefined || call.index === undefined);
@@ -82,7 +82,7 @@ export class ResponseReader extends CallReader {
     );
   }
 
-  /** Reads a complete response object. Some servers send output items only there. */
+  /** Reads a complete response object. Some servers send output items only in that object, without separate events. */
   #readResponse(event: JsonObject): ToolCall[] {
     const response = mapOf(event.response ?? event);
     this.id ||= textOf(response.id);
@@ -128,7 +128,10 @@ export class ResponseReader extends CallReader {
   }
 }
 
-/** The calls that best match an event's id and index. llama-server has no index, and a `call_id` as the `item_id`. */
+/**
+ * Returns the calls that best match an event's id and index. llama-server sends no index, and puts the `call_id` in
+ * `item_id`.
+ */
 function bestFits(
   calls: readonly UnfinishedCall[],
   { id, call_id }: JsonObject,

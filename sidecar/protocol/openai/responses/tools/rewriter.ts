@@ -14,8 +14,8 @@ export const LAST_TYPE = /^response\.(?:completed|incomplete|failed|done|cancell
 
 export class ResponseRewriter extends CallRewriter {
   /**
-   * The replacement for each call in the current response's output: a notice, or nothing. Undefined for an allowed
-   * call.
+   * Maps each call in the current response to the items that replace it. A withheld call maps to a notice or to an
+   * empty list. An allowed call maps to undefined.
    */
   readonly #shown = new Map<JsonObject, JsonObject[] | undefined>();
   /** The output of earlier responses. */

@@ -10,8 +10,8 @@ function keyOf(item: JsonObject): unknown {
 }
 
 /**
- * For each item of `output`, finds the item of `streamed` that it repeats, if any: the first unmatched one with its key
- * and content, else with its content, else with its key.
+ * Matches each item of `output` to the item of `streamed` that it repeats, if any. It picks the first unmatched item
+ * that has the same key and content. Failing that, it matches by content alone, and then by key alone.
  */
 export function repeatedItems(
   output: readonly JsonObject[],
@@ -30,7 +30,7 @@ export function repeatedItems(
   return found;
 }
 
-/** Everything in an item that a decision depends on. */
+/** Serializes the fields of an item that can affect a decision. */
 function contentOf(item: JsonObject): string {
   return JSON.stringify([item.type, item.namespace, item.name, argumentsOf(item)]);
 }

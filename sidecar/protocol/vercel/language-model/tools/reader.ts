@@ -9,7 +9,7 @@ import { runnerOfPart } from './tool-types.ts';
 
 const TEXT_EVENT = /^(text|reasoning)-(?:start|delta|end)$/;
 
-/** The other parts that a later prompt repeats. */
+/** The other part types that are repeated in later prompts. */
 const REPEATED: ReadonlySet<unknown> = new Set(['text', 'reasoning', 'file', 'reasoning-file', 'custom']);
 
 /** Reads the tool calls of a response, and assembles its parts in the format of a prompt. */
