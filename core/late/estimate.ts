@@ -1,4 +1,4 @@
-// The provisional charge for a call whose usage is not known yet, and the buckets that it applies to.
+// Computes a provisional charge for a call whose usage is not known yet, and finds the buckets to charge.
 
 import { bucketOfCall } from '../budgets/budget-name.ts';
 import type { Call } from '../call/call.ts';
@@ -19,7 +19,10 @@ export type ReservedPart = {
   readonly group: ModelGroup | undefined;
 };
 
-/** A running call's usage so far, and its current reservation under learned limits. */
+/**
+ * The progress of a running call. `used` is its usage so far, and `held` is the amount that it currently reserves under
+ * learned limits.
+ */
 export type CallProgress = { readonly used: CostVector; readonly held: CostVector };
 
 const METERED_POSITIONS = [

@@ -18,7 +18,7 @@ import type { BucketName } from '../key/durable-usage.ts';
 /** The version of stored jobs, notes and corrections. */
 export const LATE_FORMAT = 1;
 
-/** Maximum number of open jobs per namespace or state folder. Also the maximum number of notes. */
+/** Maximum number of open jobs per namespace or state folder. The same limit applies to the notes in a `LateStore`. */
 export const MAX_OPEN_JOBS = 4_096;
 
 /** After this long, an open job may be closed and charged its estimate. */
@@ -39,9 +39,9 @@ export type LateCaller = Pick<Call, (typeof CALLER_FIELDS)[number] | 'userVerifi
 /** One bucket that was charged the estimate. */
 export type LateCharge = {
   readonly bucket: BucketName;
-  /** The position of its unit in a cost vector. */
+  /** The index of the bucket's unit in a cost vector. */
   readonly unitIndex: number;
-  /** Which models the bucket counts. Set only if the call can run several models. */
+  /** The group of models that count towards this bucket. Set only if the call can run several models. */
   readonly group?: Omit<ModelGroup, 'buckets'> | undefined;
 };
 
@@ -52,7 +52,7 @@ export type LateCall = {
   /** The amounts charged to each bucket in `charges`. */
   readonly estimate: CostVector;
   readonly charges: readonly LateCharge[];
-  /** JSON data with which the call's front end prices the usage. It contains no prompt and no key. */
+  /** JSON data that the call's front end needs to price the usage. It contains no prompt and no key. */
   readonly details?: unknown;
 };
 

@@ -1,9 +1,10 @@
-// The port for storing open jobs: in a state folder, or at the control plane for one namespace.
+// The interface for storing open jobs. Jobs are stored either in a state folder or, per namespace, at the control
+// plane.
 
 import type { Correction } from '../budgets/correction.ts';
 import type { LateJob } from './late-job.ts';
 
-/** Identifies a job or a note in a store: a digest of the provider's address and its id. */
+/** The format of a store key. A key is a digest of the provider's address and the id of the job or note. */
 export const LATE_KEY = /^[0-9a-f]{32}$/;
 
 /**
@@ -52,8 +53,9 @@ export interface LateStore {
   /** The open job with this key, if any. */
   get(key: string): Promise<LateJob | undefined>;
   /**
-   * Deletes a job and queues its corrections, atomically. Each correction is then applied at most once, by a process
-   * that enforces its limit. Resolves to true for exactly one claim on each job.
+   * Atomically deletes a job and queues its corrections. Each correction is then applied at most once, by a process
+   * that enforces the corrected limit. If several callers try to close the same job, exactly one `claim` resolves to
+   * true.
    */
   close(closing: Closing): Promise<boolean>;
   /** Stores a note, and deletes the oldest if there are too many. */

@@ -1,4 +1,4 @@
-// An open job as `flyball usage` and the admin API list it.
+// The representation of an open job in the output of `flyball usage` and the admin API.
 
 import { totalInputTokens } from '../call/counted-tokens.ts';
 import { isNonNegativeInteger, listOf, mapOf } from '../common/plain-value.ts';

@@ -45,8 +45,9 @@ export class ListedModels {
 }
 
 /**
- * The glob, plus variants without the affixes that requests add to a listed name: a date, the geography and revision at
- * Bedrock, a variant at OpenRouter, or the owner of a fine-tuned model. The list has all names in lower case.
+ * Returns the glob, plus variants without the prefixes and suffixes that requests add to a listed model name. These are
+ * a date, a Bedrock geographic prefix and revision, an OpenRouter variant, and the owner of a fine-tuned model. Names
+ * in the price list are lowercase.
  */
 function formsOf(glob: string): string[] {
   const lower = glob.toLowerCase();

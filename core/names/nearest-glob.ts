@@ -36,7 +36,8 @@ export function nearestGlob(glob: string, names: readonly string[]): string | un
 }
 
 /**
- * The sequences of consecutive whole words in a name, restricted to prefixes or suffixes if the glob is anchored there.
+ * Returns every run of consecutive words in a name. If the glob is anchored at the start or end, only prefixes or
+ * suffixes are returned.
  */
 function spansOf(name: string, isAtStart: boolean, isAtEnd: boolean): string[] {
   const words = [...name.matchAll(/[a-z0-9]+/gi)];

@@ -9,13 +9,14 @@ const MIN_LENGTH = 4;
 /** Bounds the search. No provider has a longer name. */
 const MAX_LENGTH = 64;
 /**
- * Common path and upstream names to exempt, because they are one edit away from the providers `modal` and `modelis`.
+ * Common path and upstream names that are not reported as typos, although they are one edit away from the providers
+ * `modal` and `modelis`.
  */
 const COMMON_WORDS = ['model', 'models'];
 
 /**
- * The provider, or glob of providers, that was probably meant. Returns undefined if `written` matches a provider, or
- * looks like the name of one of the user's own upstreams, such as `github` or `openai2`.
+ * Returns the provider name or provider glob that the user probably meant. Returns undefined if `written` already
+ * matches a provider, or looks like a user-defined upstream such as `github` or `openai2`.
  */
 export function nearestProvider(written: string): string | undefined {
   if (written.length < MIN_LENGTH || written.length > MAX_LENGTH || COMMON_WORDS.includes(written))

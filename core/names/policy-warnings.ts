@@ -12,7 +12,7 @@ import { type WrittenName, writtenNames } from './written-names.ts';
 /** The names that exist where a policy applies. */
 export type KnownNames = {
   readonly listedModels: Pick<ListedModels, 'lookUp'>;
-  /** The models of recent calls, which include deployments and the user's own models. */
+  /** The model names seen in recent calls, including deployment names and the user's own models. */
   readonly usedModels: readonly string[];
   readonly agents: readonly string[];
   /** The values of each label. */
@@ -21,7 +21,7 @@ export type KnownNames = {
   readonly isComplete: boolean;
 };
 
-/** Bounds the searches for similar names, and the size of a status. */
+/** Caps the number of warnings. This bounds both the search for similar names and the size of the resource's status. */
 const MAX_WARNINGS = 10;
 
 /**

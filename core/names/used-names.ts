@@ -5,7 +5,7 @@ import type { HistoryQuery, HistoryRow } from '../history/usage-history.ts';
 /** The lookback window. It is long enough to include an agent that runs once a week. */
 const RECENT_MS = 8 * 24 * 3_600_000;
 
-/** The query whose rows name each namespace, agent and model of the eight days before `wallMs`. */
+/** Builds a history query that lists each namespace, agent and model seen in the eight days before `wallMs`. */
 export function recentNamesQuery(wallMs: number): HistoryQuery {
   return { fromMs: wallMs - RECENT_MS, toMs: wallMs + 1, by: ['namespace', 'agent', 'model'] };
 }

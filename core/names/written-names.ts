@@ -5,7 +5,7 @@ import type { Limit, Policy } from '../policy/policy.ts';
 import { textsIn } from '../policy/when/when.ts';
 import { parseKeyGlobs } from '../stops/key-globs.ts';
 
-/** A name or a glob, and the path of the field that has it. */
+/** A name or glob in a policy, with the path of its field. */
 export type WrittenName = { readonly path: string; readonly glob: string } & (
   | { readonly kind: 'model' | 'upstream' | 'agent' | 'label' }
   | { readonly kind: 'label-value'; readonly label: string }
@@ -61,7 +61,10 @@ function namesInLimit(
   ];
 }
 
-/** The names in a key part and its glob. Other parts, such as users and tags, can have any value. */
+/**
+ * Returns the names that a key part and its glob refer to. Parts such as users and tags are skipped, because they can
+ * have any value.
+ */
 function namesOfPart(part: string, glob: string | undefined, path: string): WrittenName[] {
   if (part === 'model' || part === 'agent') return glob === undefined ? [] : [{ kind: part, path, glob }];
   if (!part.startsWith(LABEL)) return [];

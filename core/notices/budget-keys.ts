@@ -9,9 +9,9 @@ import type { LimitsSource } from '../view/limit-view.ts';
 export const KEYS_OF_STEP = 2_000;
 
 /**
- * Calls `begin` for each budget, and the function that it returns for each of the budget's keys. Yields after every
- * KEYS_OF_STEP keys, and returns the number of keys. Keys may be added or removed between steps. `rules` replaces the
- * enforced budgets with other rules.
+ * Calls `begin` once per budget. `begin` returns a callback, which is then called for each of that budget's keys.
+ * Yields after every KEYS_OF_STEP keys, and returns the number of keys. Keys may be added or removed between steps.
+ * Pass `rules` to iterate over those rules instead of the enforced budgets.
  */
 export function* walkBudgets(
   source: LimitsSource,

@@ -1,4 +1,5 @@
-// Creates budget notices: one per key, for the highest `warnAt` threshold that it has reached or for being exhausted.
+// Creates budget notices, one per key. The notice reports either that the key is exhausted, or the highest `warnAt`
+// threshold that it has reached.
 
 import { toTimestamp } from '../common/timestamp.ts';
 import { policyLabel } from '../denial/denial.ts';
@@ -20,7 +21,7 @@ export type BudgetContext = {
 /** The level for an exhausted budget, above all `warnAt` thresholds. */
 const USED_UP = 100;
 
-/** The keys at one threshold: their count, and the first few. */
+/** The keys that have reached one threshold: how many there are, and the first few of them. */
 type Level = {
   readonly rule: LimitRule;
   readonly percent: number;
@@ -28,7 +29,10 @@ type Level = {
   readonly first: KeyStatus[];
 };
 
-/** Reads every key of every budget in the steps of `walkBudgets`. Returns the notices and the number of keys. */
+/**
+ * Reads every key of every budget, yielding between steps as `walkBudgets` does. Returns the notices and the number of
+ * keys.
+ */
 export function* toBudgetNotices(
   source: LimitsSource,
   context: BudgetContext,
@@ -43,7 +47,7 @@ export function* toBudgetNotices(
   return { notices: read.flatMap((levels) => toNotices(levels, context)), keys };
 }
 
-/** A level that more than MAX_SINGLE keys have reached gets one summary notice. */
+/** If more than MAX_SINGLE keys have reached a threshold, they share one summary notice. */
 function toNotices(levels: readonly Level[], context: BudgetContext): Notice[] {
   // Include keys at higher levels. Otherwise keys that reach this level later would trigger a new flood of individual
   // notices.
@@ -85,7 +89,7 @@ function toNotice(entry: KeyStatus, percent: number, context: BudgetContext): No
       ...toKeyByPart(rule, entry.key),
       ...(verifiedUser && { verified_user: verifiedUser }),
     },
-    // A key that got a top-up and has spent that too gets a new notice.
+    // If a key receives a top-up and spends that too, it gets a new notice.
     occasion: `${common.occasion} ${whole}`,
     cause: `The budget ${ruleLabel(rule)}${whose} ${state}: ${used}.`,
   };

@@ -5,10 +5,10 @@ import { type LimitRule, policyOf } from '../policy/plan.ts';
 import type { LimitsSource } from '../view/limit-view.ts';
 import { walkBudgets } from './budget-keys.ts';
 
-/** The usage of one rule. `share` is the used fraction of its most used key; 1 if any key is exhausted. */
+/** The usage of one rule. `share` is the highest used fraction among the rule's keys, or 1 if any key is exhausted. */
 export type RuleUsage = { readonly rule: LimitRule; readonly policy: string; share: number };
 
-/** Reads the usage of each rule, in the steps of `walkBudgets`. */
+/** Reads the usage of each rule, yielding between steps as `walkBudgets` does. */
 export function* readRuleUsage(source: LimitsSource, rules: LimitRule[]): Generator<undefined, RuleUsage[]> {
   const uses: RuleUsage[] = [];
   yield* walkBudgets(

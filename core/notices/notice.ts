@@ -1,7 +1,7 @@
 // A notice: a condition that people should know about while it lasts. Notices are derived from the state of budgets and
 // stops, so every process that sees the same state creates the same notices.
 
-/** The severity of each kind. A kind's name is also the name of its alert, and of its section in the runbook. */
+/** The severity of each notice kind. The kind is also used as the alert name and as the section name in the runbook. */
 export const NOTICE_KINDS = {
   FlyballBudgetWarning: 'info',
   FlyballBudgetUsedUp: 'warning',
@@ -34,7 +34,7 @@ export type Notice = {
   readonly ending?: string;
 };
 
-/** Expands `VERB FLAGS` into the full CLI command that targets the process managing budgets and stops. */
+/** Expands `VERB FLAGS` into a full CLI command. The command targets the process that manages budgets and stops. */
 export type ToCommand = (words: string) => string;
 
 /** An id shared by notices with the same kind and labels. */

@@ -1,5 +1,5 @@
-// Notices about runaways that are not stopped. There is no state that indicates whether a runaway is continuing, so
-// each notice lasts for a fixed time after its last report.
+// Notices about runaway agents that were detected but not stopped. No state indicates whether a runaway is still going,
+// so each notice lasts for a fixed time after the last report.
 
 import { RUNAWAY_RULES } from '../runaways/runaway-rules.ts';
 import type { Notice } from './notice.ts';

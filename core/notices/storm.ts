@@ -1,4 +1,5 @@
-// Summarizes many notices of one group as one. The summary is sent again each time their count gains a digit.
+// Replaces many notices of one group with a single summary. The summary is sent again each time the count reaches the
+// next power of ten.
 
 import { HOUR_MS } from '../history/hour-sum.ts';
 import { withCommas } from '../page/sentences.ts';
@@ -26,8 +27,8 @@ export function toExamples(names: readonly string[], count: number): string {
 }
 
 /**
- * In each namespace with many notices, replaces them with one summary. All must be of one kind. `words` is the text
- * after the count.
+ * If a namespace has many notices, replaces them with one summary. All notices must be of the same kind. `words` is the
+ * text that follows the count in the summary.
  */
 export function summarizeByNamespace(
   notices: readonly Notice[],

@@ -17,8 +17,8 @@ export type BudgetLoss = {
 };
 
 /**
- * Describes the loss and how to resolve it. The command includes the key only if there is exactly one and `mayNameKey`
- * is set.
+ * Describes the loss and how to resolve it. The suggested command includes the budget key only if the loss affects
+ * exactly one key and `mayNameKey` is set.
  */
 export function describeLoss(
   { writeOffs }: BudgetLoss,

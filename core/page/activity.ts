@@ -13,7 +13,7 @@ import type { ActionHistory, PolicyEdit } from './page-source.ts';
 import { describeAmount, describeTarget, describeTime, fromAuthor } from './sentences.ts';
 import { isTime, namespaceOfPolicy, sees, toTime, type ViewerContext } from './viewer-context.ts';
 
-/** An action, whose text is built only if it is shown. */
+/** An action in the Activity view. Its text is built lazily, only if the row is shown. */
 type ActionEntry = {
   readonly atMs: number;
   readonly namespace: string | undefined;
@@ -23,8 +23,8 @@ type ActionEntry = {
 };
 
 /**
- * The visible actions from `offset` on, newest first, and their total number. With `agent`: only actions about that
- * agent.
+ * Returns the visible actions, newest first and starting at `offset`, and their total count. If `agent` is set, only
+ * actions about that agent are included.
  */
 export function toActionRows(
   history: ActionHistory,
@@ -45,8 +45,8 @@ export function toActionRows(
       .flatMap(toBudgetEntries),
     ...history.stops.map((action) => toStopEntry(action, context)),
   ]
-    // Validate timestamps, because on a single machine an agent can write to the files that these actions are read
-    // from.
+    // Validate timestamps. These actions are read from files, and on a single machine an agent can write to those
+    // files.
     .filter(({ atMs }) => isTime(atMs))
     .filter((entry) => sees(context, entry.namespace) && isAbout(entry))
     .reverse()

@@ -16,7 +16,10 @@ export type LimitedDecision = {
   readonly subject: string;
   /** The reason of a denial. */
   readonly reason?: Reason | undefined;
-  /** For a denied call the announced wait, or 0 if waiting does not help. For a held call the time that it waited. */
+  /**
+   * For a denied call, the wait reported to the caller, or 0 if waiting does not help. For a held call, how long it
+   * waited.
+   */
   readonly waitMs: number;
   /** See `policyLabel`; '' if no policy decided. */
   readonly policy: string;
@@ -24,7 +27,7 @@ export type LimitedDecision = {
   readonly limit: string;
   /** The details of the violated limit, for a denial. */
   readonly violation?: Violation | undefined;
-  /** One plain sentence of the denial; '' if it has none. */
+  /** A one-sentence explanation of the denial, or '' if there is none. */
   readonly detail: string;
 };
 

@@ -59,8 +59,8 @@ export function toAgentView(
 }
 
 /**
- * The cause that blocks this agent, narrowed to its own approval request and key if the cause is shared. A stop is not
- * narrowed, because the Resume button lifts it for all agents.
+ * Finds the cause that blocks this agent. If the cause blocks several agents, it is narrowed to this agent's approval
+ * request and key. A stop is not narrowed, because the Resume button lifts it for all agents.
  */
 function findOwnCause({ namespace, name }: NamedAgent, { blocked, agents, state, limits, context }: Scene) {
   const place = toNameKey(namespace, name);
@@ -76,8 +76,8 @@ function findOwnCause({ namespace, name }: NamedAgent, { blocked, agents, state,
 }
 
 /**
- * The limits that count the agent's calls together with those of others, and unused limits that will count them. Most
- * used first. Whether a policy with selectors applies is known only to the agent's sidecars.
+ * Finds the limits that this agent shares with other agents, most used first. Unused limits are included if they will
+ * count the agent's calls. Only the agent's sidecars know whether a policy with selectors applies to it.
  */
 function findSharedLimits({ namespace, name }: NamedAgent, { limits, state, agents }: Scene): LimitRow[] {
   const { pod, policiesWithSelectors, savedNote } = state;

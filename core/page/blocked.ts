@@ -42,15 +42,15 @@ export function toBlocked(cause: BlockCause, context: ViewerContext): Blocked {
   return { agents: agents.slice(0, 3), count: agents.length, state, ...toLine(cause, sentenceContext) };
 }
 
-/** Sorts approval requests first, then by the soonest end. */
+/** Sorts approval requests first, and the rest by end time, soonest first. */
 export function compareCauses(a: BlockCause, b: BlockCause): number {
   const rank = ({ state, agents }: BlockCause): number => (state === 'asks' ? 0 : agents.length > 0 ? 1 : 2);
   return rank(a) - rank(b) || (a.untilMs === b.untilMs ? 0 : a.untilMs - b.untilMs);
 }
 
 /**
- * The approval requests, decided or not, that a row's id refers to. Excludes requests that were opened after the row
- * was rendered, or were outside its view.
+ * Returns the approval requests that a row id refers to, whether or not they are decided. A request is excluded if it
+ * was opened after the row was rendered, or was not part of the row's view.
  */
 export function requestsOf(id: string, all: readonly Approval[], { toId }: ViewerContext): Approval[] {
   const [scope, from, to] = id.split('.');
@@ -64,8 +64,8 @@ export function requestsOf(id: string, all: readonly Approval[], { toId }: Viewe
 }
 
 /**
- * The scopes of a request, narrowest first: the view of one agent, of one namespace, or of all that the viewer may
- * read.
+ * Returns the views in which a request appears, narrowest first: its agent, its namespace, and everything that the
+ * viewer may read.
  */
 function scopesOf(request: Approval): string[] {
   const parts = [groupOfRequest(request), request.namespace, request.agent];

@@ -16,8 +16,9 @@ import { namespaceOfPolicy, reaches, sees, toNameKey, type ViewerContext } from 
 export type NamedAgent = { readonly name: string; readonly namespace: string };
 
 /**
- * A cause that blocks agents. `untilMs` is its earliest end, or Infinity. A stop that blocks no agent is still listed,
- * so that it can be lifted. `limits` has each agent's key, and `limit` is the key shown in the row.
+ * A cause that blocks agents. `untilMs` is the earliest time at which it ends, or Infinity. A stop is listed even if it
+ * blocks no agent, so that it can be lifted. `limits` contains the limit key of each agent, and `limit` is the one
+ * shown in the row.
  */
 export type BlockCause = { readonly agents: readonly NamedAgent[]; readonly untilMs: number } & (
   | { readonly state: 'stopped'; readonly stop: Stop | StopAction }
@@ -73,12 +74,15 @@ export function namespaceOfStop({ by, target: { namespace } }: Pick<Stop, 'by' |
   return own ?? (namespace === undefined || hasWildcard(namespace) ? undefined : namespace);
 }
 
-/** The namespace whose users may answer a request; undefined for a cluster budget. */
+/** Returns the namespace whose users may approve or deny a request. Undefined for a cluster budget. */
 export function namespaceOfRequest({ budget, policy, namespace }: Approval): string | undefined {
   return budget === undefined ? namespace : namespaceOfPolicy(policy);
 }
 
-/** Groups the requests that one verdict can cover. Each tool call needs its own verdict. */
+/**
+ * Returns a grouping key, so that one verdict can cover all requests in the group. Each tool call needs a separate
+ * verdict.
+ */
 export function groupOfRequest({ budget, id }: Approval): string {
   return budget?.rule ?? id;
 }
@@ -117,7 +121,10 @@ function findStops({ stops, agents }: CauseInputs, context: ViewerContext): Bloc
   });
 }
 
-/** Groups equal stops. The stop of a policy with a selector arrives as one stop per agent. */
+/**
+ * Returns a key that groups equal stops. Grouping is needed because a policy with a selector produces one stop per
+ * agent.
+ */
 function groupOfStop({ by, target, untilMs, reason }: Stop): string {
   const isPart = typeof by !== 'string' && stopsAllCalls(target);
   return JSON.stringify([by, untilMs, reason, isPart || TARGET_PARTS.map((part) => target[part])]);
@@ -208,8 +215,8 @@ export function limitOfDecision(
 }
 
 /**
- * When a denial stops applying. The reported wait includes jitter, so for a known budget `limit` the exact end of its
- * period is used instead.
+ * Returns the time at which a denial stops applying. If `limit` is a known budget, this is the exact end of its period,
+ * because the reported wait includes jitter.
  */
 function endOf({ reason, atMs, waitMs }: LimitedDecision, limit?: ShownLimit): number {
   const isOfBudget = reason === 'BUDGET_EXHAUSTED';
@@ -218,8 +225,8 @@ function endOf({ reason, atMs, waitMs }: LimitedDecision, limit?: ShownLimit): n
 }
 
 /**
- * An upper bound on the time until a rate allows the denied call; Infinity for other limits. Reported waits can be
- * longer, because each further denial gets a later queue position.
+ * Returns the longest time until a rate would allow the denied call, or Infinity for other limits. The wait reported in
+ * a denial can be longer, because each further denial gets a later queue position.
  */
 function refillMs({ violation }: LimitedDecision, limit: ShownLimit | undefined): number {
   const { period, windowSeconds } = limit?.row ?? {};

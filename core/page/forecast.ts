@@ -13,12 +13,13 @@ const MAX_CHANGE = 1;
 
 export type PastDay = { readonly spent: number; readonly isWeekend: boolean };
 
-/** A day to forecast. `share` is the fraction of it that has not elapsed. */
+/** A day to forecast. `share` is the fraction of the day that has not elapsed yet. */
 export type ComingDay = { readonly share: number; readonly isWeekend: boolean };
 
 /**
- * The cumulative spend from now to the end of each coming day. `past` ends with yesterday. The first day with spending
- * was not a full day, so it and earlier days are omitted. Null with fewer than 3 days. Deterministic.
+ * Forecasts the cumulative spend from now to the end of each coming day. The last entry of `past` is yesterday. Days up
+ * to and including the first day with spending are ignored, because that day was not a full day. Returns null if fewer
+ * than 3 past days are usable. The result is deterministic.
  */
 export function forecastRest(past: readonly PastDay[], coming: readonly ComingDay[]): Forecast | null {
   const first = past.findIndex(({ spent }) => spent > 0);

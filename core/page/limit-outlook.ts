@@ -30,8 +30,9 @@ function toUsedUpAt({ row: { used, quota }, view, endMs = 0 }: ShownLimit, wallM
 }
 
 /**
- * Whether each agent, by `toNameKey`, can keep spending at its current rate; '' represents any namespace or any agent.
- * A stop or a budget halts an agent. A rate limit only slows it, which its spending rate already reflects.
+ * Determines which agents can keep spending at their current rate, keyed by `toNameKey`. In a key, '' means any
+ * namespace or any agent. A stop or a budget halts an agent. A rate limit only slows it down, and its spending rate
+ * already reflects that.
  */
 function findSpenders(agents: readonly AgentActivity[], causes: readonly BlockCause[]): Map<string, boolean> {
   const halted = new Set(

@@ -11,8 +11,8 @@ import { reaches, toTime } from './viewer-context.ts';
 const MAX_LINES = 12;
 
 /**
- * A budget is shown as the monthly budget only if it has counted at least this fraction of the spend. A policy may
- * cover only some agents, or have been created mid-month.
+ * A budget is shown as the monthly budget only if it has counted at least this fraction of the month's spend. It may
+ * have counted less because its policy covers only some agents, or was created mid-month.
  */
 const COVERED = 0.9;
 
@@ -21,7 +21,10 @@ export type Spending = Pick<Overview, 'agents' | 'namespaces' | 'hours'> & {
   readonly days: Days;
   /** The spend on each of `days.past`. */
   readonly past: readonly number[];
-  /** The portion of the spend that is based on guessed prices, for each of `days.past` and then today. */
+  /**
+   * How much of each day's spend is based on guessed prices. There is one entry for each of `days.past`, followed by
+   * one for today.
+   */
   readonly guessed: readonly number[];
   /** See `forecastRest`. */
   readonly rest: Forecast | null;

@@ -1,13 +1,16 @@
-// The API between the web UI and its server, under /v1/page/. Amounts are in the smallest step of their unit (dollars:
-// millionths), and times in ISO 8601. Every GET takes `namespace` and `timeZone`, and responds with an ETag. The IANA
-// time zone defines where days begin, and the times in sentences.
+// The API between the web UI and its server, under /v1/page/. Amounts are in the unit's smallest denomination, such as
+// micro-dollars. Times are in ISO 8601. Every GET accepts `namespace` and `timeZone`, and responds with an ETag. The
+// IANA time zone determines when days begin and how times appear in messages.
 
 import type { CustomPart } from '../call/call.ts';
 import { isCustomPart } from '../call/custom-parts.ts';
 import type { Unit } from '../call/unit.ts';
 import type { PeriodName } from '../common/calendar.ts';
 
-/** `GET session`. It needs no sign-in. A signed-in user who may read nothing gets 403, and is signed out. */
+/**
+ * The response to `GET session`, which requires no sign-in. A signed-in user without any read permission gets 403 and
+ * is signed out.
+ */
 export type SessionReply = {
   /** The signed-in user's name, or null. */
   readonly name: string | null;
@@ -36,7 +39,7 @@ export type LimitRow = {
   readonly policy: string;
   readonly name: string;
   readonly key: Readonly<Record<string, string>>;
-  /** The parts of the limit's keys. `key` is empty while the limit is unused. */
+  /** The attributes by which the limit is keyed. `key` is empty while the limit is unused. */
   readonly per: readonly string[];
   readonly unit: Unit;
   readonly used: number;
@@ -61,11 +64,14 @@ export type LimitRow = {
 
 /** Agents that are blocked by one cause. */
 export type Blocked = {
-  /** The id to pass to `POST answers/ID` in state `asks`, or to `DELETE stops/ID` in state `stopped`. */
+  /**
+   * The id to act on. Pass it to `POST answers/ID` if the state is `asks`, or to `DELETE stops/ID` if the state is
+   * `stopped`.
+   */
   readonly id: string;
   /** The first three blocked agents. */
   readonly agents: readonly { readonly name: string; readonly namespace: string }[];
-  /** The number of blocked agents; 0 for a stop that currently matches no agent, or only a tool. */
+  /** The number of blocked agents. It is 0 for a stop that currently matches no agent, or that targets only a tool. */
   readonly count: number;
   /** For a stop: a human-readable description of its target. */
   readonly target?: string;
@@ -93,7 +99,8 @@ export type Blocked = {
 };
 
 /**
- * The month's cost by the end of each remaining day, from today on: 10th, 50th and 90th percentile, ignoring budgets.
+ * The forecast month-to-date cost at the end of each remaining day, starting with today. Gives the 10th, 50th and 90th
+ * percentiles, and ignores budgets.
  */
 export type Forecast = {
   readonly low: readonly number[];
@@ -110,9 +117,9 @@ export type Overview = {
   readonly may: { readonly answer: boolean; readonly stop: boolean };
   /** The namespaces that the viewer may see, at most 200. */
   readonly namespaces: readonly string[];
-  /** The custom key parts that the viewer's policies name. Rows can be grouped by them. */
+  /** The custom key parts used by the policies that the viewer can see. Rows can be grouped by them. */
   readonly customParts: readonly CustomPart[];
-  /** Agents that have called this month or are running. `only` is set if there is exactly one. */
+  /** The agents that are running or have made a call this month. `only` is set if there is exactly one. */
   readonly agents: {
     readonly count: number;
     readonly only: { readonly name: string; readonly namespace: string } | null;
@@ -133,7 +140,7 @@ export type Overview = {
   };
   /** The spend per hour so far today. */
   readonly hours: readonly number[];
-  /** Approval requests first, then by the soonest end. */
+  /** The blocking causes. Approval requests come first, and the rest are sorted by end time, soonest first. */
   readonly blocked: readonly Blocked[];
   /** The number of blocked agents that `blocked` excludes. */
   readonly blockedNotListed: number;
@@ -151,8 +158,8 @@ export function parseGrouping(text: string): Grouping | undefined {
 export const ORDERS = ['name', 'state', 'today', 'week', 'month', 'calls', 'denied', 'limit'] as const;
 
 /**
- * `calls` and `denied` are today's. `namespace` is '' and `state` null unless the row is an agent. In saved usage, only
- * a stopped agent has a state.
+ * One row of the spend table. `calls` and `denied` count today's calls. If the row is not an agent, `namespace` is ''
+ * and `state` is null. When the UI shows saved usage, only a stopped agent has a state.
  */
 export type SpendRow = {
   readonly name: string;
@@ -202,7 +209,7 @@ export type DecisionRow = {
   readonly why: string;
 };
 
-/** The latest of `count` denied calls with the same agent, model or tool, and cause. */
+/** A group of `count` denied calls with the same agent, model or tool, and cause. The row shows the latest of them. */
 export type DenialRow = DecisionRow & {
   readonly agent: { readonly name: string; readonly namespace: string };
   readonly count: number;
@@ -212,7 +219,7 @@ export type DenialRow = DecisionRow & {
 export type ActivityReply = {
   readonly acts: readonly ActionRow[];
   readonly after: string | null;
-  /** At most 20 rows, from the last 50 denied or held calls of each agent. */
+  /** At most 20 rows. They are built from each agent's last 50 denied or held calls. */
   readonly denials: readonly DenialRow[];
   readonly denialsNotListed: number;
 };
@@ -236,7 +243,7 @@ export type PartRow = {
   readonly denied: number;
   /** The portion of `today` that is based on guessed prices. Absent if there is none. */
   readonly guessed?: number | undefined;
-  /** The share of cached input, as `toCachedShare` formats it. */
+  /** The proportion of input that was cached, formatted by `toCachedShare`. */
   readonly cached: string;
 };
 
@@ -247,7 +254,10 @@ export type AgentReply = SpendRow & {
   readonly mayStop: boolean;
   /** The agent's own limits, followed by those that it shares with other agents. */
   readonly limits: readonly LimitRow[];
-  /** Today's share of cached input, and the part of `today` that repeated cache misses caused. */
+  /**
+   * `share` is the proportion of today's input that was cached. `lost` is how much of today's spend was caused by
+   * repeated cache misses.
+   */
   readonly cache: { readonly share: string; readonly lost: number };
   readonly models: readonly PartRow[];
   readonly tools: readonly PartRow[];

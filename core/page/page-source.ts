@@ -8,7 +8,10 @@ import type { StopAction } from '../stops/stop-action.ts';
 import type { KeyView } from '../view/limit-view.ts';
 import type { AgentActivity } from './agent-activity.ts';
 
-/** `silent`: sidecars that do not report. `behind`: connected, but not at the revision of the active policies. */
+/**
+ * Sidecar counts. `silent` counts sidecars that are not reporting. `behind` counts connected sidecars that have not
+ * applied the active policy revision.
+ */
 export type SidecarCounts = { readonly connected: number; readonly silent: number; readonly behind: number };
 
 /** One limit for one key. Replicas of earlier versions omit the two optional fields. */
@@ -30,7 +33,7 @@ export type PageState = PageLimits & {
   readonly revision: number;
   /** The custom key parts of the active policies. */
   readonly policies?: readonly Pick<Policy, 'namespace' | 'customParts'>[];
-  /** The labels of the active policies that apply only to some pods or namespaces; absent for a standalone sidecar. */
+  /** The labels of the active policies that have a pod or namespace selector. Absent for a standalone sidecar. */
   readonly policiesWithSelectors?: ReadonlySet<string>;
   /** The pod name of a standalone sidecar, which all its agents share. */
   readonly pod?: string;

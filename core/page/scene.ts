@@ -14,13 +14,13 @@ const RUNNING_MS = 5 * 60_000;
 
 export class Scene {
   readonly context: ViewerContext;
-  /** The unfiltered state of all namespaces. Views must read only non-namespaced data from it. */
+  /** The unfiltered state of all namespaces. Views must not read namespaced data from it. */
   readonly state: PageState;
   readonly limits: ShownLimits;
   readonly causes: readonly BlockCause[];
   /** The visible agents, by `toNameKey`. */
   readonly agents = new Map<string, AgentActivity>();
-  /** The first cause of each agent that is blocked, by `toNameKey`. */
+  /** The first blocking cause of each blocked agent, keyed by `toNameKey`. */
   readonly blocked = new Map<string, BlockCause>();
   readonly #inNamespace = new Map<string, number>();
 
@@ -64,8 +64,9 @@ export class Scene {
   }
 
   /**
-   * The limits that are known to count an agent's calls, most used first. These are limits with its name in their key,
-   * limits that have denied or held it, and those of its process and namespace if it is the only agent there.
+   * Returns the limits that are known to count an agent's calls, most used first. A limit is included if its key
+   * contains the agent's name, or if it has denied or held one of the agent's calls. The limits of the agent's process
+   * and namespace are included if it is the only agent there.
    */
   limitsOf(namespace: string, name: string): LimitRow[] {
     const { limits } = this;

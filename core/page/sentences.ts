@@ -34,7 +34,7 @@ const WINDOWS = [
   ['second', 1],
 ] as const;
 
-/** The OpenAI and Anthropic SDKs time out slightly later than this while waiting for an approval. */
+/** How long a client waits for an approval. The OpenAI and Anthropic SDKs time out slightly later than this. */
 const PATIENCE_MS = 10 * 60_000;
 
 const FAILURES: Readonly<Partial<Record<Reason, string>>> = {
@@ -43,7 +43,7 @@ const FAILURES: Readonly<Partial<Record<Reason, string>>> = {
   STATE_NOT_SAVED: 'usage cannot be saved right now',
 };
 
-/** The `by` that records this person's actions on the web UI. */
+/** Builds the `by` value that attributes a web UI action to this user. */
 export function toPageAuthor(name: string): string {
   return name + ON_PAGE;
 }
@@ -148,7 +148,7 @@ export function toApprovalSentence(
   return `${limit ? toUsedUp(limit, context) : 'A budget is exhausted.'} ${waits} if you top up the budget.`;
 }
 
-/** The sentence for a stop. `isWhole`: it stops all calls of the agents that the sentence is about. */
+/** Builds the sentence that explains a stop. `isWhole` is true if the stop blocks all calls of the agents described. */
 export function toStoppedSentence(
   stop: Stop & { readonly atMs?: number },
   isWhole: boolean,

@@ -9,10 +9,10 @@ import type { PageLimit } from './page-source.ts';
 import { namespaceOfPolicy, reaches, sees, toNameKey, type ViewerContext } from './viewer-context.ts';
 
 export type ShownLimit = {
-  /** Completed by `addOutlook` once the blocked agents are known. */
+  /** The row to display. `addOutlook` fills in its remaining fields once the blocked agents are known. */
   row: LimitRow;
   readonly view: PageLimit;
-  /** The namespace whose usage it counts; undefined if that may be any namespace. */
+  /** The namespace whose usage the limit counts. Undefined if the limit can count any namespace. */
   readonly namespace: string | undefined;
   /** For a budget: when its period ends. */
   readonly endMs: number | undefined;
@@ -47,7 +47,7 @@ export class ShownLimits {
     return this.#byName.has(toNameKey(policy, name));
   }
 
-  /** The limit's key with these values; the most used one if several match. */
+  /** Finds the key of the named limit that has these values. If several keys match, returns the most used one. */
   find(policy: string, name: string, values: Readonly<Record<string, string>>): ShownLimit | undefined {
     const named = this.#byName.get(toNameKey(policy, name));
     return named?.keys.get(named.parts.map((part) => values[part]).join('\n'));

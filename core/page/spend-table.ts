@@ -42,15 +42,15 @@ export type RowsQuery = {
   readonly offset: number;
 };
 
-/** The index of the first of the PAST_DAYS that falls within the last 7 days. */
+/** The index in the list of past days at which the last 7 days begin. */
 const WEEK_START = PAST_DAYS - 6;
 
 const NO_DAYS: readonly number[] = new Array(PAST_DAYS).fill(0);
 const STATES: readonly AgentState[] = ['asks', 'stopped', 'denied', 'held', 'running', 'idle'];
 
 /**
- * Adds a span before today to the rows, keyed by `toNameKey`. `day` is its index among the PAST_DAYS, if it is one of
- * them.
+ * Adds the usage of a past time span to the rows, which are keyed by `toNameKey`. If the span is one of the last
+ * PAST_DAYS days, `day` is its index.
  */
 export function addPast(
   rows: Map<string, PastSpend>,
@@ -88,7 +88,7 @@ export function toTallies(
   return tallies;
 }
 
-/** The empty usage of a name that has none today. */
+/** Returns a zero usage entry for a name that has no usage today. */
 export function toUnused({ namespace, name }: Pick<SpanUsage, 'namespace' | 'name'>): SpanUsage {
   return { namespace, name, spent: 0, guessed: 0, calls: 0, denied: 0 };
 }

@@ -17,7 +17,10 @@ type Sample = { readonly atMs: number; readonly spent: number };
 /** Keeps 15 minutes of samples for the most used keys, which bounds its memory. Times are monotonic. */
 export class UsageTrend {
   #samples = new Map<string, Sample[]>();
-  /** For each rule whose keys were all in the last sample: the time since which every sample has been complete. */
+  /**
+   * For each rule, the time since which every sample has included all of the rule's keys. A rule has no entry if the
+   * last sample omitted any of its keys.
+   */
   #completeSinceMs = new Map<string, number>();
   #sampledMs = 0;
 
@@ -39,7 +42,7 @@ export class UsageTrend {
     const limits = entries.map((each): PageLimit => {
       const { rule, entry } = each;
       const view = { ...toKeyView(each), per: rule.per };
-      // A rule may be newer than the last sample. While it has no key, nothing is spent.
+      // The rule may have been added after the last sample. As long as it has no key, nothing has been spent under it.
       if (entry === undefined) this.#completeSinceMs.getOrInsert(rule.id, nowMs);
       if (entry?.budget === undefined) return view;
       const now = { atMs: nowMs, spent: spentOf(entry) };
@@ -54,8 +57,9 @@ export class UsageTrend {
   }
 
   /**
-   * A new key under a known rule is assumed to have had zero usage, unless it inherited usage from another process, the
-   * shard's previous owner or other clusters. The history of any other new key is unknown.
+   * Returns the assumed history of a new key. If its rule was already being sampled, the key is assumed to have had
+   * zero usage. That does not apply if the key inherited usage from another process, the shard's previous owner or
+   * other clusters. In all other cases the history is unknown.
    */
   #beforeFirstCall(rule: LimitRule, { budget }: KeyStatus): Sample[] {
     const sinceMs = this.#completeSinceMs.get(rule.id);
@@ -86,7 +90,7 @@ function withSample(before: readonly Sample[], now: Sample): Sample[] {
   return since(samples, now.atMs - TREND_MS);
 }
 
-/** The samples starting with the newest one at or before `fromMs`, or all samples if none is that old. */
+/** Drops the samples that precede the last one taken at or before `fromMs`. Returns all samples if none is that old. */
 function since(samples: readonly Sample[], fromMs: number): Sample[] {
   const first = samples.findLastIndex(({ atMs }) => atMs <= fromMs);
   return samples.slice(Math.max(0, first));

@@ -10,7 +10,7 @@ export type ZonedMoment = { readonly wallMs: number; readonly timeZone: string }
 export type ViewerContext = ZonedMoment & {
   readonly reads: NamespaceScope;
   readonly acts: NamespaceScope;
-  /** The shown part of `reads`: all of it, or the namespace that the viewer has chosen. */
+  /** The namespaces to show: either all of `reads`, or the one that the viewer has selected. */
   readonly shown: NamespaceScope;
   /** A short, collision-resistant id for a string, safe to use in a path. */
   toId(text: string): string;
@@ -22,7 +22,8 @@ export function reaches(reach: NamespaceScope, namespace: string | undefined): b
 }
 
 /**
- * Whether data of this namespace is shown. A viewer who may read cluster-wide data sees it with any chosen namespace.
+ * Whether data of this namespace is shown. Cluster-wide data is shown to any viewer who may read it, regardless of the
+ * selected namespace.
  */
 export function sees(
   { reads, shown }: Pick<ViewerContext, 'reads' | 'shown'>,

@@ -4,8 +4,8 @@ import type { Limit, Policy } from './policy.ts';
 import { hasWildcard, matchesGlob } from './value/glob.ts';
 
 /**
- * The index of the rate that `adaptive` shrinks: the limit's fastest rate, or 0 for a `max`. Undefined if the limit
- * never shrinks.
+ * Returns the index of the rate that `adaptive` reduces, which is the limit's fastest rate. Returns 0 for a limit with
+ * `max`, and undefined if the limit is never reduced.
  */
 export function adaptingAt({ match, unit, bound }: Limit): number | undefined {
   if (match.upstreams === undefined || unit === 'Sessions' || bound.kind === 'budget') return undefined;
@@ -15,7 +15,7 @@ export function adaptingAt({ match, unit, bound }: Limit): number | undefined {
   return speeds.indexOf(Math.max(...speeds));
 }
 
-/** One warning for each target upstream that no shrinkable limit names. */
+/** Warns about each `adaptive` target upstream that has no limit to reduce. */
 export function warnAboutTargets({ adaptive, limits }: Policy): string[] {
   const named = limits.flatMap((limit) =>
     adaptingAt(limit) === undefined ? [] : (limit.match.upstreams ?? []),
@@ -31,7 +31,7 @@ export function warnAboutTargets({ adaptive, limits }: Policy): string[] {
   );
 }
 
-/** Whether some name might match both globs. False only if none can. */
+/** Whether some name might match both globs. It may return false positives, but never false negatives. */
 function mayMeet(a: string, b: string): boolean {
   return matchesGlob(a, b) || matchesGlob(b, a) || (hasWildcard(a) && hasWildcard(b));
 }

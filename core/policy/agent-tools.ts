@@ -1,5 +1,6 @@
-// Which rules apply to tools inside the agent, which the sidecar sees only in model responses. Rules that name the tool
-// always apply. Rules for all tools apply only with `governAgentTools: All` (docs/adr/0024-withheld-tool-calls.md).
+// Determines which rules apply to tools that run inside the agent. The sidecar sees calls to these tools only in model
+// responses. Rules that name the tool always apply. Rules for all tools apply only with `governAgentTools: All`
+// (docs/adr/0024-withheld-tool-calls.md).
 
 import type { Call } from '../call/call.ts';
 import type { AgentTools, Limit } from './policy.ts';
@@ -18,7 +19,10 @@ export function matchesTool(globs: readonly string[], names: readonly string[]):
   });
 }
 
-/** Whether the call is to an agent-internal tool that, under this setting, is governed only by rules that name it. */
+/**
+ * Whether a rule must name the tool explicitly to govern this call. This depends on the `agentTools` setting, and
+ * applies only to tools that run inside the agent.
+ */
 export function mustBeNamed({ isFromModel, isWrapper }: Call, agentTools: AgentTools): boolean {
   return isFromModel === true && (agentTools === 'Named' || isWrapper === true);
 }
@@ -44,8 +48,8 @@ export function matchesAgentTools(limit: Counting, agentTools: AgentTools): bool
 }
 
 /**
- * Whether the limit can also count such a call. The sidecar does not see the tool run, so it can count only calls and
- * arguments.
+ * Whether the limit can count a tool call in a model response. The sidecar does not see the tool run, so it can count
+ * only calls and arguments.
  */
 export function countsAgentTools(limit: Counting, agentTools: AgentTools): boolean {
   const { unit } = limit;

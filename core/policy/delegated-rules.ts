@@ -1,5 +1,5 @@
-// The limits of other agents in the namespace. A sidecar enforces them on calls that its agent makes on those agents'
-// behalf.
+// Plans the limits of other agents in the namespace. A sidecar enforces these limits when its own agent makes calls on
+// behalf of those agents.
 
 import { policyLabel } from '../denial/denial.ts';
 import { isShareable, type LimitRule, type Selectable, selects, toRules } from './plan.ts';
@@ -8,7 +8,7 @@ import type { Policy } from './policy.ts';
 /** Maps each policy's label to a function that lazily plans its rules. */
 export type PayerPolicies = ReadonlyMap<string, () => readonly LimitRule[]>;
 
-/** The policies that may select another agent of this agent's namespace, but do not select this one. */
+/** Plans the policies that do not select this agent, but may select another agent in its namespace. */
 export function planPayerPolicies(
   policies: readonly Policy[],
   agent: Selectable,
@@ -20,7 +20,10 @@ export function planPayerPolicies(
   return new Map(others.map((policy) => [policyLabel(policy), () => toDelegated(policy, revision)]));
 }
 
-/** Only the payer's amounts apply. Its model substitution and adaptive pacing do not affect this agent. */
+/**
+ * Only the amounts in the paying agent's limits apply. Its model substitution and adaptive pacing do not affect this
+ * agent.
+ */
 function toDelegated(policy: Policy, revision: number): LimitRule[] {
   return policy.limits
     .flatMap((limit) => toRules(policy, limit, revision, isShareable(limit)))

@@ -1,6 +1,7 @@
-// Building blocks of the policy description: scalars, lists, and functions that make fields of them. Each has a `form`,
-// a noun phrase that completes "must be ..." and "is required: specify ...". `title` names it in the field reference.
-// The schema library's functional variant needs half the memory of the one with methods.
+// Building blocks of the policy schema: scalars, lists, and functions that turn them into fields. Each has a `form`, a
+// noun phrase that completes the messages "must be ..." and "is required: specify ...". `title` is its name in the
+// field reference. The functional variant of the schema library is used because it needs half the memory of the
+// method-based variant.
 
 import * as z from 'zod/mini';
 import { KEY_PARTS } from '../call/call.ts';
@@ -31,7 +32,7 @@ export function integer(min: number, max: number) {
   return z.int({ error }).check(z.minimum(min, { error }), z.maximum(max, { error }));
 }
 
-/** A list of `min` to `max` items, which `what` names in the plural. */
+/** A list of `min` to `max` items. `what` is the plural noun for the items. */
 export function list<Item extends z.ZodMiniType>(item: Item, what: string, min: number, max = MAX_ITEMS) {
   const error = `a list of ${min} to ${max} ${what}`;
   return z.array(item, { error }).check(z.minLength(min, { error }), z.maxLength(max, { error }));
@@ -106,7 +107,7 @@ export const keyPart = text(
   new RegExp(`^(${KEY_PARTS.join('|')})$|${CUSTOM_PART.source}`),
 ).check(z.meta({ title: 'key part', examples: [...KEY_PARTS] }));
 
-/** A map of 1 to 8 parts of a key, which `title` describes. */
+/** A map with 1 to 8 entries, keyed by key part. `title` describes the map. */
 export function byPart<Value extends z.ZodMiniType>(part: typeof keyPart, value: Value, title: string) {
   const [minProperties, maxProperties] = [1, KEY_PARTS.length];
   const error = `a map of ${minProperties} to ${maxProperties} ${title}`;
@@ -151,7 +152,7 @@ export function required<Part extends z.ZodMiniType>(part: Part, description: st
   return part.check(z.meta({ description }));
 }
 
-/** A field that may be absent. `preset` describes its default in words, if that depends on other fields. */
+/** An optional field. If its default depends on other fields, `preset` describes that default in words. */
 export function optional<Part extends z.ZodMiniType>(part: Part, description: string, preset?: string) {
   return z
     .optional(part)

@@ -42,7 +42,7 @@ export type PolicyKind = (typeof POLICY_KINDS)[number];
 const mode = z.enum(['Enforce', 'Shadow']);
 const distinct = z.meta({ uniqueItems: true });
 
-/** A list of globs of which one must match. Their order does not matter. */
+/** A list of globs, at least one of which must match. Their order does not matter. */
 const globs = (min: number) => list(glob, 'globs', min).check(distinct);
 
 const rate = z.strictObject({
@@ -587,7 +587,10 @@ export const DESCRIPTIONS = {
 /** A namespaced policy as written by the user. */
 export type RawPolicy = z.input<typeof namespacedPolicy>;
 
-/** A policy of the right shape with all fixed defaults filled in; `kind` discriminates the two. */
+/**
+ * A policy that matches the schema, with all fixed defaults filled in. `kind` distinguishes namespaced from cluster
+ * policies.
+ */
 export type FilledPolicy = z.output<typeof namespacedPolicy> | z.output<typeof clusterPolicy>;
 export type FilledSelector = FilledPolicy['spec']['selector'];
 export type FilledLimit = NonNullable<FilledPolicy['spec']['limits']>[number];

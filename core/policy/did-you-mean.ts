@@ -1,9 +1,10 @@
 // Finds the known word that is nearest to a mistyped one, for error messages.
 
 /**
- * The candidate nearest to `word` by Damerau-Levenshtein distance (adjacent transpositions count one), ignoring case,
- * `-` and `_`; undefined when none is within a third of the longer word (at least one edit) or `maxEdits`.
- * Ties go to the earlier candidate. Words of very different lengths are not compared, so a huge word costs little.
+ * Returns the candidate nearest to `word` by Damerau-Levenshtein distance, ignoring case, `-` and `_`. Swapping
+ * adjacent characters counts as one edit. The allowed distance is a third of the longer word's length, but at least 1,
+ * and is then capped at `maxEdits`. Returns undefined if no candidate is that close. Ties go to the earlier candidate.
+ * Words of very different lengths are not compared, so a huge word is cheap.
  */
 export function didYouMean(
   word: string,
@@ -31,8 +32,8 @@ function fold(word: string): string {
 }
 
 /**
- * Insertions, deletions, substitutions and swaps of neighbours that turn `a` into `b`, no part edited twice
- * (the restricted Damerau-Levenshtein distance), in `a.length * b.length` steps.
+ * Returns the restricted Damerau-Levenshtein distance: the number of insertions, deletions, substitutions and adjacent
+ * swaps that turn `a` into `b`, without editing any substring twice. Takes `a.length * b.length` steps.
  */
 export function editDistance(a: string, b: string): number {
   let beforeLast: number[] = [];

@@ -16,8 +16,8 @@ export class DocumentCache<Parsed extends object> {
   }
 
   /**
-   * Maps each document to its result, yielding between short steps. A few new documents take a single step. Evicts all
-   * other entries.
+   * Maps each document to its parsed result, yielding between short steps. If only a few documents are new, one step is
+   * enough. Cached documents that are not in `texts` are evicted.
    */
   *mapAll(texts: readonly string[]): Generator<undefined, Parsed[]> {
     const known = new Map<string, Parsed>();

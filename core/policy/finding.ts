@@ -10,13 +10,13 @@ export type Finding = {
   readonly path: Path;
   readonly message: string;
   /**
-   * Set only if an earlier version accepted the value. Describes how a stored policy behaves until it is fixed, such as
-   * `until then UTC is used`. If absent, the finding invalidates stored policies too.
+   * Describes how a stored policy behaves until the value is fixed, such as `until then UTC is used`. Set only if an
+   * earlier version accepted the value. If absent, the finding also invalidates stored policies.
    */
   readonly meanwhile?: string;
   /** Set if the value is valid but probably unintended. It is only a warning, in both new and stored policies. */
   readonly isDoubt?: true;
-  /** For an unknown field: the field of the same map that was probably meant. */
+  /** For an unknown field, the sibling field that the user probably meant. */
   readonly meant?: string;
 };
 

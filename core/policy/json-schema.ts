@@ -38,7 +38,7 @@ export type SchemaNode = {
   readonly additionalProperties?: SchemaNode | false;
 };
 
-/** The schema of the written form of one kind: defaulted fields may be absent. */
+/** The schema for one kind of policy as users write it, so fields with defaults are optional. */
 export function schemaOf(kind: PolicyKind): SchemaNode {
   const { $schema: _, ...schema } = z.toJSONSchema(DESCRIPTIONS[kind], { io: 'input', target: 'draft-7' });
   // The description uses only features that fit SchemaNode; tests walk the whole schema.

@@ -31,8 +31,10 @@ export const MAX_DEPTH = 32;
 const MAX_KEY_LENGTH = 512;
 
 /**
- * `copied`: `data` holds only maps, lists and scalars, at most MAX_VALUES of them; `findings` name the places that were
- * omitted (too deep, unusable field names). `rejected`: the whole document cannot be read.
+ * The result of copying a document as plain data.
+ * - copied: `data` contains only maps, lists and scalars, at most MAX_VALUES of them. `findings` lists the parts that
+ *   were omitted because they are nested too deeply or have unusable field names.
+ * - rejected: the document cannot be read at all.
  */
 export type PlainCopy =
   | { readonly kind: 'copied'; readonly data: unknown; readonly findings: readonly Finding[] }
@@ -103,7 +105,10 @@ function repeated(first: number): Finding {
   return invalid(['metadata', 'name'], message);
 }
 
-/** KIND/NAMESPACE/NAME or KIND/NAME, of a document of any shape; undefined if it has no name. */
+/**
+ * Returns a document's identity as KIND/NAMESPACE/NAME or KIND/NAME, even if the document is invalid. Returns undefined
+ * if it has no name.
+ */
 export function identityOf(data: unknown): string | undefined {
   const document = mapOf(data);
   const { name, namespace } = mapOf(document.metadata);
@@ -115,8 +120,8 @@ export function identityOf(data: unknown): string | undefined {
 }
 
 /**
- * All findings about a document in plain data, with the paths as they are written. A misspelt field is also checked as
- * the field that was meant. `known` are findings that take precedence over others at the same path.
+ * Collects all findings for a plain-data document, with paths as the user wrote them. A misspelled field is also
+ * validated as if it were spelled correctly. The `known` findings take precedence over other findings at the same path.
  */
 function collectFindings(data: Fields, known: readonly Finding[]): Findings {
   const shape = checkShape(kindOf(data), data);
@@ -155,8 +160,8 @@ function toWritten(path: Path, slip: Finding): Path {
 }
 
 /**
- * Keeps the first finding per path, because rule findings are more specific than schema findings. It gets the highest
- * severity among them.
+ * Keeps only the first finding per path, because rule findings come first and are more specific than schema findings.
+ * The kept finding gets the highest severity of all findings at that path.
  */
 function onePerPlace(findings: readonly Finding[]): Finding[] {
   const byPlace = new Map<string, Finding>();

@@ -61,7 +61,10 @@ export type LimitRule = TenantScope & {
   readonly reserve: 'Strict' | 'Learned';
   /** Longest hold in milliseconds; 0 denies immediately. */
   readonly maxWaitMs: number;
-  /** The longest hold for a call that is only waiting for other calls to end, if its client sent a deadline. */
+  /**
+   * The longest hold for a call that is only waiting for other calls to end. Applies only if the client sent a
+   * deadline.
+   */
   readonly maxEndWaitMs: number;
   /** Set if approval is requested when this budget is used up. */
   readonly needsApproval?: true;
@@ -72,7 +75,7 @@ export type LimitRule = TenantScope & {
   readonly shared: boolean;
   /** Applies to shared rules only. A budget is always Closed. */
   readonly failureMode: FailureMode;
-  /** Set on the one rule of a limit that shrinks when its targets are unhealthy. */
+  /** Set if this rule is reduced while its target upstreams are unhealthy. Only one rule per limit has it. */
   readonly adaptive?: Adaptive;
   /** Set if the rule belongs to another agent. It then applies only to calls made on that agent's behalf. */
   readonly isDelegated?: true;
@@ -80,7 +83,10 @@ export type LimitRule = TenantScope & {
   readonly spansClusters?: true;
   /** The `resetAfterIdle` of a budget. */
   readonly idleMs?: number;
-  /** Set only in the chain of a call with list claims in `per`: the member of each list that this bucket is for. */
+  /**
+   * If `per` includes list-valued claims, the member of each list that this bucket counts. Set only on the rules in a
+   * call's chain.
+   */
   readonly members?: CustomValues | undefined;
   /** Set with `members` if the call's buckets cannot be determined. The call is then denied. */
   readonly keyProblem?: 'omitted' | 'too-many';
@@ -123,7 +129,10 @@ export type ToolRule = Pick<
 /** Everything that applies to one agent process, ready to enforce. Immutable. */
 export type PolicySet = {
   readonly revision: number;
-  /** For a sidecar: changes with every new plan, even if only the labels have changed and the revision has not. */
+  /**
+   * At a sidecar, this number changes with every new plan, even if only the labels changed and the revision is the
+   * same.
+   */
   readonly generation?: number;
   readonly rules: readonly LimitRule[];
   readonly tools: readonly ToolRule[];
@@ -132,14 +141,15 @@ export type PolicySet = {
   /** The agent's priorities. Default: Normal. */
   readonly priorities?: Priorities;
   /**
-   * For an owner: true if it failed to parse some policy of the revision, so sidecars may have limits that it lacks.
+   * At an owner, true if some policy in the revision could not be parsed. Sidecars may then have limits that the owner
+   * lacks.
    */
   readonly isPartial?: boolean;
   /** For an owner: the priority rules of all agents. */
   readonly priorityRules?: readonly PriorityRule[];
 };
 
-/** The labels that selectors test: those of an agent, and those of its namespace. */
+/** The labels that selectors are matched against: the agent's labels and its namespace's labels. */
 export type Selectable = { readonly labels: LabelSet; readonly namespaceLabels: LabelSet };
 
 /** The scope of limits: one process, or all processes of the same control plane. */
@@ -204,7 +214,7 @@ export function selects(
   return isNear && matchesLabels(selector, labels) && matchesLabels(namespaceSelector, namespaceLabels);
 }
 
-/** The namespace whose limit has this id; undefined for one of a ClusterRateLimitPolicy. */
+/** Extracts the namespace from a rule id. Returns undefined if the rule belongs to a ClusterRateLimitPolicy. */
 export function namespaceOfRule(id: string): string | undefined {
   const [kind, namespace] = id.split('/', 2);
   return kind === 'RateLimitPolicy' ? namespace : undefined;
@@ -289,7 +299,7 @@ function optionsOf(limit: Limit): Partial<LimitRule> {
 }
 
 function positionOf({ unit, countsCacheReads }: Limit): number {
-  // ArgumentSum follows ToolCalls: both are refunded only if the tool did not run.
+  // Treat ArgumentSum like ToolCalls, because both are refunded only if the tool did not run.
   if (unit === 'ArgumentSum') return UNIT_INDEX.ToolCalls;
   const isCounted = countsCacheReads && (unit === 'InputTokens' || unit === 'TotalTokens');
   return isCounted ? WITH_CACHE_READS[unit] : UNIT_INDEX[unit];

@@ -1,4 +1,4 @@
-// The port through which policies are loaded, and the result of one load.
+// The interface for loading policies, and the result of one load.
 
 import type { Policy, PolicyProblem } from './policy.ts';
 
@@ -8,7 +8,10 @@ export type SourceProblem = PolicyProblem & {
   readonly where: string;
 };
 
-/** A value that only earlier versions accepted, and the JSON of the valid resource that has it. */
+/**
+ * A problem with a value that only earlier versions accepted. `document` is the JSON of the valid resource that
+ * contains the value.
+ */
 export type OutdatedText = SourceProblem & { readonly document: string };
 
 /** A problem of a whole file. */

@@ -22,8 +22,8 @@ export type Rate = {
 };
 
 /**
- * The bound of a limit: one to four token buckets, all of which a call must fit; an amount per period; or a maximum of
- * concurrent calls.
+ * What a limit enforces. It is one of: a list of one to four token buckets, an amount per period, or a maximum number
+ * of concurrent calls. With several token buckets, a call must fit into all of them.
  */
 export type Bound =
   | { readonly kind: 'rates'; readonly rates: readonly Rate[] }
@@ -41,7 +41,7 @@ export type Match = {
   readonly models?: readonly string[];
   readonly upstreams?: readonly string[];
   readonly keys?: Readonly<Record<CustomPart, readonly string[]>>;
-  /** An expression as written; it was checked and compiles (`when/when.ts`). */
+  /** The expression as the user wrote it. It has been validated and is known to compile (see `when/when.ts`). */
   readonly when?: string;
 };
 
@@ -60,7 +60,10 @@ export type OnLimit =
   /** `maxWaitMs` is undefined if the policy sets no `maxWait`. */
   | { readonly kind: 'Hold'; readonly maxWaitMs: number | undefined };
 
-/** Once this percentage of a budget is spent, calls for models that match the glob `replace` go to the model `with`. */
+/**
+ * A model substitution. Once this percentage of the budget is spent, calls to models matching the `replace` glob are
+ * sent to the `with` model instead.
+ */
 export type CheaperModel = {
   readonly fromSpentPercent: number;
   readonly replace: string;
@@ -89,7 +92,7 @@ export type Limit = {
   readonly overrides?: readonly Override[];
   /** For a paced budget: how far spending may run ahead of an even pace, in percent. */
   readonly headStartPercent?: number;
-  /** For a budget: the spent percentage at which the model is notified that the budget is nearly exhausted. */
+  /** For a budget, the model is warned that it is nearly exhausted once this percentage is spent. */
   readonly tellModelAtPercent?: number;
   /** Set for a budget with scope AllClusters. */
   readonly spansClusters?: true;
@@ -154,8 +157,8 @@ export type Policy = {
   /** Which agents it governs, by the labels of their pods. */
   readonly selector: Selector;
   /**
-   * The namespaces that the policy governs. It matches all namespaces for a RateLimitPolicy, whose own namespace is
-   * checked by `selects`.
+   * Selects the namespaces that the policy governs. For a RateLimitPolicy it matches all namespaces, because `selects`
+   * checks the policy's namespace separately.
    */
   readonly namespaceSelector: Selector;
   readonly mode: Mode;
@@ -170,7 +173,10 @@ export type Policy = {
   readonly requireApproval?: readonly RequiredApproval[] | undefined;
   /** Globs of tools that are allowed; undefined = all. */
   readonly allowedTools: readonly string[] | undefined;
-  /** The `governAgentTools` setting. Undefined behaves like Named, with a warning about what All would change. */
+  /**
+   * The `governAgentTools` setting. If undefined, it behaves like `Named`, and a warning explains what `All` would
+   * change.
+   */
   readonly agentTools: AgentTools | undefined;
   readonly hideRestrictedTools: boolean;
   readonly longRunning: readonly LongRunning[];

@@ -1,4 +1,5 @@
-// The priority of an agent: how its sidecar derives it, and the highest that an owner accepts from that sidecar.
+// Agent priorities: how a sidecar derives its agent's priority, and the highest priority that an owner accepts from a
+// sidecar.
 
 import type { Policy, Priority } from './policy.ts';
 import { matchesLabels, NAMESPACE_NAME_LABEL } from './value/selector.ts';
@@ -29,7 +30,10 @@ export function priorityRulesOf(policies: readonly Policy[]): PriorityRule[] {
   return policies.filter(({ mode, priority }) => mode === 'Enforce' && priority !== 'Normal');
 }
 
-/** The priorities of an agent that these rules select: the lowest applies. */
+/**
+ * Returns the priorities of an agent, given the rules that select it. If the rules disagree, the lowest priority
+ * applies.
+ */
 export function prioritiesOf(rules: readonly PriorityRule[]): Priorities {
   const lowestOf = (some: readonly PriorityRule[]): Priority =>
     some.length === 0 ? 'Normal' : some.map(({ priority }) => priority).reduce(lower);
@@ -45,8 +49,8 @@ export function weightUnder(
 }
 
 /**
- * The highest priorities that these rules can give an agent of this namespace, whatever labels agent and namespace
- * have.
+ * Returns the highest priorities that these rules could give any agent in this namespace, regardless of agent and
+ * namespace labels.
  */
 export function highestIn(namespace: string, rules: readonly PriorityRule[]): Priorities {
   const byName = ({ key }: { readonly key: string }): boolean => key === NAMESPACE_NAME_LABEL;

@@ -11,8 +11,8 @@ const MAX_PLAIN_KEY_LENGTH = 64;
 const PLAIN_KEY = /^[A-Za-z_][A-Za-z0-9_-]*$/;
 
 /**
- * Problems for `findings` about `data` (a plain copy), in document order. Missing fields come before present ones. More
- * than MAX_PROBLEMS end in "and N more problems".
+ * Converts `findings` to problems, in document order. `data` is the plain-data copy of the document. Missing fields
+ * come before present ones. If there are more than MAX_PROBLEMS, the list ends with "and N more problems".
  */
 export function toProblems(findings: readonly Finding[], data: unknown): PolicyProblem[] {
   const placeOf = createPlaces(data);

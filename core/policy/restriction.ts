@@ -9,7 +9,7 @@ import type { ToolRule } from './plan.ts';
 import type { RestrictedCall } from './policy.ts';
 import { type CallCondition, compileWhen, readsAttribute, readWhen } from './when/when.ts';
 
-/** Forbids the calls that it covers and for which its condition is true. */
+/** A rule that forbids a call if `covers` matches the call and `condition` is true. */
 export type Restriction = {
   readonly rule: ToolRule;
   /** The phrase that follows "does not allow" in a denial. */
@@ -20,7 +20,9 @@ export type Restriction = {
   readonly condition?: CallCondition;
   /** True if the condition reads the call's arguments. */
   readonly readsArgs?: boolean;
-  /** Names the rule and its result for a forbidden call. Never contains text from the call. */
+  /**
+   * Explains why a call is forbidden, by naming the rule and its result. The string never contains text from the call.
+   */
   readonly toCause?: (call: Call) => string;
 };
 
@@ -63,7 +65,8 @@ function restrictAction(rule: ToolRule, action: RestrictedAction): Restriction[]
     }),
   );
   const covers = ({ toolNames }: Call): boolean => toolNames.some((name) => isNameOf(action, name));
-  // Chains are cached by the names of a tool, and its schema may change. So only the condition reads the schema.
+  // Only the condition may read the tool's schema. Chains are cached by tool name, and the schema can change between
+  // calls.
   const bySchema: Restriction = {
     rule,
     what,
@@ -76,7 +79,7 @@ function restrictAction(rule: ToolRule, action: RestrictedAction): Restriction[]
   return [{ rule, what, covers }, ...byArguments, bySchema];
 }
 
-/** Whether `restrictedActions` recognizes a tool with these names without its schema, for any action. */
+/** Whether `restrictedActions` can classify a tool as any action from its names alone, without its schema. */
 export function isRecognizedByName(names: readonly string[]): boolean {
   return (
     ARGUMENT_READERS.some(({ tools }) => matchesTool(tools, names)) ||
@@ -87,8 +90,8 @@ export function isRecognizedByName(names: readonly string[]): boolean {
 function restrictCall(rule: ToolRule, { tools, when }: RestrictedCall, at: number): Restriction {
   const readsArgs = readsAttribute(when, 'args');
   const name = `restrictedCalls[${at}]`;
-  // An expression that cannot be evaluated counts as true, and so does its negation, which is how such failures are
-  // detected. The negation may exceed the length or depth limits.
+  // An expression that fails to evaluate counts as true, and so does its negation. A failure is therefore detected when
+  // both are true. The negation may exceed the length or depth limits.
   const opposite = oppositeOf(when);
   const isInDoubt = readWhen(opposite).kind === 'valid' ? toCondition(opposite) : undefined;
   return {
@@ -106,7 +109,7 @@ function restrictCall(rule: ToolRule, { tools, when }: RestrictedCall, at: numbe
   };
 }
 
-/** The negation of an expression, which may end in a comment. */
+/** Negates an expression. Handles expressions that end in a comment. */
 export function oppositeOf(when: string): string {
   return `!(${when}\n)`;
 }

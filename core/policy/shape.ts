@@ -77,7 +77,7 @@ export function oneOf(values: readonly unknown[]): string {
   return values.length <= 2 ? values.join(' or ') : `one of ${values.join(', ')}`;
 }
 
-/** A guess at which of `values` was meant; '' if none is near, or if there is only one value. */
+/** Suggests which of `values` the user meant. Returns '' if none is similar, or if there is only one value. */
 export function hintFor(values: readonly unknown[], value: unknown): string {
   const names = values.map(String);
   if (typeof value !== 'string' || values.length < 2) return '';
@@ -122,8 +122,11 @@ function fieldsAt(kind: PolicyKind, place: string): readonly string[] {
 }
 
 /**
- * The message for the unknown field `name` in the map at `place`. It suggests, in this order: a field of this map that
- * is one edit away, the place where such a field belongs, a similar field of this map, or all its fields.
+ * Builds the message for the unknown field `name` in the map at `place`. It makes the first suggestion that applies:
+ * 1. A field of this map that is one edit away.
+ * 2. Another location where such a field belongs.
+ * 3. A similar field of this map.
+ * 4. All fields of this map.
  */
 function explainUnknownField(kind: PolicyKind, place: string, name: string): Omit<Finding, 'path'> {
   const here = fieldsAt(kind, place);

@@ -12,8 +12,8 @@ import { customPartsOf } from './rules/key-rules.ts';
 type Fields = Readonly<Record<string, unknown>>;
 
 /**
- * The limit that denies all calls. It is per session, so that it needs no owner and also applies to calls made on a
- * selected agent's behalf.
+ * A limit that denies all calls. It is keyed by session so that it needs no owner. This also makes it apply to calls
+ * made on behalf of a selected agent.
  */
 const DENY_ALL = {
   name: 'upgrade-the-sidecar',
@@ -25,7 +25,10 @@ const DENY_ALL = {
 /** A cheap prefilter for fields that older sidecars do not support, which avoids parsing most documents. */
 const MAY_BE_NEW = /"scope"|"tellModelAtPercent"|"overrides"|(label|claim|tag):|keys/;
 
-/** The documents to send for one published document. A policy without these fields is sent unchanged. */
+/**
+ * Returns the documents to send to sidecars for one published document. A policy that uses no newer fields is sent
+ * unchanged.
+ */
 export function toSidecarDocuments(text: string): string[] {
   if (!MAY_BE_NEW.test(text)) return [text];
   const document = mapOf(parseJsonText(text));

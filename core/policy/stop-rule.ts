@@ -12,7 +12,7 @@ export const TARGET_PARTS = ['namespace', 'agent', 'user', 'session', 'tool', 'k
 /** Globs that must all match a call. An empty target matches every call. */
 export type StopTarget = { readonly [Part in (typeof TARGET_PARTS)[number]]?: string | undefined };
 
-/** The longest reason, in characters, that fits into a denial. */
+/** The maximum length of a stop's reason, in characters, so that it fits into a denial. */
 export const MAX_REASON_LENGTH = 120;
 
 export type Stop = TenantScope & {

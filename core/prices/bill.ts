@@ -1,4 +1,4 @@
-// Computes a call's cost from the reported tokens and searches, at the prices for how the call was served.
+// Computes a call's cost from the reported tokens and searches. The prices depend on how the call was served.
 
 import { totalInputTokens } from '../call/counted-tokens.ts';
 import type { Usage } from '../call/usage.ts';
@@ -9,9 +9,9 @@ const TOKENS_PER_MTOK = 1_000_000;
 const MOST = Number.MAX_SAFE_INTEGER;
 
 /**
- * The exact cost of a usage in micro-dollars, rounded up once. A non-negative integer, capped at
- * Number.MAX_SAFE_INTEGER. Tier, region, long context, one-hour caching and searches count as the usage reports them,
- * and so do the tokens of each medium. A tier without its own price costs the same as the standard tier.
+ * Returns the exact cost of a usage in micro-dollars, rounded up once. The result is a non-negative integer, capped at
+ * Number.MAX_SAFE_INTEGER. It accounts for the reported tier, region, long context, one-hour caching, searches, and
+ * tokens per media type. A tier without a separate price costs the same as the standard tier.
  */
 export function costMicros(price: Price, usage: Usage): number {
   const rates = ratesOf(price, usage);
@@ -45,7 +45,8 @@ function searchMicros(price: Price, { webSearches = 0, mapsSearches = 0, fileSea
 }
 
 /**
- * The token cost alone, computed exactly for sums beyond a double's integer range (9e9 tokens at a dollar per million).
+ * Computes only the token cost, and stays exact even if the sum exceeds a double's integer range. That happens at about
+ * 9e9 tokens, at one dollar per million.
  */
 function exactMicros(rates: Rates, usage: Usage, hourWrites: number, media: number): number {
   const scale = BigInt(TOKENS_PER_MTOK);
@@ -60,8 +61,9 @@ function exactMicros(rates: Rates, usage: Usage, hourWrites: number, media: numb
 }
 
 /**
- * Like `costMicros`, for a call that the provider may have run in several parts, each priced by the model that served
- * it, and for non-token units. `priceOf` gets that model's name from the response. Undefined if a price is missing.
+ * Like `costMicros`, but also handles non-token units, and calls that the provider ran in several parts. Each part is
+ * priced by the model that served it: `priceOf` is called with the model name from the response. Returns undefined if a
+ * price is missing.
  */
 export function billMicros(
   usage: Usage,

@@ -7,7 +7,10 @@ export function markGuess(amount: string, guessedMicros: number | undefined): st
   return guessedMicros ? `~${amount}` : amount;
 }
 
-/** The footnote of `markGuess`. `guessed` is the amount in words, and `models` names those that lack a price. */
+/**
+ * Builds the footnote that explains the `~` from `markGuess`. `guessed` is the formatted amount, and `models` names the
+ * models that have no price.
+ */
 export function toGuessNote(guessed: string, models?: string): string {
   return `~ includes ${guessed} at a guessed price${models === undefined ? '' : ` for ${models}`}: ${GUESS_FIX}`;
 }

@@ -3,7 +3,10 @@
 import { MEDIA, type MediaTokens, type Medium, type Sold, type SoldUnit, type Usage } from '../call/usage.ts';
 import { ANY_VARIANT, type MediumRates, type Price, type Rates } from './price.ts';
 
-/** The units that one price buys: a million characters, an hour of audio, an image, a second of video. */
+/**
+ * The quantity that each price is quoted for: a million characters, an hour of audio, one image, or one second of
+ * video.
+ */
 const UNITS_PER_PRICE: Readonly<Record<SoldUnit, number>> = {
   character: 1_000_000,
   audioMs: 3_600_000,
@@ -19,8 +22,8 @@ export function soldMicros(price: Price, { unit, count, variant = ANY_VARIANT }:
 }
 
 /**
- * Splits a usage into its text, and the cost of the media that have their own price, in millionths of a micro-dollar.
- * The parts never add up to more tokens than the usage has, whatever its `media` say.
+ * Splits a usage into its text usage and the cost of separately priced media. The cost is in millionths of a
+ * micro-dollar. The parts never add up to more tokens than the total, even if `usage.media` claims more.
  */
 export function splitMedia(rates: Rates, usage: Usage): { readonly text: Usage; readonly media: number } {
   const text = { ...usage };
@@ -42,8 +45,8 @@ export function splitMedia(rates: Rates, usage: Usage): { readonly text: Usage; 
 }
 
 /**
- * Attributes the output of an estimated usage to the model's most expensive medium, and the input too if
- * `hasMediaInput`. Returns it unchanged if text is the most expensive.
+ * Attributes the output tokens of an estimated usage to the model's most expensive media type. If `hasMediaInput` is
+ * true, the input tokens are attributed to it too. Returns the usage unchanged if text is the most expensive.
  */
 export function inCostliestMedia(price: Price, usage: Usage, hasMediaInput: boolean): Usage {
   if (price.media === undefined) return usage;

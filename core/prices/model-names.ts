@@ -1,10 +1,11 @@
 // Derives the alternative names under which a price table may list a model.
 
-/** Suffixes that providers append to a name for the same model at the same price: a date, a release, or `latest`. */
+/** Matches a suffix that changes neither the model nor its price: a date, a release number, or `latest`. */
 const DATED = /[-@](?:latest|\d{4}-\d{2}-\d{2}|\d{2}-\d{4}|\d{2}-\d{2}|\d{8}|\d{4}|\d{3})$/;
 
 /**
- * The prefix of an inference profile, and the vendor and model after it. A response may name the profile by its ARN.
+ * Matches an Amazon Bedrock model id: the inference profile prefix, followed by the vendor and model. A response may
+ * identify the profile by its ARN.
  */
 const BEDROCK_ID =
   /^(?:arn:[^/]*\/)?(?:(global|us|us-gov|eu|apac|jp|au|ca|in)\.)?([a-z][a-z0-9]*\.[a-z][\w.-]*?)(?:-\d{8})?(?:-v\d+(?::\d+)?|-\d+:\d+)?(?::\d+k)?$/;
@@ -25,7 +26,7 @@ export function bedrockNames(model: string): readonly string[] {
   return profile === 'global' ? [`global.${name}`, name] : [name];
 }
 
-/** The geography of an id of Amazon Bedrock, such as `eu`. */
+/** The geographic prefix of an Amazon Bedrock model id, such as `eu`. */
 export function bedrockProfile(model: string): string | undefined {
   return BEDROCK_ID.exec(model)?.[1];
 }

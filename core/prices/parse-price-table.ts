@@ -67,10 +67,11 @@ const LONG_CONTEXT_FIELDS = ['aboveInputTokens', 'inputPerMTok', 'outputPerMTok'
 type RawObject = Readonly<Record<string, unknown>>;
 
 /**
- * Parses `{ date, extends?, models: { NAME: PRICE } }`, as described in docs/reference/files.md#price-table. Prices are decimal strings in
- * USD per million tokens, with at most six decimals. Cache prices default to the input price, and the one-hour cache
- * write to the cache write. NAME is a model as callers write it, or a prefix that ends in `*`. PRICE may be the name of
- * another model with the same price: one of this table, or with `extends: built-in` one that `isListed`.
+ * Parses `{ date, extends?, models: { NAME: PRICE } }`, as described in docs/reference/files.md#price-table. Prices are
+ * decimal strings in USD per million tokens, with at most six decimals. Cache prices default to the input price. The
+ * one-hour cache write price defaults to the cache write price. NAME is a model name as callers write it, or a prefix
+ * that ends in `*`. PRICE may instead name another model with the same price. That model must be in this table, or,
+ * with `extends: built-in`, be accepted by `isListed`.
  */
 export function parsePriceTable(raw: unknown, isListed: (model: string) => boolean): ParsedPriceTable {
   const reader = new PriceReader();
@@ -183,7 +184,7 @@ class PriceReader {
     return units.length === 0 ? undefined : { unitMicros: Object.fromEntries(units) };
   }
 
-  /** One price, or an object with a price for each variant. */
+  /** Parses either a single price, or an object with a price for each variant. */
   #variants(path: string, raw: RawObject, field: string): ReadonlyMap<string, number> {
     const value = raw[field];
     if (!isMap(value)) return new Map([[ANY_VARIANT, this.#price(path, raw, field) ?? 0]]);
@@ -236,7 +237,10 @@ class PriceReader {
     };
   }
 
-  /** Cache prices scale with the input price, and media with the price of their direction. */
+  /**
+   * Parses the long-context rates. Cache prices scale with the input price. Media prices scale with the input or output
+   * price, as applicable.
+   */
   #longContext(path: string, raw: unknown, rates: Rates | undefined): readonly LongContextRates[] {
     if (raw === undefined) return [];
     if (!isMap(raw))

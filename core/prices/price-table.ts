@@ -3,7 +3,9 @@
 import { bedrockNames, undated } from './model-names.ts';
 import type { Price } from './price.ts';
 
-/** A price, or the name of a listed model whose price applies at any given date. */
+/**
+ * A price, or the name of a model in the price list. In the latter case, that model's list price at the time applies.
+ */
 export type TableEntry = Price | string;
 
 /** A validated price table, as returned by `parsePriceTable`. */

@@ -20,13 +20,16 @@ export type Rates = MediumRates & {
   readonly media?: { readonly [Name in Medium]?: MediumRates };
 };
 
-/** The rates for a whole call whose input, cached or not, is longer than `aboveInputTokens`. */
+/**
+ * The rates for a call with more than `aboveInputTokens` of input, including cached input. They apply to the entire
+ * call.
+ */
 export type LongContextRates = Rates & { readonly aboveInputTokens: number };
 
 /** The rates of one service tier. `longContext` is in ascending order. */
 export type TierPrice = Rates & { readonly longContext: readonly LongContextRates[] };
 
-/** The price of one model. Its own rates are those of the standard tier. */
+/** The price of one model. The top-level rates are for the standard tier. */
 export type Price = TierPrice & {
   /** The other service tiers, by name. */
   readonly tiers: ReadonlyMap<string, TierPrice>;
@@ -37,8 +40,8 @@ export type Price = TierPrice & {
   readonly mapsSearchMicros: number;
   readonly fileSearchMicros: number;
   /**
-   * Whole micro-dollars for a million characters, an hour of audio, an image or a second of video, by variant. Absent
-   * if only tokens are sold.
+   * Prices for non-token units, in integer micro-dollars, by variant. Each price is for a million characters, an hour
+   * of audio, an image or a second of video. Absent if the model bills only tokens.
    */
   readonly unitMicros?: { readonly [Unit in SoldUnit]?: ReadonlyMap<string, number> };
   /** Set if the model is billed only in non-token units. Its token prices are then 0 and meaningless. */
@@ -47,7 +50,7 @@ export type Price = TierPrice & {
   readonly maxOutputTokens: number | undefined;
   /** Maximum number of tokens of one prompt, cached or not; undefined if not stated. */
   readonly maxInputTokens: number | undefined;
-  /** The model whose price was used as a guess, if this model has none of its own. */
+  /** If this model has no known price, the model whose price was used as a guess. */
   readonly guessedFrom?: string;
 };
 
@@ -74,7 +77,9 @@ export const FREE: Price = {
   maxInputTokens: undefined,
 };
 
-/** Whether a call in this tier is charged at a guessed price: its model or its tier has no price of its own. */
+/**
+ * Whether a call in this tier is charged at a guessed price, because either its model or its tier has no known price.
+ */
 export function isGuess(price: Price, tier: string | undefined): boolean {
   return price.guessedFrom !== undefined || lacksTier(price, tier);
 }

@@ -3,7 +3,7 @@
 import type { Sold, Usage } from '../call/usage.ts';
 import type { Price } from './price.ts';
 
-/** A call's expected usage, and the maximum that is reserved for it. */
+/** A call's expected usage, and the maximum usage to reserve for it. */
 export type Quoted<Amount> = {
   readonly expected: Amount;
   readonly most: Amount;
@@ -15,15 +15,17 @@ export type Quoted<Amount> = {
 };
 
 /**
- * The billable quantities of a request. Models of one API are billed differently, so the model's price determines which
- * apply.
+ * The billable quantities of a request. Models behind the same API can be billed differently, so the model's price
+ * determines which quantities apply.
  */
 export type Quote = {
   /** The expected tokens. Absent if the response will not report any. */
   readonly tokens?: Quoted<Usage> | undefined;
   /** The expected non-token units. Absent if the API bills none, or their count cannot be determined. */
   readonly sold?: Quoted<Sold> | undefined;
-  /** Whether the response may report usage separately for several results. Otherwise its first report is the total. */
+  /**
+   * Whether the response may report usage separately for several results. If not, the first usage report is the total.
+   */
   readonly hasSeveralReports?: boolean;
   /**
    * One sentence explaining why the cost is unknown, and how to fix that. Used if the model is priced by neither
@@ -34,7 +36,7 @@ export type Quote = {
 
 export const NO_TOKENS: Usage = { inputTokens: 0, cacheReadTokens: 0, cacheWriteTokens: 0, outputTokens: 0 };
 
-/** A quote as it applies to one model. */
+/** The quantities from a `Quote` that one particular model bills for. */
 export type Purchase = Quoted<Usage> & {
   /** If true, no tokens are counted, and the call costs `most` unless the response reports other units. */
   readonly isWithoutTokens: boolean;

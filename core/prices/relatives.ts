@@ -6,7 +6,8 @@ import { bedrockNames, undated } from './model-names.ts';
 const STAGES = new Set(['exp', 'latest', 'preview']);
 
 /**
- * Words that mark a model as specialized for one medium. Its prices are no guide to those of a model without that word.
+ * Words that mark a model as specialized for one media type. Such a model's price cannot be used to guess the price of
+ * a model without that word.
  */
 const SPECIAL = /^(?:audio|banana|embedding|image|live|omni|realtime|transcribe|translate|tts|whisper)$/;
 
@@ -17,7 +18,7 @@ export type Relative = {
   readonly words: readonly string[];
   /** The version: `claude-opus-4-5` -> 4.5. Undefined if the name has none. */
   readonly version: number | undefined;
-  /** The billions of parameters: `gpt-oss:20b` -> 20. */
+  /** The parameter count in billions: `gpt-oss:20b` -> 20. */
   readonly size: string | undefined;
 };
 
@@ -69,7 +70,7 @@ function rankOf(other: Relative, own: Relative, versions: Versions): readonly nu
   return [nearness, Number(isSameSize), ...byVersion];
 }
 
-/** The words of a name that say which medium its model is for. */
+/** Returns the words in a model name that indicate its media type. */
 export function mediaWordsOf(name: string): readonly string[] {
   return name.split(/[-_:@]/).filter((word) => SPECIAL.test(word));
 }

@@ -39,7 +39,10 @@ export function spendOf(price: Price, estimate: TokenEstimate, service: ServiceC
   };
 }
 
-/** The highest prices of an estimate under strict limits: for its input, and for a million output tokens. */
+/**
+ * The worst-case prices of an estimate, for strict limits. Returns the cost of its input, and the price of a million
+ * output tokens.
+ */
 export function strictPriceOf(
   price: Price,
   { strict }: TokenEstimate,
@@ -52,7 +55,7 @@ export function strictPriceOf(
   return { inputMicros, outputMicrosPerMTok };
 }
 
-/** The usage that a strict limit reserves for these tokens: the most expensive kind of each. */
+/** The usage that a strict limit reserves for these tokens. Each token is assumed to be of the most expensive kind. */
 export function strictUsageOf(
   price: Price | undefined,
   inputTokens: number,

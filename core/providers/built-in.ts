@@ -6,11 +6,14 @@ import { AWS_PARTITIONS } from './catalog.ts';
 
 /** Hosts that serve the same APIs. */
 export type BuiltInSite = {
-  /** On port 443. A name may begin with `*.`, which represents one label. */
+  /** The host names, all on port 443. A name may begin with `*.`, which matches one DNS label. */
   readonly hosts: readonly string[];
-  /** Matches further hosts of this kind. They cannot be listed, so their calls are reported instead of captured. */
+  /**
+   * Matches additional hosts of this kind that cannot be listed in advance. Calls to them are reported instead of
+   * captured.
+   */
   readonly unlistedHosts?: RegExp;
-  /** Each provider at these hosts, with the path of its base URL. */
+  /** The providers served by these hosts, each with the path of its base URL. */
   readonly apis: readonly (readonly [provider: string, path: string])[];
   /** Paths that do not call a model. Requests to them are forwarded without being counted. */
   readonly otherPaths?: RegExp;

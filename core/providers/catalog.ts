@@ -3,27 +3,36 @@
 import data from './data/catalog.json' with { type: 'json' };
 
 export type CatalogProvider = {
-  /** The name in paths, policies and records. */
+  /** The provider's name in URL paths, policies and records. */
   readonly name: string;
   /**
-   * Its base URLs without `https://`; the first has its default host. In a path, `*` represents one segment. In a host,
-   * `${NAME}` represents the value of that environment variable.
+   * The provider's base URLs, without `https://`. The first URL gives the default host. In a path, `*` matches one
+   * segment. In a host, `${NAME}` is replaced by that environment variable.
    */
   readonly urls: readonly string[];
-  /** The environment variables from which clients read its API key. */
+  /** The environment variables from which clients read the provider's API key. */
   readonly keys?: readonly string[];
   /**
    * The API protocol; absent for OpenAI's and Anthropic's APIs. `other` is an API that Flyball cannot read, so its
    * calls are only reported.
    */
   readonly protocol?: 'vercel' | 'other';
-  /** Whether its hosts also serve unrelated APIs, so only the paths below `urls` are governed. */
+  /** Whether the provider's hosts also serve unrelated APIs. If so, only the paths below `urls` are governed. */
   readonly isShared?: boolean;
-  /** Whether its hosts are the backend of an agent product, which also manages accounts and serves tools. */
+  /**
+   * Whether the provider's hosts are the backend of an agent product. Such a backend also manages accounts and serves
+   * tools.
+   */
   readonly isMixed?: boolean;
-  /** Set if the user's account determines the host. It is captured only when all these variables are set. */
+  /**
+   * Set if the host depends on the user's account. The host is captured only when all these environment variables are
+   * set.
+   */
   readonly hostVariables?: readonly string[];
-  /** Whether its responses report their cost in dollars, which includes fees that no token count shows. */
+  /**
+   * Whether the provider's responses report their cost in dollars. That cost includes fees that cannot be derived from
+   * token counts.
+   */
   readonly reportsCost?: boolean;
   readonly isSubscription?: boolean;
 };
@@ -40,7 +49,10 @@ export function splitUrl(url: string): { readonly host: string; readonly path: s
   return slash < 0 ? { host: url, path: '' } : { host: url.slice(0, slash), path: url.slice(slash) };
 }
 
-/** The origin that `$FLYBALL_URL/NAME` represents, or undefined if the provider has no host that serves only models. */
+/**
+ * Returns the origin to which `$FLYBALL_URL/NAME` is forwarded. Returns undefined if the provider has no host dedicated
+ * to models.
+ */
 export function defaultOrigin({
   urls: [url = ''],
   isShared,

@@ -1,12 +1,12 @@
-// Records what each provider does with a model call whose connection closes, and the source for that claim.
+// Records how each provider handles a model call when the connection closes, and the source for that claim.
 //
-// Add a provider only with a source. An incorrect `stops` undercharges. An incorrect `continues` is worse: the sidecar
-// then keeps a call running that the disconnect would have ended.
+// Add a provider only with a source. An incorrect `stops` undercharges. An incorrect `continues` is worse, because the
+// sidecar then keeps a call running that the disconnect would have ended.
 
 /** Whether a provider stops generating, and billing, when the connection closes. */
 export type AfterDisconnect = 'stops' | 'continues' | 'unknown';
 
-/** The behavior of some providers, by their names in the provider table. */
+/** The disconnect behavior of a group of providers, identified by their names in the provider table. */
 export type DisconnectRecord = {
   readonly providers: readonly string[];
   readonly streamed: AfterDisconnect;
@@ -15,8 +15,9 @@ export type DisconnectRecord = {
 };
 
 /**
- * Its section "Stream cancellation" lists the providers that stop billing and those that bill the complete response. It
- * says that a non-streamed call through OpenRouter is always billed in full, which says nothing about direct calls.
+ * The "Stream cancellation" section of this page lists which providers stop billing and which bill the complete
+ * response. It also says that a non-streamed call through OpenRouter is always billed in full, but that does not cover
+ * direct calls.
  */
 const OPENROUTER = 'https://openrouter.ai/docs/api_reference/streaming';
 
@@ -37,7 +38,7 @@ export const DISCONNECT_RECORDS: readonly DisconnectRecord[] = [
     sources: [OPENROUTER],
   },
   {
-    // The source is users' comparisons of their calls with AWS cost reports.
+    // The source is reports from users who compared their calls with their AWS cost reports.
     providers: ['bedrock'],
     streamed: 'continues',
     nonStreamed: 'continues',
@@ -48,7 +49,8 @@ export const DISCONNECT_RECORDS: readonly DisconnectRecord[] = [
     ],
   },
   {
-    // Google's SDK says of `abortSignal` that the service does not cancel the request, and still charges for it.
+    // According to the `abortSignal` documentation in Google's SDK, the service does not cancel the request and still
+    // charges for it.
     providers: ['gemini', 'vertex', 'vertex-anthropic'],
     streamed: 'continues',
     nonStreamed: 'continues',

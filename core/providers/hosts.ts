@@ -4,7 +4,7 @@ import { type BuiltInSite, builtInSites } from './built-in.ts';
 import { CATALOG, type CatalogProvider, splitUrl } from './catalog.ts';
 import { GOVERNED_CATALOG } from './names.ts';
 
-/** A base URL of a catalog provider, at a host that is known from the context. */
+/** A catalog provider and the path of its base URL. The host is known from context. */
 export type CatalogApi = { readonly provider: CatalogProvider; readonly path: string };
 
 /** What a host serves. */
@@ -19,12 +19,12 @@ type Variables = Readonly<Record<string, string | undefined>>;
  * few of the hundreds of hosts.
  */
 export class GovernedHosts {
-  /** A name may begin with `*.`, which represents one label. Some occur twice. */
+  /** The host names, possibly with duplicates. A name may begin with `*.`, which matches one DNS label. */
   readonly names: readonly string[];
   readonly #env: Variables;
   readonly #catalog: readonly CatalogProvider[];
 
-  /** `env` names the hosts that belong to the user's own account, such as a Databricks workspace. */
+  /** `env` supplies the hosts that are specific to the user's account, such as a Databricks workspace. */
   constructor(env: Variables, catalog = GOVERNED_CATALOG) {
     this.#env = env;
     this.#catalog = catalog;
@@ -65,7 +65,7 @@ function expandHost(
   return /^(?:https:\/\/)?((?:[a-z\d-]+\.)+[a-z]+)(?:[/?]|$)/.exec(expanded.trim().toLowerCase())?.[1];
 }
 
-/** Whether `names` has the host, or the wildcard that covers it as in a certificate. */
+/** Whether `names` contains the host, either literally or through a certificate-style wildcard. */
 export function coversHost(names: readonly string[], host: string): boolean {
   return names.includes(host) || names.includes(wildcardOf(host));
 }
@@ -83,8 +83,9 @@ export function isBelowPrefix(path: string, prefix: string): boolean {
 }
 
 /**
- * Returns the API with the longest prefix of `path`. If none matches, it returns the provider with the shortest name,
- * because catalogs name subscriptions and partners by adding a suffix to the host's main provider.
+ * Returns the API whose path is the longest prefix of `path`. If none matches, it returns the provider with the
+ * shortest name. That is the host's main provider, because catalogs name subscriptions and partners by adding a suffix
+ * to the main name.
  */
 export function closestApi<Api extends CatalogApi>(apis: readonly Api[], path: string): Api | undefined {
   const above = apis.filter((api) => isBelowPrefix(path, api.path));
@@ -108,13 +109,16 @@ function hasHost(url: string, host: string): boolean {
 
 export type ProviderAtHost = {
   readonly name: string;
-  /** The path of its base URL. */
+  /** The path of the provider's base URL. */
   readonly path: string;
   /** Whether Flyball can parse the provider's API. */
   readonly isGoverned: boolean;
 };
 
-/** The provider at a host in lower case, or undefined if the host is unknown or serves more than models. */
+/**
+ * Looks up the provider for a lowercase host name. Returns undefined if the host is unknown, or also serves other APIs
+ * than models.
+ */
 export function providerAtHost(host: string): ProviderAtHost | undefined {
   const site = builtInSites().find(
     ({ hosts, unlistedHosts }) => coversHost(hosts, host) || unlistedHosts?.test(host),

@@ -1,5 +1,6 @@
-// Handles a call that does not fit now. It is held if its limits allow that and the wait is short enough
-// (hold-queue.ts). Otherwise it is denied with a retry time, which is its position in the retry queue (retry-queue.ts).
+// Handles a call that exceeds a limit right now. The call is held if its limits allow holding and the wait is short
+// enough (hold-queue.ts). Otherwise it is denied with a retry time, which reflects its position in the retry queue
+// (retry-queue.ts).
 
 import type { BucketIndex } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
@@ -14,10 +15,16 @@ import { type HeldCall, HoldQueue } from './hold-queue.ts';
 import { NewCallWait, retryJitterMs } from './new-call-wait.ts';
 import { RetryQueue } from './retry-queue.ts';
 
-/** A bucket that a denied call must wait for, and how many calls are ahead of it there: held, or expected to retry. */
+/**
+ * A bucket that a denied call must wait for. `ahead` counts the calls in front of it, both held calls and expected
+ * retries.
+ */
 export type Shortage = Demand & { readonly ahead?: number };
 
-/** The call is held, or must retry after `waitMs`. `shortages` has the binding limit first. */
+/**
+ * The outcome for a call that must wait: it is either held, or must retry after `waitMs`. `shortages` lists the binding
+ * limit first.
+ */
 export type Waiting =
   | { readonly kind: 'hold'; readonly held: HeldCall }
   | { readonly kind: 'retry'; readonly shortages: readonly Shortage[]; readonly waitMs: number };
@@ -27,7 +34,7 @@ export type WaitPreview =
   | { readonly kind: 'hold'; readonly waitMs: number }
   | Extract<Waiting, { kind: 'retry' }>;
 
-/** The buckets that a call would wait for. The wait is longest for the binding one. */
+/** The buckets that a call would wait for. The binding bucket is the one with the longest wait. */
 type WaitPlan = {
   readonly waiting: readonly Demand[];
   readonly binding: Demand;
@@ -44,30 +51,32 @@ type BucketWait = {
   readonly demand: Demand;
   readonly waitMs: number;
   readonly knownMs: number;
-  /** The fraction of the units held on this bucket that is served before the call. */
+  /** The fraction of this bucket's queued units that would be served before the call. */
   readonly share: number;
   readonly maxHoldMs: number;
 };
 
-/** The result of trying a call: its shortages, or a final decision. */
+/** The result of trying to allow a call. It is either a final decision, or the list of buckets that lack units. */
 export type Attempt<Final> =
   | { readonly kind: 'short'; readonly shortages: readonly Demand[] }
   | { readonly kind: 'final'; readonly final: Final };
 
 /**
- * The result of trying a held call. `unholdable`: it is now short on a limit that does not hold it, so it is denied.
+ * The result of retrying a held call. `unholdable` means that the call now exceeds a limit that does not allow holding,
+ * so the call is denied.
  */
 export type HeldAttempt<Final> =
   | StillShort
   | Extract<Attempt<Final>, { kind: 'final' }>
   | { readonly kind: 'unholdable' };
 
-/** A held call still has these shortages in this chain. */
+/** The result for a held call that still does not fit. `shortages` lists the buckets in its chain that lack units. */
 type StillShort = { readonly kind: 'short'; readonly shortages: readonly Demand[]; readonly chain: Chain };
 
 /**
- * Records that a call spent `waitedMs` at the head of a queue before moving to another. It may keep blocking the first
- * queue for at most the same time again, so that one caller's slow limit does not stall a fast limit for all callers.
+ * Records that a call spent `waitedMs` at the head of one queue before moving to another. The call may keep blocking
+ * the first queue for at most another `waitedMs`. This bound keeps one caller's slow limit from stalling a fast limit
+ * for all callers.
  */
 type Turn = { readonly waitedMs: number; readonly keptUntilMs: number };
 
@@ -111,7 +120,10 @@ export class AdmissionQueue {
     this.#retries.forget(row);
   }
 
-  /** True if calls are held on an enforced bucket in which this call has a cost. It must then queue even if it fits. */
+  /**
+   * True if other calls are already held on an enforced bucket that this call would be charged to. This call must then
+   * queue even if it fits.
+   */
   isAheadOf(chain: Chain, cost: CallCost): boolean {
     if (this.#holds.size === 0) return false;
     return chain.rows.some(
@@ -123,8 +135,8 @@ export class AdmissionQueue {
   }
 
   /**
-   * Holds the call, or gives it a position in the retry queue of every bucket that it must wait for. `demands` covers
-   * all of its buckets. At least one of them must be short or have held calls.
+   * Holds the call, or gives it a position in the retry queue of every bucket that it must wait for. `demands` must
+   * cover all of the call's buckets, and at least one bucket must lack units or have held calls.
    */
   wait(request: DecideRequest, chain: Chain, demands: readonly Demand[], nowMs: number): Waiting {
     const plan = this.#plan(request, chain, demands, nowMs);
@@ -149,7 +161,7 @@ export class AdmissionQueue {
     );
   }
 
-  /** The wait of a new call with this demand: behind the held calls, ignoring the retry queue. */
+  /** Estimates how long a new call with this demand would wait behind the held calls. The retry queue is ignored. */
   leastWaitMs(demand: Demand): number {
     return Math.max(1, this.#newCalls.waitMs(demand));
   }
@@ -173,8 +185,8 @@ export class AdmissionQueue {
   }
 
   /**
-   * Serves the heads of all due queues while they fit, then decides every call that has reached its deadline. `attempt`
-   * tries a held call. `decideFinally` decides a call that may wait no longer.
+   * Serves calls from the head of each due queue as long as they fit. Then decides every call that has reached its
+   * deadline. `attempt` tries to allow a held call. `decideFinally` decides a call that cannot wait any longer.
    */
   wake<Final>(
     attempt: (held: HeldCall) => HeldAttempt<Final>,
@@ -207,12 +219,15 @@ export class AdmissionQueue {
     return this.#holds.abandon(held);
   }
 
-  /** Drops expired promises. */
+  /** Drops promised retry times that have expired. */
   sweep(nowMs: number): void {
     this.#retries.sweep(nowMs);
   }
 
-  /** Serves the heads of a queue while they fit. Removes and returns the calls that may no longer be held. */
+  /**
+   * Serves calls from the head of a queue as long as they fit. Removes and returns the calls that may no longer be
+   * held.
+   */
   #serve<Final>(
     row: BucketIndex,
     attempt: (held: HeldCall) => HeldAttempt<Final>,
@@ -292,8 +307,8 @@ export class AdmissionQueue {
   }
 
   /**
-   * Decides whether a queue stays blocked by a head that has jumped to another queue. Unblocks it and returns false if
-   * that call cannot fit in time.
+   * Decides whether a queue stays blocked after its head call has jumped to another queue. If that call cannot fit in
+   * time, unblocks the queue and returns false.
    */
   #keepBlocking(row: BucketIndex, held: HeldCall, { waitMs }: Demand, nowMs: number): boolean {
     const untilMs = this.#turns.get(held)?.get(row)?.keptUntilMs ?? nowMs;
@@ -305,7 +320,8 @@ export class AdmissionQueue {
   }
 
   /**
-   * Schedules the next try if the call is the head. A token bucket refills at a known time, a gauge when a call ends.
+   * Schedules the next attempt if the call is at the head of the queue. A token bucket refills at a known time, whereas
+   * a concurrency gauge frees up only when a call ends.
    */
   #tryHeadAt(held: HeldCall, { row, waitMs }: Demand, nowMs: number): void {
     if (this.#holds.head(row) !== held) return;
@@ -314,8 +330,9 @@ export class AdmissionQueue {
   }
 
   /**
-   * Computes a retry time for each bucket, and announces the latest. The binding bucket is the one with the longest wait
-   * among those that are short. A bucket that only has calls ahead is binding only if none is short.
+   * Computes a retry time for each bucket, and reports the latest one. The binding bucket is the one with the longest
+   * wait among the buckets that lack units. If none lacks units, a bucket that merely has calls queued ahead is
+   * binding.
    */
   #toRetry(
     waiting: readonly Demand[],
@@ -325,7 +342,7 @@ export class AdmissionQueue {
   ): Extract<Waiting, { kind: 'retry' }> {
     const dues = waiting.map((demand) => ({ demand, dueMs: dueMsOf(demand) }));
     dues.sort((a, b) => Number(b.demand.missing > 0) - Number(a.demand.missing > 0) || b.dueMs - a.dueMs);
-    // A queue whose only call has jumped to another queue is still blocked by it.
+    // A call that has jumped to another queue still blocks this queue, even if this queue is otherwise empty.
     const heldAt = (row: BucketIndex): number =>
       Math.max(this.#holds.length(row), Number(this.#holds.hasQueue(row)));
     return {
@@ -376,8 +393,8 @@ export class AdmissionQueue {
 }
 
 /**
- * The latest retry time to announce for a token bucket that holds calls: one window from now, or later if the call
- * alone needs longer. The caller's position may be further back, and is kept.
+ * The latest retry time to report for a token bucket that holds calls. It is one window from now, or later if the call
+ * needs longer even without other calls. The caller keeps its queue position, even if that position is later.
  */
 function latestMs(
   { rules }: Chain,

@@ -11,7 +11,7 @@ import { type Tag, TagTree } from './tag-tree.ts';
  */
 export const MAX_RESTING = 4_096;
 
-/** The group size up to which new members cannot delay the others for long. */
+/** In a group with at most this many members, new members cannot delay the others for long. */
 const FEW_MEMBERS = 32;
 
 /** A call that joins the queue. */
@@ -33,7 +33,10 @@ export type QueuePosition<Item> = {
   readonly amount: number;
 };
 
-/** The whole queue, a party, a user or a session. Its tags are in the virtual time of its parent. */
+/**
+ * A node of the fairness hierarchy: the entire queue, a party, a user or a session. Its tags are measured in its
+ * parent's virtual time.
+ */
 class Group<Item> {
   readonly parent: Group<Item> | undefined;
   readonly name: string;
@@ -47,14 +50,15 @@ class Group<Item> {
   /** The start tag of the member that was served last. An idle member restarts here, so it cannot save up credit. */
   virtualTime = 0;
   /**
-   * The start tag for new members. If they started at `virtualTime`, a stream of new members would freeze that time and
-   * starve the others.
+   * The start tag for new members. If they started at `virtualTime`, a steady stream of new members would keep that
+   * time from advancing and starve the others.
    */
   newTime = 0;
   /** True until the group is first served. */
   isNew = true;
   /**
-   * The start tag of its next call. Only served calls advance it, or a flood of unserved calls would starve the group.
+   * The start tag of the group's next call. Only served calls advance it, because otherwise a flood of unserved calls
+   * would starve the group.
    */
   startTag = 0;
   amount = 0;
@@ -106,8 +110,8 @@ class Group<Item> {
   }
 
   /**
-   * The units that other members receive before this member receives `units` more. Assumes each member's calls are of
-   * equal size.
+   * Returns how many units the other members receive before this member receives `units` more. Assumes that each
+   * member's calls are of equal size.
    */
   othersBefore(member: Group<Item> | undefined, weight: number, units: number): number {
     const tag = this.startOf(member) + units / weight;
@@ -143,7 +147,10 @@ export class FairQueue<Item> {
     return this.#all.firsts.first?.item.head?.item;
   }
 
-  /** The units served before a new call of this subject: all of its session's, and the fair portion of the others'. */
+  /**
+   * Returns how many units would be served before a new call from this subject. That includes all waiting calls in its
+   * session, and a fair portion of the other sessions' calls.
+   */
   amountBefore(subject: FairnessSubject, weight: number): number {
     const party = this.#all.members?.get(partyName(subject, weight));
     const user = party?.members?.get(subject.user);
@@ -188,7 +195,7 @@ export class FairQueue<Item> {
   #markIdle(group: Group<Item>): void {
     this.#idle.add(group);
     if (this.#idle.size <= MAX_RESTING) return;
-    // Drop many at once: to find its oldest entry, a Set must skip the gaps that deleted entries have left.
+    // Evict in batches, because finding the oldest entry of a Set means skipping the gaps left by deleted entries.
     for (const oldest of this.#idle) {
       if (2 * this.#idle.size <= MAX_RESTING) return;
       this.#idle.delete(oldest);

@@ -1,5 +1,5 @@
-// The calls that are held, in a sidecar or at an owner. Keeps one fair queue for each bucket that is short, the time to
-// try each queue again, and the deadline of each call.
+// Stores the held calls in a sidecar or at an owner. There is one fair queue for each bucket that lacks units. It also
+// tracks when to retry each queue, and each call's deadline.
 
 import type { BucketIndex } from '../bucket/bucket-shape.ts';
 import type { FairnessSubject } from '../call/subject.ts';
@@ -8,7 +8,10 @@ import type { LimitRule } from '../policy/plan.ts';
 import { FairQueue, type QueuePosition } from './fair-queue.ts';
 import { type Tag, TagTree } from './tag-tree.ts';
 
-/** Maximum queue length for joining at the end. At twice this length, a call cannot join at any position. */
+/**
+ * A call cannot join the end of a queue that is this long. Once the queue is twice this long, a call cannot join at any
+ * position.
+ */
 export const MAX_HELD = 10_000;
 
 /** One held call. Compare by identity. */
@@ -25,7 +28,7 @@ export type HeldCall = Pick<
   | 'terms'
   | 'weightUnder'
 > & {
-  /** The identity by which the call shares the queue fairly. */
+  /** The caller identity that is used for fair queueing. */
   readonly subject: FairnessSubject;
   readonly callerHash: number;
   /** True for a retry that arrived on time and still did not fit. It goes before the other calls of its subject. */
@@ -45,7 +48,10 @@ type BucketQueue = {
   /** The largest call that has waited since the queue was last empty. */
   largestAmount: number;
   nextTry: Tag<BucketIndex> | undefined;
-  /** A call that has already had its turn here, and goes before `calls`. It may be waiting in another queue. */
+  /**
+   * A call that has already had its turn in this queue, and is served before `calls`. It may currently be waiting in
+   * another queue.
+   */
   leader: HeldCall | undefined;
   /** True if a call has jumped to the front, and no call has been served in fair order since. */
   wasJumped: boolean;
@@ -106,14 +112,14 @@ export class HoldQueue {
   }
 
   /**
-   * True if there is room for a call behind this fraction of the queue. Even during a flood, room remains for calls
-   * that would be served earlier.
+   * Whether the queue can accept a call that would wait behind the fraction `share` of it. Even during a flood, there
+   * is still room for calls that would be served earlier.
    */
   hasRoom(row: BucketIndex, share: number): boolean {
     return (1 + share) * this.length(row) < 2 * MAX_HELD;
   }
 
-  /** An upper bound of the units of any call that waits for this bucket; 0 if none waits. */
+  /** An upper bound on the cost of any call waiting for this bucket, or 0 if no call is waiting. */
   largestAmount(row: BucketIndex): number {
     return this.#queues.get(row)?.largestAmount ?? 0;
   }
@@ -140,7 +146,8 @@ export class HoldQueue {
   }
 
   /**
-   * Moves a head to the front of another queue, if it `mayJump`. It remains the head of its old queues until `release`.
+   * Moves a call from the head of one queue to the front of another, provided that `mayJump` allows it. The call keeps
+   * blocking its old queues until `release` is called.
    */
   jump(row: BucketIndex, held: HeldCall, amount: number, weight: number): void {
     const entry = this.#entryOf(held);
@@ -171,7 +178,10 @@ export class HoldQueue {
     return queue && headOf(queue);
   }
 
-  /** Records that the head of this queue waits. Returns the time since that was first recorded for this head. */
+  /**
+   * Records that the call at the head of this queue is waiting. Returns how long it has been since this was first
+   * recorded for that call.
+   */
   headWaits(row: BucketIndex, nowMs: number): number {
     const queue = this.#queues.get(row);
     if (queue === undefined) return 0;
@@ -189,7 +199,7 @@ export class HoldQueue {
     return this.#remove(held, false);
   }
 
-  /** Sets when to try the head of this queue again. Infinity: only when the bucket changes. */
+  /** Sets when to try the head of this queue again. With Infinity, it is tried only when the bucket changes. */
   tryAt(row: BucketIndex, atMs: number): void {
     const queue = this.#queues.get(row);
     if (queue === undefined) return;

@@ -43,7 +43,8 @@ export class NewCallWait {
   }
 
   /**
-   * The wait of a new call behind the fraction `share` of the held calls, if no other call arrives; Infinity for never.
+   * Estimates how long a new call would wait behind the fraction `share` of the held calls, assuming that no other call
+   * arrives. Returns Infinity if it would never fit.
    */
   waitMs({ row, amount, waitMs, missing, returnable }: Demand, share = 1): number {
     const room = this.#roomOf(row, share);
@@ -60,8 +61,8 @@ export class NewCallWait {
   }
 
   /**
-   * When a denied caller may retry for this bucket. `enqueue` gets a time from the retry queue. Budgets have no such
-   * queue.
+   * Returns the time at which a denied caller may retry for this bucket. `enqueue` obtains a time from the retry queue.
+   * Budgets have no retry queue.
    */
   dueMs(
     callerHash: number,
@@ -105,8 +106,8 @@ export class NewCallWait {
   }
 
   /**
-   * An upper bound on the time to serve the held calls. Each is served on a millisecond boundary, and a bucket that
-   * fills before then loses the refill in between.
+   * An upper bound on the time to serve the held calls. It allows for lost refill: calls are served on millisecond
+   * boundaries, and a bucket that fills earlier stops refilling until then.
    */
   #heldMs(row: BucketIndex): number {
     const refillMs = refillMsFor(this.#buckets, row, this.#holds.heldAmount(row));
@@ -116,13 +117,16 @@ export class NewCallWait {
     return isFullEarly && !isRefilledInWholeMs ? refillMs + this.#holds.length(row) : refillMs;
   }
 
-  /** For a window log or session set: its free capacity after serving the fraction `share` of the held calls. */
+  /**
+   * For a sliding window log or a session set, returns the free capacity after the fraction `share` of the held calls
+   * has been served.
+   */
   #roomOf(row: BucketIndex, share: number): WindowRoom | undefined {
     const room = roomOf(this.#buckets, row);
     return room && roomBehind(room, Math.ceil(share * this.#holds.heldAmount(row)));
   }
 
-  /** The mean time between the ends of calls under a gauge that is fully in use. */
+  /** The mean time between call completions when all slots of a concurrency limit are in use. */
   #endIntervalMs(row: BucketIndex): number {
     return this.#serviceTime.expectedMs(row) / Math.max(1, this.#buckets.capacityOf(row));
   }
@@ -144,7 +148,7 @@ class ServiceTime {
     this.#meanMs.set(row, mean === undefined ? tookMs : mean + ALPHA * (tookMs - mean));
   }
 
-  /** Expected milliseconds of the next call. */
+  /** The expected duration of the next call, in milliseconds. */
   expectedMs(row: BucketIndex): number {
     return this.#meanMs.get(row) ?? INITIAL_MS;
   }

@@ -21,7 +21,10 @@ import {
  */
 export const MAX_PROMISES = 1_024;
 
-/** Maximum number of promises of all buckets together, apart from FEW_PROMISES for each: about 10 MB. */
+/**
+ * Maximum number of promised retry times across all buckets, which takes about 10 MB. Each bucket may still have
+ * FEW_PROMISES beyond this limit.
+ */
 export const MAX_ALL_PROMISES = 65_536;
 
 /** The number of promises guaranteed to every bucket, so that a flood at other buckets cannot crowd out its queue. */
@@ -31,7 +34,8 @@ export const FEW_PROMISES = 8;
 export const PROMISE_EXPIRY_MS = 5_000;
 
 /**
- * New promises are tentative while the recent callers that never retried number more than one and exceed this fraction.
+ * The no-show threshold. New promises are tentative while more than one recent caller, and more than this fraction of
+ * them, never retried.
  */
 const MAX_ABSENT_SHARE = 0.25;
 
@@ -44,11 +48,11 @@ export class RetryQueue {
   #promises = 0;
 
   /**
-   * The time at which this caller should retry, in whole milliseconds.
+   * Returns the time at which this caller should retry, in whole milliseconds.
    *
-   * A caller that retries early gets the same time again, unless it now needs more. A caller on time can still be
-   * denied, if a call without a promise took the units. It then gets the first time at which the other promises leave
-   * it enough.
+   * A caller that retries early gets the same time again, unless it now needs more units. A caller that retries on time
+   * can still be denied, if a call without a promise took the units. It then gets the earliest time at which enough
+   * units remain after the other promises.
    */
   promise(row: BucketIndex, wanted: RetryRequest, nowMs: number): number {
     const queue = this.#queues.getOrInsertComputed(row, () => new BucketQueue());
@@ -84,7 +88,10 @@ export class RetryQueue {
     return Math.min(dueMs, wanted.latestMs ?? dueMs);
   }
 
-  /** The number of positions before this caller's promise, or all of them if it has none. */
+  /**
+   * The number of queue positions ahead of this caller. If the caller has no promised retry time, this is the length of
+   * the queue.
+   */
   aheadOf(row: BucketIndex, callerHash: number): number {
     const queue = this.#queues.get(row);
     if (queue === undefined) return 0;
@@ -119,14 +126,15 @@ export class RetryQueue {
     if (promised !== undefined) promised.hasCome = true;
   }
 
-  /** Fulfils the caller's promise. Its next call is a new call. */
+  /** Marks the caller's promised retry as fulfilled, so that its next call counts as a new call. */
   keep(row: BucketIndex, callerHash: number, nowMs: number): void {
     const queue = this.#queues.get(row);
     const promised = queue?.byCaller.get(callerHash);
     if (queue === undefined || promised === undefined) return;
     this.#counted(queue, () => {
       queue.redeem(promised);
-      // Drop expired promises now. The next sweep would count the no-shows consecutively, and overestimate their share.
+      // Drop expired promises now. Otherwise the next sweep would count all the no-shows in a row, and overestimate
+      // their proportion.
       queue.dropExpired(nowMs);
     });
     if (queue.size === 0) this.#queues.delete(row);
@@ -164,8 +172,9 @@ class BucketQueue implements PromiseList {
   end: PromiseList['end'] = undefined;
   readonly byCaller = new Map<number, RetryPromise>();
   readonly #tentative: RetryPromise[] = [];
-  /** Decaying counts of the promises that have ended, and of those whose caller never retried. */
+  /** A decaying count of the promises that have ended. */
   #ended = 0;
+  /** A decaying count of the promises that ended because the caller never retried. */
   #absent = 0;
 
   get size(): number {
@@ -198,7 +207,10 @@ class BucketQueue implements PromiseList {
     this.end = undefined;
   }
 
-  /** Makes room for one promise, if any is tentative: drops an overdue one, or else the latest. */
+  /**
+   * Makes room for a new promise by dropping a tentative one, if there is any. It drops an overdue one if possible, and
+   * otherwise the latest.
+   */
   dropTentative(nowMs: number): void {
     if ((this.#tentative[0]?.dueMs ?? nowMs) < nowMs) this.#dropFirst(this.#tentative, 1);
     else {
@@ -238,8 +250,8 @@ class BucketQueue implements PromiseList {
 }
 
 /**
- * The retry time to report to a caller that keeps its position: the previously reported time until that has passed, and
- * then the actual due time, capped at `latestMs`.
+ * Returns the retry time to report to a caller that keeps its queue position. The previously reported time is repeated
+ * until it has passed. After that, the actual due time is reported, capped at `latestMs`.
  */
 function announcedMs(
   promised: RetryPromise,

@@ -15,16 +15,16 @@ import { roomAtMs, type WindowRoom } from '../bucket/window-room.ts';
 const SPACING = 1.1;
 
 /**
- * Jitter is always positive: at most this fraction of one position, and at most 5 s. With the spacing, N callers denied
- * together all get a time within 1.2 N positions, plus up to a millisecond each for very short positions. The required
- * bound is 1.25 N.
+ * The maximum jitter, as a fraction of one queue position. Jitter is always positive, and at most 5 s. With the
+ * spacing, N callers that are denied together all get a time within 1.2 N positions, plus up to a millisecond each for
+ * very short positions. The required bound is 1.25 N.
  */
 const JITTER_SHARE = 0.1;
 const MAX_JITTER_MS = 5_000;
 
 /**
- * A safety margin for callers that are denied on time. It is larger than the floating-point error here, and smaller
- * than the millisecond in which times are announced.
+ * A safety margin for callers that retry on time and are denied again. It is larger than the floating-point error here,
+ * and smaller than the 1 ms resolution of reported retry times.
  */
 const ROUNDING_MS = 1e-3;
 
@@ -71,7 +71,10 @@ export type RetryPromise = {
   dueMs: number;
   /** True if the caller has retried on time and was denied anyway. */
   readonly isReturning: boolean;
-  /** The retry time that was announced: `dueMs`, or earlier while the position is far back. */
+  /**
+   * The retry time that was reported to the caller. It equals `dueMs`, but may be earlier if the caller is far back in
+   * the queue.
+   */
   announcedMs: number;
   /**
    * True if the caller has already retried but is still waiting, because it is held or its position is later in the
@@ -90,7 +93,10 @@ export type PromiseList = {
   end: (EvenBucket & { readonly endMs: number; readonly validUntilMs: number }) | undefined;
 };
 
-/** True if a caller that retries early keeps its promised time, which it does unless the call cannot pass by then. */
+/**
+ * Whether a caller that retries early keeps its promised time. It does, unless the call could not be allowed by that
+ * time.
+ */
 export function keepsPromisedTime(
   { dueMs }: RetryPromise,
   { leastMs }: RetryRequest,
@@ -111,7 +117,7 @@ export function nextDueMs(
   return Math.max(wanted.earliestMs, Math.ceil(endMs(queue, wanted, nowMs))) + jitterMs(wanted);
 }
 
-/** When the bucket holds the amount after serving all promises. */
+/** The time at which the bucket will have the requested amount, after serving all promised retries. */
 function endMs(queue: PromiseList, wanted: RetryRequest, nowMs: number): number {
   if (queue.promises.length === 0) return wanted.earliestMs;
   if ('room' in wanted) return roomBehindMs(queue.promises, wanted);
@@ -134,8 +140,9 @@ function emptyBehindMs(queue: PromiseList, bucket: EvenBucket, nowMs: number): n
 }
 
 /**
- * The first integer millisecond at which the bucket has the amount before another caller is due. Taking that gap may
- * delay other callers, but each only once: returns undefined if it would delay one a second time.
+ * Finds the first whole millisecond at which the bucket has the requested amount before another caller is due. Using
+ * that gap may delay other callers, but each may be delayed only once. Returns undefined if a caller would be delayed a
+ * second time.
  */
 function firstGapMs(
   promises: readonly RetryPromise[],
@@ -165,7 +172,10 @@ function firstGapMs(
   return gapMs;
 }
 
-/** When the bucket has room after these callers, each of which may be as late as `SPACING` allows. */
+/**
+ * The time at which the bucket has room after serving these callers. Each caller is assumed to be as late as `SPACING`
+ * allows.
+ */
 function roomBehindMs(
   promises: readonly RetryPromise[],
   { room, msPerUnit, amount }: WindowBucket & Pick<RetryRequest, 'amount'>,
@@ -178,7 +188,10 @@ function isReturning(promised: RetryPromise): boolean {
   return promised.isReturning;
 }
 
-/** The bucket's empty time after serving this promise, given that it was `emptyMs` beforehand. */
+/**
+ * Returns the time at which the bucket is empty after serving this promise. `emptyMs` is the corresponding time before
+ * serving it.
+ */
 function emptyAfter(
   { amount, dueMs }: PlannedCharge,
   at: {

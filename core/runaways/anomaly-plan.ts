@@ -9,8 +9,8 @@ export type AnomalyPlan = { readonly action: Exclude<AnomalyAction, 'None'>; rea
 const STRONGEST_FIRST = ['Quarantine', 'Throttle', 'Alert'] as const;
 
 /**
- * The strongest action among the policies that select this agent, and the first policy with it. In mode Shadow every
- * action is Alert. Undefined if there is none.
+ * Returns the strongest `anomaly` action among the policies that select this agent, and the first policy that specifies
+ * it. In Shadow mode, every action counts as Alert. Returns undefined if there is no action.
  */
 export function planAnomaly(
   policies: readonly Policy[],

@@ -14,9 +14,9 @@ import { RecentTable } from './recent-table.ts';
 import { MAX_SUBJECTS } from './runaway-rules.ts';
 
 /**
- * Hashes that link the calls of a conversation: a call's `previous` is the `own` of the call that it continues. They
- * cover the model's responses, so they survive a change to the system prompt or the tools. If the provider keeps the
- * history, `previous` is the `hashString` of the id of the response that is continued.
+ * Hashes that link consecutive calls in a conversation. A call's `previous` equals the `own` hash of the preceding
+ * call. The hashes cover the model's responses, so they are unaffected by changes to the system prompt or the tools. If
+ * the provider stores the history, `previous` is the `hashString` of the preceding response's id.
  */
 export type TurnLink = { readonly own: number; readonly previous: number | undefined };
 
@@ -42,18 +42,19 @@ export type CacheLoss = {
 };
 
 /**
- * The largest minimum cacheable prefix among Anthropic, OpenAI and Gemini. A smaller miss may be uncacheable or due to
- * rounding.
+ * Smaller misses are ignored, because they may be uncacheable or due to rounding. Anthropic, OpenAI and Gemini each
+ * have a minimum cacheable prefix length, and this is the largest of the three.
  */
 const MIN_MISSED_TOKENS = 4_096;
 /**
- * The smallest missed fraction that counts. With cached input at a tenth of the price, it already doubles the cost of a
- * prefix.
+ * A miss counts only if it covers at least this fraction of the prefix. When cached input costs a tenth of the normal
+ * price, such a miss already doubles the cost of the prefix.
  */
 const MIN_MISSED_SHARE = 0.1;
 
-/** The shortest cache lifetime at those providers, and the extended lifetime at Anthropic and Bedrock. */
+/** The shortest cache lifetime among Anthropic, OpenAI and Gemini. */
 const LIFETIME_MS = 300_000;
+/** The extended cache lifetime at Anthropic and Bedrock. */
 const HOUR_LIFETIME_MS = 3_600_000;
 
 /**
@@ -70,8 +71,9 @@ type SentPrompt = {
 };
 
 /**
- * Whether a request may have enough input tokens for the rule. A token takes at least one byte, and half of the minimum
- * is left for the provider's own framing. Tools, media and references add tokens that are not in the body.
+ * Whether a request may have enough input tokens for the cache miss rule to apply. The check assumes at least one byte
+ * per token, and that the provider's framing may supply half of the minimum. Tools, media and references add tokens
+ * that are not in the body.
  */
 export function mayMissCache(bodyBytes: number, features: InputFeatures | undefined): boolean {
   if (features === undefined || bodyBytes >= MIN_MISSED_TOKENS / 2) return true;
@@ -147,8 +149,8 @@ function lifetimeOf({ cacheWriteTokens, hourCacheWriteTokens }: Usage): number {
 }
 
 /**
- * How much less the call would have cost had `missed` more tokens been read from the cache. They are deducted from
- * cache writes first, because writes follow reads in a prompt.
+ * Returns how much the call would have saved if `missed` more tokens had been read from the cache. Those tokens are
+ * deducted from cache writes first, because writes follow reads in a prompt.
  */
 function lostMicros(price: Price, usage: Usage, missed: number): number {
   const paid = { ...usage, media: undefined };

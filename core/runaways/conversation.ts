@@ -7,11 +7,14 @@ export type NewItem = {
   /** A hash that is equal for the same call with the same result. */
   readonly same: number;
   /**
-   * A hash that is equal for similar results, which may indicate either a loop or real progress, such as the same
-   * failure for different items.
+   * A hash that is equal for similar results, such as the same failure for different items. Similar results may
+   * indicate either a loop or real progress.
    */
   readonly alike: number;
-  /** A hash that is equal for the same failure from any call; 0 for a result that is specific to its own call. */
+  /**
+   * A hash that is equal for identical failures, regardless of which call produced them. It is 0 if the result is
+   * specific to its call.
+   */
   readonly failure: number;
   /** A hash of the failed call. Equal for calls that differ only in the requested item. */
   readonly wording: number;
@@ -48,11 +51,11 @@ export class Conversation {
   score = 0;
   /** Like `calls`, but also counts calls whose results were merely similar to earlier ones. */
   alikeCalls = 0;
-  /** The total cost of `calls`. */
+  /** The total cost of the calls counted in `calls`. */
   spentMicros = 0;
-  /** True once users have been notified of these calls. */
+  /** True once users have been notified of this streak of calls. */
   isNotified = false;
-  /** When the history first had its current length. */
+  /** When the conversation history first reached its current length. */
   sinceMs = 0;
   /** The hashes of each result, in the order of `NewItem`, without `call`. */
   readonly #seen = new Uint32Array(HASHES * MEMORY).fill(UNUSED);

@@ -7,12 +7,13 @@ import { RecentTable } from './recent-table.ts';
 
 export const DAY_MS = 86_400_000;
 
-/** Subjects are counted in 2 ** CELL_BITS cells, by their hash. */
+/** Subjects (users or agents) are hashed into 2 ** CELL_BITS cells for counting. */
 const CELL_BITS = 6;
 
 /**
- * How many of the fullest cells are excluded from today's count and from the baseline. Two subjects that become heavy
- * users then do not inflate today's count, and two that always were heavy do not mask the others.
+ * How many of the busiest cells are excluded from today's count, and from the baseline. As a result, two subjects that
+ * become heavy users do not inflate today's count. Likewise, two subjects that were always heavy users do not hide
+ * growth among the others.
  */
 export const HEAVY_TODAY = 4;
 const HEAVY_USUALLY = 2;
@@ -38,10 +39,16 @@ const FALL = 0.95;
 /** At least this many tools and models are remembered, and at most twice as many. */
 export const MAX_TARGETS = 1_024;
 
-/** Calls per day without the heaviest subjects: so far today, and on an earlier busy day. */
+/**
+ * Daily call counts, excluding the heaviest users and agents. `calls` is today's count so far, and `usualCalls` is the
+ * count on an earlier busy day.
+ */
 export type Creep = { readonly calls: number; readonly usualCalls: number };
 
-/** The calls of one tool or model. Its days begin at the time of its first call; days without calls are skipped. */
+/**
+ * Counts the daily calls to one tool or model. Each day starts at the time of day of the first call. Days without calls
+ * are skipped.
+ */
 class DailyUsage {
   readonly #cells: number[] = Array(2 ** CELL_BITS).fill(0);
   #week: readonly number[] = [];
@@ -61,8 +68,8 @@ class DailyUsage {
     this.#callsToCheck -= 1;
     if (this.#callsToCheck > 0 || this.#isNotified) return undefined;
     const calls = this.#callsWithout(HEAVY_TODAY);
-    // Skip a minimum number of calls, so that a heavy subject does not trigger a check on every call while the others
-    // stay just below the bound.
+    // Always skip at least a few calls before the next check. Otherwise a heavy subject would trigger a check on every
+    // call while the others stay just below the threshold.
     this.#callsToCheck = Math.max(this.#cells.length, this.#bound - calls);
     this.#isNotified = calls >= this.#bound;
     return this.#isNotified ? { calls, usualCalls: Math.round(this.#usual) } : undefined;
@@ -99,14 +106,14 @@ export class CreepWatch {
   readonly #targets = new RecentTable<DailyUsage>(MAX_TARGETS);
 
   /**
-   * Counts an allowed call against its subject: its user, verified or not, or else its agent. Returns a detection at
-   * most once a day per target. That day's total then becomes the baseline.
+   * Counts an allowed call against its user (verified or not), or against its agent if it has no user. Reports creep at
+   * most once a day per tool or model. That day's total then becomes the baseline.
    */
   count(call: Call, nowMs: number): Creep | undefined {
     const key = mix(hashString(call.upstream), hashString(targetOf(call)));
     const usage = this.#targets.get(key) ?? this.#targets.set(key, new DailyUsage(nowMs));
     const subject = hashString(call.user === UNKNOWN ? call.agent : call.user);
-    // Fibonacci hashing: FNV alone hardly carries the last characters into the high bits.
+    // Apply Fibonacci hashing, because with FNV alone the last characters barely affect the high bits.
     return usage.count(Math.imul(subject, 0x9e3779b1) >>> (32 - CELL_BITS), nowMs);
   }
 }

@@ -2,17 +2,20 @@
 
 export const EXPLOSION_WINDOW_MS = 600_000;
 
-/** The threshold for agents that subagents start in one window. Five workers with one helper each stay below it. */
+/**
+ * The rule triggers when subagents start this many agents in one window. Five workers with one helper each stay below
+ * the threshold.
+ */
 const NESTED_AGENTS = 8;
-/** The threshold for all agents that are started in one window. */
+/** The rule also triggers when this many agents in total are started in one window. */
 const ALL_AGENTS = 40;
 
-/** The number of started agents. `isNested`: subagents started them. */
+/** A detected explosion. `agents` is the number of agents started, and `isNested` is true if subagents started them. */
 export type Explosion = { readonly agents: number; readonly isNested: boolean };
 
 /** The subagents that one session has started recently. */
 export class Family {
-  /** The last explosion whose agents were held rather than stopped, and when the hold ends. */
+  /** The last explosion that caused its agents to be held rather than stopped. `untilMs` is when the hold ends. */
   held: (Explosion & { readonly untilMs: number; isNotified: boolean }) | undefined;
   #allMs: number[] = [];
   #nestedMs: number[] = [];

@@ -4,14 +4,17 @@
 import { RecentTable } from './recent-table.ts';
 import { MAX_SUBJECTS, type RunawayVerdict } from './runaway-rules.ts';
 
-/** The longest hold of each early retry within the window. The next early retry is denied. */
+/**
+ * The maximum hold for each successive early retry within the window. Once the list is exhausted, the next early retry
+ * is denied.
+ */
 const HOLDS_MS = [5_000, 5_000, 30_000, 30_000];
 const WINDOW_MS = 600_000;
 const DENIED_MS = 120_000;
 
 /** A client's timer may fire this much too early. */
 const SLACK_MS = 100;
-/** A wait is forgotten if no retry comes within this time after its end. */
+/** A pending wait is discarded if the caller has not retried this long after the wait ended. */
 const EXPIRY_MS = 5_000;
 const MAX_WAITS = 16;
 
@@ -24,7 +27,7 @@ const CROWD_MS = 60_000;
 export type LadderVerdict = Extract<RunawayVerdict, { rule: 'ignored_wait' }>;
 
 type Steps = {
-  /** The end times of the waits announced for this call, earliest first. */
+  /** The retry times that were reported for this call, earliest first. */
   duesMs: number[];
   ignoredMs: number[];
   heldUntilMs: number;
@@ -53,7 +56,10 @@ export class Ladder {
     this.#busyUntilMs = Math.max(this.#busyUntilMs, dueMs + EXPIRY_MS);
   }
 
-  /** Counts a call whose client may be held for `longestMs`. `isEnforced` is false if calls are not actually held. */
+  /**
+   * Evaluates a call for an early retry. `longestMs` is the longest time for which its client can be held. `isEnforced`
+   * is false if calls are not actually held.
+   */
   judge(subject: number, nowMs: number, longestMs: number, isEnforced: boolean): LadderVerdict | undefined {
     const steps = this.#steps.get(subject);
     if (steps === undefined) return undefined;

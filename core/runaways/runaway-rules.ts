@@ -27,7 +27,10 @@ export type HashedCall = {
 /** A subagent's ancestry, as hashes that are distinct across sessions. `parent` may be the main agent. */
 export type Lineage = { readonly family: number; readonly agent: number; readonly parent: number };
 
-/** A rule has matched a call. `isFirst`: users have not yet been notified of this runaway, or of its stop. */
+/**
+ * The result when a runaway rule matches a call. `isFirst` is true if users have not yet been notified of this runaway,
+ * or of its stop.
+ */
 export type RunawayVerdict = {
   /** The conversation, the family, or the call that is repeated. */
   readonly subject: number;
@@ -58,11 +61,17 @@ export type RunawayVerdict = {
 /** The verdicts of `RunawayRules`; the others come from `Ladder`. */
 type RuleVerdict = Exclude<RunawayVerdict, { rule: 'ignored_wait' }>;
 
-/** Thresholds for consecutive calls without new results. Agent runs that solved their task had at most 4 such calls. */
+/**
+ * Thresholds for the number of consecutive calls without new results. Agent runs that solved their task had at most 4
+ * such calls in a row.
+ */
 const NOTE_AT = 4;
 const HOLD_AT = 8;
 const STOP_AT = 16;
-/** Calls with merely similar results only get a note, at this interval. */
+/**
+ * If results are only similar rather than identical, the model gets a note once per this many calls, and no other
+ * action is taken.
+ */
 const DOUBT_EVERY = 8;
 
 /** At least this many subjects of each kind are remembered, and at most twice as many. */
@@ -76,8 +85,8 @@ export class RunawayRules {
   readonly #isNested = new RecentTable<boolean>(MAX_SUBJECTS);
 
   /**
-   * The subjects whose quarantine applies to this call. A family's quarantine exempts agents that the main agent
-   * started earlier.
+   * Returns the subjects (conversation or agent family) whose quarantine would apply to this call. A family's
+   * quarantine does not apply to agents that the main agent started earlier.
    */
   subjectsOf({ conversation, lineage }: HashedCall): number[] {
     const isSpared = lineage === undefined || this.#isNested.get(lineage.agent) === false;

@@ -8,7 +8,10 @@ import { EXPLOSION_WINDOW_MS } from './family.ts';
 import type { RunawayVerdict } from './runaway-rules.ts';
 import { HAMMERING_CALLS, HAMMERING_WINDOW_MS } from './upstream-error-run.ts';
 
-/** The note for the model. `tool` is the tool whose results repeat; undefined for several tools, and for messages. */
+/**
+ * Builds the note that is sent to the model. `tool` is the tool with the repeating results. It is undefined if several
+ * tools or plain messages are repeating.
+ */
 export function toNote(
   { calls, isCertain }: { calls: number; isCertain: boolean },
   tool: string | undefined,
@@ -19,7 +22,7 @@ export function toNote(
   return `The last ${calls} calls brought nothing new${which}. Do something else, or wait longer between looks.`;
 }
 
-/** What was detected: one sentence without its full stop. */
+/** Describes what was detected, in one sentence without a final period. */
 export function toFinding(verdict: RunawayVerdict, agent: string): string {
   switch (verdict.rule) {
     case 'nothing_new': {
@@ -36,7 +39,10 @@ export function toFinding(verdict: RunawayVerdict, agent: string): string {
   }
 }
 
-/** The notice about a creep, for display. `target` is a phrase such as "the tool search at crm". */
+/**
+ * Builds the notice text for creep, a gradual rise in usage across many callers. `target` is a phrase such as "the tool
+ * search at crm".
+ */
 export function toCreepSentences({ calls, usualCalls }: Creep, target: string): string {
   const found = `Many callers made a total of ${calls} calls to ${target} within a day, compared with the usual ${usualCalls}.`;
   return `${found} The ${HEAVY_TODAY} heaviest callers are excluded, so no single caller explains the increase. No calls were affected.`;
@@ -54,11 +60,11 @@ export type RunawayTextContext = {
   readonly wallMs: number;
   /** Whether the action is enforced. False under Alert. */
   readonly isEnforced: boolean;
-  /** The command that lifts its quarantine. */
+  /** The command that lifts the runaway's quarantine. */
   readonly resume: string;
 };
 
-/** What was detected and its consequence, for a verdict that is stronger than a note. */
+/** Describes what was detected and the action taken. Used when the action is stronger than a note. */
 export function toSentences(verdict: RunawayVerdict, context: RunawayTextContext): string {
   return `${toFinding(verdict, context.agent)}. ${toConsequence(verdict, context)}.`;
 }

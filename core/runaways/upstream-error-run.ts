@@ -1,7 +1,8 @@
 // The "hammering" rule: detects a client that keeps retrying immediately while an upstream responds with 429 or 5xx.
 
 /**
- * This many errors in a row within the window start a pause. Exponential backoff from half a second never reaches it.
+ * A pause starts after this many consecutive errors within the window. A client with exponential backoff starting at
+ * half a second never reaches this count.
  */
 export const HAMMERING_CALLS = 10;
 export const HAMMERING_WINDOW_MS = 60_000;
@@ -10,7 +11,7 @@ export const HAMMERING_WINDOW_MS = 60_000;
 const USUAL_PAUSE_MS = 30_000;
 const MAX_PAUSE_MS = 600_000;
 
-/** The 429 and 5xx responses of an upstream since its last other response. */
+/** Tracks an upstream's current streak of 429 and 5xx responses. Any other response ends the streak. */
 export class UpstreamErrorRun {
   /** No call is sent to the upstream before this time; 0 before the first pause. */
   pausedUntilMs = 0;
@@ -18,7 +19,9 @@ export class UpstreamErrorRun {
   isNotified = false;
   #timesMs: number[] = [];
 
-  /** Records an error response. After a pause, each further error starts another, unless a whole window has passed. */
+  /**
+   * Records an error response. After a pause, each further error starts a new pause, unless a full window has passed.
+   */
   addError(nowMs: number, retryAfterMs = USUAL_PAUSE_MS): void {
     if (nowMs < this.pausedUntilMs) return;
     const timesMs = this.#timesMs.slice(1 - HAMMERING_CALLS).concat(nowMs);

@@ -5,14 +5,17 @@ import type { Call } from '../call/call.ts';
 import { Agenda } from './agenda.ts';
 import type { SimulatedUsage } from './simulated-call.ts';
 
-/** `use` is undefined if the log does not have it. Timestamps are wall-clock times. */
+/**
+ * A call from the log. `use` is its usage, or undefined if the log does not contain it. Timestamps are wall-clock
+ * times.
+ */
 export type Arrival = {
   readonly atMs: number;
   readonly call: Call;
   readonly use: SimulatedUsage | undefined;
 };
 
-/** The maximum time that a call waits for its decision, which is the wait for an approval. */
+/** The longest time that a call can wait for its decision. This is the maximum wait for an approval. */
 const MAX_HELD_MS = 10 * 60_000;
 
 /** Maximum call duration. A later end time indicates a corrupt log line. */
@@ -30,7 +33,10 @@ type BufferedCall = {
   use: SimulatedUsage | undefined;
 };
 
-/** Takes lines in log order, and emits calls in arrival order as far as its bounds allow. */
+/**
+ * Accepts lines in log order, and emits calls in arrival order. The order is exact only within the buffer's time and
+ * size bounds.
+ */
 export class ArrivalOrder {
   readonly #onArrival: (arrival: Arrival) => void;
   readonly #byId = new Map<string, BufferedCall>();

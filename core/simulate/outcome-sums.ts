@@ -28,8 +28,8 @@ export type Figures = {
 export type SimulatedAgent = { readonly namespace: string; readonly agent: string };
 
 /**
- * A limit's `calls` and `costMicros` cover all calls that it counts. Its other figures cover the calls that it
- * affected.
+ * The totals for one agent and its limits. For a limit, `calls` and `costMicros` cover every call that it counts. Its
+ * other figures cover only the calls that it affected.
  */
 export type AgentSums = SimulatedAgent & {
   readonly all: Figures;

@@ -17,7 +17,10 @@ export type SimulatedUsage = {
 
 export type SimulatedCall = { readonly call: Call; readonly use: SimulatedUsage };
 
-/** The rule that held, denied or changed a call: a limit by its name, or another part of a policy in brackets. */
+/**
+ * The rule that held, denied or changed a call. `limit` is either a limit's name, or the name of another policy field
+ * in brackets.
+ */
 export type OutcomeCause = { readonly policy: string; readonly limit: string };
 
 export type SimulatedOutcome = {
@@ -40,12 +43,12 @@ export function causeOfRule({ namespace, policy, limit }: LimitRule): OutcomeCau
   return { policy: policyLabel({ namespace, name: policy }), limit };
 }
 
-/** The cause for a part of a policy other than a limit. */
+/** Builds the cause for a policy field other than a limit. */
 export function causeOfField(policy: Pick<PolicyName, 'namespace' | 'name'>, field: string): OutcomeCause {
   return { policy: policyLabel(policy), limit: `(${field})` };
 }
 
-/** The policy field behind a reason. */
+/** Maps a denial reason to the policy field that causes it. */
 const FIELDS: Readonly<Partial<Record<Reason, string>>> = {
   TOOL_RESTRICTED: 'restricted tool',
   STOPPED: 'stops',
@@ -53,7 +56,10 @@ const FIELDS: Readonly<Partial<Record<Reason, string>>> = {
   SUBAGENT_TOO_DEEP: 'sessions',
 };
 
-/** The binding limit, or else the field or the reason. `policy` is '' if the denial names none. */
+/**
+ * Returns the cause of a denial. This is the binding limit if there is one, and otherwise the policy field or the
+ * reason. `policy` is '' if the denial names no policy.
+ */
 export function causeOfDenial({ violations: [binding], policy, reason }: Denial): OutcomeCause {
   if (binding !== undefined) return { policy: policyLabel(binding.policy), limit: binding.limit };
   return { policy: policy === undefined ? '' : policyLabel(policy), limit: `(${FIELDS[reason] ?? reason})` };

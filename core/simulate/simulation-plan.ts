@@ -12,10 +12,10 @@ import { type AnomalyPlan, planAnomaly } from '../runaways/anomaly-plan.ts';
 /** A simulation has no labels for agents or namespaces. */
 export const NO_LABELS = { labels: {}, namespaceLabels: {} };
 
-/** Attributes that expressions can read but that no log has. */
+/** Call attributes that expressions can read, but that are never logged. */
 const UNLOGGED = ['args', 'path', 'method', 'maxOutputTokens'] as const;
 
-/** The first attribute that the expression reads and a log lacks. */
+/** Returns the first unlogged attribute that the expression reads. */
 export function unloggedIn(when: string | undefined): string | undefined {
   const name = when === undefined ? undefined : UNLOGGED.find((each) => readsAttribute(when, each));
   return name && `call.${name}`;
@@ -26,12 +26,12 @@ export function missingAttributeOf({ unit, match }: Limit): string | undefined {
   return unit === 'ArgumentSum' ? 'call.args' : unloggedIn(match.when);
 }
 
-/** What `action: Ask` does when no verdict arrives. */
+/** The behavior of `action: Ask` when nobody approves or denies the request. */
 const UNASKED: OnLimit = { kind: 'Hold', maxWaitMs: undefined };
 
 /**
- * Returns the policy in Enforce mode, matching agents with any labels, with only the rules that a simulation can
- * evaluate. It never requests approval.
+ * Adapts a policy for simulation. The result is in Enforce mode, matches agents regardless of labels, and never
+ * requests approval. Rules that a simulation cannot evaluate are dropped.
  */
 export function toJudged(policy: Policy): Policy {
   return {
@@ -72,7 +72,7 @@ export class SimulationPlan {
   };
   readonly #missing: CustomValues | undefined;
 
-  /** With `reach` `process`, a policy also applies outside its namespace. */
+  /** If `reach` is `process`, a policy also applies outside its namespace. */
   constructor(policies: readonly Policy[], reach: LimitScope, traffic: Traffic) {
     const judged = policies.map(toJudged);
     const plans = judged.map((policy) => {
@@ -97,7 +97,7 @@ export class SimulationPlan {
     this.#missing = parts.length === 0 ? undefined : Object.fromEntries(parts.map((part) => [part, UNKNOWN]));
   }
 
-  /** The call with a value for each custom part of these policies, as a sidecar would set it. */
+  /** Returns the call with a value for each custom key part that these policies use, as a sidecar would set them. */
   withKeys(call: Call): Call {
     return this.#missing === undefined ? call : { ...call, keys: { ...this.#missing, ...call.keys } };
   }

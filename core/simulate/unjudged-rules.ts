@@ -1,4 +1,4 @@
-// Lists the parts of policies that a simulation excludes, so that a figure of 0 is not mistaken for their effect.
+// Lists the policy rules that a simulation skips, so that users do not read a result of 0 as "this rule had no effect".
 
 import { policyLabel } from '../denial/denial.ts';
 import type { Policy } from '../policy/policy.ts';

@@ -1,5 +1,5 @@
-// The stops of a process whose agent can write to the stops file. A new line can add a stop, but cannot lift or shorten
-// one.
+// Protects stops in a process whose agent can write to the stops file. A new line in the file can add a stop, but
+// cannot lift or shorten one.
 
 import type { StopTarget } from '../policy/stop-rule.ts';
 import { applyAction, isSameTarget, type StopAction } from './stop-action.ts';

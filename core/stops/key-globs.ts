@@ -1,4 +1,5 @@
-// The part `key` of a stop's target: globs for the values of custom parts, such as `label:team=research,tag:job=eval-*`.
+// Handles the `key` field of a stop's target. It contains globs for the values of custom key parts, such as
+// `label:team=research,tag:job=eval-*`.
 
 import type { CallKeys, CustomPart } from '../call/call.ts';
 import { isCustomPart } from '../call/custom-parts.ts';
@@ -7,7 +8,7 @@ import { matchesValue } from '../policy/value/glob.ts';
 
 type KeyGlob = readonly [part: CustomPart, glob: string];
 
-/** Parses the pairs. Returns undefined unless each has a custom part and a glob. */
+/** Parses the `PART=GLOB` pairs. Returns undefined unless every pair has a custom key part and a glob. */
 export function parseKeyGlobs(key: string): KeyGlob[] | undefined {
   const pairs = key.split(',');
   const globs = pairs.flatMap((pair): KeyGlob[] => {
@@ -17,7 +18,10 @@ export function parseKeyGlobs(key: string): KeyGlob[] | undefined {
   return globs.length === pairs.length ? globs : undefined;
 }
 
-/** A call that started before any rule referred to a part has no value for it, and matches no glob. */
+/**
+ * Whether the target's `key` globs match a call. If the call started before any rule referred to a key part, it has no
+ * value for that part and matches no glob.
+ */
 export function coversKeys({ key }: StopTarget, keys: CallKeys | undefined): boolean {
   const matches = ([part, glob]: KeyGlob): boolean =>
     keys?.[part] !== undefined && matchesValue(glob, keys[part]);

@@ -16,7 +16,7 @@ export type StopAction = Stop & {
    * action is treated as made with cluster-wide permissions.
    */
   readonly rights?: 'namespace';
-  /** Only in the history: when the control plane recovered this action, which etcd had lost. */
+  /** When the control plane recovered this action after etcd lost it. Set only in the history. */
   readonly recoveredAtMs?: number;
 };
 
@@ -52,7 +52,10 @@ export function needsClusterRights(stop: Pick<StopAction, 'target' | 'by' | 'rig
   return stop.rights === undefined && !isQuarantine(stop);
 }
 
-/** The active stop, if any, that this action would lift or replace without sufficient permissions. */
+/**
+ * Returns the active stop that this action would lift or replace, if the action's author lacks the permissions to do
+ * so.
+ */
 export function findProtected(stops: readonly StopAction[], action: StopAction): StopAction | undefined {
   if (action.rights === undefined) return undefined;
   return activeAt(stops, action.atMs).find(
@@ -84,8 +87,8 @@ export function toActionData(action: StopAction): object {
 }
 
 /**
- * Parses what `toActionData` wrote; undefined for anything else. A target with an unknown part is rejected too: without
- * that part it would stop too much.
+ * Parses the output of `toActionData`, or returns undefined for anything else. A target with an unknown part is also
+ * rejected, because ignoring that part would stop too many calls.
  */
 export function parseAction(data: unknown): StopAction | undefined {
   if (!isMap(data)) return undefined;

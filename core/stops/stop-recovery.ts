@@ -1,4 +1,4 @@
-// Merges a list of stops that etcd has lost into its current stops.
+// Recovers stops after etcd has lost data, by merging the lost stop list into the current one.
 
 import {
   activeAt,
@@ -14,9 +14,9 @@ import type { StopList } from './stop-list.ts';
 const UNKNOWN_AUTHOR = 'an unknown user';
 
 /**
- * Returns the actions that turn `current` into the stops that would be active had `lost` never been lost. `later` are
- * the actions since `lost.revision`, oldest first, and they take precedence. A stop that is missing from `lost` is
- * treated as lifted.
+ * Returns the actions needed to bring `current` to the state that it would have if the list `lost` had never been lost.
+ * `later` lists the actions since `lost.revision`, oldest first, and they take precedence. A stop that is missing from
+ * `lost` is treated as lifted.
  */
 export function planRecovery(
   lost: StopList,

@@ -8,11 +8,17 @@ export type JoinedCall = {
   readonly call: ObservedCall;
   /** The call's usage, or undefined if it is missing from the log. */
   readonly use: ObservedUsage | undefined;
-  /** For each of KEY_KINDS: the key's concurrent calls when this call was allowed, itself included; 0 without a key. */
+  /**
+   * For each of KEY_KINDS, the number of concurrent calls under this call's key when it was allowed, including this
+   * call. It is 0 if the call has no such key.
+   */
   readonly atOnce: readonly number[];
 };
 
-/** Maximum number of calls to buffer, and how long to wait for a call's end: a log may lose lines. */
+/**
+ * The maximum number of calls to buffer, and how long to wait for a call to end. The bounds are needed because a log
+ * may be missing lines.
+ */
 export type JoinBounds = { readonly maxCalls: number; readonly maxMs: number };
 
 type Pending = {
@@ -30,7 +36,7 @@ export class CallJoin {
   #queue: Pending[] = [];
   #head = 0;
 
-  /** `take` is called once for each call. */
+  /** `onJoined` is called once for each call. */
   constructor(bounds: JoinBounds, onJoined: (joined: JoinedCall) => void) {
     this.#bounds = bounds;
     this.#onJoined = onJoined;
@@ -63,7 +69,10 @@ export class CallJoin {
     this.#release(Number.POSITIVE_INFINITY);
   }
 
-  /** Emits the oldest calls for as long as they have ended, started before `beforeMs`, or exceed the buffer limit. */
+  /**
+   * Emits calls, oldest first. It continues as long as the oldest call has ended, started before `beforeMs`, or the
+   * buffer is over its limit.
+   */
   #release(beforeMs: number): void {
     for (;;) {
       const oldest = this.#queue[this.#head];

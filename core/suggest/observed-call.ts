@@ -1,4 +1,4 @@
-// An allowed call as a log records it, and the keys that limits could count it under.
+// An allowed call as recorded in a log, and the keys under which limits could count it.
 
 import type { Call, KeyPart } from '../call/call.ts';
 
@@ -22,7 +22,7 @@ export type KeyKind = Extract<KeyPart, 'agent' | 'user' | 'tool' | 'model'>;
 /** Every kind of key, in the order in which limits are suggested. */
 export const KEY_KINDS: readonly KeyKind[] = ['agent', 'user', 'tool', 'model'];
 
-/** Whether the call has a key of this kind: model calls have no tool, and other calls no model. */
+/** Whether the call has a key of this kind. Model calls have no tool key, and other calls have no model key. */
 export function hasKey(kind: KeyKind, call: Pick<ObservedCall, 'kind'>): boolean {
   if (kind === 'tool') return call.kind !== 'LLM';
   return kind !== 'model' || call.kind === 'LLM';

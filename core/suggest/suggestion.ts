@@ -1,6 +1,6 @@
-// Suggests initial limits from observed usage. For each kind of key and unit, it takes the 99th percentile of the
-// windows in which a key was active, plus headroom. These limits deny calls in about 1 % of the busiest agent's
-// windows.
+// Suggests initial limits from observed usage. For each kind of key and each unit, the suggestion is the 99th
+// percentile of usage per window, plus headroom. Only windows in which a key was active count. These limits deny calls
+// in about 1 % of the busiest agent's windows.
 
 import type { CallKind } from '../call/call.ts';
 import { METERED_UNITS, UNITS, type Unit } from '../call/unit.ts';
@@ -20,7 +20,7 @@ export type SuggestedRate = {
 export type SuggestedLimit = {
   readonly name: string;
   readonly kind: KeyKind;
-  /** Kinds of call that it counts; empty = all. */
+  /** The kinds of call that the limit counts. An empty list means all kinds. */
   readonly kinds: readonly CallKind[];
   readonly unit: Unit;
   readonly bound:
@@ -43,7 +43,7 @@ const BURST_WINDOW_MS: WindowMs = 10_000;
 /** A minute has six burst windows. At this quantile, none of the six is exceeded in 99 % of minutes. */
 const BURST_SHARE = 1 - 0.01 / 6;
 
-/** The minimum burst, as a duration at the rate. `check` warns about a smaller burst. */
+/** The minimum burst is the amount that the rate refills in this time. `check` warns about a smaller burst. */
 const LEAST_BURST_MS = 500;
 
 /** Tools are limited by calls, because tool calls cost no tokens or dollars. */
@@ -53,8 +53,8 @@ const TOOL_UNITS: ReadonlySet<Unit> = new Set(['Requests', 'Concurrency']);
 const DENIED_SHARE = 0.01;
 
 /**
- * The units that would deny more than 1 % of calls at any limit: dollars if models have no price, and all metered units
- * if calls cannot be parsed.
+ * Returns the units to omit because any limit in them would deny more than 1 % of calls. This applies to dollars if
+ * models have no price, and to all metered units if calls cannot be parsed.
  */
 export function unitsLeftOut({ counts }: UsageProfile): ReadonlySet<Unit> {
   const most = counts.calls * DENIED_SHARE;
@@ -62,7 +62,7 @@ export function unitsLeftOut({ counts }: UsageProfile): ReadonlySet<Unit> {
   return new Set(counts.unpriced > most ? ['USD'] : []);
 }
 
-/** The limits of one tenant's profile, agents first. */
+/** Suggests limits from one tenant's usage profile. Per-agent limits come first. */
 export function suggestLimits(profile: UsageProfile, options: SuggestOptions): SuggestedLimit[] {
   const leftOut = unitsLeftOut(profile);
   const units = UNITS.filter((unit) => options.units.includes(unit) && !leftOut.has(unit));

@@ -1,6 +1,7 @@
-// The distribution of usage for each kind of key, unit and window length, over all windows in which a key was active.
-// Memory is fixed for any number of calls. Agents are kept separate: limits must suit the busiest agent, whose usage
-// would vanish above the percentile if it were pooled with many small ones.
+// Records the distribution of usage for each kind of key, unit and window length. Only windows in which a key was
+// active count. Memory usage is independent of the number of calls. Agents are tracked separately because limits must
+// suit the busiest agent. If it were pooled with many small agents, its usage would fall above the percentile and be
+// missed.
 
 import { CALL_KINDS, type CallKind, UNREADABLE_MODEL } from '../call/call.ts';
 import { type CostVector, createCostVector, UNIT_INDEX, type Unit, VECTOR_UNITS } from '../call/unit.ts';
@@ -39,7 +40,7 @@ export type ProfileCounts = {
   readonly unpriced: number;
   /** Calls whose price was a guess. */
   readonly guessed: number;
-  /** Calls to paid routes that Flyball does not parse: a limit in tokens or dollars denies them. */
+  /** Calls to paid routes that Flyball does not parse. A token or dollar limit would deny them. */
   readonly unreadable: number;
   /** How often a call was omitted from a window that had too many keys. */
   readonly keysLeftOut: number;
@@ -98,12 +99,12 @@ export class UsageProfile {
     }));
   }
 
-  /** The number of calls, and of those with incomplete data. */
+  /** The total number of calls, and the number of calls with incomplete data. */
   get counts(): ProfileCounts {
     return this.#counts;
   }
 
-  /** The observed kinds of call that have this kind of key. */
+  /** Returns the observed call kinds that have a key of this `kind`. */
   kindsOf(kind: KeyKind): readonly CallKind[] {
     return CALL_KINDS.filter((each) => this.#callKinds.has(each) && hasKey(kind, { kind: each }));
   }
@@ -136,7 +137,10 @@ export class UsageProfile {
     return unit === 'ArgumentSum' ? 0 : (this.#largest[UNIT_INDEX[unit]] ?? 0);
   }
 
-  /** The distribution of the agent with the largest p99; undefined if no key of this kind used this unit. */
+  /**
+   * Returns the usage distribution of the agent with the highest p99. Returns undefined if no key of this kind used
+   * this unit.
+   */
   mostOf(kind: KeyKind, unit: Unit, windowMs: WindowMs): UsageDistribution | undefined {
     let most: UsageDistribution | undefined;
     for (const [agentKey, distributions] of this.#agents) {
@@ -203,7 +207,7 @@ export type WindowUsage = { readonly group: string; readonly key: string; readon
 
 // Sums each key's usage per time window. Only the current window is kept; a finished one is emitted.
 
-/** Sums over the windows of one length, aligned to the epoch. */
+/** Sums usage over fixed-length windows, which are aligned to the Unix epoch. */
 export class WindowSums {
   readonly #windowMs: number;
   readonly #maxKeys: number;
@@ -212,7 +216,8 @@ export class WindowSums {
   #window = Number.NEGATIVE_INFINITY;
 
   /**
-   * `take` gets the usage of every key that was active in a window. Beyond `maxKeys` in one window, keys are omitted.
+   * `take` is called with the usage of every key that was active in a window. A window tracks at most `maxKeys` keys,
+   * and omits the rest.
    */
   constructor(windowMs: number, maxKeys: number, take: (use: WindowUsage) => void) {
     this.#windowMs = windowMs;

@@ -1,4 +1,5 @@
-// The port for storing the tasks of one namespace. Its contract is test/sidecar/tasks/task-store.slow.test.ts.
+// The interface for storing the tasks of one namespace. Its contract is defined by
+// test/sidecar/tasks/task-store.slow.test.ts.
 
 import { freeForMember } from '../common/member-share.ts';
 import { isAbandoned, retentionOf, type Task, type TaskKey, type WorkerId } from './task.ts';
@@ -56,14 +57,14 @@ export function fits(used: StoreSize, added: StoreSize, bounds: StoreSize): bool
   return (['tasks', 'bytes'] as const).every((of) => added[of] <= 0 || used[of] + added[of] <= bounds[of]);
 }
 
-/** Like `fits`, for a team member whose portion of `used` is `held`. */
+/** Like `fits`, but for one team member's share of the store. `own` is that member's portion of `used`. */
 export function fitsShare(used: StoreSize, own: StoreSize, added: StoreSize): boolean {
   return (['tasks', 'bytes'] as const).every(
     (of) => added[of] <= freeForMember(NAMESPACE_BOUNDS[of] - used[of], own[of]),
   );
 }
 
-/** The newest tasks, newest first, limited to the number that one response can list. */
+/** Returns the most recent tasks, newest first, up to the maximum that one response can list. */
 export function newest(tasks: readonly StoredTask[]): readonly StoredTask[] {
   return tasks.toSorted((a, b) => b.task.createdMs - a.task.createdMs).slice(0, MAX_LISTED);
 }

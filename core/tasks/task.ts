@@ -24,7 +24,7 @@ export const CALLER_ID = /^[0-9a-f]{32}$/;
 
 /**
  * Identifies one run of a sidecar. Only one instance runs in a `place` at a time, so an instance can assume that
- * earlier ones in the same place are dead.
+ * earlier instances in the same place are dead.
  */
 export type WorkerId = { readonly place: string; readonly instance: string };
 
@@ -56,13 +56,13 @@ export type Task = TaskKey &
     readonly member?: string | undefined;
     readonly upstream: string;
     readonly tool: string;
-    /** The id of the task at the agent that runs it, if it is an A2A task. */
+    /** For an A2A task, the id assigned by the remote agent that runs it. */
     readonly remoteId?: string | undefined;
     /** A digest of the request, keyed with its idempotency key. */
     readonly fingerprint?: string | undefined;
-    /** True if the request was retried, so that another caller knows the id. */
+    /** True if the request was retried, which means that a second caller knows the task id. */
     readonly isReplayed: boolean;
-    /** The URL to notify when the task ends, if that is still pending. */
+    /** The URL to notify when the task ends. Set only while the notification is pending. */
     readonly callback?: string | undefined;
     readonly createdMs: number;
     /** When the state changed last. */
@@ -88,7 +88,7 @@ const RENEW_MS = 10_000;
 export const MIN_NOTIFY_GAP_MS = 15_000;
 const MAX_NOTIFY_GAP_MS = 600_000;
 
-/** For this long, an expired task is distinguished from an unknown one. */
+/** For this long after a task expires, lookups report it as expired rather than unknown. */
 const TOMBSTONE_MS = 600_000;
 
 export const WORKER_LOST: TaskEnding = { state: 'failed', executed: null, reason: 'WORKER_LOST' };

@@ -16,8 +16,8 @@ export type LimitStatus = {
   /** Whole units left; below 0 is debt. */
   readonly remaining: number;
   /**
-   * The used percentage of the limit, as an integer. Units that open calls may refund can raise it only to just below
-   * the first `warnAt` threshold, so they never cause a warning.
+   * The used percentage of the limit, as an integer. Reserved units that open calls may still refund never trigger a
+   * warning: they can raise this value only to just below the first `warnAt` threshold.
    */
   readonly usedPercent: number;
   /** The time until the bucket is full again; 0 for concurrency, Infinity for a budget that never resets. */
@@ -38,7 +38,7 @@ export type KeyStatus = Omit<KeyEntry, 'row'> & {
 type BudgetDetails = {
   /** The end of the current period in wall-clock time; Infinity for `Total`. */
   readonly endMs: number;
-  /** True if at least half of the budget is spent, and the last call that it denied would still not fit. */
+  /** True if at least half of the budget is spent, and the last denied call would still exceed the remaining amount. */
   readonly isUsedUp: boolean;
   /** The units that open calls may refund. They count as used. */
   readonly reserved: number;
@@ -54,7 +54,7 @@ type BucketFacts = {
   readonly isResumed: (row: BucketIndex) => boolean;
 };
 
-/** The size of a budget, and its remaining units assuming maximum refunds from open calls. */
+/** The size of a budget, and the units that would remain if open calls refunded as much as possible. */
 export type Balance = { readonly capacity: number; readonly left: number };
 
 /** A limit that has just reached one of its `warnAt` thresholds. `band` is that threshold, in percent. */
@@ -73,12 +73,15 @@ export class LimitStatusReader {
   readonly #bands = new WarningBands();
   /** For shared buckets: the units that other processes hold. */
   readonly #elsewhere = new Map<BucketIndex, number | 'unknown'>();
-  /** For drawn budgets: the units that the hub and other clusters have left. */
+  /** For multi-cluster budgets, the units that remain at the hub and in other clusters. */
   readonly #outside = new Map<BucketIndex, number>();
-  /** For budgets at their owner: the units that are charged until sidecars have reported. */
+  /** For budgets at their owner, the units that are provisionally charged until sidecars have reported. */
   readonly #unconfirmed = new Map<BucketIndex, number>();
   readonly #usage = new UsageRateMeter();
-  /** For each budget, the last call that it denied as used up: the call's amount, and the end of that period. */
+  /**
+   * For each budget, the last call that was denied because the budget was exhausted. Stores the call's amount and the
+   * end of that budget period.
+   */
   readonly #denied = new Map<BucketIndex, { readonly amount: number; readonly endMs: number }>();
 
   constructor(buckets: BucketTable, { returnableOf, isResumed }: BucketFacts) {
@@ -106,8 +109,8 @@ export class LimitStatusReader {
   }
 
   /**
-   * Sets how many units of a drawn budget remain outside this cluster. Undefined means that the hub has not reported
-   * it.
+   * Sets how many units of a multi-cluster budget remain outside this cluster. Undefined means that the hub has not
+   * reported the number yet.
    */
   setOutside(row: BucketIndex, units: number | undefined): void {
     if (units === undefined) this.#outside.delete(row);
@@ -115,15 +118,18 @@ export class LimitStatusReader {
   }
 
   /**
-   * The units left outside this cluster; 0 unless the budget is drawn. Until the hub reports them, this is the undrawn
-   * amount.
+   * The units of a multi-cluster budget that remain outside this cluster, or 0 for other limits. Until the hub reports
+   * the number, this is the part of the budget that the cluster has not leased.
    */
   outsideOf(row: BucketIndex): number {
     if (!this.#buckets.drawn.has(row)) return 0;
     return this.#outside.get(row) ?? Math.max(0, this.#buckets.undrawnOf(row));
   }
 
-  /** Sets how many units of a budget are unconfirmed: see core/lease/owner/reconciliation.ts. They count as left. */
+  /**
+   * Sets how many units of a budget are unconfirmed (see core/lease/owner/reconciliation.ts). They are shown as
+   * remaining.
+   */
   setUnconfirmed(row: BucketIndex, units: number): void {
     if (units === 0) this.#unconfirmed.delete(row);
     else this.#unconfirmed.set(row, units);
@@ -177,14 +183,14 @@ export class LimitStatusReader {
     };
   }
 
-  /** Records that this budget has denied a call of this amount as used up. */
+  /** Records that a call of this amount was denied because the budget was exhausted. */
   denied(row: BucketIndex, amount: number): void {
     this.#denied.set(row, { amount, endMs: this.#buckets.periodEndMs(row) });
   }
 
   /**
-   * The debt and reservations that explain a low level. Empty for concurrency, sessions and sums, whose arguments are
-   * private.
+   * Returns the debt and reservations that explain a bucket's low level. The result is empty for concurrency and
+   * session limits. It is also empty for argument sums, because arguments are private.
    */
   debtAndReserved({ unit }: LimitRule, row: BucketIndex): WaitCauses {
     if (unit === 'Concurrency' || unit === 'Sessions' || unit === 'ArgumentSum') return {};
@@ -208,7 +214,10 @@ export class LimitStatusReader {
     };
   }
 
-  /** The limit of the chain with the highest usage in percent, and its position; undefined if no limit applies. */
+  /**
+   * Returns the limit in the chain with the highest used percentage, and its index. Returns undefined if no limit
+   * applies.
+   */
   tightest(chain: Chain, nowMs: number): { readonly at: number; readonly status: LimitStatus } | undefined {
     let at = -1;
     let least = Number.POSITIVE_INFINITY;
@@ -238,7 +247,7 @@ export class LimitStatusReader {
     return warnings;
   }
 
-  /** The whole percentage of a budget that is spent, by its {@link balance}. */
+  /** The spent percentage of a budget as an integer, computed from its {@link balance}. */
   spentPercent(chain: Chain, at: number, granted?: number): number | undefined {
     const balance = this.balance(chain, at, granted);
     if (balance === undefined) return undefined;
@@ -247,9 +256,9 @@ export class LimitStatusReader {
   }
 
   /**
-   * The remaining budget, including possible refunds from open calls on this machine. Undefined if only the owner knows
-   * it. `granted` is the amount that the owner reserved for this call, which the level that it just reported already
-   * excludes.
+   * Returns the remaining budget, including possible refunds from open calls on this machine. Returns undefined if only
+   * the owner knows it. `granted` is the amount that the owner reserved for this call. The level that the owner just
+   * reported already excludes that amount.
    */
   balance({ rules, rows }: Chain, at: number, granted?: number): Balance | undefined {
     const [rule, row] = [rules[at] as LimitRule, rows[at] as BucketIndex];
@@ -352,8 +361,8 @@ export class WarningBands {
   readonly #reached = new Map<BucketIndex, number>();
 
   /**
-   * The highest band that this usage newly reaches; undefined when there is none. `bands` are ascending percentages. A
-   * bucket below its first band is not remembered.
+   * Returns the highest warning threshold (band) that this usage has newly reached, or undefined if there is none.
+   * `bands` are ascending percentages. No state is kept for a bucket below its first threshold.
    */
   reach(row: BucketIndex, bands: readonly number[], usedPercent: number): number | undefined {
     let band = 0;

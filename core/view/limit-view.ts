@@ -7,13 +7,13 @@ import { type LimitRule, policyOf } from '../policy/plan.ts';
 import { toAmountOf } from '../policy/value/amount.ts';
 import { type KeyStatus, type LimitStatus, toKeyByPart } from './limit-status.ts';
 
-/** One limit for one key. Amounts in the unit, as in a policy; dollars as decimal strings. */
+/** The view of one limit for one key. Amounts are in the limit's unit, as in a policy. Dollars are decimal strings. */
 export type LimitView = {
   readonly policy: string;
   readonly limit: string;
   readonly unit: string;
   readonly mode: 'Enforce' | 'Shadow';
-  /** Which calls it counts, as written in the policy. */
+  /** Which calls the limit counts, as written in the policy. */
   readonly match: LimitRule['match'];
   /** The key parts and the values shown here. */
   readonly key: Readonly<Record<string, string>>;
@@ -23,12 +23,15 @@ export type LimitView = {
   /** For budgets: the calendar period and its time zone. */
   readonly period?: string;
   readonly timeZone?: string;
-  /** Set for a rate whose units return when they leave its window, instead of refilling evenly. */
+  /**
+   * Set for a strict rate. Its units become available again when they leave the window, instead of refilling evenly.
+   */
   readonly strict?: true;
   readonly burst: number | string;
   readonly remaining: number | string;
-  /** For a budget that a person has raised or reset: the top-up, and the actual usage. */
+  /** The top-up amount, if a user has raised or reset the budget. */
   readonly extra?: number | string;
+  /** The actual usage, if a user has raised or reset the budget. */
   readonly used?: number | string;
   readonly usedPercent: number;
   /** The time until the limit is full again if unused; 0 for concurrency, null for a budget that never resets. */
@@ -115,7 +118,8 @@ export function toKeyView({ rule, entry }: LimitEntry): KeyView {
 }
 
 /**
- * The most used limit and key of each policy, regardless of how many keys other policies have. Key values are omitted.
+ * Returns each policy's most used limit and key, regardless of how many keys other policies have. Key values are
+ * omitted.
  */
 export function toFullestLimits(source: LimitsSource): MostUsed {
   const fullest = new Map<string, LimitView>();
@@ -129,7 +133,10 @@ export function toFullestLimits(source: LimitsSource): MostUsed {
   return { limits: [...fullest.values()], omittedKeys: 0 };
 }
 
-/** One limit for one key. Without a status the limit is shown as full, and without a key its `key` is empty. */
+/**
+ * Builds the view of one limit for one key. If there is no status, the limit is shown as unused. If there is no key,
+ * `key` is empty.
+ */
 export function toView(
   written: LimitRule,
   key: readonly string[] | undefined,

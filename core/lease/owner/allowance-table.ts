@@ -26,7 +26,7 @@ type Entry = {
   answered: number;
   /** The largest allowance that the sidecar may have. */
   allowance: number;
-  /** The replies that could each be the last one that the sidecar applied. */
+  /** The replies that the sidecar may have applied. Any of them could be its current one. */
   sent: SentReply[];
 };
 
@@ -35,7 +35,9 @@ export class AllowanceTable {
   readonly #maxUnacknowledged: number;
   readonly #entries = new Map<string, Entry>();
   readonly #disconnectedSinceMs = new Map<string, number>();
-  /** The allowances of disconnected sidecars, summed by the time interval in which they disconnected. */
+  /**
+   * The summed allowances of disconnected sidecars, grouped by the time interval in which the sidecars disconnected.
+   */
   readonly #inUseSums = new Map<number, AllowanceInUse>();
   /** Caches `inUse` until the next change. */
   #inUse: AllowancesInUse | undefined = NO_ALLOWANCES_IN_USE;
@@ -49,18 +51,23 @@ export class AllowanceTable {
   /** No reply expires before this time. */
   #nextSweepMs = Number.POSITIVE_INFINITY;
 
-  /** Replies beyond `maxUnacknowledged` are merged, to bound the memory of a sidecar that never acknowledges any. */
+  /**
+   * Unacknowledged replies beyond `maxUnacknowledged` are merged. This bounds memory usage if a sidecar never
+   * acknowledges a reply.
+   */
   constructor(maxUnacknowledged: number) {
     this.#maxUnacknowledged = maxUnacknowledged;
   }
 
-  /** The allowances of disconnected sidecars, as of the last `sweep`. The same object until something changes. */
+  /**
+   * The allowances of disconnected sidecars, as of the last `sweep`. Returns the same object until something changes.
+   */
   get inUse(): AllowancesInUse {
     this.#inUse ??= new AllowancesInUse([...this.#inUseSums.values()]);
     return this.#inUse;
   }
 
-  /** The sum of the allowances that sidecars are known to have had from earlier owners. */
+  /** The total allowance that earlier owners are known to have given to sidecars. */
   get inherited(): number {
     return this.#inherited;
   }
@@ -106,8 +113,8 @@ export class AllowanceTable {
   }
 
   /**
-   * Raises a sidecar's allowance towards `wanted`, within the rate not assigned to other sidecars or set aside for
-   * `missing` ones. Returns the allowance to send.
+   * Raises a sidecar's allowance towards `wanted`, and returns the allowance to send. It can grow only into the
+   * unassigned part of the rate, which excludes the part set aside for `missing` sidecars.
    */
   grow(id: string, wanted: number, missing: number): number {
     const entry = this.#entryOf(id);
@@ -120,7 +127,7 @@ export class AllowanceTable {
     return Math.min(wanted, entry.allowance);
   }
 
-  /** Records and returns a reply with the allowance that `grow` has just returned. */
+  /** Records a reply and returns it. Pass the allowance that `grow` has just returned. */
   recordReply(
     id: string,
     allowance: number,
@@ -161,7 +168,8 @@ export class AllowanceTable {
   }
 
   #add(id: string, acked: number, allowance: number): Entry {
-    // Counting an allowance twice would mask the allowance of a missing sidecar.
+    // Do not count the same allowance twice, or the owner would underestimate the allowances of sidecars that have not
+    // reported yet.
     const again = Math.min(allowance, this.#removed);
     this.#removed -= again;
     this.#inherited += allowance - again;
@@ -177,7 +185,7 @@ export class AllowanceTable {
     return entry;
   }
 
-  /** Updates whether the sidecar counts as disconnected, and returns that. */
+  /** Re-evaluates whether the sidecar counts as disconnected. Returns true if it does. */
   #updateDisconnected(id: string, { sent, allowance }: Entry, nowMs: number): boolean {
     const untilMs = sent.reduce((first, each) => Math.min(first, each.untilMs), Number.POSITIVE_INFINITY);
     const isDisconnected = untilMs <= nowMs;

@@ -1,9 +1,9 @@
-// The fallback allowances that disconnected sidecars may be using, and how many units those may have refilled.
-// Invariant: a set never changes, and each allowance refills at most its fraction of the burst.
+// Tracks the fallback allowances that disconnected sidecars may be using, and computes how many units the sidecars may
+// have refilled from them. Invariant: a set is immutable, and each allowance refills at most its fraction of the burst.
 
 import { refilledIn, type SharedLimit } from '../protocol/shared-limit.ts';
 
-/** An allowance, from 0 to 1, and the time since which its sidecar may be using it. */
+/** A fallback allowance, from 0 to 1. The sidecar may have been using it since `sinceMs`. */
 export type AllowanceInUse = { readonly allowance: number; readonly sinceMs: number };
 
 export class AllowancesInUse {

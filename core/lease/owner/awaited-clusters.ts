@@ -1,6 +1,6 @@
 // A new or restored hub may have lost track of leases, so it waits until every cluster has listed its chunks.
-// Invariant: the hub waits for a cluster on a rule until the cluster has reported all its chunks of that rule in one
-// session, with none rejected.
+// Invariant: for each rule, the hub keeps waiting for a cluster until that cluster has reported all of the rule's
+// chunks within one session, and no report was rejected.
 
 import { type Awaited, type ChunkRole, MAX_CHUNKS } from '../protocol/chunk-messages.ts';
 
@@ -14,7 +14,7 @@ type Listing = {
   endMs: number;
 };
 
-/** The clusters that one shard of a hub waits for, and their sessions. */
+/** Tracks which clusters still have to report their chunks to one shard of the hub, and the session of each cluster. */
 export class AwaitedClusters {
   readonly #id: string;
   readonly #listings = new Map<string, Listing>();
@@ -39,8 +39,8 @@ export class AwaitedClusters {
   }
 
   /**
-   * Records a rejected report, which may conceal usage of `ruleId`. The cluster must list its chunks again, starting at
-   * `relistMs`.
+   * Records that a cluster's report was rejected. The hub may therefore be unaware of some usage of `ruleId`, so the
+   * cluster must list its chunks again, starting at `relistMs`.
    */
   refused(cluster: string, ruleId: string | undefined, relistMs: number): void {
     const listing = this.#listingOf(cluster);
@@ -49,8 +49,8 @@ export class AwaitedClusters {
   }
 
   /**
-   * Call this once the totals of a draw (a cluster's request to the hub) are saved. `completed` is the draw's session
-   * if it completed a listing. Returns the session to reply with.
+   * Call this once the totals of a draw (a cluster's request to the hub) are saved. If the draw finished listing the
+   * cluster's chunks, pass its session as `completed`. Returns the session to put in the reply.
    */
   saved(cluster: string, completed: string | undefined, nowMs: number): string {
     const listing = this.#listingOf(cluster);

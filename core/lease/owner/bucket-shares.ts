@@ -37,7 +37,9 @@ import { Overlap } from './overlap.ts';
 import { toMark, unsettledOf } from './share-mark.ts';
 import { isResumed, type SidecarDeath } from './share-record.ts';
 
-/** The portion of the bucket that one sidecar may use without the owner, and its demand. */
+/**
+ * The portion of the bucket that one sidecar may use without contacting the owner, together with that sidecar's demand.
+ */
 export type Holding = { readonly part: BucketPart; readonly demandMilliPerS: number };
 
 /** The accounts of one shared bucket. Sidecar ids are arbitrary strings chosen by the owner. */
@@ -46,7 +48,10 @@ export class BucketShares implements BucketStatus {
   readonly limitShares: LimitShares;
   readonly granter: LeaseGranter;
   readonly inheritance: Inheritance;
-  /** The usage-based allowances. For a budget all are 0, and only show which sidecars are disconnected. */
+  /**
+   * The usage-based fallback allowances. For a budget they are all 0, and the table only tracks which sidecars are
+   * disconnected.
+   */
   readonly allowances: AllowanceTable;
   readonly #accounts = new Map<string, ShareAccount>();
   readonly #oldLeases = new OldLeases();
@@ -98,7 +103,7 @@ export class BucketShares implements BucketStatus {
     return this.allowances.inUseOf(id) !== undefined;
   }
 
-  /** True if less than half of the limit is in use, both of its rate and of its burst. */
+  /** True if less than half of the limit's rate and less than half of its burst are in use. */
   isCalm(nowMs: number): boolean {
     this.free.refill(nowMs);
     return this.granter.isLight(nowMs) && 2 * this.left > this.#limit.burst;
@@ -131,7 +136,8 @@ export class BucketShares implements BucketStatus {
   /** Applies a sidecar's report. Returns the units that its calls have used since the last one. */
   report(id: string, report: ShareReport, nowMs: number): number {
     const number = this.#accounts.get(id)?.report.bucket ?? report.bucket;
-    // The last report of a closed share has arrived after the first report of the next share.
+    // The reports arrived out of order: this one belongs to a closed share, and the sidecar has already reported its
+    // next share.
     if (report.bucket < number) {
       this.charge(report.refilled - report.refilledKnown - report.level, nowMs);
       return 0;
@@ -200,7 +206,7 @@ export class BucketShares implements BucketStatus {
     return this.granter.beforeRequest(id, units, nowMs);
   }
 
-  /** Records a timed lease that an older sidecar version obtained from a previous owner. */
+  /** Records a timed lease that a previous owner granted to a sidecar running an older version. */
   addOldLease(id: string, part: BucketPart, nowMs: number): void {
     this.#oldLeases.add(id, part, nowMs);
     this.#updateFree(0, nowMs);
@@ -216,8 +222,8 @@ export class BucketShares implements BucketStatus {
   sweep(nowMs: number): void {
     this.allowances.sweep(nowMs);
     if (this.#oldLeases.sweep(nowMs)) this.#updateFree(0, nowMs);
-    // Skip unchanged buckets, which are nearly all of the thousands. This is safe because every decision advances its
-    // bucket first, except decisions on queued calls.
+    // Skip unchanged buckets, because there can be thousands of buckets and few of them change. This is safe because
+    // every decision advances its bucket first, except decisions on queued calls.
     const isNewPeriod = this.#limit.isBudget && this.free.periodEndMs !== this.#period.endMs;
     const isAwaited = this.#allowancesAside > 0 && this.free.isAwaited;
     if (isNewPeriod || isAwaited || this.#allowancesInUse !== this.#allowancesAside) this.#advance(nowMs);
@@ -234,13 +240,14 @@ export class BucketShares implements BucketStatus {
     return true;
   }
 
-  /** Settles the share of a sidecar that is certainly dead. `occasion` identifies its write-off. */
+  /** Settles the share of a sidecar that is known to be dead. `occasion` identifies the resulting write-off. */
   removeSidecar(id: string, death: SidecarDeath, nowMs: number, occasion = id): void {
     const account = this.#accounts.get(id);
     if (account === undefined) return;
     this.#advance(nowMs);
     const inUse = this.allowances.inUseOf(id);
-    // The dead sidecar may have spent all of its allowance's refill, and can no longer report it.
+    // The dead sidecar may have spent everything that it refilled from its fallback allowance, and it can no longer
+    // report that usage.
     if (inUse !== undefined)
       this.free.charge(Math.round(inUse.allowance * refilledIn(this.#limit, nowMs - inUse.sinceMs)));
     // Do not return a share that a restarted process may resume, or its units could be spent twice.
@@ -260,7 +267,7 @@ export class BucketShares implements BucketStatus {
     return this.free.limit;
   }
 
-  /** The maximum fraction of this bucket's rate that missing sidecars can have. */
+  /** The largest fraction of this bucket's rate that may belong to sidecars that have not reported yet. */
   get #missingAllowance(): number {
     return this.limitShares.missingEqual + this.missingByUsage;
   }
@@ -272,7 +279,7 @@ export class BucketShares implements BucketStatus {
     );
   }
 
-  /** Brings the bucket to `nowMs`. Everything that reads or spends the free units calls this first. */
+  /** Advances the bucket to `nowMs`. Call this before reading or spending the free units. */
   #advance(nowMs: number): void {
     this.limitShares.allowances.sweep(nowMs);
     this.allowances.sweep(nowMs);
@@ -287,7 +294,8 @@ export class BucketShares implements BucketStatus {
   }
 
   /**
-   * Updates `FreeUnits` with the sidecars' holdings. All missing sidecars together count as one that is disconnected.
+   * Updates `FreeUnits` with the amounts that sidecars hold. All missing sidecars are treated as a single disconnected
+   * sidecar.
    */
   #updateFree(returned: number, nowMs: number): void {
     const allowance = this.#missingAllowance;
@@ -307,8 +315,8 @@ export class BucketShares implements BucketStatus {
   }
 
   /**
-   * The total overlap of disconnected sidecars (see overlap.ts). Returns 0 if there are many, which is safe and avoids
-   * the scan.
+   * The total overlap of disconnected sidecars (see overlap.ts). If many sidecars are disconnected, returns 0 to avoid
+   * scanning them. Underestimating the overlap is safe.
    */
   #overlapOfAll(nowMs: number): number {
     const { disconnectedIds } = this.allowances;
@@ -327,7 +335,8 @@ export class BucketShares implements BucketStatus {
     // A session expires only after it has received a reply. Before that, a delayed lease would add to the sidecar's
     // full bucket, so count only the reported level.
     const sidecarUnits = report.acked > 0 ? leased : Math.max(0, report.level);
-    // For a rate, a sidecar discards its frozen units when it starts refilling from its allowance.
+    // For a rate, a sidecar discards the frozen part of its share (see `ShareAccount.frozen`) when it starts refilling
+    // from its fallback allowance.
     const dropped = this.#limit.isBudget ? 0 : Math.min(sidecarUnits, frozen);
     const roomAtSidecar = Math.max(0, this.allowanceOf(id) * this.#limit.burst - (sidecarUnits - dropped));
     const overlap = dropped + Math.max(0, refilled - roomAtSidecar);
@@ -335,7 +344,10 @@ export class BucketShares implements BucketStatus {
     return overlap;
   }
 
-  /** Handles the first report of a share to this owner. The share may hold units from an earlier owner. */
+  /**
+   * Opens an account when a share is first reported to this owner. The share may contain units that an earlier owner
+   * leased.
+   */
   #openAccount(id: string, report: ShareReport, nowMs: number): ShareAccount {
     const { owner, isSizedByUsage: isSizedByUse, allowances: equalAllowances } = this.limitShares;
     const sidecarUnits = Math.max(0, report.level);
@@ -362,7 +374,7 @@ export class BucketShares implements BucketStatus {
     return account;
   }
 
-  /** Charges the units that an earlier owner leased to the sidecar, unless the bucket's level accounts for them. */
+  /** Charges the units that an earlier owner leased to the sidecar, unless the bucket's level already reflects them. */
   #chargeInherited(id: string, report: ShareReport, nowMs: number): void {
     const units = Math.max(0, report.level) + report.spentUnknown;
     const { books } = this.limitShares.owner;
@@ -371,11 +383,11 @@ export class BucketShares implements BucketStatus {
         ? books.confirm(this.free.row, id, report, nowMs)
         : this.inheritance.join(id, units),
     );
-    // With these units the bucket is full, so discard its fractional unit.
+    // The bucket is full once these units are counted, so discard its partly refilled unit.
     if (units > 0 && this.inheritance.roomLeft === 0) this.free.roundDown();
   }
 
-  /** Applies the differences between the totals of this report and the last one. Returns the units spent. */
+  /** Applies the change in the share's totals since the previous report. Returns the number of units spent. */
   #applyReport(account: ShareAccount, report: ShareReport, nowMs: number): number {
     const { id, overlap, report: before } = account;
     const voided = this.#voidLostLeases(account, report);
@@ -402,7 +414,10 @@ export class BucketShares implements BucketStatus {
     return spent;
   }
 
-  /** Cancels the in-flight leases to a session or share that has ended, since the sidecar will never apply them. */
+  /**
+   * Cancels leases that are still in transit after their session or share has ended, because the sidecar will never
+   * apply them.
+   */
   #voidLostLeases(account: ShareAccount, report: ShareReport): number {
     if (report.session === account.report.session && !report.isOver) return 0;
     const units = account.leasedTotal - report.leasedTotal;
@@ -410,7 +425,10 @@ export class BucketShares implements BucketStatus {
     return units;
   }
 
-  /** How many refunded units the bucket would still have if the call had never reserved them. */
+  /**
+   * Returns how much of a refund can go back into the bucket. The bucket must not end up with more than if the call had
+   * never reserved those units.
+   */
   #refundable(units: number, { refundAgeMs }: ShareReport, nowMs: number): number {
     const sinceMs = nowMs - refundAgeMs;
     if (units <= 0) return 0;
@@ -426,7 +444,7 @@ export class BucketShares implements BucketStatus {
   #chargeRefilled({ id, report: before }: ShareAccount, report: ShareReport, nowMs: number): void {
     const [limit, allowance] = [this.#limit, this.allowanceOf(id)];
     const sinceEmptyMs = nowMs - this.limitShares.emptyAtMs;
-    // A bucket that started empty already accounts for all refill before that time.
+    // If the bucket started empty, its level already accounts for everything that sidecars refilled before it started.
     const most =
       sinceEmptyMs < limit.fillMs
         ? Math.ceil(allowance * refilledIn(limit, sinceEmptyMs))
@@ -437,8 +455,8 @@ export class BucketShares implements BucketStatus {
   }
 
   /**
-   * The units of a dead sidecar's share that can be returned to a budget. Always 0 for a rate, which recovers by
-   * refilling.
+   * Returns how many units of a dead sidecar's share can go back to a budget. Always 0 for a rate, because a rate
+   * recovers by refilling.
    */
   #certainlyUnspent(
     { report, leased }: ShareAccount,
@@ -458,7 +476,7 @@ export class BucketShares implements BucketStatus {
     this.allowances.remove(account.id);
     this.granter.forget(account, nowMs);
     this.#accounts.delete(account.id);
-    // Rewrite the saved record, which still contains this share's mark.
+    // Rewrite the saved record, because it still contains a snapshot (mark) of this share.
     if (this.#limit.isBudget) this.limitShares.owner.decider.durable?.rewrite(this.free.row);
   }
 

@@ -14,26 +14,29 @@ import { type ChunkContext, LeasedChunk } from './leased-chunk.ts';
 import type { OwnerContext } from './owner-context.ts';
 import type { CallAtOwner } from './shard-shares.ts';
 
-/** The holder's dependencies on its owner. */
+/** The parts of the shard owner that `ChunkHolder` depends on. */
 type HolderContext = OwnerContext &
   Pick<ChunkContext, 'recall'> & {
     /** The requests that wait for the hub. */
     waiting(): Iterable<CallAtOwner>;
   };
 
-/** A chunk to report: a live one, or just its saved record if its rule has never been active at this owner. */
+/**
+ * A chunk to report to the hub. If the chunk's rule has never been active at this owner, only its saved record is
+ * available.
+ */
 type ListedChunk = LeasedChunk | UsageRecord;
 
 type OpenDraw = { readonly isComplete: boolean; readonly reports: ReadonlyMap<ListedChunk, ChunkReport> };
 
-/** The chunks of one shard. Call `ShardOwner.wake` after `take` and `failed`. */
+/** The budget chunks that this cluster holds for one shard. Call `ShardOwner.wake` after `applyReply` and `failed`. */
 export class ChunkHolder {
   readonly #shard: number;
   readonly #hasHub: boolean;
   readonly #owner: HolderContext;
   readonly #context: ChunkContext;
   readonly #durable: DurableUsage;
-  /** The drawn rules by id; undefined before the first policies. */
+  /** The rules whose units are leased from the hub, by id. Undefined until the first policies are applied. */
   #rules: ReadonlyMap<string, LimitRule> | undefined;
   readonly #chunks = new Map<BucketIndex, LeasedChunk>();
   readonly #byName = new Map<string, LeasedChunk>();
@@ -48,7 +51,10 @@ export class ChunkHolder {
   #drawnMs = Number.NEGATIVE_INFINITY;
   #nextCheckMs = Number.POSITIVE_INFINITY;
 
-  /** `id` is unique to this ownership. If it is undefined, the cluster has no hub and gets no units. */
+  /**
+   * `id` is unique to the current term as shard owner. If it is undefined, the cluster has no hub and receives no
+   * units.
+   */
   constructor(shard: number, id: string | undefined, owner: HolderContext) {
     let holders = 0;
     const { decider, takeover, tuning, recall } = owner;
@@ -109,7 +115,10 @@ export class ChunkHolder {
     return Math.max(this.#drawnMs + pauseMs, this.#owner.takeover.reportedByMs);
   }
 
-  /** Dequeues the request to send to the hub now. Afterwards call `take` with the reply, or `failed`. */
+  /**
+   * Dequeues the request to send to the hub now. Afterwards, call `applyReply` with the reply, or `failed` if there is
+   * none.
+   */
   takeDraw(nowMs: number): Draw | undefined {
     if (nowMs < this.#nextDrawMs) return undefined;
     const reports = this.#toReports(nowMs);
@@ -150,8 +159,9 @@ export class ChunkHolder {
   }
 
   /**
-   * Call this before deciding a request. Deciding with an insufficient chunk would lower the call's output cap or deny
-   * it until the period ends, so the call waits for more units unless the entire budget is exhausted.
+   * Call this before deciding a request. If the cluster's chunk is too small, the call waits for more units from the
+   * hub, unless the entire budget is exhausted. Deciding immediately would lower the call's output cap, or deny the
+   * call until the period ends.
    */
   beforeRequest(requested: CallAtOwner, nowMs: number): 'decide' | 'wait' | 'unavailable' {
     if ((this.#rules?.size ?? 0) === 0) return 'decide';
@@ -172,7 +182,10 @@ export class ChunkHolder {
     return this.#chunks.size + (this.#rules?.size ?? 0) > 0 ? checkMs : quietMs;
   }
 
-  /** The request's cost in each drawn bucket. An overflow bucket has no chunk, since the hub could not name its keys. */
+  /**
+   * Returns the request's cost in each bucket that is leased from the hub. An overflow bucket has no chunk, because the
+   * hub could not identify its keys.
+   */
   #costsOf(
     { rules, call, cost }: CallAtOwner,
     nowMs: number,
@@ -198,8 +211,8 @@ export class ChunkHolder {
   }
 
   /**
-   * Opens chunks for buckets in debt. Such usage predates the budget becoming multi-cluster, or comes from shares of an
-   * earlier period.
+   * Opens chunks for buckets that are in debt. The debt comes either from usage before the budget became multi-cluster,
+   * or from shares of an earlier period.
    */
   #openForDebts(rule: LimitRule, nowMs: number): void {
     const { buckets, keys } = this.#context.tables;
@@ -208,8 +221,8 @@ export class ChunkHolder {
   }
 
   /**
-   * Reopens a chunk that the hub is recalling but whose record this cluster has lost. The hub waits for those units
-   * until a new holder reports.
+   * Reopens a chunk when the hub recalls it but this cluster has lost its record. Otherwise the hub would keep waiting
+   * for those units, because it waits until a new holder reports.
    */
   #reopen(name: BucketName, nowMs: number): LeasedChunk | undefined {
     const row = this.#rules?.has(name.ruleId) ? this.#owner.decider.budgets.find(name, nowMs) : 'unknown';
@@ -229,8 +242,8 @@ export class ChunkHolder {
   }
 
   /**
-   * Builds the reports for one draw. Chunks with waiting calls go first, but leave room for the full listing, which the
-   * hub may need before it can lease.
+   * Builds the reports for one request to the hub. Chunks with waiting calls go first. Some room is kept for listing
+   * the other chunks, because the hub may need the full list before it can lease anything.
    */
   #toReports(nowMs: number): ReadonlyMap<ListedChunk, ChunkReport> {
     const waiting = this.#waitingCosts(nowMs);
@@ -276,7 +289,7 @@ export class ChunkHolder {
   }
 }
 
-/** Returns the policies with every multi-cluster budget marked as drawn from the hub. */
+/** Returns the policies with every multi-cluster budget marked as leased from the hub. */
 export function toDrawn(policySet: PolicySet): PolicySet {
   const draw = (rule: LimitRule): LimitRule => ({ ...rule, shape: { ...rule.shape, isDrawn: true } });
   const rules = policySet.rules.map((rule) => {
@@ -287,7 +300,10 @@ export function toDrawn(policySet: PolicySet): PolicySet {
   return { ...policySet, rules };
 }
 
-/** Excludes the payer from the key, because the payer is the key's first user and may differ at the hub. */
+/**
+ * The payer is not part of the string, because the payer is whichever user used the key first, and the hub may have
+ * recorded a different one.
+ */
 function toText({ ruleId, key }: BucketName): string {
   return JSON.stringify([ruleId, key]);
 }

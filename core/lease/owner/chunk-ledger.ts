@@ -47,14 +47,17 @@ const LEASE_FIELDS = ['holder', 'periodEndMs', 'leasedTotal', 'returned', 'lease
 
 type Totals = Pick<ChunkAccount, 'holder' | keyof typeof NO_TOTALS>;
 
-/** A pending reply, sent once the bucket's saved record contains `account` for its cluster. */
+/** A pending reply to a cluster. It is sent once `account` has been saved in the bucket's record. */
 type PendingReply = {
   readonly reply: ChunkReply;
   readonly row?: BucketIndex;
   readonly account?: ChunkAccount | undefined;
 };
 
-/** The accounts of all clusters in one shard. Callers wake the owner after `take`, so that it saves them. */
+/**
+ * The hub's accounts of all clusters for one shard. After `applyDraw`, wake the shard owner so that it saves the
+ * accounts.
+ */
 export class ChunkLedger {
   readonly #tuning: OwnerTuning['hub'];
   readonly #books: OwnerContext['books'];
@@ -68,8 +71,8 @@ export class ChunkLedger {
     { readonly draw: Draw; readonly replies: readonly PendingReply[] }
   >();
   /**
-   * Active recalls by bucket. Only the `first` cluster to run short keeps its units; otherwise each could be stuck with
-   * half a call's cost indefinitely.
+   * Active recalls, by bucket. Only the cluster that ran short `first` keeps its units. Otherwise two clusters could
+   * each hold half of a call's cost indefinitely.
    */
   readonly #recalls = new Map<BucketIndex, { readonly endMs: number; readonly first?: string }>();
   readonly #seenMs = new Map<string, number>();
@@ -87,8 +90,8 @@ export class ChunkLedger {
   }
 
   /**
-   * The awaited clusters. Save the list whenever its identity changes. Entries are removed only after their totals are
-   * saved.
+   * The clusters that the hub is still waiting for. Save the list whenever this returns a different object. A cluster
+   * is removed only after its totals are saved.
    */
   get awaited(): Awaited {
     return this.#awaited.list;
@@ -204,8 +207,8 @@ export class ChunkLedger {
   }
 
   /**
-   * Whether the cluster's clock is already in the next period. It has then closed the current one, so a report of zeros
-   * does not prove that it spent nothing.
+   * Whether the cluster's clock is already in the next budget period. Such a cluster has closed the current period, so
+   * a report of zeros does not prove that it spent nothing.
    */
   #isAhead(row: BucketIndex, { periodEndMs }: ChunkReport): boolean {
     const { buckets } = this.#tables;
@@ -264,7 +267,9 @@ export class ChunkLedger {
     if (more !== 0 || !isSameLease(kept, accountIn(before, account.cluster))) this.#durable.touch([row]);
   }
 
-  /** Updates views to count leased units as unspent, and recalls those units if the bucket is in debt. */
+  /**
+   * Updates the status views so that leased units count as unspent. Recalls the leased units if the bucket is in debt.
+   */
   #changed(row: BucketIndex, nowMs: number): void {
     const running = this.#accountsAt(row).filter((each) => this.#isRunning(row, each));
     this.#tables.statuses.setElsewhere(
@@ -274,7 +279,7 @@ export class ChunkLedger {
     if (this.#freeIn(row) < 0) this.#recalls.set(row, { endMs: nowMs + this.#tuning.recallMs });
   }
 
-  /** Builds recall replies for the chunks that a cluster has leased but did not include in its report. */
+  /** Builds replies that recall chunks which the cluster holds but did not include in its report. */
   #recall(cluster: string, reported: readonly PendingReply[], nowMs: number): PendingReply[] {
     const rows = new Set(reported.map(({ row }) => row));
     const accounts = [...this.#recalls.keys()].flatMap((row) => {
@@ -330,8 +335,8 @@ export class ChunkLedger {
 }
 
 /**
- * The account's totals in the report's period. Only the same holder knows what its sidecars carried over from the
- * previous period.
+ * Returns the account's totals for the period of the report. A new holder cannot know what the cluster's sidecars
+ * carried over from the previous period, so it starts with the maximum (`most`).
  */
 function inPeriodOf({ holder, periodEndMs }: ChunkReport, known: ChunkAccount | undefined): Totals {
   if (known === undefined) return { ...NO_TOTALS, holder };
@@ -339,7 +344,7 @@ function inPeriodOf({ holder, periodEndMs }: ChunkReport, known: ChunkAccount | 
   return { ...NO_TOTALS, holder: known.holder, leasedTotal: known.holder === holder ? 0 : known.most };
 }
 
-/** The account after a report. */
+/** Merges a cluster's report into its known totals, and returns the updated account. */
 function merge(known: Totals, report: ChunkReport, cluster: string): ChunkAccount {
   const { holder, periodEndMs } = report;
   // A new holder cannot know what earlier ones have spent, so everything leased to them counts as spent.
@@ -357,7 +362,7 @@ function unspentOf({ leasedTotal, returned, spent }: ChunkAccount): number {
   return leasedTotal - returned - spent;
 }
 
-/** True if the accounts are equal apart from `spent`, a change that does not justify a write. */
+/** True if the accounts differ at most in `spent`. A change in `spent` alone is not worth a write. */
 function isSameLease(a: ChunkAccount | undefined, b: ChunkAccount | undefined): boolean {
   return LEASE_FIELDS.every((field) => a?.[field] === b?.[field]);
 }

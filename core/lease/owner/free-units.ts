@@ -32,7 +32,7 @@ import type { SharedLimit } from '../protocol/shared-limit.ts';
 import type { AllowancesInUse } from './allowances-in-use.ts';
 import type { LimitShares } from './limit-shares.ts';
 
-/** The units and the rate that are outside the owner's bucket. */
+/** The units and the refill rate that belong to sidecars rather than to the owner's bucket. */
 export type ExternalUnits = {
   /** Units that sidecars have reported having, or that this owner has leased to them. */
   readonly leased: number;
@@ -41,11 +41,11 @@ export type ExternalUnits = {
   /** Units that missing sidecars may hold from an earlier owner. */
   readonly missingHeld: number;
   /**
-   * The part of `missingHeld` that the bucket's initial level did not account for. It is set aside until the missing
-   * sidecars report.
+   * The part of `missingHeld` that is not reflected in the bucket's initial level. These units are set aside until the
+   * missing sidecars report.
    */
   readonly missingUncharged: number;
-  /** The timed leases of sidecars of earlier versions. */
+  /** The timed leases held by sidecars that run an older version. */
   readonly oldLeases: BucketPart;
 };
 
@@ -63,7 +63,9 @@ export class FreeUnits {
   /** The rule variant for this bucket, and its derived parameters. */
   rule: LimitRule;
   limit: SharedLimit;
-  /** The arguments of the last `update` of a rate, and the limit at that time. Only `update` changes it. */
+  /**
+   * For a rate, the arguments of the last `update` call and the limit at that time. Only `update` changes this field.
+   */
   last: { readonly elsewhere: ExternalUnits; readonly limit: SharedLimit; readonly atMs: number };
   /** Units that are charged but do not count as used: `refilled` and `missingUncharged`. Only `update` changes it. */
   aside = 0;
@@ -101,15 +103,18 @@ export class FreeUnits {
     return this.#tables.buckets.missingOf(this.row);
   }
 
-  /** For a budget, the unconfirmed units plus the units remaining at the hub and in other clusters. */
+  /**
+   * For a budget, the units outside this bucket: unconfirmed units, plus the units that remain at the hub and in other
+   * clusters.
+   */
   get outside(): number {
     const { statuses } = this.#tables;
     return statuses.outsideOf(this.row) + statuses.unconfirmedOf(this.row);
   }
 
   /**
-   * The cap on the sum of all shares. Shares can outlive their period, and the hub sets aside only this much to cover
-   * them.
+   * The maximum total of all shares. A share can outlive its budget period, and the hub sets aside only this many units
+   * to cover such shares.
    */
   get mostLeased(): number {
     const { drawn, chunks } = this.#tables.buckets;
@@ -170,7 +175,7 @@ export class FreeUnits {
     // Refill at the old rate for the time since the last update.
     this.refill(nowMs);
     const refilled = refilledBy(elsewhere.inUse, this.limit, nowMs);
-    // Only whole units can be set aside, so the fraction of the last one is deducted from what is released.
+    // Only whole units can be set aside, so deduct the fractional part of `refilled` from the released amount.
     const released = this.#releasable(nowMs) - (refilled % 1);
     const wholeReleased = Math.max(0, Math.floor(released + ROUNDING));
     const moreUncharged = elsewhere.missingUncharged - this.last.elsewhere.missingUncharged;
@@ -182,11 +187,14 @@ export class FreeUnits {
     this.#setAside(Math.floor(refilled));
   }
 
-  /** The units that the allowances of the last update have refilled by now, plus the carried fractions. */
+  /**
+   * Returns how many units have been refilled by now from the allowances passed to the last `update`, plus the
+   * fractions carried over.
+   */
   #releasable(nowMs: number): number {
     const { elsewhere, limit: before, atMs } = this.last;
-    // Use the lower of the old and new limits. Lowering a limit sets less aside, but the difference may have been spent
-    // and must not be released.
+    // Use the lower of the old and new limits. Less is set aside under a lowered limit, but sidecars may already have
+    // spent the difference, so it must not be released.
     const limit = this.limit.perMs < before.perMs ? this.limit : before;
     return (
       refilledBy(elsewhere.inUse, limit, nowMs) + (this.#remainder + this.#remainderPerMs * (nowMs - atMs))
@@ -195,7 +203,7 @@ export class FreeUnits {
 
   #carryRemainder(remainder: number, refilledFraction: number): void {
     const ownLimit = this.#ownLimit;
-    // A full bucket cannot carry a remainder on top of its own and the sidecars' fractional units.
+    // A full bucket cannot also carry a remainder, because the bucket and the sidecars already hold fractional units.
     const isFull = this.room <= (ownLimit >= 1 ? 1 : 0);
     this.#remainder = isFull || this.#allowance === 0 ? Math.min(-refilledFraction, remainder) : remainder;
     this.#remainderPerMs = (ownLimit % 1) / this.rule.shape.windowMs;
@@ -226,8 +234,8 @@ export class FreeUnits {
   }
 
   /**
-   * Caps the bucket at `held` units below the burst, and limits it to the owner's part of the rate. `aside` units are
-   * persisted as unused.
+   * Lowers the bucket's capacity to the burst minus `held`, and its refill rate to the owner's part of the rate. The
+   * `aside` units are persisted as unused.
    */
   #limitBucket(held: number, aside: number): void {
     const [limit, wholeLimit] = [Math.floor(this.#ownLimit), this.rule.shape.limit];
@@ -239,7 +247,9 @@ export class FreeUnits {
     return this.last.elsewhere.inUse.reduce((sum, each) => sum + each.allowance, 0);
   }
 
-  /** The units per window that no sidecar may be refilling. Not rounded. */
+  /**
+   * The owner's part of the rate, in units per window, after subtracting what sidecars may be refilling. Not rounded.
+   */
   get #ownLimit(): number {
     const { limit, windowMs } = this.rule.shape;
     return Math.max(

@@ -21,7 +21,7 @@ export class Headroom {
   }
 
   /**
-   * Records the current headroom. The caller must ensure that it has not been lower at any time since the previous
+   * Records the current headroom. The caller must ensure that the headroom has not been below `room` since the previous
    * call.
    */
   record(room: number, nowMs: number): void {
@@ -33,8 +33,8 @@ export class Headroom {
   }
 
   /**
-   * Returns how much of `amount` is refunded to a call that was allowed at `sinceMs`. The refund consumes that much
-   * headroom.
+   * Returns how much of `amount` can be refunded to a call that was allowed at `sinceMs`. The refund reduces the
+   * headroom by the same amount.
    */
   refund(amount: number, sinceMs: number): number {
     const first = this.#intervalOf(sinceMs);

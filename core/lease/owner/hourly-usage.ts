@@ -7,8 +7,8 @@ import { SLACK } from '../protocol/safety.ts';
 import type { OwnerTuning } from './tuning.ts';
 
 /**
- * How shares of budgets are sized. `large`: by the sidecar's fraction of the leasable units. `by-use`: the same, but
- * at most `HourlyUsage.largestShare`.
+ * How budget shares are sized. With `large`, a sidecar gets its fraction of the leasable units. With `by-use`, that
+ * amount is also capped at `HourlyUsage.largestShare`.
  */
 export const BUDGET_SHARES = ['by-use', 'large'] as const;
 export type BudgetShares = (typeof BUDGET_SHARES)[number];
@@ -24,8 +24,8 @@ export class HourlyUsage {
   #total = 0;
 
   /**
-   * Continues from an earlier owner, which sized the holder's `held` units to an hour of usage. `used` is the holder's
-   * total usage, which is assumed to be spread evenly up to now. Both are 0 for a new holder.
+   * Resumes tracking after an owner change. The earlier owner sized the `held` units to one hour of the holder's usage.
+   * `used` is the holder's total usage, and is assumed to be spread evenly up to now. Both are 0 for a new holder.
    */
   constructor(
     { held, used }: { readonly held: number; readonly used: number },
@@ -72,8 +72,9 @@ export class HourlyUsage {
   }
 
   /**
-   * The lower of the rates in the two halves of the observed time, so that a finished burst does not count. One call
-   * per half is excluded, because a single call does not establish a rate.
+   * Estimates the sustained usage rate. It splits the observed time in half and takes the lower of the two rates, so
+   * that a finished burst does not count. One call is excluded from each half, because a single call does not establish
+   * a rate.
    */
   #sustainedPerMs(typical: number, nowMs: number): number {
     const { atMs, total } = this.#markAfter((this.#sinceMs + nowMs) / 2, nowMs);

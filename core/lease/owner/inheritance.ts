@@ -16,27 +16,30 @@
 //   B reports that it refilled 60     brought 210   refilled 60   charged 110
 
 /**
- * The terms of the inequalities above, which only the methods may modify. `join` and `settle` return the units to
- * charge to the bucket now.
+ * Tracks the terms of the inequalities in the file header. Only the methods of this class may modify them. `join` and
+ * `settle` return the number of units to charge to the bucket now.
  */
 export class Inheritance {
   room: number;
   brought = 0;
   refilled = 0;
   charged = 0;
-  /** The units that each sidecar carried over, kept until it reports its refill. */
+  /**
+   * The units that each sidecar carried over from the previous owner. An entry is kept until the sidecar reports its
+   * refill.
+   */
   readonly #unsettled = new Map<string, number>();
 
   constructor(room: number) {
     this.room = room;
   }
 
-  /** The units that additional sidecars can carry over without incurring a charge. */
+  /** How many more units sidecars can carry over from the previous owner before the bucket is charged. */
   get roomLeft(): number {
     return Math.max(0, this.room + this.charged - this.brought);
   }
 
-  /** Adds units that a sidecar holds or has spent, and that this owner did not know of. */
+  /** Records units that this owner did not know about. The sidecar either holds them or has spent them. */
   join(id: string, units: number): number {
     if (units > 0) this.#unsettled.set(id, units);
     this.brought += units;
@@ -44,8 +47,8 @@ export class Inheritance {
   }
 
   /**
-   * Records the units that the sidecar refilled into its bucket of `capacity`. All of them are charged if it carried
-   * nothing over.
+   * Records how many units the sidecar refilled into its local bucket of size `capacity`. If the sidecar carried no
+   * units over from the previous owner, all refilled units are charged.
    */
   settle(id: string, refilled: number, capacity: number): number {
     const brought = this.#unsettled.get(id);

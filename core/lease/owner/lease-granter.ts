@@ -24,7 +24,7 @@ export const NOT_DENIED = { deniedUnits: 0, denyMs: 0 };
 
 /** The expected availability of one bucket for a reserve request. */
 export type BucketOutlook = {
-  /** Units that the request must leave in the bucket for sidecars that have received less. */
+  /** Units that the request must leave in the bucket, so that sidecars that have received less can still get some. */
   readonly forOthers: number;
   /** The deadline for other sidecars to return the missing units. */
   readonly comesByMs: number;
@@ -40,19 +40,24 @@ export type ShareAccount = {
    * usage.
    */
   readonly recentUsage: FadingSum;
-  /** Bounds a share of a budget; undefined for a rate, and for `large` shares. */
+  /**
+   * Tracks hourly usage to cap the size of a budget share. Undefined for a rate, and when shares are sized as `large`.
+   */
   readonly hourlyUsage: HourlyUsage | undefined;
   /** The sidecar's last report. */
   report: ShareReport;
-  /** All units ever leased to the sidecar, and those that it may still spend. */
+  /** `leasedTotal` is the total ever leased to the sidecar. `leased` is the amount that the sidecar may still spend. */
   leasedTotal: number;
   leased: number;
-  /** When it last got a lease. */
+  /** When the sidecar last received a lease. */
   leasedMs: number;
-  /** How much the burst has decreased since that report. The sidecar has frozen the same amount of its share. */
+  /**
+   * How much the burst has decreased since the last report. The sidecar has frozen the same number of units in its
+   * share.
+   */
   frozen: number;
   readonly overlap: Overlap;
-  /** The local denial instruction for the next reply to the sidecar. */
+  /** Tells the sidecar, in the next reply, which calls to deny locally and for how long. */
   denied: typeof NOT_DENIED;
 };
 
@@ -61,15 +66,18 @@ export interface BucketStatus {
   readonly free: FreeUnits;
   readonly limitShares: LimitShares;
   readonly accounts: ReadonlyMap<string, ShareAccount>;
-  /** Each sidecar's allowance from the half of the rate that is divided by recent usage. */
+  /**
+   * The usage-based fallback allowance of each sidecar. Half of the rate is divided among sidecars by their recent
+   * usage.
+   */
   readonly allowances: AllowanceTable;
   /** Units that all sidecars together may still spend. */
   readonly leased: number;
   /** Units not known to be spent. Sidecars may hold more if the limit was lowered or calls have overrun it. */
   readonly left: number;
   /**
-   * The portion of the usage-based half of the rate that may still belong to sidecars that have not reported to this
-   * owner.
+   * The total usage-based allowance that may still belong to missing sidecars, which have not reported to this owner
+   * yet.
    */
   readonly missingByUsage: number;
   /** The sidecar's total fallback allowance: equal plus usage-based. */
@@ -107,8 +115,8 @@ export class LeaseGranter {
   grantLease(account: ShareAccount, nowMs: number): number {
     const { id } = account;
     const { free } = this.#bucket;
-    // Do not lease if that would take units from waiting calls, or if the sidecar is disconnected and may already have
-    // its whole allowance.
+    // Do not lease units that waiting calls need. Also skip a disconnected sidecar, because it may already have its
+    // entire allowance.
     if (this.#recall.isOn(this.#limit, nowMs) || free.isAwaited || this.#bucket.isDisconnected(id)) return 0;
     if ((this.#rounds?.waitMs(id, nowMs) ?? 0) > 0) return 0;
     const spare = free.level - this.#forOthers(account, account.report.typical, nowMs);
@@ -121,7 +129,10 @@ export class LeaseGranter {
     return units;
   }
 
-  /** The units that the sidecar should hold now; 0 while its share is recalled, or more is leased than remains. */
+  /**
+   * The number of units that the sidecar should hold now. It is 0 while the share is being recalled, or if more units
+   * are leased than remain.
+   */
   targetShare(account: ShareAccount, nowMs: number): number {
     const isRecalled =
       this.#recall.isOn(this.#limit, nowMs) && this.#recall.reaches(this.#parties.weightOf(account.id));
@@ -174,7 +185,8 @@ export class LeaseGranter {
       if (account !== undefined && missing + forOthers > 0) this.#rounds.recordShortage(id);
       return { forOthers, comesByMs: nowMs, recalled: [] };
     }
-    // For a budget, any recalled unit can help: the remainder may suffice even for a call that requests more.
+    // For a budget, recalling even one unit can help, because the remaining units may be enough even for a call that
+    // requests more.
     const helps = missing > 0 && this.#bucket.leased >= (this.#limit.isBudget ? 1 : missing);
     const comesByMs = helps ? this.#recall.comesByMs(id, this.#limit, nowMs) : nowMs;
     if (comesByMs !== undefined) return { forOthers, comesByMs, recalled: [] };
@@ -208,7 +220,10 @@ export class LeaseGranter {
     this.countUsage(id, units, nowMs);
   }
 
-  /** After a denial caused by this bucket, lets the sidecar deny such calls by itself until its share has refilled. */
+  /**
+   * Call this after the bucket has denied a call. It allows the sidecar to deny similar calls locally until its share
+   * has refilled.
+   */
   denied(id: string, units: number, nowMs: number): void {
     const account = this.#bucket.accounts.get(id);
     const limit = this.#limit;
@@ -221,8 +236,8 @@ export class LeaseGranter {
     );
     const share = Math.max(units, this.#shareOf(account, nowMs));
     const { deniedFillFraction, maxDeniedMs } = this.#tuning.shares;
-    // The denial lasts until the bucket has refilled the missing units, and the sidecar's fraction of the rate has
-    // refilled its share.
+    // The local denial lasts until two conditions hold: the bucket has refilled the missing units, and the sidecar's
+    // share has refilled at its fraction of the rate.
     const refillMs = Math.max(missing, share / fraction) / limit.perMs;
     const denyMs = Math.floor(Math.min(refillMs, limit.fillMs * deniedFillFraction, maxDeniedMs));
     account.denied = { deniedUnits: units, denyMs };
@@ -277,8 +292,8 @@ export class LeaseGranter {
   }
 
   /**
-   * True if topping up a large budget share can be deferred. For a new sidecar, nearly every call changes the target by
-   * more than the save-ahead margin, so each top-up would require a write.
+   * True if the top-up of a large budget share can be deferred. Deferring saves writes: for a new sidecar, nearly every
+   * call moves the target by more than the amount saved in advance, so each top-up would need a write.
    */
   #canWait({ hourlyUsage, leased, leasedMs, report }: ShareAccount, share: number, nowMs: number): boolean {
     const { manyCalls, topUpBelow, topUpMs } = this.#tuning.budgets;
@@ -300,8 +315,8 @@ export class LeaseGranter {
   }
 
   /**
-   * The units that a call must leave in the bucket for other sidecars. The amount grows with its own sidecar's recent
-   * usage.
+   * Returns how many units a call must leave in the bucket for other sidecars. The more the calling sidecar has used
+   * recently, the more it must leave.
    */
   #forOthers(account: ShareAccount, units: number, nowMs: number): number {
     const { accounts, leased, limitShares } = this.#bucket;
@@ -311,7 +326,8 @@ export class LeaseGranter {
     const usedFraction = this.#toFraction(this.#parties.countedUnits(account.id, nowMs));
     const wanted = fraction * refilledIn(limit, nowMs - limitShares.emptyAtMs) * usedFraction ** exponent;
     const bounded = Math.min(wanted, Math.max(0, (limit.burst - units) / 2), refilledIn(limit, refillMs));
-    // In rounds, the busiest sidecars hold most of the bucket. So scale by the fraction that is not leased.
+    // While the bucket is served in rounds, the busiest sidecars hold most of it, so scale the amount by the fraction
+    // that is not leased.
     if (isInRounds) return Math.floor(Math.floor(bounded) * Math.max(0, 1 - leased / limit.burst));
     const othersHold = Math.max(0, leased - account.leased - limit.burst * heldFraction);
     return Math.max(0, Math.floor(bounded - othersHold));
@@ -344,7 +360,7 @@ export class LeaseGranter {
     return { units: recentUsage.valueAt(this.memoryMs, nowMs) + leased, typical: report.typical };
   }
 
-  /** Expresses units as a fraction of the limit's refill over the usage averaging window. */
+  /** Converts units to a fraction of the amount that the limit refills during the usage averaging window. */
   #toFraction(units: number): number {
     return Math.min(1, units / Math.max(1, this.#limit.perMs * this.memoryMs));
   }

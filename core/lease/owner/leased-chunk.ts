@@ -37,13 +37,13 @@ export class LeasedChunk {
   readonly row: BucketIndex;
   readonly #context: ChunkContext;
   readonly #usage: HourlyUsage;
-  /** The chunk's spent units when `#usage` was last updated, and the time at which they last changed. */
+  /** The chunk's spent units as of the last update of `#usage`, and the time when that amount last changed. */
   #counted: number;
   #usedAtMs: number;
   /** The usual cost of a call. */
   #typical = 0;
   #reply: (ChunkReply & { readonly atMs: number }) | undefined;
-  /** The level last reported to the hub. Undefined if there are other changes to report too. */
+  /** The level that was last reported to the hub. Undefined if something other than the level must also be reported. */
   #knownLevel: number | undefined;
 
   /** A saved chunk is assumed to reflect an hour of usage, as sized by an earlier owner. */
@@ -85,7 +85,7 @@ export class LeasedChunk {
     if (this.leftMs(nowMs) <= 0) this.#keepAtMost(0, nowMs);
   }
 
-  /** The time until an override ends the chunk; Infinity if none does. */
+  /** The time until the chunk ends because an override expires, or Infinity if no override applies. */
   leftMs(nowMs: number): number {
     return (this.#chunk.untilMs ?? Number.POSITIVE_INFINITY) - this.#context.tables.buckets.wallMs(nowMs);
   }
@@ -165,10 +165,14 @@ export class LeasedChunk {
     return this.#keepAtMost(this.leftMs(nowMs) > 0 ? reply.share : 0, nowMs);
   }
 
-  /** Closes the chunk if neither side has state to keep after this report. Returns whether it was closed. */
+  /**
+   * Closes the chunk if, after this report, neither the cluster nor the hub needs to keep any state for it. Returns
+   * whether it was closed.
+   */
   close({ periodEndMs, wanted }: ChunkReport): boolean {
     const isEmpty = this.#chunk.leasedTotal + this.#chunk.most + this.#used + wanted === 0;
-    // The hub sets aside the previous period's `most` until it accepts a report for the current period.
+    // Until the hub accepts a report for the current period, it sets aside `most` units for shares from the previous
+    // period.
     const isKnown = this.#reply !== undefined && this.#reply.refusal !== 'period';
     const isClosed = periodEndMs === 0 ? this.#isOver : isEmpty && isKnown;
     if (isClosed) this.#set(undefined);
@@ -199,7 +203,7 @@ export class LeasedChunk {
     return this.#context.tables.buckets.missingOf(this.row);
   }
 
-  /** The free units. A negative value is debt, which a removed rule never has. */
+  /** The free units. A negative value is debt. The value is never negative for a removed rule. */
   get #free(): number {
     if (this.#isDrawn) return this.#context.tables.buckets.levelOf(this.row);
     return this.#isOver ? 0 : Math.max(0, this.#chunk.leasedTotal - this.#chunk.returned - this.#used);
@@ -215,7 +219,8 @@ export class LeasedChunk {
   }
 
   /**
-   * Returns units above `share` to the hub if the excess is larger than the slack. True if there was such an excess.
+   * If the chunk exceeds `share` by more than the slack, gives the excess back to the hub. Returns whether there was
+   * such an excess.
    */
   #keepAtMost(share: number, nowMs: number): boolean {
     const level = this.#level;

@@ -42,7 +42,10 @@ export class LimitShares {
   readonly owner: OwnerContext;
   /** The equal allowances. A budget has none. */
   readonly allowances: AllowanceTable;
-  /** The fraction of the limit assumed for missing sidecars until any allowance is reported; 0 if none is missing. */
+  /**
+   * The fraction of the limit that missing sidecars are assumed to have, until some sidecar reports an allowance. It is
+   * 0 if no sidecar is missing.
+   */
   missingFraction: number;
   readonly #members = new Map<string, Member>();
   #rule: LimitRule;
@@ -50,13 +53,16 @@ export class LimitShares {
   /** No missing sidecar has used its allowance before this time. */
   #outageSinceMs: number;
   #isOutageKnown = false;
-  /** Units that dead sidecars may have spent from any bucket, less the refill until `atMs`. */
+  /** Units that dead sidecars may have spent from any bucket, minus the amount refilled up to `atMs`. */
   #lost = { units: 0, atMs: 0 };
   #isChanged = false;
   /** Share reports and reserve requests in about the last second. */
   readonly #reports = new FadingSum();
 
-  /** `hasMissing`: an earlier owner may have given allowances to sidecars that have not reported to this one. */
+  /**
+   * `hasMissing` is true if an earlier owner may have given allowances to sidecars that have not reported to this owner
+   * yet.
+   */
   constructor(owner: OwnerContext, rule: LimitRule, hasMissing: boolean) {
     this.owner = owner;
     this.allowances = new AllowanceTable(owner.tuning.shares.maxUnacknowledged);
@@ -71,8 +77,8 @@ export class LimitShares {
   }
 
   /**
-   * The parameters of the largest bucket. Units that may have been spent from every bucket are expressed relative to
-   * it.
+   * The parameters of the rule's largest bucket. A charge that applies to every bucket is stored at this bucket's
+   * scale.
    */
   get limit(): SharedLimit {
     return this.#limit;
@@ -84,7 +90,7 @@ export class LimitShares {
     return toSharedLimit(variant);
   }
 
-  /** Scales units of the largest bucket to a bucket with these parameters. */
+  /** Converts `units` from the scale of the largest bucket to the scale of a bucket with the parameters `limit`. */
   scaledTo(limit: SharedLimit, units: number): number {
     return Math.ceil(units * scaleOf(limit, this.#limit));
   }
@@ -117,8 +123,8 @@ export class LimitShares {
   }
 
   /**
-   * The time since which a missing sidecar may have refilled units that the buckets do not account for. A bucket that
-   * started empty accounts for everything before that.
+   * The earliest time at which a missing sidecar may have refilled units that are not reflected in the buckets. If a
+   * bucket started empty, it reflects all refill before its start.
    */
   missingSinceMs(nowMs: number): number {
     return this.missingFraction === 0
@@ -144,8 +150,8 @@ export class LimitShares {
   }
 
   /**
-   * Whether the sidecar's equal allowance is 0. Such a sidecar must not get a usage-based allowance, because the next
-   * owner could not detect that it is unaccounted for.
+   * Whether the sidecar's equal allowance is 0. Such a sidecar must not get a usage-based allowance either, because the
+   * next owner uses the equal allowances to detect that a sidecar has not reported.
    */
   lacksAllowance(id: string): boolean {
     return this.#members.has(id) && this.allowances.allowanceOf(id) <= ROUNDING;
@@ -173,7 +179,7 @@ export class LimitShares {
     const isNewAmongOld =
       known?.isNewAmongOld ?? (report.part === 0 && this.missingEqual + this.allowances.inherited > 0);
     this.#members.set(id, { isIdle: report.isIdle, lastSent: known?.lastSent ?? report.part, isNewAmongOld });
-    // A sidecar that was missing continues as a disconnected one, until it acknowledges a reply.
+    // A previously missing sidecar is treated as disconnected until it acknowledges a reply.
     const sinceMs = known === undefined ? this.missingSinceMs(nowMs) : nowMs;
     this.allowances.report(id, report, report.part > 0 ? sinceMs : undefined, nowMs);
     this.#isChanged = true;
@@ -189,8 +195,8 @@ export class LimitShares {
     member.lastSent = this.#grow(id);
     const validityMs =
       member.isIdle && this.#hasFewMembers ? MAX_VALIDITY_MS : this.validityMs(member.isIdle);
-    // The sidecar relays this to the next owner, which uses it to bound how long a missing sidecar may have been
-    // refilling.
+    // The sidecar relays this value to the next owner. That owner uses it to bound how long a missing sidecar may have
+    // been refilling.
     const sinceMs = Math.min(
       this.allowances.inUse.sinceMs,
       this.missingEqual > 0 ? this.missingSinceMs(nowMs) : nowMs,
@@ -199,7 +205,10 @@ export class LimitShares {
     return { ...reply, rule: this.#rule.id, isCalm, silentMs: nowMs - sinceMs };
   }
 
-  /** The sidecars to notify now of a changed allowance. If there are many, they get it with their next reply. */
+  /**
+   * Returns the sidecars that must be notified now that their allowance has changed. If there are many, each learns of
+   * the change in its next reply instead.
+   */
   consumeChanged(): readonly string[] {
     if (!this.#isChanged || !this.#hasFewMembers) return [];
     this.#isChanged = false;
@@ -242,7 +251,7 @@ export class LimitShares {
     this.#lost = { units: Math.min(this.#limit.burst, this.lostUnits(nowMs) + units), atMs: nowMs };
   }
 
-  /** How far below its capacity a bucket that the owner has never seen is assumed to be. */
+  /** The number of units assumed to be already spent from a bucket that the owner has never seen. */
   lostUnits(nowMs: number): number {
     return Math.max(0, Math.ceil(this.#lost.units - refilledIn(this.#limit, nowMs - this.#lost.atMs)));
   }
@@ -262,7 +271,8 @@ export class LimitShares {
   #boundOutage(silentMs: number, nowMs: number): void {
     if (silentMs >= LONGEST_OUTAGE_MS) return;
     this.#isOutageKnown = true;
-    // One validity period of margin covers the report's time in transit, and replies that expired slightly earlier.
+    // Add one validity period as a margin. It covers the report's time in transit, and replies that expired slightly
+    // earlier.
     this.#outageSinceMs = Math.max(this.#outageSinceMs, nowMs - silentMs - this.#limit.validityMs);
   }
 }

@@ -1,5 +1,5 @@
-// The timed leases of one bucket that sidecars of earlier versions still hold during an upgrade.
-// Invariant: a lease counts until another one replaces it, or until it has certainly expired.
+// Tracks the timed leases on one bucket during an upgrade, while sidecars of older versions still hold them. Invariant:
+// a lease counts until another one replaces it, or until it has certainly expired.
 
 import type { BucketPart } from '../protocol/old-lease-messages.ts';
 import { LEASE_MEMORY_MS } from '../protocol/safety.ts';

@@ -16,7 +16,10 @@ type Accounts = {
   readonly sessions: ReadonlyMap<string, OwnerSession>;
 };
 
-/** Returns a function that gives the outstanding units of a budget. It is valid until the owner changes anything. */
+/**
+ * Returns a function that computes the outstanding units of a budget. The function is valid only until the owner's
+ * state changes.
+ */
 export function findOutstanding(accounts: Accounts): (row: BucketIndex) => Outstanding {
   const { buckets } = accounts.decider.ownerBuckets.tables;
   let granted: ReadonlyMap<BucketIndex, ReadonlyMap<string, number>> | undefined;
@@ -31,7 +34,7 @@ export function findOutstanding(accounts: Accounts): (row: BucketIndex) => Outst
     return {
       units,
       marks: Array.from(shares.values(), (account) => toMark(account, grants.get(account.id) ?? 0)),
-      // Grants are accounted for only by sidecars that have a share and report `settled`.
+      // A sidecar accounts for its grants only if it has a share and reports the `settled` field.
       isComplete: [...grants.keys()].every((sidecar) => shares.get(sidecar)?.report.settled !== undefined),
     };
   };

@@ -32,7 +32,9 @@ export class Overlap {
     this.#refilled = Math.max(this.#refilled, refilled);
   }
 
-  /** The units to charge when a sidecar that is still disconnected sends a report that frees `returned` units. */
+  /**
+   * Returns the number of units to charge when a report frees `returned` units while its sidecar is still disconnected.
+   */
   settle(returned: number): number {
     // The reported level includes the refill, so the overlap will jump. That jump must not count as freed capacity.
     this.#last = Number.POSITIVE_INFINITY;
@@ -40,8 +42,8 @@ export class Overlap {
   }
 
   /**
-   * Like `settle`, for a connected sidecar. Reconnecting also frees the units that were set aside beyond the reported
-   * `refilled`.
+   * Like `settle`, but for a sidecar that has reconnected. If more units were set aside than the sidecar reports as
+   * `refilled`, the excess is freed too.
    */
   end(returned: number, refilled: number): number {
     const units = this.settle(returned + Math.max(0, this.#refilled - refilled));

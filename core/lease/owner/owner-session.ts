@@ -1,6 +1,6 @@
-// The owner's session with one sidecar: its open reserve requests, and the next reply to it. Invariants:
-// - No lease is sent, and no end of a granted call is acknowledged, before its usage is saved.
-// - The session is among the `PendingSessions` while it has anything to send.
+// The owner's session with one sidecar. It stores the sidecar's open reserve requests and the next reply. Invariants:
+// - A lease is sent, or a call completion is acknowledged, only after its usage is saved.
+// - The session is in `PendingSessions` as long as it has anything to send.
 
 import type { Chain } from '../../chain/chain.ts';
 import { NORMAL } from '../../policy/priority.ts';
@@ -9,12 +9,14 @@ import { NO_SHARE_REPLIES, type ShareReplies } from '../protocol/share-messages.
 import { ReserveRequests } from './reserve-requests.ts';
 
 /**
- * The sessions with a reply pending, now or after a save. Tracking them avoids scanning thousands of sessions on every
- * report.
+ * The sessions that have a reply to send, either now or after the next save. Tracking them avoids scanning thousands of
+ * sessions on every report.
  */
 export type PendingSessions = Set<OwnerSession>;
 
-/** The buckets that a finished call used, and the version of the saved usage when it was settled. */
+/**
+ * The buckets that a finished call used. `version` is the version of the saved usage at the time the call was settled.
+ */
 export type UnsavedEnd = { readonly rows: Chain['rows']; readonly version: number };
 
 /** Collects what goes into the next reply. */
@@ -33,8 +35,9 @@ export class OwnerSession {
   readonly #pending: PendingSessions;
   #mustAdopt = false;
   #mustSendShares = false;
-  /** The end of the latest announced hold, and the length of a hold that is still to be announced. */
+  /** When the last hold announced to the sidecar ends. */
   #holdsUntilMs = Number.NEGATIVE_INFINITY;
+  /** The duration of a hold that has not been announced to the sidecar yet. */
   #holdsMs = 0;
   readonly #replies: ReserveReply[] = [];
   readonly #ended: number[] = [];
@@ -74,7 +77,8 @@ export class OwnerSession {
   }
 
   /**
-   * Queues the acknowledgement of a call completion. With `spent`, it waits until the usage of those buckets is saved.
+   * Queues the acknowledgement of a call completion. If `spent` is set, the acknowledgement is delayed until the usage
+   * of those buckets is saved.
    */
   end(id: number, spent: UnsavedEnd | undefined): void {
     if (spent !== undefined) this.#unsavedEnds.set(id, spent);
@@ -93,8 +97,8 @@ export class OwnerSession {
   }
 
   /**
-   * Consumes the pending reply; undefined if there is none. `findShares` returns the sidecar's shares in reply to its
-   * newest report, or undefined while they are not saved.
+   * Consumes the pending reply, or returns undefined if there is none. `findShares` must return the share updates for
+   * the sidecar's newest report, or undefined if they are not saved yet.
    */
   takeReply(
     from: Pick<OwnerReply, 'shard' | 'epoch' | 'spreads' | 'leasesSlots'>,

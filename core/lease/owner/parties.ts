@@ -6,7 +6,7 @@ import type { Call } from '../../call/call.ts';
 import { agentPartyOf, partyOf } from '../../call/subject.ts';
 import type { OwnerTuning } from './tuning.ts';
 
-/** A sidecar's recent usage plus the units that it holds, and the usual cost of its calls. */
+/** `units` is a sidecar's recent usage plus the units that it holds. `typical` is the usual cost of its calls. */
 export type RecentUnits = { readonly units: number; readonly typical: number };
 
 /** The owner's sources of information about sidecars. */
@@ -26,7 +26,10 @@ export class Parties {
   readonly #sources: PartySources;
   readonly #members = new Map<string, Member>();
   #summedMs = Number.NEGATIVE_INFINITY;
-  /** True if all sidecars are of one party, or if each is its own party and all have the same weight. */
+  /**
+   * True if no fairness adjustment is needed: either all sidecars belong to one party, or every sidecar is a separate
+   * party and all weights are equal.
+   */
   #isEven = true;
   /** The highest usage of any party: per unit of weight, and in total. */
   #mostForWeight = 1;
@@ -39,9 +42,9 @@ export class Parties {
   }
 
   /**
-   * Assigns the sidecar to this call's party. Once a sidecar reserves for several users, it is assigned to its agent
-   * instead. A call that only identifies a bucket (`isRequested` false) is used only until the first reserve request,
-   * because after a restart it is synthetic.
+   * Assigns the sidecar to the party of this call. A sidecar that reserves for several users is assigned to its agent
+   * instead. If `isRequested` is false, the call only identifies a bucket and may be synthetic after a restart, so it
+   * is used only until the sidecar's first reserve request.
    */
   note(id: string, call: Call, isRequested = true): void {
     const member = this.#members.get(id);
@@ -71,23 +74,23 @@ export class Parties {
     return this.#mostUnits * (own * this.#nearness(sums)) ** steepness;
   }
 
-  /** The factor by which this sidecar waits longer for its round than others. */
+  /** How many times longer than other sidecars this sidecar waits for its round. */
   slownessOf(id: string, nowMs: number): number {
     const sums = this.#sumsOf(id, nowMs);
     if (sums === undefined) return 1;
     const { frequent, steepness } = this.#sources.tuning;
     const slowness = (this.#meanWeight * busyOf(sums)) / sums.weight;
-    // Frequent rounds lose more throughput to latency, so let a lagging party catch up. Only these parties may do so,
-    // or rounds would not reduce the number of reports.
+    // A party with frequent rounds loses more throughput to latency, so let it catch up if it lags. Other parties may
+    // not catch up, because rounds would then no longer reduce the number of reports.
     return slowness < frequent ? slowness * this.#nearness(sums) ** steepness : slowness;
   }
 
-  /** The party's usage per weight, relative to the highest: from 0 to 1. */
+  /** The party's usage per unit of weight, as a fraction (0 to 1) of the highest such value among all parties. */
   #nearness({ units, weight }: Sums): number {
     return units / weight / this.#mostForWeight;
   }
 
-  /** The sums of the sidecar's party; undefined if only its own usage counts. */
+  /** Returns the totals for the sidecar's party, or undefined if only the sidecar's own usage counts. */
   #sumsOf(id: string, nowMs: number): Sums | undefined {
     if (nowMs >= this.#summedMs + this.#sources.tuning.cacheMs + this.#members.size / 4) this.#sum(nowMs);
     const sums = this.#isEven ? undefined : this.#members.get(id)?.sums;
@@ -117,7 +120,7 @@ export class Parties {
   }
 }
 
-/** The effective number of busy sidecars in a party. Those with little usage count for little. */
+/** The effective number of busy sidecars in a party. Sidecars with low usage contribute little to it. */
 function busyOf({ units, squares }: Sums): number {
   return units ** 2 / squares;
 }

@@ -1,5 +1,5 @@
-// When the owner recalls the shares of a bucket for a call that lacks units, and how long that call waits.
-// Invariant: calls start at most one recall in `pauseMs`. Each recall costs a message for every sidecar that it reaches.
+// Decides when the owner recalls a bucket's shares because a call lacks units, and how long that call waits. Invariant:
+// calls start at most one recall per `pauseMs`, because a recall costs one message per affected sidecar.
 
 import type { SharedLimit } from '../protocol/shared-limit.ts';
 import type { OwnerTuning } from './tuning.ts';
@@ -17,8 +17,8 @@ export class Recall {
   }
 
   /**
-   * Recalls the shares of sidecars with a weight of at most `upTo`. Returns how long the call waits for them, as a
-   * deadline.
+   * Recalls the shares of sidecars whose weight is at most `upTo`. Returns the time at which the call stops waiting for
+   * the units.
    */
   begin(id: string, limit: SharedLimit, upTo: number, nowMs: number): number {
     this.#atMs = nowMs;
@@ -44,8 +44,8 @@ export class Recall {
   }
 
   /**
-   * The deadline until which a call of this sidecar waits for the current recall; undefined if it is time to `begin` a
-   * new one.
+   * Returns the time at which this sidecar's call stops waiting for the current recall, or undefined if the caller
+   * should `begin` a new recall.
    */
   comesByMs(id: string, limit: SharedLimit, nowMs: number): number | undefined {
     const waitMs = this.#waitMsOf(limit);
@@ -72,8 +72,9 @@ export class Recall {
 }
 
 /**
- * The highest weight whose shares must be recalled to get `units`. Lower priorities go first. Sidecars may have spent
- * much of what they last reported, so twice the units are recalled. For slow limits all shares are recalled.
+ * Returns the highest priority weight that a recall must include to get `units` back. Lower priorities are recalled
+ * first. The recall targets twice the needed units, because sidecars may have spent much of what they last reported.
+ * For slow limits, all shares are recalled.
  */
 export function recalledUpTo(
   { isSlow }: SharedLimit,

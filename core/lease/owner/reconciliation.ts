@@ -24,19 +24,25 @@ export type Remainder = {
 };
 
 export class Reconciliation {
-  /** The earliest time to close the reconciliation. A sidecar that is not known to be missing may still report. */
+  /**
+   * The reconciliation must stay open until this time, because a sidecar that the owner does not know about may still
+   * report.
+   */
   notBeforeMs = Number.NEGATIVE_INFINITY;
   /** The saved share snapshots (marks) that no report has confirmed yet, by sidecar. */
   readonly #marks: Map<string, ShareMark>;
-  /** True if the record had a mark for every share. A share without one is then newer than the record. */
+  /**
+   * True if the saved record had a snapshot (mark) of every share. In that case, a share without a snapshot was opened
+   * after the record was saved.
+   */
   readonly #hasAllMarks: boolean;
   readonly #margin: number;
-  /** The write-off cause for units that belong to no sidecar. */
+  /** The cause to record when writing off units that cannot be attributed to a sidecar. */
   readonly #cause: WriteOffCause;
   #units: number;
   /**
-   * Whether all unconfirmed units are known to be unspent. This requires a complete and final record: its owner could
-   * account for every unit, and no other owner has served since.
+   * Whether all unconfirmed units are known to be unspent. This requires that the owner that saved the record could
+   * account for every unit, and that no other owner has served the shard since.
    */
   #isExact: boolean;
   /**
@@ -47,7 +53,10 @@ export class Reconciliation {
   /** Units leased to shares that are not in the saved record. A restarted sidecar has resumed those units. */
   #resumed = 0;
 
-  /** `isFinal`: no owner has changed the budget since its record of `used` units was written. */
+  /**
+   * `used` is the usage in the saved record. `isFinal` is true if no owner has changed the budget since that record was
+   * written.
+   */
   constructor(used: number, books: SavedBooks, isFinal: boolean) {
     this.#units = Math.max(0, used - books.settled);
     this.#marks = new Map(books.marks?.map((mark) => [mark[0], mark]));
@@ -75,7 +84,7 @@ export class Reconciliation {
     return this.#marks.get(sidecar)?.[1] === bucket;
   }
 
-  /** Applies the first report of a share. Returns the reported units that were never charged. */
+  /** Applies the first report of a share. Returns how many of the reported units were never charged. */
   confirm(sidecar: string, report: ShareReport): number {
     const [, , settledBefore = 0] = this.#marks.get(sidecar) ?? [];
     const open = report.open ?? 0;
@@ -85,14 +94,14 @@ export class Reconciliation {
       if (report.isOver) this.#isExact = false;
       return this.#deduct(report.level + open + settledOf(report) - settledBefore);
     }
-    // An earlier owner may have closed this share, and its acknowledgement was lost.
+    // An earlier owner may already have closed this share, if its acknowledgement never reached the sidecar.
     if (report.isOver) return 0;
     this.#claimed += Math.max(0, this.#hasAllMarks ? settledOf(report) : report.spentUnknown);
     this.#resumed += Math.max(0, report.level);
     return this.#deduct(Math.max(0, report.level) + open);
   }
 
-  /** Adds the share of a sidecar whose next process may resume it. */
+  /** Adds the share of a restarting sidecar, because the new process may resume that share. */
   addRestarting(mark: ShareMark): void {
     this.#marks.set(mark[0], mark);
     this.#units += mark[3];

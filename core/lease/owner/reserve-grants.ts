@@ -27,7 +27,9 @@ export class ReserveGrants {
   readonly #manyRecords: number;
   readonly #shares: Pick<ShardShares, 'settled'>;
   readonly #books: ShardBooks;
-  /** Grants that have not been sent yet, each with the version of the saved usage when it was charged. */
+  /**
+   * Grants that have not been sent yet. Each maps to the version of the saved usage at the time the grant was charged.
+   */
   readonly #unsaved = new Map<OpenRequest, number>();
   /** Grants in flight, in the order in which they expire. */
   readonly #inFlight: { readonly open: OpenRequest; readonly untilMs: number }[] = [];
@@ -81,7 +83,10 @@ export class ReserveGrants {
       this.release((this.#inFlight.shift() as { open: OpenRequest }).open, nowMs);
   }
 
-  /** Extends the reservation of a long call, counted from when its sidecar was last seen. Writes off an expired one. */
+  /**
+   * Extends the reservation of a long-running call. The new deadline counts from when its sidecar was last seen. An
+   * expired reservation is written off.
+   */
   renew(open: OpenRequest, lastSeenMs: number, nowMs: number): void {
     if (open.state.kind !== 'granted') return;
     const ttlMs = lastSeenMs + RESERVATION_DEADLINE_MS - nowMs;
@@ -105,7 +110,10 @@ export class ReserveGrants {
     this.#countUsage(state.chain, open, used, nowMs);
   }
 
-  /** Returns the grants whose usage is now saved, each once. `seqOf` gives the number of a sidecar's newest report. */
+  /**
+   * Returns the grants whose usage is now saved. Each grant is returned only once. `seqOf` returns the sequence number
+   * of a sidecar's newest report.
+   */
   consumeSaved(seqOf: (sidecar: string) => number, nowMs: number): readonly OpenRequest[] {
     const isLongSave = this.#isSaving && (this.#due?.records.length ?? 0) > this.#manyRecords;
     if (!isLongSave) this.#due = this.#decider.durable?.due(nowMs);
@@ -139,8 +147,8 @@ export class ReserveGrants {
   }
 
   /**
-   * Call this after the write has failed. Returns the waiting grants that must be cancelled, which is all except those
-   * for running calls.
+   * Call this after the write has failed. Returns the waiting grants that must be cancelled. Grants for calls that are
+   * already running are kept.
    */
   usageSaveFailed(): readonly OpenRequest[] {
     this.#isSaving = false;

@@ -1,6 +1,7 @@
-// Grants or denies reserve requests at the owner. The decider makes the decisions. Invariants:
-// - A request gets one result, however often it arrives.
-// - No new call is granted before the owner has the sidecar's policies, and the grants of earlier owners have expired.
+// Grants or denies reserve requests at the owner, using the `Decider`. Invariants:
+// - A request gets exactly one result, even if it arrives several times.
+// - A new call is granted only after the owner has the sidecar's policies and the grants of earlier owners have
+//   expired.
 
 import type { DecideRequest } from '../../chain/decide-request.ts';
 import { deductWait } from '../../chain/hold-policy.ts';
@@ -159,8 +160,8 @@ export class ReserveHandler {
   }
 
   /**
-   * Whether the request can be decided now. The owner needs the sidecar's policies, or the sidecar must have had time
-   * to apply newer ones. A new owner must also know what is still in use.
+   * Whether the request can be decided now. If the sidecar's policies are newer, the owner must receive them first. If
+   * they are older, the sidecar gets some time to catch up. A new owner must also know which units are still in use.
    */
   #canDecide(open: OpenRequest, nowMs: number): boolean {
     const { sidecar, request, state } = open;
@@ -179,8 +180,8 @@ export class ReserveHandler {
   }
 
   /**
-   * Whether the request names a removed limit because the sidecar has older policies. An up-to-date sidecar
-   * re-evaluates such a call itself, unless the limit is in a policy that this owner cannot parse.
+   * Whether the request refers to a removed limit because the sidecar's policies are outdated. Once the sidecar is up
+   * to date, it re-evaluates such a call itself. The exception is a limit in a policy that this owner cannot parse.
    */
   #isOutdated({ sidecar, request }: OpenRequest): boolean {
     const isPartial = this.#owner.decider.policySet?.isPartial === true;
@@ -211,7 +212,10 @@ export class ReserveHandler {
     } else this.#decided(open, decision, nowMs);
   }
 
-  /** The decision; undefined while the request waits for recalled units, the hub, or missing sidecars to report. */
+  /**
+   * Returns the decision, or undefined if the request must wait. It may be waiting for recalled units, for the hub, or
+   * for missing sidecars to report.
+   */
   #decideWithShares(open: OpenRequest, decideRequest: DecideRequest, nowMs: number): Decision | undefined {
     const requested = toRequestedCall(open);
     const { forOthers, isUnknown, ...outlook } = this.#owner.shares.beforeRequest(requested, nowMs);
@@ -246,8 +250,8 @@ export class ReserveHandler {
   }
 
   /**
-   * The deadline until which the request waits for the hub. Sets `drawsUntilMs` if the request cannot be decided
-   * without it.
+   * Returns the time at which the request stops waiting for the hub. Sets `drawsUntilMs` if the request cannot be
+   * decided without the hub.
    */
   #drawnByMs(open: OpenRequest, requested: CallAtOwner, nowMs: number): number {
     const outlook = this.#owner.holder?.beforeRequest(requested, nowMs) ?? 'decide';
@@ -261,7 +265,10 @@ export class ReserveHandler {
     return open.drawsUntilMs;
   }
 
-  /** Whether a held call was denied, or had its output cap lowered, while its chunk was insufficient. */
+  /**
+   * Whether a held call was denied, or had its output cap lowered, while the cluster had leased too few units from the
+   * hub.
+   */
   #lacksChunk(open: OpenRequest, decision: Woken['decision'], nowMs: number): boolean {
     if (this.#owner.holder === undefined) return false;
     const cap = decision.kind === 'allow' ? decision.cap?.tokens : undefined;

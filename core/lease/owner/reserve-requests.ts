@@ -1,6 +1,6 @@
-// The owner's record of one sidecar's reserve requests (after RIFL: Lee et al., "Implementing Linearizability at Large
-// Scale and Low Latency", SOSP 2015). Invariant: each is decided once and ended once, however often it arrives. Reports
-// are applied in order, so a request never arrives again after its end.
+// The owner's record of one sidecar's reserve requests, based on RIFL (Lee et al., "Implementing Linearizability at
+// Large Scale and Low Latency", SOSP 2015). Invariant: each request is decided once and ended once, even if it arrives
+// several times. Reports are applied in order, so a request never arrives again after it has ended.
 
 import type { BucketIndex } from '../../bucket/bucket-shape.ts';
 import type { Chain } from '../../chain/chain.ts';
@@ -16,7 +16,7 @@ type DeniedReply = Extract<ReserveReply, { kind: 'refused' }>;
 export type OpenRequest = {
   readonly sidecar: string;
   readonly request: ReserveRequest;
-  /** When the owner first received it. */
+  /** When the owner first received the request. */
   readonly sinceMs: number;
   state: /** The owner cannot decide yet. */
   /** `notBeforeMs` is the earliest time at which a retry can succeed. */
@@ -35,7 +35,7 @@ export type OpenRequest = {
   drawsUntilMs?: number | undefined;
 };
 
-/** How long the request has been held because it did not fit. */
+/** How long the request has been held waiting for capacity. */
 export function heldMsOf({ state }: OpenRequest, nowMs: number): number {
   return state.kind === 'held' ? nowMs - state.held.joinedAtMs : 0;
 }
@@ -51,12 +51,12 @@ export function budgetChargesOf(
     .filter(({ units }) => units > 0);
 }
 
-/** The numbers of running and waiting calls that a sidecar has under one rule. */
+/** How many of a sidecar's calls are running and waiting under one rule. */
 export type RequestCount = { readonly running: number; readonly waiting: number };
 
 /**
- * Maximum number of open requests and unacknowledged denials of one sidecar: enough for a full queue and the running
- * calls.
+ * The per-sidecar maximum of open requests plus unacknowledged denials. It is large enough for a full queue plus the
+ * running calls.
  */
 export const MAX_OPEN_REQUESTS = 2 * MAX_HELD + 16_384;
 
@@ -100,7 +100,10 @@ export class ReserveRequests {
     this.denied.delete(id);
   }
 
-  /** Drops the denials of all requests with an id below `id`, which the sidecar has confirmed as ended. */
+  /**
+   * Drops the stored denials of requests with an id below `id`. The sidecar has confirmed that those requests have
+   * ended.
+   */
   forgetBelow(id: number): void {
     for (const denied of this.denied.keys()) if (denied < id) this.denied.delete(denied);
   }

@@ -14,7 +14,7 @@ export type NextRound = {
   /** The units available to the sidecar, and the bucket's headroom. */
   readonly level: number;
   readonly room: number;
-  /** The sidecar's wait multiplier, relative to other sidecars that received the same amount. */
+  /** A multiplier for the sidecar's wait, relative to other sidecars that received the same number of units. */
   readonly slowness: number;
 };
 
@@ -34,8 +34,8 @@ export class Rounds {
   #lastAtMs: number;
   #sweptMs: number;
   /**
-   * A factor of at most 1 applied to all waits. It keeps the bucket from overflowing when waiting sidecars use less
-   * than their round.
+   * Scales all waits by a factor of at most 1. Shorter waits keep the bucket from overflowing when sidecars use fewer
+   * units than were scheduled for their rounds.
    */
   #scale = 1;
 

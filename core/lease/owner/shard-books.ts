@@ -19,7 +19,7 @@ import { Reconciliation, type Remainder } from './reconciliation.ts';
 import type { ShareRecord } from './share-record.ts';
 import type { OwnerStart, Takeover } from './takeover.ts';
 
-/** Units that count as spent as a precaution. The `occasion` identifies the loss among those of its key. */
+/** Units that count as spent as a precaution. `occasion` distinguishes this loss from other losses of the same key. */
 export type Loss = Remainder & { readonly occasion: string };
 
 /** A loss of one key, and the status of its budget afterwards. */
@@ -33,7 +33,7 @@ export type KeyLoss = Loss & {
 export type Outstanding = {
   readonly units: number;
   readonly marks: readonly ShareMark[];
-  /** True if every one of these units belongs to a share that will report it. */
+  /** True if all of these units belong to shares, so that sidecars will report them. */
   readonly isComplete: boolean;
 };
 
@@ -52,7 +52,8 @@ type OpenReconciliation = {
 const RECONCILE_MS = 250;
 
 /**
- * If two calls of `reconcile` are further apart than this, the owner is assumed to have been unable to process reports.
+ * If the gap between two `reconcile` calls is longer than this, assume that the owner was unable to process reports
+ * during the gap.
  */
 const PAUSE_MS = 3_000;
 
@@ -62,14 +63,15 @@ export class ShardBooks {
   readonly #tables: DeciderTables;
   readonly #takeover: Takeover;
   readonly #isFinal: boolean;
-  /** The saved records of budgets that have not been active here yet, by rule. */
+  /** The saved records of budgets that this owner has not activated yet, keyed by rule. */
   readonly #unopened: Map<string, UsageRecord[]>;
   readonly #open = new Map<BucketIndex, OpenReconciliation>();
   /**
-   * Budgets whose record has no breakdown for this period. The shares of missing sidecars are already charged to them.
+   * Budgets whose saved record has no usage breakdown for this period. These budgets have already been charged for the
+   * shares of missing sidecars.
    */
   readonly #unbooked = new Set<BucketIndex>();
-  /** The shares of sidecars that died without reporting, until the policies are known. */
+  /** The shares of sidecars that died without reporting. They are kept here until the policies are known. */
   readonly #lostShares: ShareRecord[] = [];
   readonly #losses = new Map<BucketIndex, { readonly period: Period; readonly losses: Loss[] }>();
   #reconciledMs: number;
@@ -99,12 +101,15 @@ export class ShardBooks {
     this.#writeOffLostShares(nowMs);
   }
 
-  /** Applies the first report of a share. Returns the units of it that are not charged to this period yet. */
+  /**
+   * Applies the first report of a share. Returns how many of the share's units have not been charged to this period
+   * yet.
+   */
   confirm(row: BucketIndex, sidecar: string, report: ShareReport, nowMs: number): number {
     const { buckets } = this.#tables;
     const reconciliation = this.#reconciliationOf(row);
     const [unspent, open] = [Math.max(0, report.level), report.open ?? 0];
-    // A share that never had a reply has no period.
+    // A share has no period until it receives its first reply.
     const isOfPeriod = report.periodEndMs === 0 || report.periodEndMs === buckets.periodEndMs(row);
     if (!isOfPeriod && reconciliation?.hasMark(sidecar, report) !== true)
       return unspent + report.spentUnknown;
@@ -117,7 +122,8 @@ export class ShardBooks {
       reconciliation.markInexact();
     const uncovered = reconciliation.confirm(sidecar, report);
     this.#show(row);
-    // Finished calls must not cause debt here: after a restore, the assumed spent percentage may already include them.
+    // Finished calls must not put the budget into debt here. After a restore, a percentage of the budget is assumed to
+    // be spent, and that may already include these calls.
     return Math.min(uncovered, Math.max(0, buckets.levelOf(row)) + unspent + open);
   }
 
@@ -142,7 +148,9 @@ export class ShardBooks {
     else losses[at] = { ...loss, units: loss.units + (losses[at] as Loss).units };
   }
 
-  /** Writes off the shares that a sidecar had from an earlier owner. It died without reporting to this one. */
+  /**
+   * Writes off the shares of a sidecar that died without reporting to this owner. An earlier owner leased those shares.
+   */
   writeOffShares(shares: readonly ShareRecord[], nowMs: number): void {
     this.#lostShares.push(...shares);
     if (this.#decider.policySet !== undefined) this.#writeOffLostShares(nowMs);
@@ -256,7 +264,7 @@ export class ShardBooks {
     this.#durable.rewrite(row);
   }
 
-  /** Views count unconfirmed units as remaining, like leased units. */
+  /** Status views show unconfirmed units as remaining, just as they do leased units. */
   #show(row: BucketIndex): void {
     this.#tables.statuses.setUnconfirmed(row, this.#open.get(row)?.reconciliation.unconfirmed ?? 0);
   }

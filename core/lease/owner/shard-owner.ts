@@ -44,10 +44,7 @@ const BOUNDS = { maxBuckets: 163_840, maxKeysPerAgent: 131_072, maxChains: 0 };
 
 /** All shared limits of one shard. Callers pass the time, and for budgets also the wall clock. */
 export class ShardOwner {
-  /**
-   * For multi-cluster budgets: a hub's owner leases chunks out, and every other owner receives them through this
-   * holder.
-   */
+  /** Receives chunks of multi-cluster budgets from the hub. An owner at the hub leases chunks out instead. */
   readonly holder: ChunkHolder | undefined;
   readonly ledger: ChunkLedger | undefined;
   readonly #shard: number;
@@ -64,7 +61,7 @@ export class ShardOwner {
   readonly #sessions = new Map<string, OwnerSession>();
   readonly #pending: PendingSessions = new Set();
   readonly #takeover: Takeover;
-  /** The budget shares that missing sidecars have from an earlier owner, by sidecar. */
+  /** The budget shares that an earlier owner leased to sidecars that have not reported yet, keyed by sidecar. */
   readonly #inherited = new Map<string, readonly ShareRecord[]>();
   readonly #books: ShardBooks;
   #wokenAtMs: number;
@@ -122,7 +119,7 @@ export class ShardOwner {
     return { decider: this.#decider, shares: this.#shares, slots: this.#slots, sessions: this.#sessions };
   }
 
-  /** The number of keys with this level of trust that have their own bucket. */
+  /** The number of keys at this trust level that have a dedicated bucket. */
   bucketsOf(trust: Trust): number {
     return this.#decider.ownerBuckets.tables.keys.sizeOf(trust);
   }
@@ -147,21 +144,23 @@ export class ShardOwner {
     return this.#shares.holdings(silentMs, nowMs);
   }
 
-  /** True if leases of slots wait for `takeShareRecords` and its write. */
+  /** True if slot leases are blocked until the result of `takeShareRecords` has been saved. */
   get areShareRecordsDue(): boolean {
     return this.#slots.isSaveDue;
   }
 
   /**
-   * Returns the sidecars' slot and budget shares to save, one write at a time. The next owner uses them to determine
-   * what is in use, or lost if a sidecar never reports.
+   * Returns the sidecars' slot and budget shares for saving. Only one such write may run at a time. The next owner
+   * reads them to determine which units are in use, and which are lost if a sidecar never reports.
    */
   takeShareRecords(nowMs: number): readonly ShareRecord[] {
     const budgets = [...this.#shares.shareRecords, ...[...this.#inherited.values()].flat()];
     return [...this.#slots.beginSave(nowMs), ...budgets];
   }
 
-  /** Call this after the write of `takeShareRecords` has succeeded, with the entries that fit into it. */
+  /**
+   * Call this after the records from `takeShareRecords` have been saved. Pass only the entries that fit into the write.
+   */
   shareRecordsSaved(shares: readonly ShareRecord[], nowMs: number): void {
     this.#slots.saved(shares, nowMs);
   }
@@ -183,7 +182,10 @@ export class ShardOwner {
     this.#decideAndReply(nowMs);
   }
 
-  /** Applies a sidecar's report. If its epoch or session is wrong, it only gets a reply with the right ones. */
+  /**
+   * Applies a sidecar's report. A report with the wrong epoch or session is not applied, and the reply gives the
+   * sidecar the correct values.
+   */
   applyReport(sidecar: string, report: SidecarReport, nowMs: number): void {
     const session = this.#sessionOf(sidecar, nowMs);
     if (report.epoch !== this.#epoch || report.session !== session.number) {
@@ -198,13 +200,15 @@ export class ShardOwner {
     session.lastSeenMs = nowMs;
     this.#catchUp(nowMs);
     this.#shares.addOldLeases(sidecar, report.leases, nowMs);
-    // The sidecar may have shares of limits that this owner does not know yet, which the report would leave uncounted.
+    // The sidecar may hold shares of limits that this owner has not received yet. Those shares cannot be counted from
+    // this report.
     const { equalParts, shares, slotShares = [] } = report;
     const knowsRules = this.#revision >= report.revision;
     const isCounted = knowsRules || equalParts.length + shares.length + slotShares.length === 0;
     if (this.#leasesSlots) this.#slots.report(sidecar, slotShares, knowsRules, nowMs);
     if (this.#supportsShares && this.#revision >= 0) this.#applyShareReports(sidecar, report, nowMs);
-    // A sidecar's first report lists all its allowances and shares. With `toldRunning`, its running calls are known too.
+    // A sidecar's first report lists all its allowances and shares. If `toldRunning` is set, the owner also knows all
+    // its running calls.
     if (report.toldRunning && isCounted) this.#markReported(sidecar, nowMs);
     this.#handler.applyReport(sidecar, session, report, nowMs);
     if (report.leaving) this.removeSidecar(sidecar, nowMs, 'permanent');
@@ -243,8 +247,8 @@ export class ShardOwner {
   }
 
   /**
-   * Returns or writes off the units of budgets that no sidecar has confirmed. Call it at least every second, but only
-   * while reports are being processed.
+   * Returns or writes off budget units that no sidecar has confirmed. Call it at least once per second, but only while
+   * reports are being processed.
    */
   reconcile(nowMs: number): void {
     if (this.#books.reconcile(nowMs)) this.#decideAndReply(nowMs);
@@ -256,9 +260,9 @@ export class ShardOwner {
   }
 
   /**
-   * Changes a budget immediately; `isBudgetSaved` shows when the change is durable. The outcome `pending` means that
-   * nothing has changed: retry in a moment. That happens before the first policies, and with `mayWait` while sidecars
-   * return the units that an undo takes back.
+   * Changes a budget immediately. Use `isBudgetSaved` to check when the change is durable. The outcome `pending` means
+   * that nothing has changed and the caller should retry shortly. It occurs before the first policies are applied. With
+   * `mayWait`, it also occurs during an undo, while sidecars are still returning the affected units.
    */
   changeBudget(action: BudgetAction, mayWait: boolean, nowMs: number): BudgetResult {
     if (this.#revision < 0) return { outcome: 'pending' };
@@ -337,8 +341,8 @@ export class ShardOwner {
   }
 
   /**
-   * The usage to write atomically before the replies that depend on it can be sent. Undefined if there is none, or if a
-   * write is running. After the write, call `usageSaved` or `usageSaveFailed`.
+   * Returns the usage that must be written atomically before the replies that depend on it can be sent. Returns
+   * undefined if there is none, or if a write is in progress. After the write, call `usageSaved` or `usageSaveFailed`.
    */
   takeDueUsage(): DueUsage | undefined {
     const due = this.#grants.takeDueUsage();
@@ -367,8 +371,8 @@ export class ShardOwner {
   }
 
   /**
-   * The usage of buckets that are not persisted, to hand over to the next owner. Undefined while this owner's knowledge
-   * of it is incomplete.
+   * Returns the usage of non-persisted buckets, for handover to the next owner. Returns undefined if this owner does
+   * not know all of that usage yet.
    */
   handover(nowMs: number): readonly UsageRecord[] | undefined {
     return nowMs < this.#takeover.knowsAllFromMs
@@ -459,7 +463,10 @@ export class ShardOwner {
     this.#queueReplies(nowMs);
   }
 
-  /** Marks the sidecar as no longer missing. If it was the last, releases what was set aside and returns true. */
+  /**
+   * Marks the sidecar as no longer missing. If it was the last missing sidecar, releases the units that were set aside
+   * and returns true.
+   */
   #markReported(sidecar: string, nowMs: number): boolean {
     this.#inherited.delete(sidecar);
     this.#slots.markReported(sidecar, nowMs);
@@ -482,7 +489,7 @@ export class ShardOwner {
   }
 }
 
-/** Adds the calls that run on leased slots to those that were granted. */
+/** Adds the calls running on leased slots to the counts of calls that the owner granted. */
 function withRunning(
   granted: ReadonlyMap<string, RequestCount>,
   leased: readonly (readonly [rule: string, running: number])[],
@@ -496,8 +503,9 @@ function withRunning(
 }
 
 /**
- * Caps the priority that a sidecar reports, for one revision of the policies. An owner cannot verify it, because it does
- * not know the sidecar's labels. No weight is above the highest one that the policies give in the sidecar's namespace.
+ * Caps the priority that a sidecar reports, because the owner does not know the sidecar's labels and cannot verify it.
+ * The cap is the highest weight that the policies assign in the sidecar's namespace. An instance is valid for one
+ * policy revision.
  */
 export class CappedPriority {
   readonly #rules: readonly PriorityRule[];

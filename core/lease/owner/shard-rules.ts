@@ -1,5 +1,5 @@
-// The rules that the owner of a shard enforces. The sidecar determines which of them apply to a call.
-// Invariant: they are all shared limits in the shard, whatever their selectors, with the ids that sidecars know.
+// Builds the rules that a shard's owner enforces. The sidecar determines which of them apply to a call. Invariant: the
+// rules cover every shared limit in the shard, regardless of selectors, and have the same ids as at the sidecars.
 
 import { isShareable, type PolicySet, toRules } from '../../policy/plan.ts';
 import type { Policy } from '../../policy/policy.ts';

@@ -56,9 +56,9 @@ export type SharesOutlook = {
   /** The deadline for other sidecars to return the missing units. */
   readonly comesByMs: number;
   /**
-   * True if a new sidecar's request lacks units of a lightly used rate while a new owner is still determining how much
-   * remains. A denial at this point could be based on usage that never happened. Existing sidecars can use their
-   * allowances in the meantime.
+   * True if the request comes from a new sidecar and lacks units of a lightly used rate, while a new owner is still
+   * determining how much of that rate remains. A denial at this point could be based on usage that never happened.
+   * Existing sidecars can use their fallback allowances in the meantime.
    */
   readonly isUnknown: boolean;
 };
@@ -70,14 +70,15 @@ type SidecarAccount = {
   readonly oldLeases: Set<BucketShares>;
   readonly dueBuckets: Set<BucketShares>;
   readonly dueLimits: Set<LimitShares>;
-  /** From its last report: closed shares, and allowances of limits that do not exist here. */
+  /** The closed shares in the sidecar's last report. */
   closed: readonly number[];
+  /** The allowances in the sidecar's last report for limits that this owner does not have. */
   unknown: readonly EqualAllowanceReport[];
-  /** Replies for keys that have no bucket of their own here. */
+  /** Replies for keys that have no dedicated bucket at this owner. */
   overflowed: ShareReply[];
   /**
-   * The saved-usage version at the sidecar's last report or lease. Replies to it are delayed until a later version is
-   * saved.
+   * The version of the saved usage at the time of the sidecar's last report or lease. Replies to the sidecar are
+   * delayed until a later version is saved.
    */
   version: number;
 };
@@ -90,11 +91,11 @@ export class ShardShares {
   /** Removed rules, retained while any sidecar has a share of them, because a rule may be added again. */
   readonly #retired = new Map<string, LimitShares>();
   readonly #buckets = new Map<BucketIndex, BucketShares>();
-  /** The one bucket of each limit that has no keys. */
+  /** For each limit without keys, its single bucket. */
   readonly #onlyBuckets = new WeakMap<LimitShares, BucketShares>();
   /** When a share of an overflow bucket was last reported. */
   readonly #overflowedMs = new WeakMap<BucketShares, number>();
-  /** The names of the buckets of budgets that have shares. */
+  /** The name of each budget bucket that has shares. */
   readonly #budgetNames = new WeakMap<BucketShares, BucketName>();
   readonly #accounts = new Map<string, SidecarAccount>();
   #sweptMs: number;
@@ -233,7 +234,10 @@ export class ShardShares {
       if (bucket.grantLease(sidecar, nowMs)) account.version = this.#version;
   }
 
-  /** Counts the timed leases that a sidecar of an earlier version has from an earlier owner, until they expire. */
+  /**
+   * Counts the timed leases of a sidecar that runs an older version. An earlier owner granted them, and they count
+   * until they expire.
+   */
   addOldLeases(sidecar: string, leases: readonly LeaseReport[], nowMs: number): void {
     for (const { before } of leases) {
       const bucket = before && this.#find(before.rule, toFullCall(before.call), nowMs);
@@ -310,9 +314,9 @@ export class ShardShares {
   }
 
   #replaceLimits(rules: readonly LimitRule[]): void {
-    // Only the first set of rules can have missing sidecars. Rules added later count as new, or one missing sidecar
-    // would block every new limit. A rule that was removed before the takeover and then re-added is not really new:
-    // docs/kubernetes/guarantees.md lists that exception.
+    // Only the first set of rules that this owner applies can have missing sidecars. Rules added later are treated as
+    // new, because otherwise one missing sidecar would block every new limit. This is wrong for a rule that was removed
+    // before the takeover and then re-added. See the exception in docs/kubernetes/guarantees.md.
     const hasMissing = this.#limits === undefined && this.#owner.takeover.hasMissing;
     for (const [id, limitShares] of this.#limits ?? []) this.#retired.set(id, limitShares);
     const limits = new Map<string, LimitShares>();
@@ -340,7 +344,7 @@ export class ShardShares {
     for (const [id, limitShares] of this.#retired) if (!used.has(limitShares)) this.#retired.delete(id);
   }
 
-  /** Whether sidecars report shares of this overflow bucket, which its accounts do not track. */
+  /** Whether sidecars are reporting shares of this overflow bucket. The bucket's accounts do not track such shares. */
   #isOverflowing(bucket: BucketShares): boolean {
     return this.#sweptMs < (this.#overflowedMs.get(bucket) ?? Number.NEGATIVE_INFINITY) + IDLE_VALIDITY_MS;
   }
@@ -376,8 +380,8 @@ export class ShardShares {
   }
 
   /**
-   * For a slow limit, the deadline for a call to wait for units that are set aside for sidecars expected to report
-   * soon.
+   * For a slow limit, returns the time at which a call stops waiting for set-aside units. The units are released when
+   * their sidecars report, which is expected soon.
    */
   #releasedByMs({ limitShares, free }: BucketShares, units: number, nowMs: number): number {
     if (!free.limit.isSlow || free.level >= units || free.level + free.aside < units)
@@ -458,7 +462,7 @@ export class ShardShares {
     for (const sidecar of limitShares.consumeChanged()) this.#notify(sidecar).dueLimits.add(limitShares);
   }
 
-  /** The request's buckets that are leased as shares, with the call's cost in each. */
+  /** Returns the request's buckets that are leased out as shares, and the call's cost in each bucket. */
   #bucketsOf(
     { rules, call, cost }: CallAtOwner,
     nowMs: number,

@@ -4,7 +4,7 @@ import type { ShareMark } from '../../key/saved-books.ts';
 import { settledOf } from '../protocol/share-messages.ts';
 import type { ShareAccount } from './lease-granter.ts';
 
-/** The mark of a share whose sidecar also has `granted` units in open reserve requests. */
+/** Builds the snapshot (mark) of a share. `granted` is the number of units in the sidecar's open reserve requests. */
 export function toMark(account: ShareAccount, granted: number): ShareMark {
   return [account.id, account.report.bucket, settledOf(account.report), unsettledOf(account) + granted];
 }

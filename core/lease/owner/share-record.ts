@@ -7,7 +7,7 @@ export type ShareRecord = {
   readonly sidecar: string;
   readonly bucket: BucketName;
   readonly units: number;
-  /** The end of the period that the units count in, in wall-clock time; 0 for slots. */
+  /** The wall-clock end of the budget period that the units belong to, or 0 for concurrency slots. */
   readonly periodEndMs: number;
   /** Whether the sidecar keeps its share across a restart. */
   readonly persists: boolean;
@@ -16,7 +16,9 @@ export type ShareRecord = {
 /** `process`: a new process may resume the sidecar's saved state. `permanent`: its pod or machine is gone. */
 export type SidecarDeath = 'process' | 'permanent';
 
-/** Whether a new process resumes the dead one's share, in which case it is neither returned nor lost. */
+/**
+ * Whether a restarted sidecar resumes the share of its previous process. A resumed share is neither returned nor lost.
+ */
 export function isResumed({ persists }: Pick<ShareRecord, 'persists'>, death: SidecarDeath): boolean {
   return persists && death === 'process';
 }

@@ -31,7 +31,7 @@ export type SlotAccount = {
   /** Totals since the share began. */
   leasedTotal: number;
   returned: number;
-  /** The slots that the sidecar may keep. */
+  /** The number of slots that the sidecar may keep. */
   share: number;
   /** A lower bound on the slots that are persisted for this sidecar. */
   saved: number;
@@ -48,7 +48,7 @@ export class SlotBucket {
   readonly accounts = new Set<SlotAccount>();
   readonly #tables: DeciderTables;
   readonly #tuning: OwnerTuning['slots'];
-  /** Accounts whose share was lowered, each with the number of the first reply that announced the reduction. */
+  /** Accounts whose share was reduced. Each maps to the number of the first reply that announced the reduction. */
   readonly #unacknowledged = new Map<SlotAccount, number>();
   #leased = 0;
   #idle = 0;
@@ -66,7 +66,7 @@ export class SlotBucket {
     return this.#leased;
   }
 
-  /** Takes slots from the bucket, into debt if necessary. A negative number frees them. */
+  /** Deducts slots from the bucket, even if that puts it into debt. A negative number frees slots. */
   charge(slots: number, nowMs: number): void {
     this.#leased += slots;
     this.#tables.buckets.chargeMore(this.row, slots);
@@ -126,15 +126,18 @@ export class SlotBucket {
     return Math.min(equal, Math.max(this.#tuning.minShare, 2 * report.largest), MAX_SLOTS);
   }
 
-  /** Moves a share towards its target, and with `mayLease` leases more. Returns true if the sidecar needs a reply. */
+  /**
+   * Moves a share towards its target size. More slots are leased only if `mayLease` is true. Returns true if the
+   * sidecar needs a reply.
+   */
   adjust(account: SlotAccount, mayLease: boolean, nowMs: number): boolean {
     const isConnected = nowMs < account.reportedMs + this.#tuning.disconnectedMs;
     const before = account.share;
     account.share = Math.min(this.targetOf(account, nowMs), account.saved);
     if (account.share < before) this.#unacknowledged.set(account, account.answered + 1);
     const room = this.#half - this.#leased;
-    // If fewer than `room` slots are free, granted calls use over half of the limit, so a new lease would soon be
-    // recalled.
+    // Do not lease if fewer than `room` slots are free. Granted calls then use over half of the limit, so a new lease
+    // would soon be recalled.
     const isLeasing = mayLease && isConnected && this.#free >= room;
     const more = isLeasing ? Math.max(0, Math.min(room, account.share - leasedOf(account))) : 0;
     account.leasedTotal += more;

@@ -1,6 +1,6 @@
-// All shares of concurrency limits in one shard, at its owner. Routes reports to buckets, and tracks what is saved.
-// Invariant: slots that a previous owner saved for a sidecar remain set aside and persisted until that sidecar reports
-// or is declared dead.
+// Manages the shares of all concurrency limits in one shard, at the owner. Routes reports to buckets, and tracks which
+// shares are saved. Invariant: if a previous owner saved slots for a sidecar, they remain set aside and persisted until
+// that sidecar reports or is declared dead.
 
 import type { BucketIndex } from '../../bucket/bucket-shape.ts';
 import { bucketOfCall } from '../../budgets/budget-name.ts';
@@ -21,7 +21,10 @@ type SidecarSlots = {
   /** Keyed by the sidecar's number for the share. */
   readonly accounts: Map<number, SlotAccount>;
   readonly due: Set<SlotAccount>;
-  /** From its last report: shares that are closed, or whose limit does not exist here. */
+  /**
+   * The shares in the sidecar's last report that are not counted, because they are closed or this owner does not have
+   * their limit.
+   */
   uncounted: readonly SlotReport[];
 };
 
@@ -37,7 +40,7 @@ export class SlotLeases {
   readonly #sidecars = new Map<string, SidecarSlots>();
   /** Keyed by sidecar. */
   readonly #setAside = new Map<string, SetAside[]>();
-  /** The entries of the write that began last. */
+  /** The entries of the most recently started write. */
   #saving = new Map<ShareRecord, SlotAccount>();
   #sweptMs = Number.NEGATIVE_INFINITY;
 
@@ -88,7 +91,9 @@ export class SlotLeases {
     this.sweep(nowMs);
   }
 
-  /** Applies a sidecar's reports. `knowsRules`: this owner's policies are at least as new as the sidecar's. */
+  /**
+   * Applies a sidecar's reports. `knowsRules` is true if this owner's policies are at least as new as the sidecar's.
+   */
   report(sidecar: string, reports: readonly SlotReport[], knowsRules: boolean, nowMs: number): void {
     if (reports.length === 0) return;
     const own = this.#sidecars.get(sidecar) ?? { accounts: new Map(), due: new Set(), uncounted: [] };
@@ -120,8 +125,8 @@ export class SlotLeases {
   }
 
   /**
-   * Recalls the shares of the buckets in which the request lacks a slot. Returns the deadline until which it waits for
-   * them.
+   * Recalls the shares of every bucket that has no free slot for the request. Returns the time at which the request
+   * stops waiting for the slots.
    */
   beforeRequest({ rules, call, cost }: CallAtOwner, nowMs: number): number {
     if (this.#buckets.size === 0) return nowMs;

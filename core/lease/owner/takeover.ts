@@ -1,5 +1,6 @@
-// Tracks what a new owner does not know yet: the last grants of earlier owners, and which of those calls still run.
-// Invariant: no new call is granted until those grants have expired. A rate whose usage is unknown then starts empty.
+// Tracks what a new owner does not know yet: the last grants of earlier owners, and which of those calls are still
+// running. Invariant: no new call is granted until those grants have expired. At that point, a rate with unknown usage
+// starts with an empty bucket.
 
 import { RESERVATION_DEADLINE_MS } from '../../chain/engine.ts';
 import { SLOW_MS, type UsageRecord } from '../../key/durable-usage.ts';
@@ -15,7 +16,8 @@ import type { OwnerTuning } from './tuning.ts';
 export type OwnerStart = {
   readonly shard: number;
   /**
-   * Higher than the epoch of any earlier owner, all of which have stopped replying. See operator/shards/owned-shard.ts.
+   * This owner's epoch, which is higher than that of any earlier owner. All earlier owners have stopped replying. See
+   * operator/shards/owned-shard.ts.
    */
   readonly epoch: number;
   /** Whether the shard has never had an owner, so every bucket is full. */
@@ -24,7 +26,9 @@ export type OwnerStart = {
   readonly saved: readonly UsageRecord[];
   /** Whether the previous owner saved its exact usage, and no other owner has served the shard since. */
   readonly isFinal?: boolean | undefined;
-  /** All other usage, if the previous owner ended gracefully. Buckets that are not listed are full. */
+  /**
+   * The usage that is not in `saved`, if the previous owner shut down gracefully. Buckets that are not listed are full.
+   */
   readonly handedOver?: readonly UsageRecord[] | undefined;
   /**
    * Every sidecar that may have an allowance, a share or a running call from an earlier owner. A sidecar is registered
@@ -55,9 +59,9 @@ export class Takeover {
   /** The usage that the buckets start with. */
   readonly past: InheritedState;
   /**
-   * By this time all grants of earlier owners are used or expired. The new owner grants no reserve request
-   * before it. It may lease shares of rates and budgets, since its levels already account for those grants: they were
-   * saved, or had expired before the handover, or the bucket starts empty.
+   * By this time, all grants of earlier owners have been used or have expired. The new owner grants no reserve request
+   * until then. It may already lease shares of rates and budgets, because its bucket levels account for those grants:
+   * either the grants were saved, or they expired before the handover, or the bucket starts empty.
    */
   readonly grantsFromMs: number;
   /** From this time on, the owner knows the usage of every bucket. */
@@ -67,7 +71,7 @@ export class Takeover {
   /** Sidecars that may hold something from an earlier owner and have not reported. */
   readonly #missing: Set<string>;
 
-  /** Handed-over usage of limits that have not been active here yet. */
+  /** Usage that the previous owner handed over for limits that this owner has not activated yet. */
   #unclaimed: readonly UsageRecord[];
 
   constructor({ isFirst, saved, handedOver, expected, budgetShares }: OwnerStart, nowMs: number) {
@@ -97,7 +101,10 @@ export class Takeover {
     return this.#missing.size > 0;
   }
 
-  /** Records that the sidecar has reported all it has from earlier owners. True if it was the last one missing. */
+  /**
+   * Records that the sidecar has reported everything that it received from earlier owners. Returns true if it was the
+   * last missing sidecar.
+   */
   markReported(sidecar: string): boolean {
     return this.#missing.delete(sidecar) && this.#missing.size === 0;
   }
@@ -109,17 +116,18 @@ export class Takeover {
   }
 
   /**
-   * The handed-over usage that no active limit has absorbed, to pass on to the next owner. Empty once those buckets
-   * would have refilled.
+   * Returns the handed-over usage that has not been applied to any active limit, so that it can be passed on to the
+   * next owner. The list is empty once those buckets would have refilled.
    */
   unclaimed(nowMs: number): readonly UsageRecord[] {
     return nowMs < this.startedAtMs + SLOW_MS ? this.#unclaimed : [];
   }
 
   /**
-   * The fraction of a limit, from 0 to 1, to assume for missing sidecars. At first it is the whole limit. Later it is
-   * their proportion of all sidecars, of which `reported` have reported. That is a guess, so it applies only while no
-   * sidecar has reported an allowance. docs/kubernetes/guarantees.md lists it: "only new sidecars reach a new owner".
+   * The fraction of a limit, from 0 to 1, that missing sidecars are assumed to have. At first it is the entire limit.
+   * Later it is the proportion of all sidecars that are missing, where `reported` is the number that have reported.
+   * That proportion is a guess, so it applies only until some sidecar reports an allowance. See "only new sidecars
+   * reach a new owner" in docs/kubernetes/guarantees.md.
    */
   missingFraction({ failureMode }: Pick<LimitRule, 'failureMode'>, reported: number, nowMs: number): number {
     const { size } = this.#missing;

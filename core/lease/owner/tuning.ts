@@ -1,6 +1,6 @@
-// The owner's tuning: how fast, how fairly and how fully a limit is used, and at what cost in messages and memory.
-// Changing these values cannot cause a limit to be exceeded, and sidecars need not know them: see
-// test/core/lease/tuning.slow.test.ts. The safety-critical constants are in protocol/safety.ts.
+// Tuning parameters for the owner. They trade speed, fairness and limit utilization against message and memory cost.
+// Changing them cannot cause a limit to be exceeded, and sidecars do not need to know them (see
+// test/core/lease/tuning.slow.test.ts). The safety-critical constants are in protocol/safety.ts.
 
 /** The defaults. */
 export const OWNER_TUNING = {
@@ -11,15 +11,21 @@ export const OWNER_TUNING = {
     chargeMs: 1_000,
     /** How often unused accounts of buckets are closed. */
     closeMs: 2_000,
-    /** While a write of more records than this is running, the due usage is not recomputed for each report. */
+    /**
+     * The threshold for a large write. While a write with more records is in progress, the usage to save is not
+     * recomputed on each report.
+     */
     manyRecords: 1_024,
   },
   requests: {
-    /** The time that sidecars get to apply changed policies. It is shorter than their timeout for an owner. */
+    /**
+     * How long sidecars get to apply changed policies. This is shorter than the time that a sidecar waits for the owner
+     * to reply.
+     */
     applyTimeoutMs: 1_500,
     /**
-     * The longest that a call waits for a new owner to determine the remaining units. It equals the wait for a fallback
-     * allowance to fill.
+     * The maximum time that a call waits while a new owner determines how many units remain. A call waits equally long
+     * for a fallback allowance to fill.
      */
     unknownHoldMs: 15_000,
     /**
@@ -38,7 +44,7 @@ export const OWNER_TUNING = {
     maxWaiting: 1_024,
   },
   shares: {
-    /** Work that costs a message or a computation per sidecar is done for at most this many sidecars. */
+    /** Operations that cost one message or computation per sidecar run only for up to this many sidecars. */
     fewSidecars: 32,
     /** Reply validity grows by this much per sidecar, which keeps renewals at 200 reports per second in total. */
     validityPerSidecarMs: 15,
@@ -50,30 +56,37 @@ export const OWNER_TUNING = {
     refundMs: 60_000,
     /** The number of intervals into which `refundMs` is divided. */
     refundIntervals: 64,
-    /** A sidecar denies calls by itself, or waits for its round, for at most this long. */
+    /** The maximum time that a sidecar denies calls locally or waits for its round. */
     maxDeniedMs: 15_000,
-    /** Local denials also end after this fraction of the fill time. */
+    /** Local denials also end after this fraction of the time that the bucket takes to fill. */
     deniedFillFraction: 0.25,
   },
   /** How much a busy sidecar leaves in the bucket for others, if calls do not queue. */
   forOthers: {
-    /** The fraction of the bucket that a sidecar leaves if it used the whole rate. */
+    /** The fraction of the bucket that a sidecar must leave for others if it has been using the entire rate. */
     fraction: 0.4,
     /**
-     * The exponent applied to the sidecar's fraction of the rate. It is small, so that a sidecar with very little usage
-     * leaves much less.
+     * The exponent applied to the sidecar's fraction of the rate. It is small so that a nearly idle sidecar has to
+     * leave much less in the bucket.
      */
     exponent: 0.25,
-    /** Units leased to other sidecars beyond this fraction of the bucket are deducted from the amount to leave. */
+    /**
+     * If other sidecars have leased more than this fraction of the bucket, the excess is deducted from the amount to
+     * leave for them.
+     */
     heldFraction: 0.2,
     /**
-     * A sidecar leaves at most the refill over this time, so that any sidecar can use the last units of a slow limit.
+     * The amount to leave is capped at what the bucket refills in this time, so that any sidecar can use the last units
+     * of a slow limit.
      */
     refillMs: 60_000,
   },
-  /** Sizing of budget shares and chunks, which are lost if their holder dies, and bounds on saved accounting state. */
+  /**
+   * Controls the size of budget shares and chunks, which are lost if their holder dies. Also bounds the saved
+   * accounting state.
+   */
   budgets: {
-    /** The share of a low-usage holder, in calls. Including slack, this is five calls. */
+    /** The share size for a sidecar or cluster with low usage, in calls. Including slack, this is five calls. */
     fewCalls: 4.5,
     /**
      * Usage is recorded in intervals of this fraction of the observed time, clamped to [minIntervalMs, maxIntervalMs].
@@ -84,8 +97,8 @@ export const OWNER_TUNING = {
     /** The minimum time over which a spending rate is measured. */
     minPaceMs: 30_000,
     /**
-     * A share worth at least `manyCalls` calls is topped up at most every `topUpMs`, unless it falls below the fraction
-     * `topUpBelow` of its target.
+     * A share that covers at least `manyCalls` calls is topped up at most once per `topUpMs`. It is topped up sooner if
+     * it falls below `topUpBelow` times its target.
      */
     manyCalls: 64,
     topUpMs: 30_000,
@@ -112,7 +125,7 @@ export const OWNER_TUNING = {
     crowdedPerS: 600,
     /** No sidecar waits for a round while the bucket is fuller than this. */
     nearlyFull: 0.9,
-    /** One round leases to all sidecars together at most what refills in this time. */
+    /** The total leased to all sidecars in one round is capped at what the bucket refills in this time. */
     roundMs: 1_000,
     /** A report that arrives up to this long before its round is treated as on time. */
     earlyMs: 50,
@@ -123,7 +136,8 @@ export const OWNER_TUNING = {
     /** A sidecar that received nothing waits as if it had received this fraction of a round. */
     minTaken: 0.25,
     /**
-     * The approximate half-life of waits while the bucket is full. Faster scaling would make sidecars arrive in waves.
+     * While the bucket is full, waits are halved roughly once per this interval. Shrinking them faster would make
+     * sidecars report in waves.
      */
     scalingMs: 1_100,
     minScale: 0.01,
@@ -132,13 +146,13 @@ export const OWNER_TUNING = {
     /** How long the usage of parties is cached, plus a small increment per sidecar. */
     cacheMs: 20,
     /**
-     * A sidecar counts as busy unless its usage is this many standard deviations below that of its party's busy
-     * sidecars.
+     * A sidecar counts as busy unless its usage is this many standard deviations below the usage of the busy sidecars
+     * in its party.
      */
     deviations: 3,
     /**
-     * The exponent applied to a party's relative usage: 5 % less than the top party counts as about half. A lower
-     * exponent would separate parties too weakly.
+     * The exponent applied to a party's usage relative to the top party. With this value, 5 % less usage counts as
+     * about half. A lower exponent would not distinguish the parties enough.
      */
     steepness: 12,
     /** A party catches up faster if it waits less than this fraction of the usual time. */
@@ -146,8 +160,8 @@ export const OWNER_TUNING = {
   },
   slots: {
     /**
-     * The minimum share. Above it, a share is twice its sidecar's peak concurrency, which bounds the slots that a lost
-     * sidecar can block.
+     * The minimum share, in slots. A larger share is sized at twice the sidecar's peak concurrency, which bounds how
+     * many slots a lost sidecar can block.
      */
     minShare: 8,
     /** The maximum time that a call waits for recalled slots. */
@@ -161,13 +175,18 @@ export const OWNER_TUNING = {
   },
   /** A cluster's side of multi-cluster budgets. */
   chunks: {
-    /** The shortest time between two draws. */
+    /** The minimum time between two requests to the hub. */
     pauseMs: 100,
     /** How often all chunks are checked and the hub is polled. The hub can only recall a chunk in a reply. */
     checkMs: 1_000,
-    /** The draw interval of a shard without multi-cluster budgets. Needed because a new hub waits for every shard. */
+    /**
+     * How often a shard without multi-cluster budgets contacts the hub. It must still do so, because a new hub waits
+     * for every shard to report.
+     */
     quietMs: 30_000,
-    /** How long a reply's figure for the other clusters' remaining units is considered current. */
+    /**
+     * A hub reply states how many units remain in the other clusters. That value is considered current for this long.
+     */
     freshMs: 2_000,
     /** A chunk is returned after this long without a call. */
     unusedMs: 86_400_000,
@@ -175,11 +194,11 @@ export const OWNER_TUNING = {
   hub: {
     /** How long a recall of a key stays active. It spans several `checkMs`, so that every cluster sees it. */
     recallMs: 3_000,
-    /** No call waits for the units of a cluster that has been silent for this long. */
+    /** If a cluster has been silent for this long, calls no longer wait for it to return units. */
     silentMs: 10_000,
     /**
-     * A cluster lists its chunks again this long after one was rejected, by which time clocks or policies may have
-     * converged.
+     * After the hub rejects a chunk, the cluster waits this long before listing its chunks again, so that clocks or
+     * policies can converge.
      */
     relistMs: 10_000,
   },

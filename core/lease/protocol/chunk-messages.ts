@@ -11,20 +11,26 @@ import type { ShareReply } from './share-messages.ts';
 /** Maximum number of chunks in one message. */
 export const MAX_CHUNKS = 100;
 
-/** A cluster's report of one chunk. `periodEndMs: 0` closes a chunk whose rule is removed and whose period is over. */
+/**
+ * A cluster's report of one chunk. The cluster sends `periodEndMs: 0` to close the chunk once its rule has been removed
+ * and its period has ended.
+ */
 export type ChunkReport = Omit<Chunk, 'untilMs'> & {
   readonly name: BucketName;
   /** The unspent units, including those in sidecars' shares. */
   readonly level: number;
   /** Units that were used or leased to sidecars beyond the chunk. */
   readonly debt: number;
-  /** The units that the cluster wants to hold: an hour of its usage or five calls, and what waiting calls need. */
+  /**
+   * The number of units that the cluster wants to hold. It covers one hour of usage or five calls, as well as the needs
+   * of waiting calls.
+   */
   readonly wanted: number;
   /** The units that waiting calls need beyond `level`. */
   readonly lacking: number;
 };
 
-/** The hub's reply about one chunk. With a `refusal` it only repeats the name, holder and period. */
+/** The hub's reply about one chunk. If `refusal` is set, the reply only echoes the name, holder and period. */
 export type ChunkReply = Omit<ChunkAccount, 'cluster' | 'spent'> &
   Pick<ShareReply, 'share' | 'elsewhere'> & {
     readonly name: BucketName;
@@ -36,7 +42,7 @@ export type Draw = {
   readonly shard: number;
   /** The session from the hub's last reply; '' before the first reply. */
   readonly session: string;
-  /** Whether this request completes the cluster's listing of the shard's chunks in this session. */
+  /** True if, with this request, the cluster has reported all of the shard's chunks in this session. */
   readonly isComplete: boolean;
   readonly chunks: readonly ChunkReport[];
 };
@@ -47,7 +53,7 @@ export type DrawReply = { readonly session: string; readonly chunks: readonly Ch
 /** The clusters that must report before the hub leases any units of a rule. The rule id '' represents every rule. */
 export type Awaited = readonly (readonly [cluster: string, ruleId: string])[];
 
-/** An owner's role for multi-cluster budgets. `id` is unique to one ownership. */
+/** An owner's role for multi-cluster budgets. `id` is unique to one term as shard owner. */
 export type ChunkRole = { readonly id: string } & (
   | { readonly kind: 'cluster' }
   | { readonly kind: 'hub'; readonly clusters: readonly string[]; readonly awaited: Awaited | undefined }

@@ -19,7 +19,10 @@ export type PreviousLease = {
   readonly floor: BucketPart;
 };
 
-/** The status of a bucket at a sidecar that has a timed lease of it, or enough calls to qualify for one. */
+/**
+ * A sidecar's report on one bucket. It is sent if the sidecar has a timed lease on the bucket, or has enough calls to
+ * qualify for one.
+ */
 export type LeaseReport = {
   /** The sidecar's number for the bucket. Numbers are never reused. */
   readonly bucket: number;

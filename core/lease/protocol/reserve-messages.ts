@@ -19,7 +19,7 @@ export type ReserveRequest = {
   readonly rules: readonly string[];
   readonly call: SharedCall;
   readonly cost: CallCost;
-  /** The amounts of the arguments that rules sum, if any do. */
+  /** The values of the arguments that rules add up. Undefined if no rule sums an argument. */
   readonly sums?: Sums | undefined;
   readonly metering: Metering;
   /** As in `DecideRequest`. */
@@ -32,15 +32,15 @@ export type ReserveRequest = {
   readonly prefersHold?: boolean | undefined;
   readonly callerHash: number;
   /**
-   * True if an earlier owner granted the call and it is still running. The cost is then only its concurrency slots. The
-   * owner grants it before other requests, even if the limit is full.
+   * True if an earlier owner granted the call and it is still running. In that case the cost includes only its
+   * concurrency slots. The owner grants such a request before all others, even if no slot is free.
    */
   readonly isRunning: boolean;
 };
 
 /**
- * Ends a reserve request, even one without a reply. `used` is the call's usage; if it is undefined or NaN, the reserved
- * amount is charged.
+ * Ends a reserve request, whether or not the owner has replied to it. `used` is the call's usage. If it is undefined or
+ * NaN, the reserved amount is charged.
  */
 export type ReserveEnd = { readonly id: number; readonly used: CostVector | undefined };
 
@@ -92,7 +92,7 @@ export function textLengthOf({ rules, call }: Pick<ReserveRequest, 'rules' | 'ca
   );
 }
 
-/** The number of characters in the name of a share's bucket; 0 for a report without it. */
+/** The number of characters in a share's bucket name, or 0 if the report omits the name. */
 export function nameLengthOf(name: BucketOfCall | undefined): number {
   return name === undefined ? 0 : textLengthOf({ rules: [name.rule], call: name.call });
 }
@@ -110,8 +110,9 @@ export type SidecarReport = ShareReports & {
   /** The priorities that those policies give to the sidecar. Default: Normal. */
   readonly priorities?: Priorities;
   /**
-   * Ids of requests whose reply the sidecar has handled: it used the grant, never will, or received the denial. Each id
-   * is sent only once. If it is lost, the grant soon expires anyway, and `endedBelow` covers denials.
+   * Ids of the requests whose replies the sidecar has handled, by using the grant, discarding it, or receiving the
+   * denial. Each id is sent only once. Losing one is harmless, because the grant soon expires and `endedBelow` covers
+   * denials.
    */
   readonly decided: readonly number[];
   /** All requests with a lower id have ended, and the owner has acknowledged that. */
@@ -122,8 +123,8 @@ export type SidecarReport = ShareReports & {
   /** Timed leases, which only older sidecar versions send. */
   readonly leases: readonly LeaseReport[];
   /**
-   * True once this owner has replied for every call that a previous owner granted and that is still running in this
-   * sidecar. The owner then knows all concurrency slots in use. Reporting those calls may take several reports.
+   * True once the sidecar has reported all running calls that a previous owner granted, and this owner has replied to
+   * each. The owner then knows all concurrency slots in use. Reporting those calls may take several reports.
    */
   readonly toldRunning: boolean;
   /** Whether the sidecar is shutting down. It holds no shares and sends no more requests. */
@@ -131,8 +132,8 @@ export type SidecarReport = ShareReports & {
 };
 
 /**
- * An estimate of the units remaining under a limit, for views and response headers. In a grant, it also gives the
- * amount charged to a budget, and the period.
+ * An estimate of the units remaining under a limit, for views and response headers. When it is part of a grant, it also
+ * gives the budget period and the amount charged to the budget.
  */
 export type RemainingUnits = {
   readonly rule: string;
@@ -141,7 +142,7 @@ export type RemainingUnits = {
   readonly periodEndMs?: number;
 };
 
-/** A limit that a call did not fit. The sidecar looks up the other details by `rule`. */
+/** A limit that had too little capacity for a call. The sidecar looks up the other details by `rule`. */
 export type Shortfall = WaitCauses & {
   readonly rule: string;
   readonly remaining: number;
@@ -155,8 +156,8 @@ export type SharedDenial = {
   /** As in `Denial`. */
   readonly waitMs: number;
   /**
-   * The limits that the call did not fit, the binding one first. For OWNER_MISSING it is empty unless the hub is the
-   * cause, and then lists the call's multi-cluster budgets.
+   * The limits that had too little capacity for the call, starting with the binding limit. For OWNER_MISSING the list
+   * is normally empty. If the hub caused that denial, it contains the call's multi-cluster budgets.
    */
   readonly shorts: readonly Shortfall[];
   /** Whether the binding bucket is an overflow bucket, shared by the keys that did not fit into the key table. */
@@ -172,8 +173,8 @@ export type ReserveReply = {
   | {
       readonly kind: 'granted';
       /**
-       * The newest report that the owner had received when it first sent this grant. The grant expires GRANT_MS after
-       * the sidecar *sent* that report, even if the reply is repeated.
+       * The sequence number of the newest report that the owner had received when it first sent this grant. The grant
+       * expires GRANT_MS after the sidecar *sent* that report, even if the reply is repeated.
        */
       readonly asOf: number;
       readonly limits: readonly RemainingUnits[];
@@ -194,7 +195,7 @@ export type OwnerReply = ShareReplies & {
   readonly session: number;
   /** True if the owner leases shares. */
   readonly spreads: boolean;
-  /** Set if it leases shares of concurrency limits too. The same in all replies of one epoch. */
+  /** Set if the owner also leases shares of concurrency limits. The value is the same in all replies of one epoch. */
   readonly leasesSlots?: true;
   /**
    * The newest report that the owner had received. 0 means that the owner rejected the report: the sidecar must adopt
@@ -205,8 +206,8 @@ export type OwnerReply = ShareReplies & {
   /** Ids of the call completions that the owner acknowledges. */
   readonly ended: readonly number[];
   /**
-   * The owner may hold requests this long, beyond what their limits allow: see `SharesOutlook.isUnknown`. Omitted if it
-   * holds none.
+   * How long the owner may hold requests, even if their limits allow no such wait (see `SharesOutlook.isUnknown`).
+   * Omitted if the owner holds no requests.
    */
   readonly holdsMs?: number;
 };

@@ -1,18 +1,23 @@
-// The constants on which "a shared limit is never exceeded" depends. Owners and sidecars of all versions rely on each
-// other's values, so changing one changes the protocol. Constants that only affect speed, fairness or how fully a limit
-// is used are in owner/tuning.ts and sidecar/tuning.ts. Times are integer monotonic milliseconds.
+// The constants that guarantee that a shared limit is never exceeded. Owners and sidecars of all versions rely on each
+// other's values, so changing one changes the protocol. Constants that only affect speed, fairness or utilization are
+// in owner/tuning.ts and sidecar/tuning.ts. Times are integer monotonic milliseconds.
 
 // ---- Clocks. Each end measures a timeout with its own clock. A grant must expire later at the owner. ----
 
-/** The largest drift between two clocks: 0.1 % each. Crystals drift by a tenth of that, and NTP slews by half of it. */
+/**
+ * The maximum relative drift between two clocks, assuming 0.1 % for each. A crystal oscillator drifts by a tenth of
+ * that, and NTP slews by half of it.
+ */
 const CLOCK_DRIFT = 2e-3;
 
-/** Covers the rounding of both clocks, and the time from a sidecar's check of a timeout to its call. */
+/**
+ * A margin for the rounding of both clocks, and for the delay between a sidecar checking a timeout and making the call.
+ */
 const CLOCK_MARGIN_MS = 50;
 
 /**
- * Converts a sidecar's timeout to the owner's. The sidecar measures from sending a report, and the owner from receiving
- * it, which is later.
+ * Converts a sidecar's timeout to the equivalent timeout at the owner. The sidecar starts timing when it sends a
+ * report. The owner starts later, when it receives the report.
  */
 export function atOwnerMs(ms: number): number {
   return Math.ceil(ms * (1 + CLOCK_DRIFT)) + CLOCK_MARGIN_MS;
@@ -20,7 +25,10 @@ export function atOwnerMs(ms: number): number {
 
 // ---- Grants ----
 
-/** A grant expires this long after the sidecar sent the newest report that the owner had received. */
+/**
+ * The lifetime of a grant. It counts from when the sidecar sent a report: the newest one that the owner had received
+ * when it made the grant.
+ */
 export const GRANT_MS = 1_000;
 
 /** A sidecar may still use a grant this long after the owner sent it. So a new owner waits this long. */
@@ -32,8 +40,9 @@ export const REPORT_TIMEOUT_MS = atOwnerMs(10_000);
 // ---- Fallback allowances. The owner must set one aside before its sidecar starts to use it. ----
 
 /**
- * The equal allowances of a rate add up to at most this, and so do the usage-based allowances of each key. Together
- * they never exceed the rate. A new owner bounds the allowances of missing sidecars by what is left of each half.
+ * A rate is split into two halves for fallback allowances. The equal allowances add up to at most one half, and each
+ * key's usage-based allowances to at most the other, so together they never exceed the rate. A new owner assumes that
+ * missing sidecars have at most the unreported remainder of each half.
  */
 export const HALF_OF_RATE = 0.5;
 
@@ -56,8 +65,8 @@ export const IDLE_VALIDITY_MS = 30_000;
 export const DISCONNECTED_AFTER = 0.8;
 
 /**
- * How often the owner checks for disconnected sidecars, and the length of the intervals into which it groups them. Both
- * delays plus clock drift must fit into the 300 ms margin of DISCONNECTED_AFTER.
+ * How often the owner checks for disconnected sidecars. It also groups disconnection times into intervals of this
+ * length. The two resulting delays, plus clock drift, must fit into the 300 ms margin of DISCONNECTED_AFTER.
  */
 export const DISCONNECTION_SWEEP_MS = 150;
 export const DISCONNECTION_STEP_MS = 50;
@@ -77,12 +86,15 @@ export const MAX_CHARGED_BUCKETS = 4_096;
 export const LEASED_FRACTION = 0.9;
 
 /**
- * The lower bound on the leased amount, as a fraction of the burst. It is also the upper bound for a slow rate or a
- * budget.
+ * A fraction of the burst. Sidecars can together lease at least this much of a fast rate, and at most this much of a
+ * slow rate or a budget.
  */
 export const SMALL_LEASED_FRACTION = 0.25;
 
-/** A share is lost if its sidecar dies, so a slow rate leases at most its refill over this time. */
+/**
+ * The total leased from a slow rate is capped at what it refills in this time, because a share is lost if its sidecar
+ * dies.
+ */
 export const LEASED_REFILL_MS = 6 * 3_600_000;
 
 /** A sidecar may hold this multiple of its target share. SLACK × LEASED_FRACTION must not exceed 1. */
@@ -90,10 +102,16 @@ export const SLACK = 1.1;
 
 // ---- Budgets. If a connected sidecar dies, the owner takes back the part of its share that is certainly unspent. ----
 
-/** A connected sidecar spends at most this fraction of its share, or one call, before the owner acknowledges it. */
+/**
+ * Limits unacknowledged spending. A connected sidecar spends at most this fraction of its share, or the cost of one
+ * call, before the owner acknowledges the usage.
+ */
 export const UNREPORTED_FRACTION = 1 / 64;
 
-/** The fill time assumed for a budget. It must make a budget a slow limit, whose replies have MAX_VALIDITY_MS. */
+/**
+ * The fill time assumed for a budget. It must be long enough that budgets count as slow limits, so that their replies
+ * are valid for MAX_VALIDITY_MS.
+ */
 export const BUDGET_FILL_MS = 360_000;
 
 /**
@@ -103,9 +121,9 @@ export const BUDGET_FILL_MS = 360_000;
 export const BUDGET_MARGIN_MS = 1_900;
 
 /**
- * After a restore, the maximum that sidecars could have leased from a budget stays set aside for at least this long.
- * Sidecars started after the backup are unknown until they connect, and the kubelet may need 90 s to deliver a new CA
- * to them.
+ * After a restore, the owner sets aside as much of a budget as sidecars could have leased, for at least this long.
+ * Sidecars that started after the backup are unknown until they connect, and the kubelet may need 90 s to deliver a new
+ * CA to them.
  */
 export const RESTORE_MARGIN_MS = 120_000;
 

@@ -1,11 +1,14 @@
-// Maps shared limits to shards, and shards to owners.
-// Invariant: all limits of one policy are in one shard, the same in every process and version.
+// Maps shared limits to shards, and shards to owners. Invariant: all limits of one policy are in one shard, and every
+// process and version computes the same shard.
 
 import { hashString } from '../../common/hash-string.ts';
 import { policyLabel } from '../../denial/denial.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 
-/** The number of shards, however many replicas there are. It must never change: saved usage is stored by shard. */
+/**
+ * The number of shards, regardless of the number of replicas. It must never change, because saved usage is stored by
+ * shard.
+ */
 export const SHARDS = 64;
 
 /** The shard of a rule, 0 to SHARDS - 1. */

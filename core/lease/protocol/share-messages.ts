@@ -38,9 +38,12 @@ export type AllowanceReply = {
 /** A report of the equal allowance. It applies to every bucket of a rate, used or not. */
 export type EqualAllowanceReport = AllowanceReport & {
   readonly rule: string;
-  /** A bound on the longest outage of any sidecar: `silentMs` of the last reply, plus the time since then. */
+  /**
+   * An upper bound on how long any sidecar has been disconnected. It is `silentMs` from the last reply, plus the time
+   * since that reply.
+   */
   readonly silentMs: number;
-  /** The most that an earlier process of this sidecar spent from any one bucket while it was disconnected. */
+  /** The largest amount that this sidecar spent from a single bucket while disconnected, before it restarted. */
   readonly spentBefore: number;
 };
 
@@ -65,18 +68,21 @@ export type ShareReport = AllowanceReport & {
   readonly returned: number;
   /** Units that the sidecar may spend now. Negative if it is in debt. */
   readonly level: number;
-  /** Units refilled from the allowance, counted on reconnecting; and how many of them an owner has acknowledged. */
+  /**
+   * `refilled` is the total refilled from the fallback allowance, and is counted when the sidecar reconnects.
+   * `refilledKnown` is the part that an owner has acknowledged.
+   */
   readonly refilled: number;
   readonly refilledKnown: number;
   /** Leased units that the sidecar has spent and that no owner has acknowledged. */
   readonly spentUnknown: number;
   /** Units that finished calls reserved and did not use. */
   readonly refunded: number;
-  /** The age of the oldest call whose refund the owner may not have received. */
+  /** The age of the oldest call with a refund that may not have reached the owner yet. */
   readonly refundAgeMs: number;
   /**
-   * For a budget: the total charged to calls, from the share and through grants, is `settled + open`. Running calls may
-   * still refund `open`. Sidecars of earlier versions send neither.
+   * For a budget, `settled + open` is the total charged to calls, both from the share and through grants. Running calls
+   * may still refund the `open` part. Older sidecar versions send neither field.
    */
   readonly settled?: number | undefined;
   readonly open?: number | undefined;
@@ -95,16 +101,19 @@ export type ShareReport = AllowanceReport & {
 export type ShareReply = AllowanceReply & {
   /** As in ShareReport. */
   readonly bucket: number;
-  /** The sequence number of the last report of this share that the owner has processed. */
+  /** The sequence number of the last report that the owner has processed for this share. */
   readonly asOf: number;
   readonly leasedTotal: number;
   /** The units that the sidecar should hold. It returns any excess. */
   readonly share: number;
-  /** For a budget, the end of the period that these units count in, by the owner's wall clock. Otherwise 0. */
+  /** For a budget, the end of the period that these units belong to, by the owner's wall clock. For other limits, 0. */
   readonly periodEndMs: number;
   /** Units of the bucket that the owner and other sidecars have, as last reported. */
   readonly elsewhere: number;
-  /** For `denyMs`, the sidecar denies calls of at least this many units by itself. 0 for none. */
+  /**
+   * For the next `denyMs`, the sidecar locally denies any call that costs at least this many units. 0 disables local
+   * denials.
+   */
   readonly deniedUnits: number;
   readonly denyMs: number;
   /**
@@ -123,7 +132,10 @@ export type SlotReport = Pick<
   'bucket' | 'of' | 'seq' | 'acked' | 'leasedTotal' | 'returned' | 'level' | 'largest' | 'isOver'
 >;
 
-/** The reply to a `SlotReport`. With `number` 0 the owner does not count the share, so no call may start on it. */
+/**
+ * The reply to a `SlotReport`. If `number` is 0, the owner is not counting the share, so the sidecar must not start
+ * calls on it.
+ */
 export type SlotReply = Pick<
   ShareReply,
   'bucket' | 'number' | 'asOf' | 'leasedTotal' | 'share' | 'elsewhere'
@@ -141,7 +153,7 @@ export type ShareReports = {
 export type ShareReplies = {
   readonly equalParts: readonly EqualAllowanceReply[];
   readonly shares: readonly ShareReply[];
-  /** Numbers of the shares whose closing the owner acknowledges. */
+  /** The numbers of the shares that the owner confirms as closed. */
   readonly closed: readonly number[];
   /** The replies on slot shares. Omitted if there are none. */
   readonly slotShares?: readonly SlotReply[];

@@ -21,8 +21,8 @@ export type SharedCall = Pick<
 > & { readonly keys?: CustomValues | undefined };
 
 /**
- * Copies only the fields of `SharedCall`. Of the custom parts, only those in the `per` of `rules` are sent. Owners do
- * not handle list claims: all `rules` must have the same `members`, which are sent in their place.
+ * Copies only the fields of `SharedCall`. A custom key part is included only if one of `rules` names it in `per`.
+ * Owners do not handle list claims, so `members` is sent instead, and must be the same for all `rules`.
  */
 export function toSharedCall(call: Call, rules: readonly LimitRule[]): SharedCall {
   const { tenant, agent, agentListed, user, userVerified, session, tool, model, upstream, pod } = call;

@@ -1,5 +1,5 @@
-// Which limits can be leased as shares, and how much of them.
-// Invariant: owner and sidecar derive the same parameters, from the rule alone.
+// Determines which limits can be leased as shares, and how many units of each. Invariant: the owner and the sidecar
+// derive the same parameters, using only the rule.
 
 import { SLOW_MS } from '../../key/durable-usage.ts';
 import { largestOf, variantsOf } from '../../key/overrides.ts';
@@ -68,7 +68,7 @@ export function toSharedLimit({ shape, maxWaitMs, failureMode }: LimitRule): Sha
   };
 }
 
-/** Parameters that cover all buckets of a rule: the size of the largest, and the fill time of the slowest. */
+/** Returns worst-case parameters across all buckets of a rule: the largest size and the longest fill time. */
 export function toWidestLimit(rule: LimitRule): SharedLimit {
   const largest = toSharedLimit(largestOf(rule));
   const others = variantsOf(rule).filter(({ quota }) => quota > 0);
@@ -76,14 +76,17 @@ export function toWidestLimit(rule: LimitRule): SharedLimit {
   return { ...largest, fillMs, isSlow: fillMs > SLOW_MS };
 }
 
-/** The size of a bucket as a fraction of the `widest` of its rule. Its burst and its rate may be rounded differently. */
+/**
+ * The size of a bucket as a fraction of its rule's largest bucket (`widest`). The burst and the rate may have been
+ * rounded differently.
+ */
 export function scaleOf({ burst, perMs }: SharedLimit, widest: SharedLimit): number {
   return burst === widest.burst && perMs === widest.perMs
     ? 1
     : Math.max(burst / widest.burst, perMs / widest.perMs || 0);
 }
 
-/** Units that an empty bucket holds after this time. */
+/** The number of units that an empty bucket refills in `ms`. */
 export function refilledIn({ burst, perMs }: SharedLimit, ms: number): number {
   return ms > 0 && perMs > 0 ? Math.min(burst, perMs * ms) : 0;
 }
@@ -97,9 +100,10 @@ export function leasable(limit: SharedLimit, left: number): number {
 }
 
 /**
- * Maximum number of units that sidecars with this `allowance` can hold, in addition to the whole units that they
- * refilled while disconnected for this long. Under a fast rate they may have filled their buckets before that time.
- * Each sidecar keeps within this bound (`Share.returnExcess`), so a new owner can assume it for the missing ones.
+ * The maximum number of units that sidecars with this `allowance` can hold after being disconnected for the given time.
+ * It excludes the whole units that they refilled while disconnected. Under a fast rate, they may have filled their
+ * buckets before they disconnected. Each sidecar stays within this bound (see `Share.returnExcess`), so a new owner can
+ * assume it for missing sidecars.
  */
 export function maxAllowanceUnits(limit: SharedLimit, allowance: number, disconnectedMs: number): number {
   const refilled = refilledIn(limit, disconnectedMs);

@@ -1,6 +1,6 @@
-// A sidecar's equal allowance of one shared limit. It applies to every bucket, even those that it has never used.
-// Invariant: after a disconnection, no reply is acknowledged until the owner knows what was spent without it. So the
-// owner keeps the allowance set aside until then.
+// A sidecar's equal fallback allowance for one shared limit. It applies to every bucket of the limit, including buckets
+// that the sidecar has never used. Invariant: after a disconnection, the sidecar acknowledges no reply until the owner
+// knows what was spent in the meantime. The owner therefore keeps the allowance set aside until then.
 
 import type { LimitRule } from '../../policy/plan.ts';
 import { LONGEST_OUTAGE_MS } from '../protocol/safety.ts';
@@ -13,7 +13,10 @@ import type { SidecarTuning } from './tuning.ts';
 /** The state of an equal allowance that persists across restarts. */
 export type SavedEqualAllowance = SavedAllowance & {
   readonly rule: string;
-  /** An upper bound on what the disconnected sidecar spent from any bucket whose share is not saved. */
+  /**
+   * An upper bound on the units spent from any one bucket while disconnected. It covers the buckets whose share is not
+   * persisted.
+   */
   readonly spent: number;
 };
 
@@ -25,7 +28,7 @@ export class EqualAllowance {
   /** The time of the last call under the limit. */
   calledAtMs = Number.NEGATIVE_INFINITY;
   /**
-   * Whether this process has received a reply. Until then it may not go into debt, because a previous process may
+   * Whether this process has received a reply. Until then it must not go into debt, because a previous process may
    * already have done so.
    */
   isAnswered = false;
@@ -33,8 +36,9 @@ export class EqualAllowance {
   /** Whether the sidecar has reconnected but its refill is not yet known to the owner. */
   #isSettling = false;
   #outageSinceMs: number;
-  /** The most spent from one bucket while disconnected: by earlier processes, and by this one (rounded up). */
+  /** The largest amount that earlier processes spent from a single bucket while disconnected. */
   #spentBefore = 0;
+  /** The largest amount that this process spent from a single bucket while disconnected, rounded up. */
   #spent = 0;
   #saved: SavedEqualAllowance | undefined;
 
@@ -55,7 +59,10 @@ export class EqualAllowance {
     this.limit = toWidestLimit(rule);
   }
 
-  /** Records a call. Returns whether the owner must be notified: replies to an idle sidecar are valid for longer. */
+  /**
+   * Records a call. Returns whether the owner must be notified that the sidecar is active, because replies to an idle
+   * sidecar have a longer validity.
+   */
   called(nowMs: number): boolean {
     const wasIdle = nowMs - this.calledAtMs >= this.#tuning.idleMs;
     this.calledAtMs = nowMs;
@@ -63,7 +70,7 @@ export class EqualAllowance {
     return wasIdle;
   }
 
-  /** Records the units spent since the disconnection from a bucket whose share is not saved. */
+  /** Records how many units were spent while disconnected. Used for buckets whose share is not persisted. */
   spentAlone(spent: number, limit: SharedLimit): void {
     // Normalize to the widest bucket. The owner scales it back for each bucket.
     const units = Math.ceil(spent / (scaleOf(limit, this.limit) || 1));

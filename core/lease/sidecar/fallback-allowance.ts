@@ -17,8 +17,8 @@ export type SavedAllowance = {
 export type AllowanceContext = {
   readonly tuning: SidecarTuning;
   /**
-   * Returns a session number that increases across all allowances: the owner may remember a session of a limit that was
-   * removed and added again.
+   * Returns a new session number. Numbers increase across all allowances, because the owner may still remember a
+   * session from a limit that was removed and added again.
    */
   nextSession(): number;
 };
@@ -68,7 +68,8 @@ export class FallbackAllowance {
   /** Applies a reply. Returns false if it is stale. */
   applyReply(reply: AllowanceReply, nowMs: number): boolean {
     this.expire(nowMs);
-    // A late reply of an ended session would add its lease to what the allowance has refilled since.
+    // Ignore a late reply from an ended session. Its lease would be added on top of the units refilled from the
+    // allowance since then.
     if (reply.session !== this.session || reply.number <= this.acked) return false;
     // The owner relies on the previous reply until this one is acknowledged.
     const wasSetAside = this.acked === 0 && this.validUntilMs > Number.NEGATIVE_INFINITY;

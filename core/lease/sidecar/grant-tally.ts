@@ -13,8 +13,8 @@ import type { LimitRule } from '../../policy/plan.ts';
 import type { Share } from './share.ts';
 
 /**
- * The amount that an owner has charged to one budget for the call. `findShare` gives the share of that key, if there is
- * one now.
+ * The amount that an owner has charged to one budget for the call. `findShare` returns the sidecar's current share of
+ * that budget key, if any.
  */
 export type BudgetCharge = {
   readonly rule: LimitRule;
@@ -51,8 +51,8 @@ export class GrantTally {
   }
 
   /**
-   * Call whenever the call's completion is added to a report, before the shares are. `charged` is the amount that the
-   * owner will charge for it if the call is inherited.
+   * Call this whenever the call's completion is added to a report, and before the shares are added. For an inherited
+   * call, `charged` is the amount that the new owner will charge.
    */
   sendEnd({ used }: FinalUsage, charged: CostVector | undefined, nowMs: number): void {
     this.#findShares(nowMs);
@@ -70,8 +70,8 @@ export class GrantTally {
   }
 
   /**
-   * Call this when the owner changes. `continues` is true if the call is reported to the new owner, which will then
-   * receive its completion.
+   * Call this when the owner changes. `continues` is true if the call is reported to the new owner. That owner then
+   * also receives the call's completion.
    */
   changeOwner(end: FinalUsage | undefined, continues: boolean, nowMs: number): void {
     if (end !== undefined) this.sendEnd(end, undefined, nowMs);

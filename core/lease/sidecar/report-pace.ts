@@ -48,14 +48,15 @@ export class ReportPace {
     }
     if (seq < this.#last.seq) return;
     this.#last.isAwaited = false;
-    // A reply that was not awaited may be late because the owner held the call, so it can only lower the delay
-    // estimate. It is still used, because some sidecars receive no other replies.
+    // If no immediate reply was expected, the reply may be late only because the owner held the call. Such a reply can
+    // therefore lower the delay estimate, but never raise it. It is still used because some sidecars receive no other
+    // replies.
     this.#lateMs = Math.min(this.#lateMs, this.#latenessOf(this.#last, nowMs));
   }
 
   /**
-   * Call when a new owner has read the first report. That owner will not reply to the reports that were sent in the
-   * meantime.
+   * Call this when a new owner has read the first report. The new owner will not reply to reports that were sent before
+   * then.
    */
   adopted(nowMs: number): void {
     this.acknowledged(this.#sent[0]?.seq ?? 0, nowMs);

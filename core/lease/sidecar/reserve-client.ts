@@ -1,6 +1,6 @@
-// The sidecar's side of reserve requests to one shard. Invariants:
+// The sidecar's client for reserve requests to one shard. Invariants:
 // - Each request and its completion take effect once, even if messages are lost or the owner changes.
-// - A grant is used within GRANT_MS after the report that it replies to was sent, or not at all.
+// - A grant is used only within GRANT_MS of sending the report that the grant replies to.
 
 import { type CallCost, createRequestCost, NOTHING } from '../../call/cost.ts';
 import { type CostVector, createCostVector, UNIT_INDEX, VECTOR_LENGTH } from '../../call/unit.ts';
@@ -28,7 +28,7 @@ import { SIDECAR_TUNING, type SidecarTuning } from './tuning.ts';
 export type NewRequest = Omit<ReserveRequest, 'id' | 'isRunning'>;
 
 type SentRequest = {
-  /** The id that the caller knows. It stays the same when the request is sent under a new number. */
+  /** The id that was returned to the caller. It stays the same when the request is resent under a new number. */
   readonly id: number;
   readonly wanted: NewRequest;
   /** When the call was first requested. Its hold time is measured from then, across retries and owners. */
@@ -36,17 +36,20 @@ type SentRequest = {
   /** The request in its wire form. It is rebuilt for each new owner. */
   request: ReserveRequest;
   isGranted: boolean;
-  /** When it was last sent. */
+  /** When the request was last sent. */
   sentMs: number;
   /** The amounts charged by earlier owners, which cannot be refunded. */
   charged: CostVector | undefined;
-  /** Set if the call has ended before the new owner acknowledged it as running. */
+  /** The call's final usage. Set if the call ended before the new owner acknowledged it as running. */
   over: FinalUsage | undefined;
   /** Set once the call is granted under a budget. */
   tally?: GrantTally | undefined;
 };
 
-/** A pending call completion. `isUrgent`: it frees or charges units. Other completions wait for the next report. */
+/**
+ * A pending call completion. `isUrgent` is true if the completion frees or charges units. Other completions wait for
+ * the next report.
+ */
 type OpenEnd = {
   readonly open: SentRequest;
   readonly isUrgent: boolean;
@@ -72,13 +75,13 @@ export class ReserveClient {
   /** The highest request number sent so far. */
   #lastSent = 0;
   readonly #open = new Map<number, SentRequest>();
-  /** The same requests by the number that the owner knows, ascending. */
+  /** The same requests, keyed by the number that is sent to the owner, in ascending order. */
   readonly #byNumber = new Map<number, SentRequest>();
   /** The requests that have no reply yet, ascending. */
   readonly #waiting = new Map<number, SentRequest>();
   readonly #ends = new Map<number, OpenEnd>();
   readonly #topUps = new Map<number, ReserveTopUp>();
-  /** When each report was sent, for as long as a reply to it could be valid. */
+  /** The send time of each report. An entry is kept as long as a reply to that report could still be valid. */
   readonly #sentMs = new Map<number, number>();
   #lastReportMs = DUE;
   readonly #pace: ReportPace;
@@ -95,7 +98,7 @@ export class ReserveClient {
     this.#pace = new ReportPace(this.#tuning);
   }
 
-  /** The number of requests that wait for a reply or were granted and have not ended. */
+  /** The number of open requests: those waiting for a reply, plus granted requests that have not ended. */
   get open(): number {
     return this.#open.size;
   }
@@ -121,7 +124,7 @@ export class ReserveClient {
       return;
     }
     this.#drop(open);
-    // The request was never sent, so no completion is needed. These would otherwise accumulate while the owner is
+    // The request was never sent, so do not queue a completion. Such completions would pile up while the owner is
     // unavailable.
     if (open.request.id > this.#lastSent) return;
     const isUrgent = !open.isGranted || this.#shares?.canWait(open.wanted, used) !== true;
@@ -142,8 +145,8 @@ export class ReserveClient {
   }
 
   /**
-   * Applies a message from the owner. Returns the replies for callers, with the ids that they know. A grant that has
-   * expired is not returned: its request is sent again.
+   * Applies a message from the owner. Returns the replies for callers, using the ids that `reserve` returned. If a
+   * grant has expired, its request is sent again and no reply is returned for it.
    */
   applyReply(reply: OwnerReply, nowMs: number): readonly ReserveReply[] {
     const isOlder = reply.epoch === this.#epoch ? reply.session < this.#session : reply.epoch < this.#epoch;
@@ -208,7 +211,10 @@ export class ReserveClient {
     return due;
   }
 
-  /** The completions for the next report. Those counted by a share are repeated in every report: see `GrantTally`. */
+  /**
+   * Returns the completions for the next report. A completion that is counted in a share's totals is repeated in every
+   * report (see `GrantTally`).
+   */
   #takeEnds(nowMs: number): ReserveEnd[] {
     if (this.#ends.size === 0) return [];
     const all = [...this.#ends.values()];
@@ -264,7 +270,10 @@ export class ReserveClient {
     for (const end of this.#ends.values()) end.sentMs = DUE;
   }
 
-  /** Call this after the machine was suspended. Grants in reply to earlier reports count as expired. */
+  /**
+   * Call this after the machine resumes from suspend. Any grant that replies to a report from before the suspend is
+   * treated as expired.
+   */
   resumeAfterSuspend(): void {
     this.#sentMs.clear();
   }
@@ -331,8 +340,8 @@ export class ReserveClient {
   }
 
   /**
-   * Switches to a new owner or session, which knows none of the requests. Existing reservations remain charged. The new
-   * owner is sent only the calls' concurrency slots, and any usage beyond their reservations.
+   * Switches to a new owner or session, which has no record of the requests. Existing reservations remain charged, so
+   * the new owner is sent only the calls' concurrency slots and any usage beyond their reservations.
    */
   #adopt({ epoch, session, leasesSlots }: OwnerReply, nowMs: number): void {
     this.#epoch = epoch;

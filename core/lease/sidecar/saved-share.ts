@@ -13,7 +13,7 @@ import type { SidecarTuning } from './tuning.ts';
 /** A sidecar's state for one bucket. */
 export type ShareState = SavedAllowance & {
   readonly level: number;
-  /** For a slow limit: units spent or refilled while disconnected that no owner has acknowledged. */
+  /** For a slow limit, the unacknowledged units that were spent or refilled while disconnected. */
   readonly spent: number;
   /** For a budget: the end of the period that the units belong to. */
   readonly periodEndMs: number;
@@ -22,7 +22,10 @@ export type ShareState = SavedAllowance & {
 };
 
 export type SavedShare = ShareState & {
-  /** The rule id, the key's level of trust, its verified user or '', and the values of `per`. */
+  /**
+   * Identifies the bucket. The elements are the rule id, the key's trust level, the verified user (or ''), and the
+   * values of `per`.
+   */
   readonly bucket: readonly string[];
 };
 
@@ -77,7 +80,10 @@ export function bucketOf(rule: LimitRule, call: Call): readonly string[] {
   return [rule.id, trust, verifiedUser, ...values];
 }
 
-/** Builds a call of this sidecar that uses the saved bucket; undefined if there can be no such call. */
+/**
+ * Builds a synthetic call from this sidecar that maps to the saved bucket. Returns undefined if no such call is
+ * possible.
+ */
 export function callFor(
   bucket: readonly string[],
   rule: LimitRule,

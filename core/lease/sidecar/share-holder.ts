@@ -33,7 +33,7 @@ export type SavedShares = {
   readonly shares: readonly SavedShare[];
 };
 
-/** The tables that the holders of all shards have in common. */
+/** The tables shared by the `ShareHolder`s of all shards. */
 export type HolderTables = Pick<ShareContext, 'buckets' | 'statuses' | 'reservedOf'> & {
   readonly keys: Pick<KeyTable, 'rowOf' | 'ruleOf' | 'ruleAt'>;
   /** Keyed by bucket row. */
@@ -48,15 +48,18 @@ export class ShareHolder {
   /** The shares of concurrency limits. */
   readonly slots: SlotHolder;
   readonly tuning: SidecarTuning;
-  /** The allowances that are reported: those of rates. */
+  /** The equal allowances to report to the owner. Only rates have them. */
   equalAllowances: readonly EqualAllowance[] = [];
   readonly #tables: HolderTables;
   readonly #context: ShareContext;
   /** Keyed by rule. */
   #limits = new Map<string, EqualAllowance>();
-  /** Keyed by number. All of them fit one report. */
+  /** The open shares, keyed by share number. All of them fit into one report. */
   readonly #shares = new Map<number, Share>();
-  /** Shares that do not fit a report, opened while the owner was unavailable. Each is reported only when it closes. */
+  /**
+   * Shares that were opened while the owner was unavailable and do not fit into a report. Each is reported only when it
+   * closes.
+   */
   readonly #extra = new Set<Share>();
   /** The last reports of closed shares, until the owner acknowledges them. */
   readonly #closing = new Map<number, { readonly report: ShareReport; sentMs: number }>();
@@ -71,7 +74,7 @@ export class ShareHolder {
   #isInDoubt = false;
   #save: ((saved: SavedShares) => void) | undefined;
   #savedMs = Number.NEGATIVE_INFINITY;
-  /** Whether the saved state includes something that this sidecar has since returned. */
+  /** Whether the saved state includes units or allowances that this sidecar has since given back. */
   #isStale = false;
 
   constructor(tables: HolderTables, tuning: SidecarTuning) {
@@ -121,11 +124,14 @@ export class ShareHolder {
     }
   }
 
-  /** Opens a share of the call's bucket; undefined if that is not possible. `isAlone`: the owner is unavailable. */
+  /**
+   * Opens a share of the call's bucket, or returns undefined if that is not possible. `isAlone` is true while the owner
+   * is unavailable.
+   */
   open({ rule, row, call }: CallBucket, isAlone: boolean, nowMs: number): Share | undefined {
     const equal = this.#limits.get(rule.id);
     if (!this.#isOn || equal === undefined) return undefined;
-    // An override of 0 makes a strict rate a window log.
+    // An override of 0 turns a strict rate into a sliding window log, which cannot be leased.
     if (!isLeasable(this.#tables.keys.ruleAt(equal.rule, row))) return undefined;
     const of = { rule: rule.id, call: toSharedCall(call, [rule]) };
     const hasRoom =
@@ -148,8 +154,8 @@ export class ShareHolder {
   }
 
   /**
-   * While the owner is unavailable, the time at which the call can be decided locally; Infinity if the call should not
-   * wait for that.
+   * Returns the time at which the call can be decided locally while the owner is unavailable. Returns Infinity if the
+   * call should not wait for a local decision.
    */
   localAtMs(rule: LimitRule, { call, cost }: Pick<DecideRequest, 'call' | 'cost'>, nowMs: number): number {
     if (!this.#limits.has(rule.id) && !this.slots.hasLeasedSlots(rule)) return Number.POSITIVE_INFINITY;
@@ -163,9 +169,9 @@ export class ShareHolder {
   }
 
   /**
-   * Whether the acknowledgement or completion of a granted call can be deferred to the next report. That requires a
-   * small call, charged only to rates, that used exactly what it reserved. An undefined `used` means the reserved
-   * amount.
+   * Whether the acknowledgement or completion of a granted call can be deferred to the next report. The call must be
+   * small, be charged only to rates, and have used exactly what it reserved. If `used` is undefined, the reserved
+   * amount is assumed.
    */
   canWait({ rules, cost }: Pick<ReserveRequest, 'rules' | 'cost'>, used: CostVector | undefined): boolean {
     return rules.every((id) => {
@@ -178,7 +184,10 @@ export class ShareHolder {
     });
   }
 
-  /** The tally of a call that was just granted; undefined unless it is charged to a budget that can have shares. */
+  /**
+   * Creates a `GrantTally` for a call that was just granted. Returns undefined unless the call is charged to a leasable
+   * budget.
+   */
   tallyOf(call: SharedCall, limits: readonly RemainingUnits[], nowMs: number): GrantTally | undefined {
     const charges = limits.flatMap(({ rule: id, charged, periodEndMs = 0 }) => {
       const rule = this.#limits.get(id)?.rule;
@@ -253,7 +262,10 @@ export class ShareHolder {
     for (const share of this.#shares.values()) share.adopt();
   }
 
-  /** Records whether the owner leases shares. If not, it grants the whole limit to requests, so shares are dropped. */
+  /**
+   * Records whether the owner leases shares. If it does not, the sidecar drops its shares, because such an owner grants
+   * the entire limit through reserve requests.
+   */
   setOwnerLeases(supportsShares: boolean, nowMs: number): void {
     this.#isInDoubt = false;
     if (this.#isOn && !supportsShares) {
@@ -320,7 +332,7 @@ export class ShareHolder {
     if (first !== undefined && nowMs >= first.sentMs + this.tuning.retryMs) this.#isReportDue = true;
   }
 
-  /** The reports of closed shares that are due and fit into one report with `others`. */
+  /** Returns the due reports of closed shares, as many as fit into one message together with `others`. */
   #takeClosing(others: readonly ShareReport[], nowMs: number): readonly ShareReport[] {
     const reports: ShareReport[] = [];
     if (this.#closing.size === 0) return reports;
@@ -346,7 +358,7 @@ export class ShareHolder {
     }
   }
 
-  /** Evicts unused extra shares. In a long outage, new keys keep arriving. */
+  /** Evicts unused extra shares, because new keys keep arriving during a long outage. */
   #sweep(nowMs: number): void {
     this.#sweptMs = nowMs;
     for (const share of this.#extra) {
@@ -406,7 +418,7 @@ export class ShareHolder {
 /** The units that a call needs from a share. */
 export function unitsOf(rule: LimitRule, cost: DecideRequest['cost']): number {
   const charged = cost[chargeAtOf(rule)] as number;
-  // The engine charges at most the whole bucket, unless the call can never fit.
+  // The engine caps the charge at the bucket's capacity, unless the call can never fit.
   return charged <= rule.shape.capacity
     ? charged
     : Math.max(rule.shape.capacity, cost[knownAtOf(rule)] as number);

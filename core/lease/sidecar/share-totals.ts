@@ -1,5 +1,6 @@
-// The running totals of one share, and how much of them the owner has acknowledged. `Share` has their equation.
-// Invariant: a refund's reported age is at least the age of its call, until the owner has acknowledged it.
+// Tracks the running totals of one share, and how much of them the owner has acknowledged. See `Share` for the equation
+// that relates them. Invariant: until the owner acknowledges a refund, the reported refund age is at least the age of
+// the refunded call.
 
 import { type ShareReport, spentOf } from '../protocol/share-messages.ts';
 
@@ -11,12 +12,13 @@ export class ShareTotals {
   returned = 0;
   refilled = 0;
   refunded = 0;
-  /** For a budget: the units counted for granted calls, and the portion that was reserved at earlier owners. */
+  /** For a budget, the units counted for granted calls. */
   granted = 0;
+  /** The part of `granted` that was reserved at earlier owners. */
   inherited = 0;
   /**
-   * Units that are in the other totals but not in the budget accounting: an earlier process's spending, minus refunds
-   * for earlier periods.
+   * Units that appear in the other totals but are excluded from budget accounting. This is what an earlier process
+   * spent, minus refunds that belong to earlier periods.
    */
   excluded = 0;
   /** The start time of the oldest call with an unreported refund. */
@@ -31,7 +33,7 @@ export class ShareTotals {
     return this.#last?.seq ?? 0;
   }
 
-  /** The largest call that the owner has acknowledged; undefined before its first reply. */
+  /** The cost of the largest call that the owner has acknowledged. Undefined until the owner first replies. */
   get largestKnown(): number | undefined {
     return this.#known?.largest;
   }
@@ -46,7 +48,7 @@ export class ShareTotals {
     return this.refilled - (this.#last?.refilled ?? 0);
   }
 
-  /** Returned and refunded units that the owner's last reply does not include. */
+  /** The returned and refunded units that are not yet reflected in the owner's last reply. */
   get backUnknown(): number {
     const { returned = 0, refunded = 0 } = this.#known ?? {};
     return this.returned - returned + this.refunded - refunded;
@@ -66,7 +68,7 @@ export class ShareTotals {
     );
   }
 
-  /** Counts units that a call allowed at `sinceMs` did not use. */
+  /** Records a refund of unused units. `sinceMs` is the time at which the call was allowed. */
   refund(units: number, sinceMs: number): void {
     this.refunded += units;
     this.#refundSinceMs = Math.min(this.#refundSinceMs, sinceMs);
@@ -91,13 +93,19 @@ export class ShareTotals {
     } satisfies Partial<ShareReport>;
   }
 
-  /** The totals that only a budget reports. `open`: the units of the share that running calls may refund. */
+  /**
+   * Returns the totals that are reported only for budgets. `open` is the number of units from the share that running
+   * calls may still refund.
+   */
   toBooks(level: number, open: number): Pick<ShareReport, 'settled' | 'open'> {
     const charged = this.leasedTotal - this.excluded - this.returned - this.refunded - level + this.granted;
     return { settled: charged - open - this.inherited, open: open + this.inherited };
   }
 
-  /** Records that this report is sent. Beyond `maxPendingReports`, it replaces the previous one. */
+  /**
+   * Records that this report was sent. If `maxPendingReports` reports are already pending, it replaces the previous
+   * one.
+   */
   sent(report: ShareReport, maxPendingReports: number): void {
     const dropped = this.#sent.length < maxPendingReports ? undefined : this.#sent.pop();
     this.#sent.push({

@@ -67,17 +67,20 @@ export type ShareName = {
   readonly number: number;
   readonly row: BucketIndex;
   readonly of: BucketOfCall;
-  /** Whether the share did not fit into reports or into the saved state. */
+  /** True if the share is extra, meaning that there was no room for it in reports or in the saved state. */
   readonly isExtra: boolean;
 };
 
-/** A period without the owner: its start, the bucket's allowance and capacity, and what calls have reserved since. */
+/**
+ * The state of a fallback period, during which the owner is unavailable. It records the start time, the bucket's
+ * allowance and capacity, and how much calls have reserved since the start.
+ */
 type Fallback = {
   readonly sinceMs: number;
   readonly allowance: number;
   burst: number;
   spent: number;
-  /** The bucket's level at the start. */
+  /** The bucket's level when the fallback began. */
   readonly level: number;
 };
 
@@ -94,8 +97,9 @@ export class Share {
   /** The rule variant for this bucket, and its derived parameters. */
   #rule: LimitRule;
   #limit: SharedLimit;
-  /** The frozen units, which may not be spent, and the number of the last report before the limit was lowered. */
+  /** The units that may not be spent because the limit was lowered. */
   #frozen = 0;
+  /** The number of the last report before the limit was lowered. */
   #frozenSeq = 0;
   /** True once the local bucket holds this share. Before that it only mirrors the owner's bucket. */
   #hasBucket = false;
@@ -108,8 +112,8 @@ export class Share {
   #typical = 0;
   #largest = 0;
   /**
-   * The cost of calls that did not fit the share. Up to this many units are returned along with their reserve requests,
-   * so that the owner can grant them.
+   * The total cost of calls that did not fit into the share. Up to this many units are returned with those calls'
+   * reserve requests, so that the owner has enough to grant them.
    */
   #short = 0;
   /** Until `untilMs`, calls of at least `units` are denied locally. */
@@ -129,7 +133,7 @@ export class Share {
     this.calledAtMs = nowMs;
   }
 
-  /** True from when this share falls back to its allowance until an owner replies. */
+  /** True while the share is using its fallback allowance. It becomes false when an owner replies. */
   get isAlone(): boolean {
     return this.#fallback !== undefined;
   }
@@ -167,8 +171,8 @@ export class Share {
   }
 
   /**
-   * While the owner is unavailable, the time at which the call can be decided locally; Infinity if the call should not
-   * wait for that.
+   * Returns the time at which the call can be decided locally while the owner is unavailable. Returns Infinity if the
+   * call should not wait for a local decision.
    */
   localAtMs(units: number, nowMs: number): number {
     this.#fallBackIfExpired(nowMs);
@@ -187,9 +191,9 @@ export class Share {
   }
 
   /**
-   * Handles units refunded to the bucket by a call that was allowed at `sinceMs`. They are forwarded to the owner,
-   * which determines how many the limit can still accept. If no message was exchanged since the call began, they stay
-   * in the share, which is equivalent to having reserved less.
+   * Handles a refund from a call that was allowed at `sinceMs`. The units are forwarded to the owner, which determines
+   * how many the limit can still accept. If no message was exchanged since the call began, the units stay in the share
+   * instead, as if the call had reserved less.
    */
   refund(units: number, sinceMs: number): void {
     if (this.#fallback !== undefined || sinceMs > Math.max(this.byUse.reportedMs, this.#repliedMs)) return;
@@ -207,7 +211,10 @@ export class Share {
     this.#hurry();
   }
 
-  /** Forwards to the owner the unused units of a call allowed at `sinceMs`, where those units are not in the share. */
+  /**
+   * Forwards a refund to the owner when the refunded units are not in the share. `sinceMs` is the time at which the
+   * call was allowed.
+   */
   passRefund(units: number, sinceMs: number): void {
     if (units === 0) return;
     this.totals.refund(units, sinceMs);
@@ -229,7 +236,10 @@ export class Share {
     return this.totals.hasChanged(level) && (sinceMs >= this.#context.tuning.reportMs || (isLow && mayGet));
   }
 
-  /** Builds the report to send now. `mayReturn`: it goes to the owner that replied last, so units can be returned. */
+  /**
+   * Builds the report to send now. `mayReturn` is true if the report goes to the same owner that last replied, in which
+   * case units can be returned.
+   */
   report(mayReturn: boolean, nowMs: number): ShareReport {
     // A lease may have arrived in the meantime. Returning all of it would leave the next calls without units again.
     if (this.#short > 0 && mayReturn && this.byUse.acked > 0)
@@ -259,14 +269,17 @@ export class Share {
     if (reply.deniedUnits > 0) this.#denied = { units: reply.deniedUnits, untilMs: nowMs + reply.denyMs };
     this.#round.apply(reply, nowMs);
     const returned = this.levelAt(nowMs) > SLACK * reply.share ? this.#giveBack(reply.share, nowMs) : 0;
-    // Report immediately: a call is waiting for these units, or they would be unavailable for a long time if the owner
-    // died.
+    // Report the returned units immediately. Either a call is waiting for them, or the limit is slow and they would be
+    // unavailable for a long time if the owner died.
     if (returned > 0 && (reply.share === 0 || this.#limit.isSlow)) this.#hurry();
     this.#context.statuses.setElsewhere(this.name.row, reply.elsewhere + this.totals.backUnknown);
     this.#expect();
   }
 
-  /** Returns units above the maximum that a new owner would assume for this allowance. Call it after each reply. */
+  /**
+   * Gives excess units back to the owner. The share must not exceed the maximum that a new owner would assume for this
+   * allowance. Call it after each reply.
+   */
   returnExcess(nowMs: number): void {
     if (this.#limit.isBudget || this.#fallback !== undefined) return;
     const most = maxAllowanceUnits(this.#limit, this.#allowance, 0);
@@ -317,14 +330,18 @@ export class Share {
   /** Returns all units. Calls are reserved at the owner from now on. */
   drain(nowMs: number): void {
     this.reconnect(nowMs);
-    // An owner that never knew the share reclaims nothing and charges all refilled units, so undo the unused refill.
+    // Undo the unused refill. If the owner never knew this share, it would charge all refilled units and take none of
+    // them back.
     const unused = Math.max(0, Math.min(this.levelAt(nowMs), this.totals.refilledUnreported));
     this.#add(-unused);
     this.totals.refilled -= unused;
     this.#giveBack(0, nowMs);
   }
 
-  /** Whether the share is equivalent to a new one: full, and unused for the fill time of the entire bucket. */
+  /**
+   * Whether the share is equivalent to a new one. It must be full, and must have been unused for as long as the entire
+   * bucket takes to fill.
+   */
   isAsNew(nowMs: number): boolean {
     return (
       nowMs - this.calledAtMs >= this.#limit.fillMs && this.levelAt(nowMs) >= (this.#fallback?.burst ?? 0)
@@ -356,7 +373,10 @@ export class Share {
     this.#expect();
   }
 
-  /** Under `Open`, enforces the whole limit locally without an owner. A bucket without a share already does. */
+  /**
+   * Under `failureMode: Open`, enforces the entire limit locally while the owner is unavailable. A bucket without a
+   * share does this already.
+   */
   takeOver(nowMs: number): void {
     if (this.#fallback !== undefined || !this.#hasBucket) return;
     const level = this.levelAt(nowMs);
@@ -409,7 +429,7 @@ export class Share {
     };
   }
 
-  /** For a slow limit, the units spent or refilled while disconnected that no owner has acknowledged. */
+  /** For a slow limit, returns the unacknowledged units that were spent or refilled while disconnected. */
   #spentAlone(level: number): number {
     const { isBudget, isSlow } = this.#limit;
     if (isBudget) return this.#fallback === undefined ? 0 : this.totals.spentUnknown(level);
@@ -419,7 +439,7 @@ export class Share {
     return isSlow ? this.totals.refilledUnknown + Math.min(spent + savedRefill, burst) : 0;
   }
 
-  /** Saves the state first if a restart after this call would otherwise spend its units again. */
+  /** Saves the state before the call is charged, if a restart could otherwise spend the same units twice. */
   #writeAhead(units: number, level: number, nowMs: number): void {
     if (this.#fallback !== undefined) this.#fallback.spent += units;
     else if (level - units >= (this.#saved?.level ?? 0)) return;
@@ -435,7 +455,10 @@ export class Share {
     return this.#frozen === 0 || level <= 0 ? level : Math.max(0, level - this.#frozen);
   }
 
-  /** For a call that does not fit the share: true to hold or deny it here, false to send a reserve request. */
+  /**
+   * Determines how to handle a call that does not fit into the share. Returns true to hold or deny it locally, or false
+   * to send a reserve request.
+   */
   #isShortLocally(units: number, nowMs: number): boolean {
     // A budget may have units left elsewhere, so never report it as exhausted locally.
     if (this.#fallback !== undefined) return !this.#limit.isBudget && this.#fillsAtMs(units, nowMs) === NEVER;
@@ -447,7 +470,10 @@ export class Share {
     return false;
   }
 
-  /** Bounds the unacknowledged usage of a budget. If this sidecar dies, the owner leases the rest to others. */
+  /**
+   * Limits how much of a budget share is spent before the owner acknowledges it. The limit is needed because the owner
+   * leases the rest to other sidecars if this one dies.
+   */
   #maySpend(units: number, level: number): boolean {
     if (!this.#limit.isBudget || this.#fallback !== undefined || units === 0) return true;
     const largest = this.totals.largestKnown;
@@ -458,8 +484,8 @@ export class Share {
   }
 
   /**
-   * When the allowance of a lightly used limit will have refilled `units`. Returns NEVER unless that is soon after the
-   * fallback starts.
+   * For a lightly used limit, returns the time at which the fallback allowance will have refilled `units`. Returns
+   * NEVER unless that time is soon after the fallback starts.
    */
   #fillsAtMs(units: number, nowMs: number): number {
     const perMs = this.#allowance * this.#limit.perMs;
@@ -484,8 +510,8 @@ export class Share {
   }
 
   /**
-   * Starts using the fallback allowance once the replies for both the equal and the usage-based allowance have expired.
-   * By then the owner has set it aside.
+   * Starts using the fallback allowance once the owner's replies have expired for both the equal and the usage-based
+   * allowance. By then the owner has set the allowance aside.
    */
   #fallBackIfExpired(nowMs: number): void {
     this.byUse.expire(nowMs);
@@ -500,8 +526,9 @@ export class Share {
   }
 
   /**
-   * Sizes the bucket for fallback: the allowance's fraction of the burst, but at least the largest call, which could
-   * otherwise never pass. The owner sets aside only that fraction, so this single call can exceed the limit.
+   * Sizes the bucket for fallback. The capacity is the allowance's fraction of the burst. It is raised to fit the
+   * largest call, which could otherwise never be allowed. The owner sets aside only the fraction, so that one call can
+   * exceed the limit.
    */
   #sizeFallback(fallback: Fallback, fromMs: number): void {
     const { burst, isBudget, failureMode } = this.#limit;
@@ -524,7 +551,10 @@ export class Share {
     statuses.setElsewhere(this.name.row, 'unknown');
   }
 
-  /** Sets the rate from which waits are estimated: the allowance, or the whole rate until there is one. */
+  /**
+   * Sets the refill rate used to estimate waits. It is the allowance's part of the rate, or the entire rate if there is
+   * no allowance yet.
+   */
   #expect(): void {
     const milliPerS = 1e6 * (this.#allowance || 1) * this.#limit.perMs;
     expectUnits(this.#context.buckets, this.name.row, { milliPerS, periodEndMs: this.#periodEndMs });

@@ -28,8 +28,8 @@ export class SidecarRound {
   }
 
   /**
-   * Call this when the share is reported. If the round is due, the report consumes it, and other calls wait up to
-   * `replyMs` for the reply.
+   * Call this when the share is reported. If the round is due, this report uses it, and other calls then wait up to
+   * `replyMs` for the owner's reply.
    */
   consume(replyMs: number, nowMs: number): void {
     if (this.#atMs === undefined || nowMs < this.#atMs) return;
@@ -38,7 +38,8 @@ export class SidecarRound {
   }
 
   /**
-   * Whether a call may be reserved before the round. Allowed once per round, for a call larger than the round's grant.
+   * Whether a call may be reserved at the owner before the round is due. This is allowed once per round, and only if
+   * the call needs more units than a round grants.
    */
   reservesAhead(units: number): boolean {
     if (this.#hasReservedAhead || this.#share === 0 || units <= this.#share) return false;

@@ -11,7 +11,7 @@ import { type ReportRunning, type SlotContext, SlotShare } from './slot-share.ts
 
 export class SlotHolder {
   readonly #context: SlotContext;
-  /** Keyed by number. A closed share stays until the owner has acknowledged that. */
+  /** The shares, keyed by share number. A closed share stays here until the owner acknowledges the closure. */
   readonly #shares = new Map<number, SlotShare>();
   #rules = new Map<string, LimitRule>();
   /** Whether the owner leases slots. Undefined before the first reply. */
@@ -37,7 +37,8 @@ export class SlotHolder {
     for (const share of this.all) {
       const id = share.name.of.rule;
       if (!this.#rules.has(id)) share.recall();
-      // Look up the rule even if it is no longer leasable: the bucket gets this shape when the share closes.
+      // Look up the rule even if it is no longer leasable, because the bucket reverts to the rule's shape when the
+      // share closes.
       const rule = this.#context.keys.ruleOf(id);
       if (rule !== undefined) share.reshape(this.#context.keys.ruleAt(rule, share.name.row));
     }
@@ -54,7 +55,7 @@ export class SlotHolder {
     return share?.isLocal(units, nowMs) === true;
   }
 
-  /** Switches to a new owner or session. `reportRunning` is set if that owner leases no slots. */
+  /** Switches to a new owner or session. `reportRunning` is set if the new owner does not lease slots. */
   adopt(reportRunning: ReportRunning | undefined): void {
     this.#ownerLeases = reportRunning === undefined;
     for (const share of this.#shares.values()) {
@@ -63,7 +64,7 @@ export class SlotHolder {
     }
   }
 
-  /** Closes the shares that can get no more slots, once their calls have ended, and schedules reports. */
+  /** Schedules reports. Also closes each share that can no longer get slots, once its calls have ended. */
   tick(nowMs: number): void {
     for (const share of this.#shares.values()) {
       const isRetired = this.#ownerLeases === false || !this.#rules.has(share.name.of.rule);

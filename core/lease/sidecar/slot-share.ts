@@ -44,7 +44,10 @@ export class SlotShare {
   #reported = { atMs: Number.NEGATIVE_INFINITY, running: 0, largest: 0 };
   #hasReply = false;
   #isUrgent = false;
-  /** Functions that end the reserve requests representing running calls, used when the owner does not lease slots. */
+  /**
+   * If the owner does not lease slots, each running call is reported as a reserve request. These functions end those
+   * requests.
+   */
   readonly #requests: (() => void)[] = [];
 
   /** The bucket must have no open reservation. */
@@ -59,7 +62,7 @@ export class SlotShare {
     this.#hurry();
   }
 
-  /** The leased slots on which no call runs. */
+  /** The number of leased slots that no call is using. */
   get idle(): number {
     return this.isOver ? 0 : this.#context.buckets.levelOf(this.name.row);
   }
@@ -75,7 +78,7 @@ export class SlotShare {
     return this.idle >= units;
   }
 
-  /** Returns the idle slots above the share. Call it whenever a call has ended. */
+  /** Gives idle slots back to the owner if the sidecar holds more than its share. Call it whenever a call ends. */
   returnExcess(): void {
     const { running, idle } = this;
     for (const end of this.#requests.splice(running)) end();
@@ -100,7 +103,7 @@ export class SlotShare {
     setSlotShare(this.#context.buckets, this.name.row, rule.shape.capacity);
   }
 
-  /** Switches to a new owner or session. `reportRunning` is set if that owner leases no slots. */
+  /** Switches to a new owner or session. `reportRunning` is set if the new owner does not lease slots. */
   adopt(reportRunning: ReportRunning | undefined): void {
     this.#acked = 0;
     if (reportRunning === undefined) return;
@@ -108,7 +111,7 @@ export class SlotShare {
     while (this.#requests.length < this.running) this.#requests.push(reportRunning(this.name.of));
   }
 
-  /** Whether the share must be reported now. `isSending`: a report is being sent anyway. */
+  /** Whether the share must be reported now. `isSending` is true if a report is being sent anyway. */
   isDue(isSending: boolean, nowMs: number): boolean {
     // A new owner assumes that the first report lists everything that the sidecar has.
     if (this.#isUrgent || (isSending && this.#acked === 0)) return true;
@@ -137,7 +140,7 @@ export class SlotShare {
     };
   }
 
-  /** Applies a reply. Returns true if the owner has counted the last report, and nothing waits to be reported. */
+  /** Applies a reply. Returns true if the owner has processed the last report and there is nothing new to report. */
   applyReply(reply: SlotReply): boolean {
     this.#hasReply ||= reply.asOf === this.#seq;
     if (reply.number === 0) this.recall();

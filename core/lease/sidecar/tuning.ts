@@ -6,27 +6,33 @@
 export const SIDECAR_TUNING = {
   /** How often a sidecar checks what is due. */
   tickMs: 50,
-  /** The retry interval for requests, completions and closed shares, and for allowances whose reply has expired. */
+  /**
+   * The retry interval for requests, completions and closed shares. It also applies to an allowance once the owner's
+   * reply has expired.
+   */
   retryMs: 1_000,
   /** Maximum number of unanswered reports that are tracked separately. */
   maxPendingReports: 16,
 
   // ---- Reserve requests ----
   /**
-   * The heartbeat interval while a request is waiting. It is short because a grant expires soon after the newest report
-   * that the owner received.
+   * The heartbeat interval while a request is waiting. It is short because a grant's lifetime counts from the newest
+   * report that the owner has received.
    */
   waitingHeartbeatMs: 250,
   /** The heartbeat while granted calls run. */
   runningHeartbeatMs: 1_000,
-  /** A grant is acknowledged within this time. Until then it withholds capacity in the owner's bucket. */
+  /** A grant is acknowledged within this time. Until then, the grant occupies capacity in the owner's bucket. */
   acknowledgeMs: 100,
-  /** Like `acknowledgeMs`, for a grant so small that `smallGrants` of them fit into the burst. */
+  /** Like `acknowledgeMs`, but for small grants. A grant is small if `smallGrants` of them fit into the burst. */
   acknowledgeSmallMs: 300,
   smallGrants: 10,
 
   // ---- Pacing ----
-  /** The next report waits this long for a reply to the last one, and batches changes. A slower reply counts as late. */
+  /**
+   * The sidecar waits up to this long for a reply before sending the next report, and batches changes in the meantime.
+   * A slower reply counts as late.
+   */
   usualReplyMs: 100,
   /** The pause between two reports is this multiple of the owner's reply delay, capped below GRANT_MS. */
   pausePerLateness: 4,
@@ -35,12 +41,12 @@ export const SIDECAR_TUNING = {
   roundReplyMs: 2_000,
 
   // ---- Allowances ----
-  /** A reply is renewed this many times during its validity. */
+  /** How many times the sidecar renews its allowance during one reply's validity period. */
   renewals: 3,
   /** An unanswered renewal is retried this many times per validity period, but at least `minRenewalRetryMs` apart. */
   renewalRetries: 10,
   minRenewalRetryMs: 250,
-  /** A limit is idle after this long without a call. Its replies are then valid for longer. */
+  /** A limit is idle after this long without a call. The owner's replies about an idle limit are valid for longer. */
   idleMs: 60_000,
   /**
    * An allowance reduction of at least this size is acknowledged immediately, because other sidecars are waiting for
@@ -59,7 +65,8 @@ export const SIDECAR_TUNING = {
   /** How often a top-up is requested for a share that is more than half spent. */
   topUpMs: 200,
   /**
-   * A share is closed after this long without a call, or after `crowdedUnusedMs` once shares would fill half a report.
+   * A share is closed after this long without a call. Once the open shares would fill half a report, `crowdedUnusedMs`
+   * applies instead.
    */
   unusedMs: 86_400_000,
   crowdedUnusedMs: 120_000,
@@ -76,8 +83,9 @@ export const SIDECAR_TUNING = {
   /** The minimum interval between optional writes, which are those not required for a safe restart. */
   saveMs: 500,
   /**
-   * The fractions that are saved: of an allowance, of a slow limit's units, and of a lightly used fast limit's units.
-   * Each must be at most 1, or a restart would restore more than the sidecar had.
+   * Only a fraction of each amount is saved. The three fields give the fraction for an allowance, for a slow limit's
+   * units, and for a lightly used fast limit's units. Each must be at most 1, or a restart would restore more than the
+   * sidecar had.
    */
   savedAllowance: 0.8,
   savedSlow: 15 / 16,

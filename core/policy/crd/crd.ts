@@ -218,7 +218,8 @@ function toStructural(place: string, node: SchemaNode): Schema {
     required,
     oneOf,
     items: node.items && toStructural(`${place}[]`, node.items),
-    // A map with `properties` accepts no other fields: they are rejected or pruned, as the client chooses.
+    // A map with `properties` accepts no other fields. The API server rejects or prunes unknown fields, depending on
+    // the client's choice.
     additionalProperties: node.additionalProperties
       ? toStructural(`${place}{}`, node.additionalProperties)
       : undefined,

@@ -1,6 +1,6 @@
-// Rejects fields of a limit that are valid by themselves but have no effect together with its other fields, so that
-// users do not rely on them. Calls of kind LLM have a model, tokens and a price, and name no tool. Calls of kinds Tool
-// and HTTP have no model, tokens or price, and may name a tool.
+// Rejects limit fields that are valid by themselves but have no effect in combination with the limit's other fields, so
+// that users do not rely on them. The checks rely on these facts: LLM calls have a model, tokens and a price, but no
+// tool name. Tool and HTTP calls may have a tool name, but have no model, tokens or price.
 
 import type { CallKind } from '../../call/call.ts';
 import { METERED_UNITS, type Unit, WITH_CACHE_READS } from '../../call/unit.ts';
@@ -90,7 +90,9 @@ function checkReserve({ reserve, rates }: Fields, unit: Unit | undefined, path: 
   ];
 }
 
-/** Findings for `onLimit` and `warnAt` in a limit of 0, under which no call waits and nothing is used. */
+/**
+ * Reports `onLimit` and `warnAt` on a limit of 0. They have no effect there, because no call waits and nothing is used.
+ */
 function checkBesideZero(limit: Fields, unit: Unit | undefined, path: Path): Finding[] {
   const zero = zeroOf(limit, unit);
   if (zero === undefined || limit.overrides !== undefined) return [];

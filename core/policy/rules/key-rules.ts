@@ -11,7 +11,7 @@ import { whenPathsOf } from './when-rules.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** The custom parts that `per`, `match.keys` and the expressions of a `spec` name, sorted. */
+/** Returns the sorted custom key parts that a `spec` uses in `per`, `match.keys` or expressions. */
 export function customPartsOf(spec: Fields): CustomPart[] {
   const inLimits = listOf(spec.limits)
     .map(mapOf)

@@ -1,4 +1,5 @@
-// Validates `overrides`: each names parts of the limit's key, and gives an amount that the limit itself could have.
+// Validates `overrides`. Each override must refer only to parts of the limit's key, and its amount must be valid for
+// the limit itself.
 
 import { UNITS, type Unit } from '../../call/unit.ts';
 import { listOf, mapOf } from '../../common/plain-value.ts';

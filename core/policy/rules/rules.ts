@@ -55,8 +55,8 @@ function checkKind(kind: unknown): Finding[] {
 }
 
 /**
- * For each field that can give a policy an effect, a predicate that is true if its raw value (of any type) enforces
- * nothing.
+ * Maps each field that can make a policy enforce something to a predicate. The predicate returns true if the field's
+ * raw value, which may be of any type, enforces nothing.
  */
 const IDLE: Readonly<Record<string, (value: unknown) => boolean>> = {
   limits: (value) => value === undefined,
@@ -129,7 +129,8 @@ function checkStops(spec: Readonly<Record<string, unknown>>): Finding[] {
 }
 
 /**
- * Validates a stop. An API server prunes misspelled fields, and the empty entry that remains must not stop everything.
+ * Validates a stop. An API server prunes misspelled fields, which can leave an empty entry. Such an entry must not stop
+ * all calls.
  */
 function checkStop(stop: Readonly<Record<string, unknown>>, path: Path): Finding[] {
   const hasTarget = TARGET_PARTS.some((part) => stop[part] !== undefined);

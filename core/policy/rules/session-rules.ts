@@ -7,7 +7,7 @@ import { parseDuration } from '../value/duration.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** Maximum number of sessions that one limit counts: it remembers each of them. */
+/** Maximum number of sessions that one limit can count. It is bounded because the limit stores each session. */
 export const MOST_SESSIONS = 10_000;
 
 /** Validates a raw limit with unit Sessions. */

@@ -14,7 +14,10 @@ import { MAX_SOURCE_LENGTH, textsIn, type WrittenText } from '../when/when.ts';
 const LOWER_CASE_MODEL =
   /^\*?(?:(?:openai|anthropic|google)[/.])?(?:gpt|chatgpt|o\d|claude|opus|sonnet|haiku|gemini|grok|text-embedding|dall-e|whisper)/i;
 
-/** Maps a field to the attribute that its strings are matched against. Unlisted fields also contain names. */
+/**
+ * Maps a policy field to the call attribute that its strings are matched against. Fields not listed here are also
+ * treated as names.
+ */
 const SUBJECTS: ReadonlyMap<unknown, string> = new Map([
   ['upstreams', 'upstream'],
   ['models', 'model'],
@@ -91,8 +94,8 @@ function findWrongCase(glob: string, subject: string | undefined): Flaw | undefi
     subject === 'upstream' &&
     (PROVIDER_NAMES.includes(lower) || BUILT_IN_NAMES.some((name) => matchesGlob(lower, name)))
   )
-    // Names such as `A*`, `LlamaCpp`, `ChatGPT` and those in the catalog could equally be the user's own upstreams, so
-    // they are not certain errors.
+    // This is not a definite error, because the name could be a user-defined upstream. That applies to names such as
+    // `A*`, `LlamaCpp` and `ChatGPT`, and to names in the catalog.
     return {
       message,
       isCertain: BUILT_IN_NAMES.includes(lower.replaceAll('*', '')) && !/llamacpp|chatgpt/.test(lower),

@@ -5,7 +5,10 @@ import { parseUsd, toUsd } from '../../call/usd.ts';
 import { readNumbers, toFix } from '../../common/spelling.ts';
 import { parseQuantity, toQuantity } from './quantity.ts';
 
-/** The largest limit or burst, in smallest steps: sums of several stay exact in a double (2^53 is about 9e15). */
+/**
+ * The largest limit or burst, in the unit's smallest denomination. It is small enough that sums of several stay exact
+ * in a double (2^53 is about 9e15).
+ */
 export const MAX_STEPS = 1e15;
 
 /** `steps` are calls, tokens, milliseconds of compute or micro-dollars: see UNITS in core/call/unit.ts. */
@@ -20,9 +23,9 @@ const STEPS_PER_NUMBER: Partial<Record<Unit, number>> = {
 };
 
 /**
- * Reads an amount of `unit`: a quantity (`50k`) or an integer; for USD a decimal string (`"25.50"`) or an integer of
- * dollars; for ArgumentSum any of these. Anything else, and more than MAX_STEPS, is `invalid` with what to write
- * instead.
+ * Parses an amount of `unit`. Most units accept a quantity (`50k`) or an integer. USD accepts a decimal string
+ * (`"25.50"`) or an integer number of dollars. ArgumentSum accepts all of these. Any other value, or one above
+ * MAX_STEPS, returns `invalid` with a message that suggests a fix.
  */
 export function parseAmount(unit: Unit, raw: unknown): ParsedAmount {
   const steps = typeof raw === 'string' ? stepsOfText(unit, raw) : stepsOfNumber(unit, raw);

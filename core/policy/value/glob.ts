@@ -54,8 +54,8 @@ export function hasWildcard(glob: string): boolean {
 }
 
 /**
- * Whether a glob matches the value of a key part. No wildcard matches a missing value.
- * A list matches if any member does, or if it may have members that are not known.
+ * Whether a glob matches the value of a key part. A wildcard never matches a missing value. A list matches if any
+ * member matches, or if the list may have unknown members.
  */
 export function matchesValue(glob: string, value: string | ClaimList): boolean {
   if (typeof value !== 'string')

@@ -6,7 +6,10 @@ import { METERED_UNITS, type Unit } from '../../call/unit.ts';
 import type { Bound, Limit, Match, Policy } from '../policy.ts';
 import { matchesGlob } from '../value/glob.ts';
 
-/** One warning for each limit that an agent can multiply by N by naming N users, sessions or tags. */
+/**
+ * Warns about each limit that an agent can evade by inventing users, sessions or tags, since each new name gets the
+ * full amount.
+ */
 export function warnAboutPartitions({ limits }: Policy): string[] {
   return limits.flatMap((limit, position) => {
     const part = limit.per.find(isCallers);
@@ -21,7 +24,7 @@ export function warnAboutPartitions({ limits }: Policy): string[] {
   });
 }
 
-/** One warning for each override whose higher limit a caller can obtain by choosing a name or by omitting its token. */
+/** Warns about each override that lets a caller get a higher limit just by choosing a name or omitting its token. */
 export function warnAboutOverrides({ limits }: Policy): string[] {
   const isChosen = ([part, glob]: [string, unknown]): boolean =>
     isCallers(part) || part === 'agent' || (part.startsWith('claim:') && glob === UNKNOWN);
@@ -41,7 +44,9 @@ function isCallers(part: string): boolean {
   return part === 'user' || part === 'session' || part.startsWith('tag:');
 }
 
-/** Whether `limit` applies to all calls of this kind that `other` counts, across all users and sessions. */
+/**
+ * Whether `limit` covers every call of this `kind` that `other` counts, with one total across all users and sessions.
+ */
 function bounds(limit: Limit, other: Limit, kind: CallKind): boolean {
   return (
     !limit.per.some(isCallers) &&
@@ -82,7 +87,7 @@ function coversAll(globs: readonly string[] | undefined, others: readonly string
   return others?.every((other) => globs.some((glob) => covers(glob, other))) ?? false;
 }
 
-/** Like `coversAll`, for each part. No wildcard matches a missing value. */
+/** Like `coversAll`, applied to each key part. A wildcard never matches a missing value. */
 function coversKeys(keys: Match['keys'] = {}, others: Match['keys'] = {}): boolean {
   const byPart = new Map(Object.entries(others));
   return Object.entries(keys).every(
@@ -100,7 +105,7 @@ function lower(text: string): string {
   return text.toLowerCase();
 }
 
-/** Whether the limit is 0, in which case additional keys gain a caller nothing. */
+/** Whether the limit is 0. A caller then gains nothing by using more keys. */
 function allowsNothing(limit: Limit): boolean {
   return [limit, ...(limit.overrides ?? [])].every(({ bound }) => amountOf(bound) === 0);
 }

@@ -24,7 +24,7 @@ export function warnAboutTools(policy: Policy): string[] {
   ];
 }
 
-/** The restrictions and limits that have no effect if all tools are inside the agent. */
+/** Lists the restrictions and limits that would have no effect if all tools ran inside the agent. */
 export function fieldsForToolServers(policy: Policy): string[] {
   const { restrictedTools, restrictedCalls, allowedTools, limits, agentTools = 'Named' } = policy;
   const namesNone = (globs: readonly string[]): boolean =>
@@ -85,7 +85,10 @@ function warnAboutAllTools(policy: Policy): string[] {
   ];
 }
 
-/** Why a limit that seems to apply to tools inside the agent does not; undefined for any other limit. */
+/**
+ * If a limit seems to apply to tools inside the agent but does not, explains why. Returns undefined for any other
+ * limit.
+ */
 function explainUncountedTools(limit: Limit, { agentTools }: Policy): string | undefined {
   const { unit, match } = limit;
   if (match.upstreams !== undefined) return undefined;
@@ -102,8 +105,8 @@ function explainUncountedTools(limit: Limit, { agentTools }: Policy): string | u
 }
 
 /**
- * Warns about `match.upstreams` on tool limits: an agent-internal tool call has its model's upstream, and this code
- * cannot tell which upstreams serve models.
+ * Warns about `match.upstreams` on tool limits. A call to a tool inside the agent is attributed to the model's
+ * upstream, and this code cannot determine which upstreams serve models.
  */
 function warnAboutUpstreamLimits({ limits }: Policy): string[] {
   return limits.flatMap((limit, at) =>

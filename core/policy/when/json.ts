@@ -82,8 +82,8 @@ export class CelJson extends Map<unknown, unknown> {
 }
 
 /**
- * A map whose fields are unknown. Null cannot be used for this, because the library treats it as empty, so has() would
- * return false.
+ * A map whose fields are unknown. Null cannot represent this, because the library treats null as an empty map and has()
+ * would return false.
  */
 export class UnreadableJson extends CelJson {
   constructor() {

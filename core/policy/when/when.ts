@@ -23,7 +23,7 @@ const MACROS: readonly string[] = ['all', 'exists', 'exists_one', 'filter', 'map
 type Extent = {
   /** The number of names, operators and calls. A macro counts as if it were expanded for each element. */
   readonly parts: number;
-  /** The number of elements that a macro would iterate over in this node. */
+  /** The number of elements that a macro would iterate over if it were applied to this node. */
   readonly length: number;
   /** The extent of the largest element. Absent for arguments, which may be nested to any depth. */
   readonly element?: Extent | undefined;
@@ -54,8 +54,10 @@ const HINTS: Readonly<Record<string, string>> = {
 };
 
 /**
- * - valid: `parts` counts towards the bound on all expressions of a policy.
- * - invalid: `message` continues from the path of the field. `wasValid`: earlier versions may have accepted it.
+ * The result of validating an expression.
+ * - valid: `parts` is the expression's size, which counts towards the policy's total size limit.
+ * - invalid: `message` is worded to follow the field path. `wasValid` is true if earlier versions may have accepted the
+ *   expression.
  */
 export type ReadWhen =
   | { readonly kind: 'valid'; readonly parts: number }
@@ -76,7 +78,10 @@ const CALCULATIONS: Readonly<Record<string, (a: number, b: number) => number>> =
 
 let shared: Environment | undefined;
 
-/** Checks an expression without ever evaluating it. Takes time linear in its source, at most MAX_SOURCE_LENGTH of it. */
+/**
+ * Validates an expression without evaluating it. The time is linear in the source length, which is capped at
+ * MAX_SOURCE_LENGTH.
+ */
 export function readWhen(source: string): ReadWhen {
   try {
     return { kind: 'valid', parts: countParts(parse(source).ast) };
@@ -205,8 +210,8 @@ function toolsIn(node: ASTNode): string[] {
 }
 
 /**
- * A string in an expression. `attribute` is what it is compared with, if that is an attribute itself. `isWhole`: it is
- * compared with the whole value, not with a part of it.
+ * A string literal in an expression. If it is compared directly with a call attribute, `attribute` names that
+ * attribute. `isWhole` is true if it is compared with the entire value rather than a substring.
  */
 export type WrittenText = {
   readonly text: string;
@@ -395,7 +400,7 @@ function withCalculations(known: Environment): Environment {
   return known;
 }
 
-/** The parts of an expression that the library has parsed. Takes time linear in the expression. */
+/** Counts the nodes of a parsed expression, in linear time. */
 function countParts(expression: ASTNode): number {
   return extentOf(expression, new Map()).parts;
 }
@@ -465,7 +470,7 @@ function extentOfMacro(node: ASTNode & { op: 'rcall' }, names: Names): Extent {
   };
 }
 
-/** The maximum of these extents in every field. */
+/** Returns the field-by-field maximum of these extents. */
 function largestOf(extents: readonly Extent[]): Extent {
   const isNested = extents.some(({ element }) => element !== undefined);
   return {

@@ -1,6 +1,7 @@
-// The prices of the catalog's providers. They have a module of their own, which the bundle loads on first use.
+// The prices of the providers in the catalog. They are in a separate module so that the bundle can load them on first
+// use.
 
 import prices from '../data/catalog.json' with { type: 'json' };
 
-/** `CatalogPrices` by provider name. In the bundle, each access parses them again. */
+/** The `CatalogPrices` of each provider, by name. In the bundled build, every access parses the data again. */
 export const CATALOG_PRICES: Readonly<Record<string, unknown>> = prices;

@@ -18,10 +18,11 @@ const OUTDATED = 'it is missing the latest price change';
 /** A pending update. All usable entries are initially accepted. */
 export class Draft {
   readonly old: PublishedProvider;
-  /** The published entries that are new or differ from the old ones, and are not rejected so far. */
+  /** The new or changed published entries that have not been rejected so far. */
   readonly taken = new Set<PublishedModel>();
   /**
-   * Model counts: published, newly added, previously dated, missing their latest start date, and no longer published.
+   * Model counts for the summary. `offered`: published. `added`: new. `dated`: previously had a start date. `outdated`:
+   * missing their latest start date. `vanished`: no longer published.
    */
   readonly counts = { offered: 0, added: 0, dated: 0, outdated: 0, vanished: 0 };
   readonly #oldById: ReadonlyMap<string, PublishedModel>;
@@ -44,7 +45,10 @@ export class Draft {
     for (const model of published.models) this.#offer(model);
   }
 
-  /** The resulting provider. Old entries replace rejected ones in place, and those no longer published are appended. */
+  /**
+   * The provider after the update. A rejected entry is replaced in place by the old entry. Old entries that are no
+   * longer published are appended.
+   */
   get provider(): PublishedProvider {
     const { models: published = [], fallback_model_providers: fallbacks = [] } = this.#published ?? {};
     const models = published.flatMap((model) =>

@@ -21,8 +21,8 @@ import {
 } from './published.ts';
 
 /**
- * Supplementary data about a model. Each field applies only while the published data lacks it. Most are multipliers, so
- * that they track price changes.
+ * Supplementary data about a model. Each field is used only if the published data lacks it. Most fields are
+ * multipliers, so that they follow price changes.
  */
 export type ModelFacts = {
   readonly maxInputTokens?: number;
@@ -40,14 +40,17 @@ export type ModelFacts = {
   readonly perVideoSecond?: Readonly<Record<string, number>>;
 };
 
-/** A model of a list, under one of its names. `geography` is a key of `facts.geographies`. */
+/** A model in a price list, as looked up by one of its names. `geography` is a key of `facts.geographies`. */
 export type Listing = {
   readonly model: PublishedModel;
   readonly facts: ModelFacts;
   readonly geography?: string | undefined;
 };
 
-/** The recognized price keys: those that Flyball charges, and those that it cannot meter. */
+/**
+ * The recognized price keys. These include the keys that Flyball charges for, and the keys for units that it cannot
+ * meter.
+ */
 export const PRICE_KEYS: ReadonlySet<string> = new Set([
   ...['input', 'output', 'cache_read', 'cache_write', 'cache_write_1h'].map((kind) => `${kind}_mtok`),
   ...MEDIA.flatMap((medium) => [
@@ -109,7 +112,10 @@ export function listedPrice({ model, facts, geography = '' }: Listing, wallMs: n
   };
 }
 
-/** The moments at which the price of a model may change: its start dates, and its times of day near `wallMs`. */
+/**
+ * Returns the times at which a model's price may change. These are the start dates of its prices, plus any daily price
+ * changes near `wallMs`.
+ */
 export function changesOf(model: PublishedModel, wallMs: number): readonly number[] {
   const todayMs = wallMs - timeOfDay(wallMs);
   return [...conditionalPrices(model), ...(model.price_variants ?? [])].flatMap(({ constraint }) => {
@@ -167,7 +173,10 @@ function tierOf(prices: PublishedPrices, facts: ModelFacts): TierPrice {
   return { ...rates, longContext };
 }
 
-/** The rates of a call with this much input. A token type without a price falls back to the more general type. */
+/**
+ * Returns the rates for a call with `inputTokens` of input. If a token type has no price, the price of the more general
+ * type is used.
+ */
 function ratesOf(prices: PublishedPrices, facts: ModelFacts, inputTokens: number): Rates {
   const rate = (key: string): number | undefined => {
     const amount = prices[`${key}_mtok`];

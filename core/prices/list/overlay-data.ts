@@ -2,5 +2,5 @@
 
 import overlays from '../data/overlays.json' with { type: 'json' };
 
-/** `Overlay` by list id. In the bundle, each access parses it again. */
+/** The `Overlay` of each price list, by list id. In the bundled build, every access parses the data again. */
 export const OVERLAYS: Readonly<Record<string, unknown>> = overlays;

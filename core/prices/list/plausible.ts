@@ -7,15 +7,16 @@ import { changesOf, type Listing, listedPrice } from './listed-price.ts';
 /** A price change by more than this factor is treated as an error. */
 export const MAX_FACTOR = 10;
 
-/** A new model may cost this many times as much as the most expensive of its family. */
+/** A new model may cost at most this many times as much as the most expensive model in its family. */
 const MAX_PREMIUM = 100;
 
-/** The maximum factor of a newly introduced cache read discount. */
+/** A newly introduced cache read price may be lower than the previous price by at most this factor. */
 const MAX_CACHE_DISCOUNT = 100;
 
 /**
- * Returns why `next` is implausible given `known`, in any tier or context length, now or later; undefined if it is
- * plausible. `isSuccessor`: both entries are from the same provider.
+ * Compares the new price `next` with the `known` one, across all tiers, context lengths and future dates. Returns the
+ * reason if it is implausible, and otherwise undefined. `isSuccessor` is true if both entries are from the same
+ * provider.
  */
 export function checkAgainstPrevious(
   known: Listing,
@@ -33,7 +34,10 @@ export function checkAgainstPrevious(
   return undefined;
 }
 
-/** Returns why a new model's input or output price is implausible compared with its `relatives`, if it is. */
+/**
+ * Compares a new model's input and output prices with those of its `relatives`. Returns the reason if they are
+ * implausible.
+ */
 export function checkAgainstRelatives(
   relatives: readonly Listing[],
   next: Listing,
@@ -94,7 +98,7 @@ function farAmount(before: Price, after: Price, isSuccessor: boolean): string | 
     : undefined;
 }
 
-/** Pairs the old and new rates at every context length threshold of either price. */
+/** Pairs up the old and new rates at each context length threshold that either price defines. */
 function ratePairs(before: TierPrice, after: TierPrice): readonly (readonly [Rates, Rates])[] {
   const starts = [-1, ...[...before.longContext, ...after.longContext].map((step) => step.aboveInputTokens)];
   const from = (tier: TierPrice, start: number): Rates =>
@@ -113,7 +117,7 @@ function farRate(before: Rates, after: Rates): string | undefined {
   return MEDIA.find((name) => {
     const [old, rates] = [before.media?.[name] ?? before, after.media?.[name] ?? after];
     const isLost = before.media?.[name] !== undefined && after.media?.[name] === undefined;
-    // A medium's first separate price may be many times the text price.
+    // When a media type first gets a separate price, that price may be many times the text price.
     const falls = (rate: 'inputMicrosPerMTok' | 'outputMicrosPerMTok'): boolean =>
       rates[rate] * (isLost ? 1 : MAX_FACTOR) < old[rate];
     return falls('inputMicrosPerMTok') || falls('outputMicrosPerMTok');

@@ -38,7 +38,10 @@ export class PriceBook {
     this.dates = { table: table?.date, list: this.#list?.date };
   }
 
-  /** The price in the user's table. There `SELLER/MODEL` is the price of a model at one seller. */
+  /**
+   * Looks up the price in the user's price table. In that table, the key `SELLER/MODEL` sets a model's price at one
+   * seller.
+   */
   own(model: string, seller?: string): DatedPrice | undefined {
     const table = this.#table;
     if (table === undefined) return undefined;
@@ -51,7 +54,7 @@ export class PriceBook {
     );
   }
 
-  /** The price in the list. */
+  /** Looks up the price in the price list. */
   listed(model: string, seller?: string): DatedPrice | undefined {
     const listing = this.#list?.find(model, seller);
     return listing && new ListedPrice(listing);
@@ -63,8 +66,8 @@ export class PriceBook {
   }
 
   /**
-   * Guesses a price and sets `guessedFrom`. It uses the model's name without its `PREFIX/` if that has a price, and
-   * otherwise the most expensive of its `nearestRelatives`, ignoring free models.
+   * Guesses a price and sets `guessedFrom`. It first tries the model's name without its `PREFIX/`. If that has no
+   * price, it uses the most expensive of the model's `nearestRelatives`, ignoring free models.
    */
   guess(
     model: string,

@@ -1,4 +1,4 @@
-// The list prices of one day: the published data and the overlay, searched by model name.
+// The list prices as of one date, searchable by model name. They combine the published data with the overlay.
 
 import { GOVERNED_CATALOG } from '../../providers/names.ts';
 import sources from '../data/sources.json' with { type: 'json' };
@@ -22,7 +22,7 @@ export type PublishedData = {
   readonly date: string;
   /** The ids of all providers. */
   readonly ids: readonly string[];
-  /** Each call may parse the provider again. */
+  /** Returns a provider's prices. Each call may parse them again. */
   provider(id: string): PublishedProvider | undefined;
 };
 
@@ -45,12 +45,15 @@ type Overlay = {
   readonly facts: Readonly<Record<string, ModelFacts>>;
 };
 
-/** The prices of a provider of the catalog. They change only with a release. */
+/** The prices of a provider in the catalog. They change only with a Flyball release. */
 type CatalogPrices = {
-  /** The id of its list in genai-prices, which is in the published data or in `published` of that provider. */
+  /**
+   * The id of the provider's price list in genai-prices. That list is stored either in the published data or in that
+   * provider's `published` field.
+   */
   readonly sameAs?: string;
   readonly published?: readonly PublishedModel[];
-  /** The prices of models.dev, by model. A limit is 0 if it is not known. */
+  /** Prices from models.dev, by model. A token limit of 0 means that the limit is unknown. */
   readonly additions?: Readonly<
     Record<string, readonly [PublishedPrices, maxInputTokens: number, maxOutputTokens: number]>
   >;
@@ -64,8 +67,8 @@ const SELLER_LISTS: ReadonlyMap<string, readonly string[]> = new Map([
 ]);
 
 /**
- * Infers a model's list from its name. A tag or path indicates an open model hosted by a third party. Bedrock names are
- * recognized by their format.
+ * Patterns that infer a model's price list from its name. A tag or path in the name indicates an open model hosted by a
+ * third party. Bedrock names are recognized by their format.
  */
 const MAKERS: readonly (readonly [list: string, names: RegExp])[] = [
   ['anthropic', /^claude/],
@@ -101,7 +104,7 @@ export class PriceList {
   find(model: string, seller?: string): Listing | undefined {
     if (model.length > MAX_NAME_LENGTH) return undefined;
     const name = model.toLowerCase();
-    // Azure's own entries for OpenAI's reasoning models lack their tiers and searches.
+    // Skip Azure's entries for OpenAI's reasoning models, because they lack tier and search prices.
     if (seller === undefined || (seller === 'azure' && /^o\d/.test(name)))
       return findIn([this.#list(makerOf(name))], name);
     // Strip OpenRouter's variant suffix, as in `anthropic/claude-opus-4.5:nitro`. The cost reported in its response
@@ -115,20 +118,22 @@ export class PriceList {
     );
   }
 
-  /** The seller's models or, without a seller, the models of the vendor of `model`. */
+  /** Returns the seller's models. If no seller is given, returns the models from the same vendor as `model`. */
   near(model: string, seller?: string): readonly Relative[] {
     const lists = seller === undefined ? [this.#list(makerOf(model.toLowerCase()))] : this.#listsOf(seller);
     return lists.flatMap((list) => list.relatives);
   }
 
-  /** The names of the models that have a price without a seller. This parses most lists. */
+  /** Returns the model names that have a price without specifying a seller. This parses most price lists. */
   names(): readonly string[] {
     return ['openai', 'aws', ...MAKERS.map(([id]) => id)].flatMap((id) =>
       this.#list(id).names.filter((name) => makerOf(name) === id),
     );
   }
 
-  /** The names of the built-in sellers' models, those of `names` first. This parses every list. */
+  /**
+   * Returns the model names of all built-in sellers, starting with the result of `names`. This parses every price list.
+   */
   allNames(): readonly string[] {
     const ids = [...this.#data.ids, ...Object.keys(OVERLAYS)];
     return [...new Set([...this.names(), ...ids.flatMap((id) => this.#list(id).names)])];
@@ -175,7 +180,7 @@ export function catalogModelNames(): readonly string[] {
   return [...new Set(names.map((name) => name.toLowerCase()))];
 }
 
-/** The cast is safe for the built-in data, which `make prices` writes and tests model by model. */
+/** The cast is safe for the built-in data, because `make prices` generates that data and tests every model in it. */
 function entryOf<Value>(data: Readonly<Record<string, unknown>>, id: string): Value | undefined {
   return Object.hasOwn(data, id) ? (data[id] as Value) : undefined;
 }
@@ -259,11 +264,11 @@ class List {
   }
 }
 
-/** Models in the order in which their rules apply. */
+/** A group of models, in the order in which their match rules are tried. */
 class ModelGroup {
   readonly #models: readonly PublishedModel[];
   readonly #matchers: readonly ((name: string) => boolean)[];
-  /** Some rules require a date or revision, which users often omit. */
+  /** Indexes models by short name, because some match rules require a date or revision that users often omit. */
   readonly #byShortName = new Map<string, PublishedModel>();
 
   constructor(models: readonly PublishedModel[]) {

@@ -2,5 +2,8 @@
 
 import published from '../data/published.json' with { type: 'json' };
 
-/** `PublishedProvider` by id. In the bundle, each access parses it again, so only those in use occupy memory. */
+/**
+ * Each `PublishedProvider`, by id. In the bundled build, every access parses the data again, so that only providers in
+ * use occupy memory.
+ */
 export const PUBLISHED: Readonly<Record<string, unknown>> = published;

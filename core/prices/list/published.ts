@@ -32,7 +32,9 @@ export type PublishedModel = {
   readonly context_window?: number;
   /** If this is a list, the last entry whose constraint is met applies, or else the first entry. */
   readonly prices: PublishedPrices | readonly ConditionalPrices[];
-  /** Overrides of individual `prices` for calls that match `when`. The first match for each key applies. */
+  /**
+   * Overrides individual `prices` for calls that match `when`. For each price key, the first matching variant applies.
+   */
   readonly price_variants?: readonly (ConditionalPrices & {
     readonly when: Readonly<Record<string, string>>;
   })[];
@@ -40,7 +42,7 @@ export type PublishedModel = {
 
 export type PublishedProvider = {
   readonly id: string;
-  /** Other providers whose models this provider resells at their prices. */
+  /** Other providers whose models this provider resells. The other provider's prices apply. */
   readonly fallback_model_providers: readonly string[];
   /** The provider's models. The first entry that matches a name applies. */
   readonly models: readonly PublishedModel[];
@@ -75,7 +77,7 @@ export function spelledNames(rule: MatchRule): readonly string[] {
   return 'contains' in rule ? [rule.contains] : [];
 }
 
-/** The standard prices of a model as a list, whichever form they have. */
+/** Returns a model's standard prices as a list, even if they are published as a single entry. */
 export function conditionalPrices({ prices }: PublishedModel): readonly ConditionalPrices[] {
   return Array.isArray(prices) ? prices : [{ prices: prices as PublishedPrices }];
 }

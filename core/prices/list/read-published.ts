@@ -15,7 +15,7 @@ import {
   toMatcher,
 } from './published.ts';
 
-/** A provider, with the reasons for any skipped models by id. */
+/** A parsed provider. `unusable` maps the id of each skipped model to the reason. */
 export type ReadProvider = PublishedProvider & { readonly unusable: ReadonlyMap<string, string> };
 
 export type ReadPublished =

@@ -20,10 +20,13 @@ export type Revision =
     }
   | { readonly kind: 'refused'; readonly problem: string };
 
-/** Each validation round restores old entries, which may cause names to resolve to other new entries. */
+/**
+ * Validation runs in rounds. Each round restores some old entries, which can make names resolve to other new entries
+ * that must then be checked.
+ */
 const MAX_ROUNDS = 5;
 
-/** Revises `current` by the parsed file `raw`. It yields between steps of a few milliseconds. */
+/** Updates the `current` prices from the parsed file `raw`. It yields between steps of a few milliseconds. */
 export function* revisePrices(
   current: PublishedData,
   raw: unknown,
@@ -112,7 +115,10 @@ function* judge(
   return refused;
 }
 
-/** The literal names in a provider's old and new entries, plus the names that it resolves through other lists. */
+/**
+ * Returns the literal names in a provider's old and new entries, plus the names that the provider resolves through
+ * other price lists.
+ */
 function namesOf({ old, taken }: Draft, known: readonly PriceList[]): readonly string[] {
   const spelled = [...taken, ...old.models].flatMap(({ id, match }) => [id, ...spelledNames(match)]);
   return [
@@ -120,7 +126,10 @@ function namesOf({ old, taken }: Draft, known: readonly PriceList[]): readonly s
   ];
 }
 
-/** Checks a name's new `listing` against its entry in `list`, or else against its model family. */
+/**
+ * Checks the new `listing` for a name against the name's entry in `list`. If there is no such entry, it is checked
+ * against the model family.
+ */
 function checkPlausibility(
   name: string,
   draft: Draft,
