@@ -116,8 +116,8 @@ export type ProviderAtHost = {
 };
 
 /**
- * Looks up the provider for a lowercase host name. Returns undefined if the host is unknown, or also serves other APIs
- * than models.
+ * Looks up the provider for a lowercase host name. Returns undefined if the host is unknown, or also serves
+ * non-model APIs.
  */
 export function providerAtHost(host: string): ProviderAtHost | undefined {
   const site = builtInSites().find(
