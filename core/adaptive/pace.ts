@@ -27,7 +27,7 @@ export type TargetSample = {
   readonly isQueueing: boolean;
   /** The mean latency of the responses. */
   readonly latencyMs: number;
-  /** The factor by which usage may grow within the provider's quota. See `ProviderHeadroom.take`. */
+  /** The factor by which usage may grow within the provider's quota. See `ProviderHeadroom.consumeHeadroom`. */
   readonly room: number;
 };
 

@@ -54,7 +54,7 @@ export function denyUnasked(policy: PolicyName): Denial {
 }
 
 /**
- * The denial returned after an approver rejects a tool call or a budget top-up. For a top-up, `ofBudget` is the
+ * The denial returned after an approver rejects a tool call or a budget top-up. For a top-up, `budgetDenial` is the
  * budget's original denial.
  */
 export function denyRejected(policy: PolicyName, id: string, budgetDenial: Denial | undefined): Denial {

@@ -21,9 +21,9 @@ export type LimitTables = {
  * Tracks this process's leased shares of shared buckets. Times are integer monotonic milliseconds.
  *
  * @example
- * shared.beforeSettling(chain.slots, nowMs);
+ * shared.beforeSettling(chain.rows, nowMs);
  * engine.settle(reservation, actual, nowMs);
- * shared.afterSettling(chain.slots, startedAtMs, nowMs);
+ * shared.afterSettling(chain.rows, startedAtMs, nowMs);
  */
 export interface SharedBuckets {
   /** Activates these rules. */

@@ -133,16 +133,16 @@ export class KeyTable {
   #lastSweepMs = Number.NEGATIVE_INFINITY;
   readonly #emptyAtMs: number | undefined;
 
-  /** The buckets in `past` are restored as soon as their rules are applied. */
+  /** Inherited buckets are restored as soon as their rules are applied. */
   constructor(
     buckets: BucketTable,
     bounds: KeyBounds,
-    use: RowHooks,
+    hooks: RowHooks,
     { saved = [], handedOver = [], emptyAtMs }: InheritedState = {},
   ) {
     this.#buckets = buckets;
     this.#bounds = bounds;
-    this.#hooks = use;
+    this.#hooks = hooks;
     this.#withheld = new WithheldSlots(buckets);
     this.#emptyAtMs = emptyAtMs;
     this.#remember([...saved.map((use) => ({ use, saved: use })), ...handedOver.map((use) => ({ use }))]);

@@ -29,7 +29,7 @@ import type { AdminListener } from './admin-event.ts';
 export interface ApprovalService {
   /** See `consult`. */
   consult(question: Question, claim: string): Promise<ApprovalVerdict>;
-  /** See `giveBack`. */
+  /** See `releaseApproval`. */
   release(namespace: string, claim: string): Promise<void>;
 }
 

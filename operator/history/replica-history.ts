@@ -43,7 +43,7 @@ export class ReplicaHistory {
     );
   }
 
-  /** Queues a sidecar's usage report: see `UsageIntake.take`. */
+  /** Queues a sidecar's usage report: see `UsageIntake.enqueue`. */
   enqueue(sidecar: SidecarIdentity, report: ReceivedUsage, stored: () => void): void {
     this.#intake.enqueue(sidecar, report, stored);
     if (!this.#intake.isEmpty && !this.#closed.signal.aborted) this.#writing ??= this.#writeAll();

@@ -7,8 +7,7 @@
 // - denial-response.ts: renders a denial in the API's own error format
 // - a folder for each metered endpoint, with endpoint.ts, request.ts (body -> facts) and usage.ts (response -> usage)
 //
-// In identifiers, `Answer` means the response of a model or tool. An `HttpResponse` is a response that the sidecar
-// writes itself.
+// An `HttpResponse` is a response that the sidecar writes itself.
 
 import type { Call, CallKind } from '../../core/call/call.ts';
 import type { OtherModel } from '../../core/call/other-models.ts';
