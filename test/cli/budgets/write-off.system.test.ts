@@ -92,7 +92,7 @@ it("a lost sidecar's write-off appears in the log, a notice and the usage histor
   );
   await slack.shown(command);
   const giveBack = async () => (await flyball(command.split(' ').slice(1))).out;
-  expect(await giveBack()).toContain(`has ${toUsd(share)} more`);
+  expect(await giveBack()).toContain(`was increased by ${toUsd(share)}`);
   expect(await giveBack()).toContain('was already applied');
 
   // The other sidecar never contacts the next owner.

@@ -56,7 +56,8 @@ async function start(server: ApiServer, name: string, prefix: string) {
   const { close } = await startOperator({
     log: {
       ...SILENT,
-      error: (message, fields) => void (message.includes('may not use this etcd') && logged.push(fields?.problem)),
+      error: (message, fields) =>
+        void (message.includes('may not use this etcd') && logged.push(fields?.problem)),
     },
     etcd: { urls: [etcd.url], prefix },
     injection: injectionSettings(),
