@@ -52,9 +52,9 @@ const MAX_AGE_MS = 15 * 60_000;
 const PROBLEMS = {
   malformed: 'The Authorization header is not a valid AWS Signature Version 4 for Bedrock.',
   noKeys:
-    "The sidecar has no AWS credentials to sign the call: provide the agent's credentials (environment variables, a profile or the pod's role), or use a Bedrock API key.",
+    "The sidecar has no AWS credentials: provide the agent's (variables, a profile or the pod's role), or use a Bedrock API key.",
   foreign:
-    "The call's AWS credentials differ from the sidecar's, as with a role or SSO: to sign it as the sidecar, set --aws-signing any (in a pod, the annotation flyball.dev/aws-signing).",
+    "The sidecar lacks the call's AWS credentials (role or SSO): set --aws-signing any (in a pod, the annotation flyball.dev/aws-signing).",
   wrong: 'The request signature is incorrect or older than 15 minutes: check the secret key and the clock.',
 } as const;
 

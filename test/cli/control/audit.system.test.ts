@@ -77,7 +77,7 @@ describe('flyball audit', () => {
     [['verify', '--from', '/none'], 2, 'cannot read /none'],
     [['verify', '--etcd', 'http://127.0.0.1:1'], 125, 'etcd is unavailable'],
     [['verify', '--etcd', 'http://a:1,https://b:1'], 2, 'mixes http and https'],
-    [['verify', '--etcd', 'https://a:1', '--etcd-cert', 'cert.pem'], 2, 'must be specified together'],
+    [['verify', '--etcd', 'https://a:1', '--etcd-cert', 'cert.pem'], 2, 'must be used together'],
   ])('reports an error for %j', async (words, code, said) => {
     const { err, ...finished } = await audit(...words);
     expect([finished.code, err]).toEqual([code, expect.stringContaining(said)]);

@@ -58,6 +58,6 @@ it("an agent's container is governed, and its budget persists after the containe
     { files: { 'image/agent.mjs': AGENT, 'project/compose.override.yaml': OVERRIDE } },
   );
   expect(stdout).toMatch(
-    /agent 200 my-key\n.*daily-budget +all +\$0\.04 .*agent 429 .*has 1\.00 more.*agent 200/s,
+    /agent 200 my-key\n.*daily-budget +all +\$0\.04 .*agent 429 .*was increased by 1\.00.*agent 200/s,
   );
 });
