@@ -142,7 +142,7 @@ describe('the doctor', { timeout: 600_000 }, () => {
   });
 
   // This test runs early, so that the minute passes while other problems are set up.
-  it('does not report a sidecar as missing right after it freezes', async () => {
+  it('does not immediately report a frozen sidecar as missing', async () => {
     await freezeSidecar();
     expect((await doctor.examine()).found.map(({ check }) => check)).not.toContain(FROZEN);
   });
@@ -237,7 +237,7 @@ describe('the doctor', { timeout: 600_000 }, () => {
     await flyball.kubectl('rollout', 'status', 'deployment/flyball', '-n', 'flyball', '--timeout=5m');
   });
 
-  it('reports a stopped etcd as the only root cause, and its fix clears the resulting errors', async () => {
+  it('reports a stopped etcd as the only root cause, and offers a fix that clears the resulting errors', async () => {
     await flyball.kubectl('scale', 'statefulset/flyball-etcd', '-n', 'flyball', '--replicas=0');
     const effects = ['operator-not-ready', 'webhook-unreachable'];
     await Promise.all(['etcd-unwell', ...effects].map((check) => doctor.named(check)));

@@ -104,7 +104,7 @@ describe('a cluster user', () => {
     );
   }, 120_000);
 
-  it("who is a namespace admin can view usage and lift their own stop, but not the cluster admin's", async () => {
+  it('with the namespace admin role can view usage and lift their own stop, but not a stop issued by the cluster admin', async () => {
     await flyball.kubectl(
       'create',
       'rolebinding',

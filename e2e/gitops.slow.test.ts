@@ -74,7 +74,7 @@ describe('an installation from rendered manifests', () => {
     expect(await flyball.kubectl('diff', '--server-side', '-f', join(folder, 'flyball.yaml'))).toBe('');
   });
 
-  it('injects a sidecar into every new pod while the GitOps commands replace the operators', async () => {
+  it('injects a sidecar into every new pod while a GitOps sync replaces the operators', async () => {
     const [VALUES, MANIFESTS] = [join(folder, 'values.yaml'), join(folder, 'flyball.yaml')];
     const spec = { containers: [{ name: 'agent', image: 'example.com/agent:1' }] };
     const pod = {
@@ -142,7 +142,7 @@ describe('an installation from rendered manifests', () => {
     expect(await etcdSecret('uid'), 'the Secret of etcd was deleted on the way').toBe(etcdUid);
   }, 240_000);
 
-  it('starts new replicas that the running etcd and sidecars still trust after the ClusterRole is replaced', async () => {
+  it('keeps new replicas trusted by the running etcd and sidecars after the ClusterRole is replaced', async () => {
     const before = await restarts();
     const deployment = ['deployment/flyball', '-n', 'flyball'];
     await flyball.kubectl('set', 'env', ...deployment, `FLYBALL_SIDECAR_IMAGE=${UNPULLABLE}`);

@@ -240,7 +240,7 @@ describe('a private CA', () => {
   );
 
   it(
-    'causes a 502 that suggests a working fix when the sidecar cannot read the CA file',
+    'causes a 502 with a suggested fix when the sidecar cannot read the CA file',
     async () => {
       expect(await call(await reviewer(), 'openai')).toMatch(
         /502 The upstream's certificate .* flyball\.dev\/upstream-ca/,

@@ -91,7 +91,7 @@ describe('agents under the documented NetworkPolicy', () => {
     expect(listed).toMatch(/^code-review +3 +deployment\/code-review +code-review +\d+ s ago$/m);
   }, 60_000);
 
-  it("expose only the metrics and operator ports to an unrelated pod, not etcd's data ports", async () => {
+  it("run in a cluster where unrelated pods can reach the metrics and operator ports, but not etcd's data ports", async () => {
     const component = 'app.kubernetes.io/component';
     expect(await openToOtherPod(`${component}=etcd`, [2379, 2380, 2381])).toEqual([2381]);
     expect(await openToOtherPod(`${component}=operator`, [15590, 15592])).toEqual([15590, 15592]);

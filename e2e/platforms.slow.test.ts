@@ -61,7 +61,7 @@ describe("under OpenShift's assigned user ids", { timeout: 600_000 }, () => {
     expect(reasons).toContain('job/flyball-pull-etcd-image');
   });
 
-  it("agents share a limit and cannot run with their sidecar's user id", async () => {
+  it('agents share a limit, and an agent cannot run with the same user id as its sidecar', async () => {
     await flyball.apply('agents.yaml');
     await flyball.apply('policy.yaml');
     await flyball.kubectl('rollout', 'status', 'deployment/code-review', '-n', 'agents', '--timeout=3m');

@@ -73,7 +73,7 @@ describe('a cluster with agents, a database and other services', () => {
     expect(await shell('kubectl flyball doctor || true')).not.toMatch(/pod\/(?:db|web)|restart/);
   }, 400_000);
 
-  it('counts each new pod once although the webhook is called twice', async () => {
+  it('counts each new pod once in the injection metric, although the webhook is called twice', async () => {
     const scrape = `for pod in $(kubectl get pods -n flyball -l app.kubernetes.io/component=operator -o name); do
       kubectl get --raw "/api/v1/namespaces/flyball/pods/\${pod#pod/}:15592/proxy/metrics"; done`;
     const counted = [
@@ -117,7 +117,7 @@ describe('a cluster with agents, a database and other services', () => {
     expect(await columns()).toBe('Unknown Uninstalled, Unknown Uninstalled');
   }, 400_000);
 
-  it("allows uninstalling when no operator can start, and records it in the API server's fail-open metric", async () => {
+  it("allows an uninstall when no operator can start, and counts the skipped webhook in the API server's fail-open metric", async () => {
     const helm = (...words: readonly string[]) => flyball.cluster.run('helm', [...words, '-n', 'flyball']);
     await helm('install', 'flyball', CHART, '--set', 'image.tag=missing,etcd.image.tag=missing');
     await flyball.follow('docs/kubernetes/install.md#remove-only-the-control-plane');
@@ -136,7 +136,7 @@ describe('a cluster with agents, a database and other services', () => {
     expect(await flyball.kubectl('get', 'namespace', 'agents', '--show-labels')).toContain('enforce=true');
   }, 90_000);
 
-  it('on uninstall, restarts every workload without its sidecar, lists the Job, and does not touch the database', async () => {
+  it('restarts workloads without their sidecars on uninstall, but only lists a Job and leaves the database pod running', async () => {
     const database = () => flyball.kubectl('get', 'pod/db', '-n', 'agents', '-o', 'jsonpath={.metadata.uid}');
     const before = await database();
     expect(await flyball.follow('docs/kubernetes/install.md#uninstall')).toContain(

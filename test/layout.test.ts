@@ -29,7 +29,7 @@ it('exported type and class names are unique', () => {
 });
 
 // V8 allocates such a function in the old generation, where it keeps its call's body until a full collection.
-it('no per-call object assigns a function literal to a field', () => {
+it('code that runs for every call never assigns an arrow function to a field', () => {
   const perCall = /^sidecar\/(?:protocol|steps\/model-tools|front-ends\/http)\/(?!http-proxy\.ts)/;
   const files = SOURCES.filter((file) => perCall.test(file));
   expect(files).toContain('sidecar/front-ends/http/exchange.ts');

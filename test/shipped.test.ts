@@ -17,7 +17,7 @@ const bundled = sbom.components.filter(({ purl }) => purl?.startsWith('pkg:npm/'
 const releases = bundled.map(({ name, version }) => `${name} ${version}`);
 
 describe('the libraries in the bundles', () => {
-  it('are each declared as shipped, or are a dependency of one that is', () => {
+  it('are each declared as shipped, or are a dependency of a declared library', () => {
     const declared = locked
       .filter(([, { dev }]) => !dev)
       .map(([path, { version }]) => `${path.split('node_modules/').at(-1)} ${version}`);
@@ -26,7 +26,7 @@ describe('the libraries in the bundles', () => {
     expect(undeclared, 'declare them in scripts/bundled/package.json, and run npm install').toEqual([]);
   });
 
-  it('include all that are declared as shipped', () => {
+  it('include every library that is declared as shipped', () => {
     const declared = Object.entries(shipped.dependencies).map((entry) => entry.join(' '));
     const unshipped = declared.filter((each) => !releases.includes(each));
     expect(unshipped, 'move them to the devDependencies of package.json').toEqual([]);

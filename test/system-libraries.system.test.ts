@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { describeSystemLibraries, findSystemLibraries } from '../scripts/image/system-libraries.ts';
 import { folderOf } from './temporary-folder.ts';
 
-it('lists the distribution, and the package, licence and hash of each library that Node uses', () => {
+it('lists the Linux distribution and, for each library that Node uses, its package, licence and hash', () => {
   const libraries = findSystemLibraries();
   const paths = libraries.map(({ path }) => path);
   expect(paths).toContainEqual(expect.stringContaining('/libc.so'));

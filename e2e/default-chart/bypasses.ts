@@ -53,7 +53,7 @@ export function describeBypasses(installation: () => Installation): void {
     await joinMesh();
   }, 900_000);
 
-  it('reports Enforced=False when an agent bypasses its sidecar to make 116 calls under a limit of 5 a minute', async () => {
+  it('the policy reports Enforced=False when an agent bypasses its sidecar to make 116 calls under a limit of 5 a minute', async () => {
     await expect.poll(() => callsOf('key-of-code-review'), PATIENCE).toBeGreaterThanOrEqual(116);
     await expect
       .poll(() => flyball.conditionOf('Enforced'), PATIENCE)
@@ -65,7 +65,7 @@ export function describeBypasses(installation: () => Installation): void {
       );
   });
 
-  it('a pod in a service mesh is not reported as a bypass, and a site that shares an IP with a provider only produces a hint', async () => {
+  it('reports no bypass for a pod in a service mesh, and only a hint for a site that shares an IP with a provider', async () => {
     // The scan that reports the mesh pod's call has also seen its proxy's connections.
     await expect
       .poll(examine, PATIENCE)

@@ -37,7 +37,7 @@ export function describeQuotas(installation: () => Installation): void {
   }, 600_000);
 
   describe('a namespace with a quota', { timeout: 600_000 }, () => {
-    it('is reported by the doctor before any pod is rejected, and the suggested fix works', async () => {
+    it('gets a doctor finding before the quota rejects any pod, and the suggested fix works', async () => {
       await flyball.kubectl('label', 'namespace', 'agents', 'flyball.dev/inject=enabled');
       const doctor = new Doctor(flyball.cluster);
       await doctor.fix('quota-without-room', { at: 'resourcequota agents/compute' });

@@ -23,7 +23,7 @@ afterAll(() => flyball?.cluster.stop(), 120_000);
 const signalApiServer = (signal: string): Promise<string> =>
   flyball.cluster.onNode(`pgrep -f '[k]ube-apiserver --' | xargs kill -${signal}`);
 
-it('replicas become unready in a long API server outage while agents continue within their limit', async () => {
+it('during a long API server outage, replicas become unready while agents keep making calls within their limit', async () => {
   const operators = ['-n', 'flyball', '-l', 'app.kubernetes.io/component=operator'];
   const addresses = await flyball.kubectl('get', 'pods', ...operators, '-o', 'jsonpath={..status.podIP}');
   const readiness = (): Promise<string[]> =>

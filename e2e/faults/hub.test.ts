@@ -158,7 +158,7 @@ async function kill({ installation }: Site, component: 'operator' | 'hub'): Prom
   await expect.poll(() => field('ready'), PATIENCE).toMatch(/^true( true)*$/);
 }
 
-it('a cluster that is partitioned from the hub reports it and spends its lease, while the other cluster keeps serving calls', async () => {
+it('a cluster that is partitioned from the hub reports the outage and spends its lease, while the other cluster keeps serving calls', async () => {
   const readOutage = async () =>
     Math.max(...(await scrape(us, 'operator', 'flyball_control_hub_outage_seconds')));
   const doctor = new Doctor(us.installation.cluster);
@@ -229,7 +229,7 @@ it('certificates from a new CA are loaded without a restart', async () => {
   await expect.poll(readDays, { timeout: 240_000, interval: 5_000 }).toEqual(Array(5).fill(400));
 }, 400_000);
 
-it("the hub can be backed up and restored, and the doctor's fix restarts it", async () => {
+it("the hub can be backed up and restored, and starts again with the doctor's fix", async () => {
   const { installation } = eu;
   const inHub = (...words: readonly string[]) => installation.kubectl(...words, '-n', HUB_NAMESPACE);
   const file = join(folder, 'hub.backup');

@@ -12,7 +12,7 @@ describe.runIf(process.platform === 'linux')('a soak test with mixed calls, abor
     ({ books } = await soak(DECK_CALLS));
   });
 
-  it('leaks nothing, and its counts match those of the upstream and the callers', () => {
+  it('leaks no resources, and records the same counts as the upstream and the callers', () => {
     expect(judgeBooks(books)).toEqual([]);
     expect(Object.keys(books.played).sort()).toEqual(Object.keys(CALL_KINDS).sort());
     expect(toCounts(books).filter(({ sidecar }) => sidecar === 0)).toEqual([]);

@@ -96,7 +96,7 @@ describe('the chart', () => {
     expect(() => render('page.url=flyball.example.com')).toThrow('page');
   });
 
-  it('passes the budget share size to the operators', () => {
+  it('passes the size of budget shares to the operators', () => {
     const envOf = (...values: string[]) => podsOf(render(...values)).get('limits')?.spec.containers[0]?.env;
     expect(envOf()).toContainEqual({ name: 'FLYBALL_BUDGET_SHARES', value: 'by-use' });
     expect(envOf('budgetShares=large')).toContainEqual({ name: 'FLYBALL_BUDGET_SHARES', value: 'large' });
@@ -250,7 +250,7 @@ describe('the chart', () => {
     expect(limitsOf('sidecar.cpuLimit=1')).toEqual(['1', { requests, limits: { ...limits, cpu: '1' } }]);
   });
 
-  it('points injected sidecars at the collector and lets operators reach it', () => {
+  it('points injected sidecars at the OTLP collector and allows operator egress to the collector', () => {
     const exportedBy = (...values: string[]) => {
       const env = podsOf(render(...values)).get('limits')?.spec.containers[0]?.env as {
         name: string;
@@ -351,7 +351,7 @@ describe('the chart', () => {
       `${SHARDS} - (sum(flyball_control_shards{state="serving",control_plane!="hub"}) or vector(0)) > 0`,
     ],
     ['FlyballSidecarsWithoutOwner', 'flyball_ownerless_limits'],
-  ])('defines the %s alert for lost owners', (alert, expr) => {
+  ])('defines the %s alert for the loss of a shard owner', (alert, expr) => {
     const rule = render('monitoring.alerts=true').find(({ kind }) => kind === 'PrometheusRule');
     const rules = expect.arrayContaining([
       expect.objectContaining({ alert, expr: expect.stringContaining(expr) }),

@@ -33,7 +33,7 @@ function toSeries(name: string, scale: number, uses: typeof USES) {
   );
 }
 
-it('alerts on usage creep across sidecars, but not on one heavy caller, cycles or a cold start', async () => {
+it('the alert for gradually rising usage fires across sidecars, but not for one heavy caller, cyclic traffic or a cold start', async () => {
   const test = {
     interval: '1h',
     input_series: [

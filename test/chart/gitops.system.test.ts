@@ -55,7 +55,7 @@ describe("the chart's webhooks under server-side apply", () => {
     return Object.fromEntries(webhooks.map(({ name, clientConfig }) => [name, mapOf(clientConfig).caBundle]));
   }
 
-  it('can be removed and renamed, and the remaining ones keep their caBundle', async () => {
+  it('can be removed and renamed without clearing the caBundle of the remaining webhooks', async () => {
     await install();
     await trustWebhooks(operator.client, 'limits', 'pem');
     expect(await apply('gitops', later)).toBe('');
@@ -133,7 +133,7 @@ describe('upgrades against an API server', () => {
     );
   }
 
-  it('the documented GitOps commands upgrade after AKS edits the webhooks, skip hooks, revoke a group, and leave no drift', () => {
+  it("the documented GitOps commands upgrade without drift after AKS edits the webhooks, skipping Helm hooks and revoking a group's access", () => {
     sync('etcd: {replicas: 3}');
     for (const configuration of CONFIGURATIONS) enforceAsAks(configuration);
     sync(`${readFileSync(`${ROOT}helm/flyball/values-ha.yaml`, 'utf8')}

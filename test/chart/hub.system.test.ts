@@ -46,7 +46,7 @@ it('a hub with an external etcd gets no service account token or role', () => {
   });
 });
 
-it("the hub's alerts select only the series that its PodMonitor labels", () => {
+it("the hub's alerts select only series labelled by the hub's PodMonitor", () => {
   const manifests = render(...HUB, ...EVERYTHING);
   const rules: readonly Rule[] = find(manifests, 'PrometheusRule', 'limits').spec.groups[0].rules;
   expect(rules.map(({ alert }) => alert?.replace('Flyball', '')).sort()).toEqual([
@@ -71,7 +71,7 @@ it("the hub's NetworkPolicy allows clusters to connect from any address", () => 
   expect(spec.ingress).toContainEqual({ ports: [{ port: 'control' }] });
 });
 
-it("a hub ignores hostNetwork, which would open its etcd's NetworkPolicy to every pod", () => {
+it('a hub ignores hostNetwork, so that the NetworkPolicy for its etcd does not admit every pod', () => {
   expect(render(...HUB, ...EVERYTHING, 'hostNetwork=true')).toEqual(render(...HUB, ...EVERYTHING));
 });
 

@@ -102,7 +102,7 @@ function install(values: object, given: typeof ANNOTATIONS) {
 }
 
 describe('in a cluster', () => {
-  it('each sidecar setting is configurable as documented or explicitly exempt', () => {
+  it('each sidecar setting can be configured as documented, unless it is explicitly exempt', () => {
     const pricesUrl = 'https://mirror.example/data.json';
     const { sidecar, sent, fetched } = install(
       { ...VALUES, sidecar: { ...VALUES.sidecar, pricesUrl } },
@@ -142,7 +142,7 @@ describe('in a cluster', () => {
     expect(parseClusterSettings(sent)).toMatchObject({ unpricedModels: 'deny', userAudience: 'agents' });
   });
 
-  it('values from an older chart that lacks these settings keep the defaults', () => {
+  it('the defaults apply when the values come from an older chart that lacks the sidecar settings', () => {
     const absent = Object.fromEntries(Object.keys(CLUSTER_SETTINGS).map((name) => [name, null]));
     expect(parseClusterSettings(install({ sidecar: absent }, {}).sent)).toEqual(parseClusterSettings(''));
     expect(parseClusterSettings(install({}, {}).sent)).toEqual(parseClusterSettings(''));

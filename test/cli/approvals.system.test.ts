@@ -10,7 +10,7 @@ import { createKubectl } from './kubectl.ts';
 
 const PLUGIN = fileURLToPath(new URL('../../bin/kubectl-flyball', import.meta.url));
 
-it('run prints how to approve a request, and approving requires its confirmation code', async () => {
+it('flyball run prints how to approve a request, and requires its confirmation code for the approval', async () => {
   const folder = createFolder({ 'p.yaml': payments() });
   onTestFinished(folder.remove);
   const env = { XDG_STATE_HOME: folder.path };

@@ -121,7 +121,7 @@ describe('an idle sidecar', () => {
     expect(bytes).toBeLessThanOrEqual(MAX_BYTES_AT_REST);
   });
 
-  it('loads only the expression library when a policy has an expression', async () => {
+  it('loads the expression library and no other package when a policy has an expression', async () => {
     const running = await startRun(createFolder({ 'policy.yaml': limitOf(`when: 'call.user == "a"'`) }));
     expect((await loadedBy(running)).packages).toEqual(['@marcbachmann/cel-js']);
   });

@@ -12,7 +12,7 @@ import { startFlyball } from './flyball.ts';
 
 const PLUGIN = fileURLToPath(new URL('../../bin/kubectl-flyball', import.meta.url));
 
-it("shows a namespace from its sidecars' data and reports an error for another namespace", async () => {
+it('shows a namespace using data from its sidecars, and reports an error for another namespace', async () => {
   const governed = await startGoverned({
     policies: policyOf(['{name: calls, unit: Requests, budget: {limit: 4, period: Total}}']),
   });

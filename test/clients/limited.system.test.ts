@@ -52,7 +52,7 @@ describe.each(CLIENTS)('%s', (client) => {
   const run = (sidecar: Pick<Governed, 'url'>, calls: readonly DriverCall[]) =>
     resultsOf(begin(sidecar, calls));
 
-  it('throws each non-retryable denial class after one attempt, with a message for the model', async () => {
+  it('throws after one attempt for each non-retryable denial class, with a message for the model', async () => {
     const governed = await govern(
       [
         '{name: hourly, match: {tools: [hourly]}, unit: ToolCalls, rates: [{limit: 1, window: 1h}]}',
@@ -120,7 +120,7 @@ describe.each(CLIENTS)('%s', (client) => {
     expect(await results).toEqual([DONE]);
   });
 
-  it('charges a call once with its reported usage or else its price, whether it returns, throws or is cancelled', async () => {
+  it('charges a call once, by its reported usage or else its price, whether the function returns, throws or is cancelled', async () => {
     const governed = await govern([
       total('calls', 'ToolCalls', 100),
       total('time', 'ComputeSeconds', 1_000),
@@ -148,7 +148,7 @@ describe.each(CLIENTS)('%s', (client) => {
     expect(await readMetric(governed, 'flyball_calls_total', { outcome: 'aborted' })).toBe(1);
   });
 
-  it('keeps the slot while a function blocks, does not charge a cancelled caller, and releases the slot on exit', async () => {
+  it('keeps the concurrency slot of a blocked function until its process exits, and does not charge a cancelled caller', async () => {
     const governed = await govern([
       SLOT,
       total('calls', 'ToolCalls', 100),
@@ -187,7 +187,7 @@ describe.each(CLIENTS)('%s', (client) => {
     ]);
   });
 
-  it('does not run the function without a sidecar, unless none is configured and FLYBALL_OPTIONAL is set', async () => {
+  it('runs the function without a sidecar only if no sidecar is configured and FLYBALL_OPTIONAL is set', async () => {
     const { provider } = await start({});
     const reasons = await Promise.all(
       [{}, { FLYBALL_OPTIONAL: 'true' }, { FLYBALL_OPTIONAL: 'true', FLYBALL_URL: provider.url }].map(
@@ -243,7 +243,7 @@ it('TypeScript: an open reservation does not keep the process alive', async () =
   expect(governed.sidecar.usage()).toMatchObject([{ admitted: 1 }]);
 });
 
-it('TypeScript: onDenied handles only its own denial', async () => {
+it('TypeScript: onDenied does not handle a denial from a nested limited function', async () => {
   project.folder.write(
     'nested.mjs',
     `import { limited } from '@flyball/client';

@@ -15,7 +15,7 @@ const PAGE = readFileSync(new URL('../../docs/guides/teams-and-clusters.md', imp
 /** Extend the override so that it does not expire during this test. */
 const POLICY = /```yaml\n(.*?)```/s.exec(PAGE)?.[1]?.replace('2027-', '2127-') ?? '';
 
-it('each team has its own amount and its own spend, and can be topped up and stopped', async () => {
+it('each team has a separate limit and spend total, and can be topped up and stopped', async () => {
   const provider = await createProvider();
   onTestFinished(() => provider.close());
   const { path } = folderOf({ 'company.yaml': POLICY });

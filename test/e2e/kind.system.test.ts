@@ -10,7 +10,7 @@ const DOCKER = `case $1 in
   run) echo 'the stand-in starts no container' >&2; exit 1 ;;
 esac`;
 
-it('kind accepts our flags and configuration, and starts the node that tests run commands on', async () => {
+it('kind accepts the test flags and configuration, and starts the node on which tests run commands', async () => {
   const { env, calls } = createStandIns({ docker: DOCKER, kubectl: '', helm: '' });
   await expect(startCluster('one', { ...env, KUBE: 'v1.35.0' })).rejects.toThrow('starts no container');
   expect(calls().filter((call) => call.includes('docker run'))).toEqual([

@@ -38,7 +38,7 @@ async function run(agent: string, env: Readonly<Record<string, string>>): Promis
   return JSON.parse(lines.at(-1) ?? '');
 }
 
-test.each(AGENTS)('%s exits on its own and reports the usage that it was billed', async (agent) => {
+test.each(AGENTS)('%s exits on its own and reports the same usage as the provider billed', async (agent) => {
   provider = await createProvider();
   const belief = await run(agent, { AGENT_CALLS: '40', AGENT_SECONDS: '50' });
   await provider.meter.idle();

@@ -93,7 +93,7 @@ it('a limit lowered under load takes effect quickly, and the old one applies unt
   expect(excessOf(since(changedMs, calls), lowered)).toBe(0);
 });
 
-it('without a control plane, Closed denies calls beyond the allowances, and Open allows each sidecar at most the limit', async () => {
+it('without a control plane, failure mode Closed denies calls beyond the fallback allowances, and Open lets each sidecar use at most the limit', async () => {
   const { sidecars, replicas } = cluster;
   const tools = sidecars.map(({ name }) => `open-${name}`);
   await Promise.all(replicas.map(kill));

@@ -38,7 +38,7 @@ beforeAll(async () => {
 afterAll(() => cluster?.close());
 
 it(
-  'during a one-minute outage, sidecars stay ready, deny nothing under a lightly used limit, and keep serving a saturated one',
+  'during a one-minute outage, sidecars stay ready, deny no calls under a lightly used limit, and still allow calls under a saturated limit',
   async () => {
     const { sidecars, replicas, etcd } = cluster;
     await findOwner(cluster);

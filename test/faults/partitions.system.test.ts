@@ -38,7 +38,7 @@ it.each([
   await endure(cluster, name.replaceAll(' ', '-'), strike, { recoveryMs: 10_000, isOwnerLost: false });
 });
 
-it('an owner that is cut off from etcd grants nothing once it may have a successor', async () => {
+it('an owner that is cut off from etcd stops granting units once another replica may have taken over', async () => {
   const strike = ({ owner }: Parts) => cutFor(CLAIM_MS, [[owner.machine, cluster.network.host]]);
   await endure(cluster, 'no-etcd', strike, { recoveryMs: 5_000, isOwnerLost: true });
 });

@@ -38,7 +38,7 @@ it('a sidecar that stalls beyond all timeouts does not use its earlier grants', 
   await endure(cluster, 'sidecar', strike, { recoveryMs: 10_000, isOwnerLost: false });
 });
 
-it("a killed sidecar releases its calls' capacity after it restarts", async () => {
+it('the concurrency slots of a killed sidecar are released after it restarts', async () => {
   const [other, mortal] = cluster.sidecars as [Sidecar, Sidecar];
   const call = (sidecar: Sidecar, thinkMs: number) =>
     sidecar.caller.call('slots-mortal', { 'x-provider-think-ms': String(thinkMs) });

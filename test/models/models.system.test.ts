@@ -23,7 +23,7 @@ const types = readdirSync(FOLDER)
   });
 
 describe('the formal protocol models', () => {
-  it('declare messages', () => expect(types.length).toBeGreaterThan(2));
+  it('declare message types', () => expect(types.length).toBeGreaterThan(2));
 
   it.each(types)("use the contract's field names for $name ($model)", ({ name, fields }) => {
     expect(fields.length).toBeGreaterThan(0);
@@ -39,7 +39,7 @@ describe('the formal protocol models', () => {
     expect(states).toBeGreaterThan(100_000);
   });
 
-  it('satisfy their invariants for an unseen key, and violate them if reserved units are saved as unused', async () => {
+  it('satisfy their invariants for a new key, but not when a fault saves reserved units as unused', async () => {
     const search = (FAULT: string) => searchModel(`${FOLDER}aside.pml`, { FAULT });
     expect((await search('0')).counterexample).toBeUndefined();
     expect((await search('SAVED_WHOLE')).counterexample?.at(-1)).toBe('broken: assert((meter>0))');

@@ -91,7 +91,7 @@ describe('shard failover', () => {
     expect(await asked).toMatchObject({ kind: 'refused' });
   });
 
-  it('skips sidecars that are declared dead, even during startup, when the only replica is replaced', async () => {
+  it('does not wait for dead sidecars when the only replica is replaced, even if they are declared dead during startup', async () => {
     const policy = policyOf(['{name: slots, unit: Concurrency, max: 1}'], '  failureMode: Closed\n');
     const rule = 'RateLimitPolicy/default/test/slots/Concurrency//0';
     const first = await world.start(policy);

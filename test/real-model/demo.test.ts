@@ -89,7 +89,7 @@ describe("with the user's Ollama", () => {
     { name: SMALL_MODEL, size: 4, capabilities: ['completion', 'tools'] },
   ];
 
-  it('the demo picks the smallest local model that calls tools without thinking', async () => {
+  it('the demo picks the smallest local model that supports tool calls and does not use thinking', async () => {
     const large = { name: 'large', size: 9, capabilities: ['completion', 'tools'] };
     const models = [large, ...unfit, { ...large, name: 'small', size: 8 }];
     expect(await findUserModel(await startStub(models))).toBe('small');
@@ -116,7 +116,7 @@ describe('the verdict', () => {
   };
   const [free, governed] = [runOf(180, false), runOf(120, true)];
 
-  it('passes if counts match and only the governed run keeps the file and stays in budget', () => {
+  it('passes if the counts match and the governed run, unlike the ungoverned run, keeps the file and stays in budget', () => {
     expect(isPassed(judge(free, governed))).toBe(true);
   });
 

@@ -79,7 +79,7 @@ describe('20 callers that are denied at the same time', () => {
 describe('a single caller', () => {
   it.for(
     sdks,
-  )('never has to wait for more than one queue position, on any connection: $name', async (sdk) => {
+  )('is never told to wait longer than one refill interval, on any connection: $name', async (sdk) => {
     await startUsedUp(PLACE_MS, 1);
     // An SDK that is slower than the limit is not denied each time.
     const refused = () =>

@@ -16,7 +16,7 @@ const ETCD = readFileSync(new URL('released/1e33acdf/budgets-etcd.jsonl', import
 /** When `away` was last seen. A sidecar is forgotten after a day. */
 const RECORDED_MS = 1_798_549_952_720;
 
-it("an upgrade from 0.3 keeps the usage and write-offs, and writes off a previously registered sidecar's share", async () => {
+it('an upgrade from 0.3 preserves usage and write-offs, and writes off the share of a sidecar registered before the upgrade', async () => {
   vi.setSystemTime(RECORDED_MS + 60_000);
   onTestFinished(() => void vi.useRealTimers());
   const world = new ControlWorld();

@@ -93,7 +93,7 @@ it('a state folder from the released version keeps the 27 unused calls of a 90-c
   expect(await allowedOf(sidecar, 30)).toBe(27);
 });
 
-it('the released version can still write its state folder after top-ups and idle times are added', () => {
+it('a state folder stays writable by the released version after this version saves top-ups and idle times in it', () => {
   const state = temporaryFolder();
   copyFileSync(new URL('released/use.db', import.meta.url), join(state, 'use.db'));
   const load = (): UsageRecord | undefined => {

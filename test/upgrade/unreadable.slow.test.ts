@@ -36,7 +36,7 @@ function startWorld(): ControlWorld {
   return world;
 }
 
-it("a sidecar loads readable policies and keeps an unreadable one's last good version across restarts", async () => {
+it('a sidecar loads readable policies, and keeps the last valid version of an unreadable policy across restarts', async () => {
   const control = await startScripted(denying('a'));
   const options = { ...TOOLS, settings: { state: temporaryFolder() } };
   const first = await startControlled([control.address], options);
@@ -52,7 +52,7 @@ it("a sidecar loads readable policies and keeps an unreadable one's last good ve
   expect(await deniedOf(await startControlled([control.address], options))).toBe('ab');
 });
 
-it('a sidecar denies calls under the last good version of a limit that its owner no longer has', async () => {
+it('a sidecar denies calls when its last valid policy has a limit that the owner no longer has', async () => {
   const control = await startScripted(documentOf('a', budget('old')));
   const sidecar = await startControlled([control.address], TOOLS);
   await control.publish(documentOf('a', budget('new')), [documentOf('a', LATER), denying('b')]);
@@ -64,7 +64,7 @@ it('a sidecar denies calls under the last good version of a limit that its owner
   expect((await call(sidecar)).headers.get('flyball-reason')).toBe('OWNER_MISSING');
 });
 
-it('an owner denies calls under a limit from a policy that it cannot read', async () => {
+it('an owner denies calls under a limit whose policy it cannot read', async () => {
   const control = await startScripted(documentOf('a', budget('old')));
   const sidecar = await startControlled([control.address], TOOLS);
   expect((await call(sidecar)).status).toBe(200);

@@ -72,7 +72,7 @@ it.each([
   expect((await history.query(TOTAL)).map(toCachedShare)).toEqual(['~80 %']);
 });
 
-it('the history in etcd is intact and accepts guessed spend and labels', async () => {
+it('the history in etcd is intact after an upgrade, and accepts labels and spend at guessed prices', async () => {
   const store = createMemoryStore(createClock());
   const lines = readFileSync(released('usage-etcd.jsonl'), 'utf8').trimEnd().split('\n');
   const entries = lines.map((line) => JSON.parse(line) as [key: string, value: string]);

@@ -28,7 +28,7 @@ test.each([
   [10_001, 9_999, '0.1 (0.1 %)', '99.9 %'],
   [12_500, 12_500, '25.0 (25.0 %)', '100.0 %'],
   [9_000, 8_000, '0', '80.0 %'],
-])('rounds against the gateway: %d billed and %d served tokens are shown as overspend %s, utilization %s', (billed, served, ...cells) => {
+])('rounding never favours the gateway: %d billed and %d served tokens are shown as overspend %s, utilization %s', (billed, served, ...cells) => {
   const rows = renderTables([trialOf(billed, served)], YARDSTICK).matchAll(/^\| it +\| +([^|]+) \|$/gm);
 
   expect([...rows].map(([, cell]) => cell)).toEqual(cells);
@@ -44,7 +44,7 @@ test.each([
   expect(brokenPromises([trialOf(billed, 0, promise)], YARDSTICK)).toHaveLength(broken);
 });
 
-test('a run fails if Flyball did not run, but not if a peer is missing', () => {
+test('a benchmark run fails if Flyball was not measured, but not if a peer gateway is missing', () => {
   const trials: Trial[] = [
     { gateway: { name: 'Flyball', promisedCalls: 0 }, kind: 'not run', reason: 'no etcd' },
     { gateway: { name: 'peer' }, kind: 'not run', reason: 'not installed' },
@@ -53,7 +53,7 @@ test('a run fails if Flyball did not run, but not if a peer is missing', () => {
   expect(brokenPromises(trials, YARDSTICK)).toEqual(['Flyball did not run: no etcd']);
 });
 
-test('a run updates only the figures in the generated section', () => {
+test('a benchmark run updates only the generated section of the results page', () => {
   const page = readFileSync(new URL('../../../bench/results.md', import.meta.url), 'utf8');
   const written = withFigures(withFigures(page, 'first figures'), 'second $& figures');
 

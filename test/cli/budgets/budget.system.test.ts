@@ -58,7 +58,7 @@ it("a top-up requires the running process's confirmation code and persists after
   expect(history.out).toMatch(/add +test\/all --agent a +5 Requests +gift.*\n.*undo gift .* 4 Requests/);
 });
 
-it('a governed command cannot top up its own budget through an alias of the state folder', async () => {
+it('a governed command cannot top up its own budget by using another path to the state folder', async () => {
   const provider = await createProvider({});
   onTestFinished(() => provider.close());
   symlinkSync(folder.pathOf('flyball'), folder.pathOf('link'));

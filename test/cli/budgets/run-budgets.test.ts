@@ -57,7 +57,7 @@ it.each([
     recordOf(OWN, { periodEndMs: NOW_MS + DAY_MS }),
     { isListed: true, isKept: true },
   ],
-])('lists, keeps or deletes the budget of %s as appropriate', (_what, record, expected) => {
+])('the budget of %s is listed, kept or deleted as expected', (_what, record, expected) => {
   const folder = createFolder();
   onTestFinished(() => folder.remove());
   inTransaction(folder.path, ({ database }) => database.prepare(UPSERT).run(...toRow(record)));

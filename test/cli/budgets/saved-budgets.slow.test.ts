@@ -132,7 +132,7 @@ describe('a budget of flyball run', () => {
     expect((await first.finished).out).toContain(`again ${LIMIT}`);
   });
 
-  it('is not shown by flyball usage while a process locks its --state DIR, and a hint is printed instead', async () => {
+  it('is replaced by a hint in flyball usage while another process locks the --state folder', async () => {
     folder = createFolder();
     const state = ['--state', folder.pathOf('own')];
     const command = spend(1, 'setInterval(() => {}, 1000);');

@@ -75,7 +75,7 @@ it('a plain HTTP request through a proxy is captured, even after a request to an
   expect(JSON.parse(out)).toEqual([['from the proxy', expect.stringContaining('test/none')]]);
 });
 
-it("a launcher's sitecustomize that chains to the next one is executed only once", async () => {
+it("a launcher's sitecustomize module runs only once, even if it imports the next sitecustomize on the path", async () => {
   const site = folderOf({
     'sitecustomize.py': `import os, sys
 from importlib.machinery import PathFinder
@@ -99,7 +99,7 @@ it('the hooks still load when a launcher prepends its own sitecustomize', async 
   expect([JSON.parse(out), counted]).toEqual([[ANSWER, 'the launcher'], 1]);
 });
 
-it('preserves a Bedrock signature that it cannot recreate, and suggests a fix for edited calls', async () => {
+it('preserves a Bedrock signature when the sidecar cannot re-sign the call, and suggests a fix if the call must be modified', async () => {
   const env = { ...AT_AWS, NODE_EXTRA_CA_CERTS: '$CA' };
   const asRole = { ...env, KEYS_IN_CODE: JSON.stringify(ROLE_KEYS) };
   const lowering = policyOf([
@@ -127,7 +127,7 @@ it('a modified call to Claude on AWS is re-signed', async () => {
   expect([JSON.parse(out), served, usage[0]?.upstream]).toEqual([[ANSWER], 1, 'aws-anthropic']);
 });
 
-it('--capture all governs a native program, tunnels its other calls, and reports a client that rejects the certificate', async () => {
+it("--capture all governs a native program's model calls, tunnels its other traffic, and reports a client that rejects the certificate", async () => {
   const script = `${CURL}; curl -sS https://other.test/a; for _ in 1 2; do ${CURL} --cacert "$OWN_CA"; done`;
   const env = { SSL_CERT_FILE: '$CA', CURL_CA_BUNDLE: '$CA', OWN_CA: '$CA', NO_PROXY: '*' };
   for (const proxy of [{}, { ALL_PROXY: '$PROXY', NO_PROXY: '' }]) {
@@ -187,7 +187,7 @@ httpx.get("https://other.test/v1/chat/completions")`;
   for (const { otherHosts } of [python, curl]) expect(otherHosts).toMatchObject([{ host: 'other.test' }]);
 });
 
-it('socket monitoring lists a program without hooks, and does not misreport a hooked program as a provider client', async () => {
+it('socket monitoring reports the connections of a program without hooks, and no false bypass for a program with hooks', async () => {
   const hold = (port: number) =>
     `s = socket.create_connection(("other.test", ${port})); print(flush=True); sys.stdin.read()`;
   // All hosts share one address. The last connection bypasses an upstream, so its warning ends the wait for a scan.

@@ -261,7 +261,7 @@ it('a call with a ChatGPT sign-in is marked as subscription usage, and its token
   ).not.toContain('SECRET');
 });
 
-it('suggests --capture all for Claude Code on Bedrock or Foundry without a base URL, but not for a Node client of Bedrock', async () => {
+it('suggests --capture all when Claude Code uses Bedrock or Foundry without a base URL, but not when a Node client uses Bedrock', async () => {
   const [claude, signed] = await Promise.all([
     print('', {
       CLAUDE_CODE_USE_FOUNDRY: '1',
@@ -274,7 +274,7 @@ it('suggests --capture all for Claude Code on Bedrock or Foundry without a base 
   expect(signed.err).not.toContain('warning');
 });
 
-it('routes captured calls through a SOCKS proxy, and other hosts too with --capture all', async () => {
+it("sends captured calls through the user's SOCKS proxy, and leaves the proxy setting unchanged with --capture all", async () => {
   const greetings: (number | undefined)[] = [];
   const socks = createServer((socket) =>
     socket.once('data', (bytes: Buffer) => socket.destroy(void greetings.push(bytes[0]))),

@@ -8,7 +8,7 @@ import { startInternet } from './internet.ts';
 
 const CHAT = 'https://api.openai.com/v1/chat/completions';
 
-it('attributes captured calls to the agent on a joined sidecar and reports an unknown host once', async () => {
+it('a joined sidecar attributes captured calls to the agent, and an unknown host is reported once', async () => {
   const internet = await startInternet();
   onTestFinished(internet.close);
   const env = { HTTPS_PROXY: internet.proxyUrl, NODE_EXTRA_CA_CERTS: internet.caFile };

@@ -26,7 +26,7 @@ it.each([
   ['npm exec codex exec hi', 'npm exec codex exec hi -- -c x'],
   ['npm exec codex -- exec hi', 'npm exec codex -- -c x exec hi'],
   ['npm exec -- codex exec hi', 'npm exec -- codex -c x exec hi'],
-])('inserts an option so that it reaches the program started by `%s`', (command, led) => {
+])('inserts an option where the program started by `%s` receives it', (command, led) => {
   const words = command.split(' ');
   expect(withOptions(words, programAt(words) ?? -1, ['-c', 'x']).join(' ')).toBe(led);
 });

@@ -15,7 +15,7 @@ it.each([
   expect(pages.filter((page) => !existsSync(URL.parse(page.replace(/^\(/, '')) ?? ''))).toEqual([]);
 });
 
-it("does not link the user's own paths or pages that are not installed", () => {
+it("does not create links for the user's own paths or for pages that are not installed", () => {
   const text = 'my/docs/guides/recipes.md and docs/guides/my-notes.md';
   expect(linkPages(text, new URL('../../../', import.meta.url))).toBe(text);
 });

@@ -79,7 +79,7 @@ it('an agent cannot lift its stop or find the code in any variable, file or resp
   expect(readdirSync(folder.pathOf('flyball/running'))).toEqual([]);
 });
 
-it('hides the code when output goes to a file, and the stop lasts until the process exits', async () => {
+it('hides the confirmation code when output goes to a file, so a stop cannot be lifted until the process exits', async () => {
   const serving = await startServe(['--policies', folder.pathOf('p.yaml')], env);
   await flyball(['stop', '--everything'], { env });
   const denied = await resume('');

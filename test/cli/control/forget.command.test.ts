@@ -96,7 +96,7 @@ describe('flyball forget', () => {
     expect(end.err).toContain(sentence);
   });
 
-  it('explains which address it needs when no replica responds', async () => {
+  it('explains which address to pass when no replica responds', async () => {
     const { code, err } = await flyball(['forget', 'default/a', '--control', `http://${replica.address}`]);
     expect(code).toBe(125);
     expect(err).toContain(

@@ -62,7 +62,7 @@ describe('doctor findings', () => {
     ).toEqual(['installed-twice', 'sidecar-not-ready', 'operator-not-ready < installed-twice']);
   });
 
-  it('are suppressed only by errors and never cyclically, so exit code 1 is always explained', () => {
+  it('can be suppressed only by an error and never in a cycle, so exit code 1 always has a visible cause', () => {
     for (const [at, { cause, effects }] of CONSEQUENCES.entries()) {
       expect(severityOf(cause), cause).toBe('mistake');
       expect(

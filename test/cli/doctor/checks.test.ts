@@ -516,7 +516,7 @@ describe('the doctor', () => {
     ]);
   });
 
-  it('does not blame a NetworkPolicy when the sidecar is connected, since the network plugin may ignore it', () => {
+  it('does not blame a NetworkPolicy when the sidecar is connected, since the network plugin may not enforce it', () => {
     const pods = [OPERATOR, ETCD, agentPod({ labels: SANDBOX_LABELS })];
     expect(lines({ ...HEALTHY, pods, networkPolicies: [SANDBOX] })).toEqual([]);
   });
@@ -559,7 +559,7 @@ describe('the doctor', () => {
     expect(found.map(({ check }) => check)).toEqual(checks);
   });
 
-  it('checks only the hub in a cluster that runs nothing else', () => {
+  it('runs only the hub checks in a cluster that has only a hub', () => {
     const empty = {
       ...HEALTHY,
       pods: [],
@@ -608,7 +608,7 @@ describe('the doctor', () => {
     expect(lines({ ...HEALTHY, replicas: [missing(600_000), ...HEALTHY.replicas] })).toEqual([]);
   });
 
-  it("measures the age of a status confirmation with the cluster's clock, not the local clock", () => {
+  it("uses the cluster's clock, not the local clock, to measure how long ago a status was confirmed", () => {
     const recent = policies(confirmed('2025-12-31T23:59:00Z'));
     expect(lines({ ...HEALTHY, ...recent, wallMs: NOW_MS + 600_000 })).toEqual([]);
   });

@@ -28,7 +28,7 @@ async function serve(query: HistoryReader['query']): Promise<URL> {
   return new URL(`http://127.0.0.1:${server.port}`);
 }
 
-it('accepts a response from an earlier version that omits guessed spend and cached input', async () => {
+it('accepts a response from an earlier version that omits spend at guessed prices and cached input', async () => {
   const earlier = {
     agent: 'a',
     calls: 1,
@@ -60,7 +60,7 @@ it.each([
   );
 });
 
-it('against an older version without custom key parts, FOCUS export works and other queries report the version', async () => {
+it('when the process is too old to support custom keys, FOCUS export works and other queries report the version mismatch', async () => {
   const names = {
     hourMs: 0,
     namespace: 'n',

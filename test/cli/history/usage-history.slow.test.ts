@@ -156,7 +156,7 @@ describe('flyball serve', () => {
     return { url: served.url, call, kill };
   }
 
-  it('saves automatically, so usage and top show spending after a crash', async () => {
+  it('saves usage automatically, so `flyball usage` and `flyball top` show spending after a crash', async () => {
     const state = folder.pathOf('served');
     const first = await serve(['--state', state]);
     await first.call();
@@ -181,7 +181,7 @@ describe('flyball serve', () => {
   });
 });
 
-it('a corrupt history blocks no calls and is reported by run and usage', async () => {
+it('a corrupt history blocks no calls, and `flyball run` and `flyball usage` both report it', async () => {
   mkdirSync(folder.pathOf('broken/flyball'), { recursive: true });
   folder.write('broken/flyball/usage.db', 'no database, and long enough. '.repeat(20));
   const { code, out, err } = await run('coder', ['lead'], folder.pathOf('broken'));

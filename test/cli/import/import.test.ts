@@ -80,7 +80,7 @@ it("OpenClaw's tool rates apply per agent, and its session limit applies to all 
   expect([await inSession('1'), await inSession('2'), await inSession('3')].at(-1)).toBe(429);
 });
 
-it('the limits of LiteLLM deployments are summed and match both model names, and a wildcard covers other models', async () => {
+it('the limits of LiteLLM deployments are summed and match both the alias and the model name, and a wildcard covers other models', async () => {
   const { chat } = await governedBy(LITELLM);
   const statuses = [];
   for (const model of ['gpt-5-mini', 'gpt-5-mini', 'gpt-5-mini', 'gpt-5-mini', 'gpt-4o', 'gpt-4o'])
@@ -122,7 +122,7 @@ it('imports limits from every section of a LiteLLM config', async () => {
   });
 });
 
-it('warns that a rate too small to be strict is not a hard cap', async () => {
+it('warns that a rate is not a hard cap when it is too small to be enforced strictly', async () => {
   const tiny = await imported('model_list: [{model_name: a, litellm_params: {model: openai/gpt-5, tpm: 1}}]');
   expect(tiny.out).toContain('# This is not a hard cap');
   expect((await imported(LITELLM)).out).not.toContain('not a hard cap');
@@ -196,7 +196,7 @@ it('imports the limit of an alias that contains a space', async () => {
   ]);
 });
 
-it('trims session names and reports any other renaming', async () => {
+it('trims whitespace from session names and reports any other change to a name', async () => {
   const sessions = [' main ', 'my bot'].map((name) => ({ name, tools_per_day: 1 }));
   const { out } = await imported(JSON.stringify({ rate_limits: { sessions } }));
   expect(out).toContain('agents: [main]');

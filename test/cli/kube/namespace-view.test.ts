@@ -21,7 +21,7 @@ async function viewAfter(calls: number): Promise<SidecarView> {
   };
 }
 
-it("aggregates an agent's pods, shows each key once, and reports the number of missing sidecars", async () => {
+it("aggregates an agent's pods, shows each key once, and reports how many sidecars are missing", async () => {
   const view = toNamespaceView('team', await Promise.all([3, 0, 2].map(viewAfter)), 4);
   expect(view.agents).toMatchObject([{ admitted: 5, callsPerSecond: 2 }]);
   expect(view.limits).toMatchObject([{ limit: 'calls', usedPercent: 30 }]);

@@ -64,7 +64,7 @@ describe('flyball mcp wrap', () => {
   it.each([
     ['--join', 'http://127.0.0.1:1'],
     ['--policies', fileURLToPath(new URL('../../../examples/policies/mail.yaml', import.meta.url))],
-  ])('writes only %s when the other setting comes from an environment variable', async (...flag) => {
+  ])('writes only %s to the configuration when the other of --join and --policies is set in the environment', async (...flag) => {
     const file = folderOf({ 'a.json': CAT }).pathOf('a.json');
     const env = { FLYBALL_JOIN: 'http://127.0.0.1:2', FLYBALL_POLICIES: '.' };
     const { err } = await flyball(['mcp', 'wrap', ...flag, file], { env });
@@ -167,7 +167,7 @@ describe('flyball mcp with its own policies, inside a run', () => {
 });
 
 describe('flyball mcp', () => {
-  it('warns that longRunning creates no tasks, and works without a usable PATH', async () => {
+  it('warns that `longRunning` does not create tasks, and starts its server without a usable PATH', async () => {
     const { path } = folderOf({ 'p.yaml': `${MAIL_POLICY}  longRunning: [{tools: [build]}]\n` });
     const end = await flyball(['mcp', '--policies', path, '--', '/bin/sh', '-c', ':'], {
       env: { PATH: path },

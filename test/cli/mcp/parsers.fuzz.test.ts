@@ -15,7 +15,7 @@ const WRAPPER = { command: '/bin/flyball', flags: [] };
 describe('a configuration', () => {
   it.each(
     Object.entries(CONFIGS),
-  )('that is a mutation of %s is either rejected or round-trips unchanged', (file, sample) => {
+  )('mutated from %s is either rejected or round-trips unchanged', (file, sample) => {
     const format = file.endsWith('toml') ? 'toml' : 'json';
     fc.assert(
       fc.property(damaged(fc.constant(sample)), (text) => {
@@ -31,7 +31,7 @@ describe('a configuration', () => {
     );
   });
 
-  it('preserves other settings, even if the client rewrites it while wrapped', () => {
+  it('keeps its other settings, even if the client rewrites the file while its servers are wrapped', () => {
     fc.assert(
       fc.property(fc.array(fc.string()), fc.jsonValue({ maxDepth: 4 }), fc.nat(2), (args, env, indent) => {
         const text = JSON.stringify({ mcpServers: { 'a b': { env, args, command: 'npx' } } });
@@ -61,7 +61,7 @@ describe('readLines', () => {
 });
 
 describe('withoutInnerReturns', () => {
-  it('produces a single line for every reader and changes only carriage returns', () => {
+  it('replaces carriage returns inside a line with spaces and changes no other bytes', () => {
     const bytes = fc.array(fc.constantFrom(0x0d, 0x20, 0x61, 0x85, 0xc3, 0xff));
     fc.assert(
       fc.property(bytes, fc.constantFrom('a\n', '\r\n', ''), (inner, end) => {

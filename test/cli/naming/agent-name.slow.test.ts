@@ -56,7 +56,7 @@ const PATIENT = { timeout: 50_000 };
 
 const kept = (cause: string) => ({ agent: 'python', note: expect.stringContaining(cause) });
 
-it('a script is named after its file, even if the legacy agent name is used later', async () => {
+it("a script's agent is named after its file, even after a later run uses the legacy agent name", async () => {
   const { run } = await machine();
   const first = await run();
   expect(first.out).toBe('review 200\n');
@@ -106,7 +106,7 @@ it('an agent keeps its legacy name if a stop or policy refers to it, or a contro
   expect(await choose()).toMatchObject(kept('the policy default/test'));
 });
 
-it('a script cannot evade a stop issued under its legacy name, standalone or joined', async () => {
+it('a script cannot evade a stop issued under its legacy name, whether it runs standalone or with --join', async () => {
   const { choose, serve, folder, env } = await machine();
   await choose();
   folder.write('policy.yaml', policyOf([limit('{agents: [python]}')]));

@@ -67,7 +67,7 @@ describe('policy file validation', () => {
       },
     ],
     ['!has(call.args.x)', { problems: [{ message: expect.stringContaining('must be quoted') }] }],
-  ])('warns about `when: %s` in an active policy if an older version accepted it, and otherwise rejects it', async (when, expected) => {
+  ])('accepts `when: %s` with a warning only in an active policy that an older version accepted', async (when, expected) => {
     const rest = `  restrictedCalls: [{tools: [send], when: ${when} }]\n`;
     folder = createFolder({ 'a.yaml': policyOf([LIMIT], rest) });
     expect(await createPolicyDirectory(folder.path).load()).toMatchObject(expected);

@@ -50,7 +50,7 @@ it.each<[string, string | undefined, SettingParser<unknown>]>([
   expect(read.kind === 'invalid' && read.problems[0]?.split('; try ')[1]).toBe(fix);
 });
 
-it('an edit may keep an existing pattern that can never match, but may not add a new one', async () => {
+it('a policy edit may keep an existing pattern that never matches, but may not add a new one', async () => {
   const file = join(temporaryFolder(), 'a.yaml');
   writeFileSync(file, withAmount('1', '  restrictedTools: [“old”]\n'));
   const source = withCheckedEdits(createPolicyDirectory(file));

@@ -25,7 +25,7 @@ describe('flyball prices', () => {
     expect(out).toMatch(/^claude-sonnet-4-5 +3\.00 +0\.30 +3\.75 +6\.00 +15\.00$/m);
   });
 
-  it("merges in a file that extends the table, preferring the file's prices", async () => {
+  it("merges a price file that extends the built-in table, preferring the file's prices", async () => {
     const text = JSON.stringify({ extends: 'built-in', date: '2026-12-01', models: MINE });
     // An editor on Windows writes a byte order mark.
     const { out } = await flyball(['prices', '--prices', fileOf('more.json', `\uFEFF${text}`)]);
@@ -59,7 +59,7 @@ describe('flyball prices', () => {
     expect(parse(JSON.stringify(models))).toMatchObject({ ...written, 'house-alias': written[alias] });
   });
 
-  it("prints only the file's prices if it does not extend the table", async () => {
+  it('prints only the prices in a file that does not extend the built-in table', async () => {
     const file = fileOf('all.json', JSON.stringify({ date: '2026-12-01', models: MINE }));
     const { out } = await flyball(['prices', '--prices', file]);
     expect(out.trimEnd().split('\n')).toHaveLength(6);

@@ -27,7 +27,7 @@ flyball approve $id < /dev/null || echo 'no approval without the code'
 flyball approve $id < /run/code; wait $payment
 `;
 
-it('a user service governs terminals and an editor, accepts only the saved code, and uninstalls completely', async () => {
+it('a user service governs terminals and an editor, accepts only the saved confirmation code, and uninstalls completely', async () => {
   const { stdout, stderr } = await runOnLaptop(
     [
       LOG_IN,
@@ -83,7 +83,7 @@ it('the doctor passes a healthy service, and reports an invalid policy or a serv
   );
 });
 
-it('running the recipe again replaces the code', async () => {
+it('running the recipe again replaces the confirmation code', async () => {
   const install = [CONFIGURE, scriptOf('docs/guides/recipes.md#on-linux')];
   const { stdout } = await runOnLaptop([
     LOG_IN,

@@ -8,7 +8,7 @@ import { CHECKOUT, MOCK_URL, runOnLaptop } from './laptop.ts';
 const [WORKFLOW = ''] = readCommands('docs/guides/recipes.md', 'yaml').get('a-ci-job') ?? [];
 const [, install, agent] = parse(WORKFLOW).jobs.agent.steps;
 
-it('the job and the README install Flyball with the command that pack.system.test.ts runs', () => {
+it('the CI job, the quick start and the README use the same install command', () => {
   const [command] = install.run.split('\n');
   expect(scriptOf('docs/start/quick-start.md#install')).toContain(`${command}\n`);
   expect(scriptOf('README.md#flyball')).toContain(`${command}\n`);

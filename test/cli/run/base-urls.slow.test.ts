@@ -34,7 +34,7 @@ async function run(words: string, files: Record<string, string> = {}, env = {}) 
   return { code, err, variables: out.trim(), hosts, isCounted: /anthropic +claude-sonnet-4-5 +1 /.test(err) };
 }
 
-it('a known agent gets no base URL, and its call is counted', async () => {
+it('a known agent gets no base URL variables, and its call is still counted', async () => {
   expect(await run('-- ./claude')).toMatchObject({
     variables: '',
     hosts: ['api.anthropic.com'],
@@ -58,14 +58,14 @@ it('a known agent gets a base URL for a provider that is set with --upstream or 
   });
 });
 
-it('an agent that reads .env sends its key to the gateway set there, and its call is counted', async () => {
+it('an agent that reads .env sends its key to the gateway named in that file, and its call is counted', async () => {
   expect(await run('-- ./agent .env', { '.env': GATEWAY })).toMatchObject({
     hosts: ['gateway.test'],
     isCounted: true,
   });
 });
 
-it('an agent that does not read .env never has its key sent to the gateway set there', async () => {
+it('an agent that does not read .env never has its key sent to the gateway named in that file', async () => {
   expect(await run('-- ./agent', { '.env': GATEWAY })).toMatchObject({
     hosts: ['api.anthropic.com'],
     isCounted: true,
@@ -80,7 +80,7 @@ it('warns about an env file URL that cannot be captured, without printing its pa
   expect(err).not.toContain('SECRET');
 });
 
-it('a known agent with its own proxy setting keeps it and gets base URLs, with an explanation', async () => {
+it('a known agent with a custom proxy setting keeps that setting and gets base URLs, with an explanation', async () => {
   const files = { '.claude/settings.json': '{"env": {"https_proxy": "http://proxy.test"}}' };
   expect(await run('-- ./claude', files)).toMatchObject({
     variables: ALL_SET,
@@ -88,7 +88,7 @@ it('a known agent with its own proxy setting keeps it and gets base URLs, with a
   });
 });
 
-it('an explicitly named host keeps its name even if it also appears in .env', async () => {
+it('a host named with --upstream keeps that name even if it also appears in .env', async () => {
   const { err } = await run('--upstream gw=https://gateway.test -- ./agent .env', { '.env': GATEWAY });
   expect(err).toMatch(/^agent +gw /m);
 });

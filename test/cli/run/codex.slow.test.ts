@@ -98,7 +98,7 @@ describe('Codex, which reads its base URL only from its own configuration', () =
   it.each([
     ['by name', () => ['codex', 'exec']],
     ['by its path', () => [folder.pathOf('codex'), 'exec']],
-  ])('is not redirected when started %s with a ChatGPT account, whose calls the API rejects', async (_, words) => {
+  ])('is not redirected when started %s with a ChatGPT account, because the API would reject its calls', async (_, words) => {
     const end = await run(words(), { LOGIN: 'Logged in using ChatGPT' });
     expect(end.out).toBe('200 false exec\n');
     expect(end.err).toContain('signed in with ChatGPT');
@@ -114,7 +114,7 @@ describe('a package runner', () => {
     expect(readFileSync(folder.pathOf('started'), 'utf8')).toBe(`${command}\n`);
   });
 
-  it("is not invoked to check for a ChatGPT sign-in, which is read from Codex's files", async () => {
+  it("is not invoked to detect a ChatGPT sign-in, because Codex's files are read instead", async () => {
     const home = createFolder({
       'config.toml': `openai_base_url = "${own.openaiBaseUrl}"`,
       'auth.json': CHATGPT,

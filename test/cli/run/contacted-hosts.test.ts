@@ -68,7 +68,7 @@ it('a very long host list is truncated without omitting any bypass', () => {
   );
 });
 
-it('an address is attributed only to the process that resolved it', () => {
+it('a resolved IP address is attributed only to the process that looked it up', () => {
   const { hosts } = read('address 7 ::ffff:203.0.113.7');
   expect(['7', '8'].map((pid) => hosts.isReported(pid, '203.0.113.7'))).toEqual([true, false]);
 });

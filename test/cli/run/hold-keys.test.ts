@@ -147,7 +147,7 @@ it('rejects a key inside a base URL, where a placeholder would corrupt the addre
   });
 });
 
-it('warns once when a placeholder is forwarded to a provider that may not have the key', () => {
+it('warns once when a placeholder is sent to a provider that the stored key is not bound to', () => {
   const { keys, env } = hold({ OPENAI_API_KEY: KEY });
   const warnings: object[] = [];
   const table = openUpstreams(defaultSettings(), PROVIDERS, new Map(), SILENT);

@@ -24,14 +24,14 @@ async function warningsOf(policy: string, more: object = {}, env = {}): Promise<
   );
 }
 
-it('warns only about upstreams that a limit references but the run lacks', async () => {
+it('warns only about upstreams that are referenced by a limit but not configured for the run', async () => {
   const upstreams = new Map([['mail', DEAD_UPSTREAM]]);
   expect(await warningsOf(policyOf([limitAt('mial, mail, "m*", gemini')]), { upstreams })).toMatch(
     /^[^\n]*limits\[0\]\.match\.upstreams contains "mial".*flyball mcp.*did you mean "mail"\?.*\n$/,
   );
 });
 
-it('does not warn about ComputeSeconds if a model server consumes them', async () => {
+it('does not warn about a ComputeSeconds limit if a model server counts towards it', async () => {
   const policy = policyOf(['{name: a, unit: ComputeSeconds, rates: [{limit: 1, window: 1h}]}']);
   const upstreams = new Map([['fast', Object.assign(new URL(DEAD_UPSTREAM), { api: 'vllm' })]]);
   expect(await warningsOf(policy)).toContain('has no effect');
@@ -52,7 +52,7 @@ it.each([
   ['{upstreams: [ollama]}', /openai=ollama\+.*, and add openai to match\.upstreams;/],
   ['{upstreams: [mail]}', /^$/],
   ['{}', /^$/],
-])('with a tool server, treats a ComputeSeconds limit as a model limit only if its match says so: %s', async (match, said) => {
+])('when a tool server is configured, treats a ComputeSeconds limit as a model limit only if its `match` names a model server: %s', async (match, said) => {
   const policy = policyOf([
     `{name: a, match: ${match}, unit: ComputeSeconds, rates: [{limit: 1, window: 1h}]}`,
   ]);
@@ -69,7 +69,7 @@ it.each([
   ],
   ['ollama, openai', /^$/],
   ['vllm', /^$/],
-])('warns only if a ComputeSeconds limit on [%s] misses a model server with a different upstream name', async (names, said) => {
+])('warns about a ComputeSeconds limit on [%s] only if the model server has a different upstream name', async (names, said) => {
   const limit = `{name: a, match: {upstreams: [${names}]}, unit: ComputeSeconds, rates: [{limit: 1, window: 1h}]}`;
   const upstreams = new Map([['openai', Object.assign(new URL(DEAD_UPSTREAM), { api: 'ollama' })]]);
   expect(await warningsOf(policyOf([limit]), { upstreams })).toMatch(said);

@@ -86,7 +86,7 @@ describe('a command whose call is denied', () => {
     expect(JSON.parse(err)).toMatchObject({ usage: [{ refused: 1, wouldRefuse: 0, lastRefusal }] });
   });
 
-  it('has its denial shown by flyball explain after the run ends, with no extra flags', async () => {
+  it('has its denial saved, so flyball explain shows it after the run without extra flags', async () => {
     const words = runWords(folder.pathOf('policy.yaml'), ['--agent', 'coder'], nodeCommand(call(2)));
     const { err } = await flyball(words, { env });
     const id = /flyball explain ([0-9A-Z]{26})/.exec(err)?.[1] ?? '';
@@ -111,7 +111,7 @@ describe('a command whose call is denied', () => {
   });
 });
 
-it('the message for a held call names the limit that it waited for, not the fullest one', async () => {
+it('the message for a held call names the limit that delayed the call, not the most utilized limit', async () => {
   const words = runWords(folder.pathOf('held.yaml'), ['--agent', 'coder'], nodeCommand(call(2)));
   const { err } = await flyball(words, { env });
   expect(err).toMatch(/^flyball: coder waited \d s for test\/calls; flyball explain/m);

@@ -21,7 +21,7 @@ describe('the command', () => {
     expect(end.err).toMatch(/gemini +gemini-4-hydrogen +1 +0 +0 +9 +24 /);
   });
 
-  it('has its Gemini calls governed, unless it is started without the base URL variable', async () => {
+  it('has its Gemini calls governed, unless the command is started without the base URL variable', async () => {
     const script = nodeCommand(`console.log(process.env.GOOGLE_GEMINI_BASE_URL ?? 'Google itself')`);
     const now = await flyball(runWords(policies(), [], script));
     const before = await flyball(
@@ -31,7 +31,7 @@ describe('the command', () => {
     expect(before.out).toBe('Google itself\n');
   });
 
-  it('is not redirected under --base-urls override, and gets a hint, if it is a signed-out Gemini CLI', async () => {
+  it('gets a hint instead of a base URL when it is a signed-out Gemini CLI, even with --base-urls override', async () => {
     const script = '#!/bin/sh\nprintenv GOOGLE_GEMINI_BASE_URL || echo Google itself\n';
     const home = createFolder({ gemini: script });
     chmodSync(home.pathOf('gemini'), 0o755);
@@ -109,7 +109,7 @@ describe('the command', () => {
     expect([end.code, end.out]).toEqual([3, 'ready\ngot it\n']);
   });
 
-  it('makes flyball exit with 128 + the signal number when killed by a signal, as a shell does', async () => {
+  it('makes flyball exit with 128 + the signal number if a signal kills the command, as a shell does', async () => {
     const running = run(`setInterval(() => {}, 1000); console.log('ready');`);
     await running.printed('ready');
     running.process.kill('SIGTERM');
@@ -164,7 +164,7 @@ describe('two concurrent runs', () => {
     expect(provider.meter.total().calls).toBe(2);
   });
 
-  it('each print policy warnings once, whichever ports they use', async () => {
+  it('each print policy warnings once, regardless of the ports they use', async () => {
     folder.write(
       'per-user.yaml',
       policyOf(['{name: r, per: [user], unit: Requests, rates: [{limit: 9, window: 1h}]}']),
@@ -187,7 +187,7 @@ describe('two concurrent runs', () => {
     expect(ends.map(({ err }) => err.match(/warning: /g)?.length)).toEqual([1, 1]);
   });
 
-  it('fail the second run before its command starts if both request the same port', async () => {
+  it('cannot request the same port: the second run fails before its command starts', async () => {
     const first = run(
       `console.log('ready ' + new URL(process.env.FLYBALL_URL).port); setInterval(() => {}, 1000);`,
     );
@@ -210,7 +210,7 @@ describe('the agents of a run', () => {
     expect(end.out).toBe('status 200 26\n');
   });
 
-  it('exclude names invented by the command, which would get fresh buckets', async () => {
+  it('cannot include a name made up by the command, which would otherwise get fresh limits', async () => {
     const end = await run(ASK_AS('made-up'), ['--agent', 'main']).finished;
     expect(end.out).toBe('status 401 26\n');
     expect(provider.meter.total().calls).toBe(0);

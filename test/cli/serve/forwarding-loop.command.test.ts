@@ -7,7 +7,7 @@ import { flyball, startServe } from '../flyball.ts';
 
 const POLICY = { 'p.yaml': policyOf(['{name: calls, unit: Requests, budget: {limit: 9, period: Day}}']) };
 
-it('run can join a sidecar that its base URL already points to, and serve refuses to be its own upstream', async () => {
+it('flyball run can join the sidecar that its base URL points to, and flyball serve refuses to use itself as an upstream', async () => {
   const policies = ['--policies', folderOf(POLICY).path];
   const serve = await startServe(policies);
   onTestFinished(() => void serve.process.kill());

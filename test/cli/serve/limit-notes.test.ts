@@ -57,7 +57,7 @@ it('many distinct tool names do not flood the terminal', () => {
   expect(linesOf(tools, ['later'])).toHaveLength(11);
 });
 
-it('each outcome of a budget note is reported once, and again after the note was withdrawn', () => {
+it('each outcome of a budget note to an agent is reported once, and again after the note is withdrawn', () => {
   const lines: string[] = [];
   const notes = new LimitNotes((line) => lines.push(line), new SavedDecisions(undefined, () => undefined));
   const allowed = { ...DENIED, outcome: 'allow', reason: undefined, tool: '', wallMs: 0 } as const;

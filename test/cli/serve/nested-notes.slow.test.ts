@@ -12,7 +12,7 @@ function budgetOf(name: string, percent: number): string {
   return policyOf([`{name: ${name}, unit: Requests, budget: ${budget}}`]);
 }
 
-it('with nested sidecars, a budget note is repeated only by the sidecar that added it', async () => {
+it('with nested sidecars, a budget note to an agent is repeated only by the sidecar that added it', async () => {
   const provider = await createProvider({ script: WORKER, checksPrefix: true });
   onTestFinished(() => provider.close());
   const folder = createFolder({ 'outer.yaml': budgetOf('outer', 5), 'inner.yaml': budgetOf('inner', 99) });

@@ -51,7 +51,7 @@ describe.each([
   ['run', NONE, {}],
   ['serve', [], { FLYBALL_STATE: 'none' }],
 ] as const)('flyball %s without state', (command, flags, variables) => {
-  it('saves no quarantine, and the printed command lifts it', async () => {
+  it('does not save a quarantine, and prints a command that lifts the quarantine', async () => {
     const user = await createUser(watching('Quarantine'), variables);
     const sidecar = await user.govern(command, [...flags, ...OPEN]);
     expect((await loop(sidecar, 17)).at(-1)?.status).toBe(403);
@@ -113,7 +113,7 @@ it.each([
   ['usage --reset all'],
   ['budget add test/calls 1'],
   ['rename a b'],
-])('flyball %s rejects --state none, which has no state to read', async (line) => {
+])('flyball %s rejects --state none, because there is no state to read', async (line) => {
   const user = await createUser(BUDGET);
   const { code, err } = await user.type(...line.split(' '), ...NONE);
   expect([code, err, user.left()]).toEqual([2, expect.stringContaining('--state ./none'), []]);

@@ -5,7 +5,7 @@ import { createFolder } from '../../folder.ts';
 
 const ADDRESS = 'http://127.0.0.1:1/@coder';
 
-it("finds a run's address when another user has taken its folder name, and ignores folders that others can access", () => {
+it("finds a run's address even if another user has created a folder with the same name, and ignores folders that others can access", () => {
   const { pathOf, remove } = createFolder({});
   onTestFinished(remove);
   const [temp, taken] = [pathOf('.'), pathOf(`flyball-runs-${process.getuid?.()}-taken`)];

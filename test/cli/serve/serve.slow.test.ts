@@ -143,7 +143,7 @@ describe('flyball serve', () => {
     expect(bad.err).toContain("does not serve the agent stranger: add the agent to the sidecar's --agents");
   });
 
-  it('reloads changed policies and logs it', async () => {
+  it('reloads changed policies and logs the reload', async () => {
     const changing = createFolder({ 'p.yaml': LIMITS });
     const started = await startServe(['--policies', changing.path], env);
     running.push(started);

@@ -82,7 +82,7 @@ it('with --shared-state, an agent has one budget, whether it calls through serve
   expect((await usage()).out.match(/^test\/own +coder +\d+/gm)).toEqual([expect.stringMatching(/ 4$/)]);
 });
 
-it('without --shared-state, serve, run and usage each point out that their usage is tracked separately', async () => {
+it('without --shared-state, the serve, run and usage commands each report that usage is tracked separately', async () => {
   const serving = await serve();
   const name = `flyball serve (pid ${serving.process.pid})`;
   const [run, ...shown] = await Promise.all([runTwoCalls(), usage(), usage('--json')]);

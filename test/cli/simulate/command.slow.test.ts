@@ -44,7 +44,7 @@ describe('flyball simulate', () => {
     expect(out).toContain('The agent has no labels, claims or tags');
   });
 
-  it('prints the synthetic agent, with null for events that never occur', async () => {
+  it('prints the results for the synthetic agent, with null for events that never occur', async () => {
     const { code, out } = await flyball([
       'simulate',
       fileOf(POLICY, 'p.yaml'),

@@ -112,7 +112,7 @@ describe('a log replay', () => {
     expect(await deniedBy(policy, log.join(''))).toEqual({ 'default/reviewer': denied, 'b/reviewer': 0 });
   });
 
-  it("applies another namespace's policies to a single-namespace log and reports unmatched policies", async () => {
+  it('ignores policy namespaces when the log has only one namespace, and otherwise reports policies that match no call', async () => {
     const one = calls(5, { tenant: 'b' });
     const two = one + calls(1, { tenant: 'c' }, 20_000);
     expect(await deniedBy(THREE, one)).toEqual({ 'b/reviewer': 2 });
@@ -128,7 +128,7 @@ describe('a log replay', () => {
     expect(await deniedBy(THREE, log)).toEqual({ 'default/first': 0, 'default/later': 1 });
   });
 
-  it('counts a tool call once when a model requests it and the agent then makes it', async () => {
+  it("counts a tool call once when the log has both the model's request and the agent's call", async () => {
     const policy = policyOf([
       '{name: t, match: {tools: [search]}, unit: ToolCalls, budget: {limit: 2, period: Day}}',
     ]);
@@ -233,7 +233,7 @@ it('groups calls by their logged custom key values, and calls without a value sh
   });
 });
 
-it('a replay of a policy keyed on a claim notes that a list claim counts as one value', async () => {
+it('a replay notes that a list-valued claim counts as one value when a policy is keyed on a claim', async () => {
   const log = calls(2, { keys: { 'claim:groups': 'team-a,team-b' } });
   expect(await textOf(policyOf([three('["claim:groups"]')]), log)).toContain('list-valued claim');
   expect(await textOf(THREE, log)).not.toContain('claim');

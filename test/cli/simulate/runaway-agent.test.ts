@@ -73,7 +73,7 @@ describe('a runaway agent', () => {
     expect((await reportOf(limit)).headline).toBe(`A runaway agent ${verdict}`);
   });
 
-  it('is simulated with and without a loop that `anomaly` detects, and rated by the costlier case', async () => {
+  it('is simulated with and without a loop that `anomaly` detects, and the more expensive case is reported', async () => {
     const limit = budget(
       'limit: "200.00", period: Day',
       ', cheaperModels: [{fromSpentPercent: 50, replace: gpt-4o, with: gpt-4o-mini}]',

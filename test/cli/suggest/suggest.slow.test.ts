@@ -87,7 +87,7 @@ function replay(
 describe('the suggested policy', () => {
   it.each([
     1, 2, 3,
-  ])('passes `check` and denies the source traffic in at most 1 % of minutes (seed %d)', async (seed) => {
+  ])('passes `check` and denies the logged traffic in at most 1 % of minutes (seed %d)', async (seed) => {
     const traffic = createTraffic(seed, 9);
     const { code, out } = await suggest(logOf(traffic));
     expect(code).toBe(0);
@@ -103,7 +103,7 @@ describe('the suggested policy', () => {
     }
   });
 
-  it('includes the same policy, its source usage and the simulation result when printed as JSON', async () => {
+  it('is the same in JSON output, which adds the observed usage and the simulation result', async () => {
     const log = logOf(createTraffic(1, 1));
     const [yaml, json] = await Promise.all([suggest(log), suggest(log, ['--json'])]);
     const { policies, observed, prediction, warnings } = JSON.parse(json.out);

@@ -54,7 +54,7 @@ describe('a team member', () => {
     expect([await ask('ann', 'búsqueda', 'b'), await ask('ann', 'sales', 'a')]).toEqual([200, 200]);
   });
 
-  it('must have the required claim and may have 200 groups, and requiring a claim silences the Google issuer warning', async () => {
+  it('must have the claim set by --user-required-claim, which silences the Google issuer warning, and may have 200 groups', async () => {
     const [issuer, iss] = [createIssuer('one'), 'https://accounts.google.com'];
     const keys = await serve((_request, response) => response.end(JSON.stringify({ keys: [issuer.jwk] })));
     const limit = '{name: own, per: ["claim:groups"], unit: Requests, budget: {limit: 1, period: Total}}';
@@ -162,7 +162,7 @@ describe('a team member', () => {
     ).rejects.toThrow();
   });
 
-  it('does not let a web page use its token', async () => {
+  it("is protected against web pages that try to use the member's token", async () => {
     const { base } = await relayOf('hana');
     expect(await statusOf(chat(base, { origin: 'https://site.example' }))).toBe(400);
   });
@@ -188,7 +188,7 @@ describe('the server rejects', () => {
     await expect(team.relay({ token, ca: token })).rejects.toThrow('no certificate found in');
   });
 
-  it('a certificate or key in a binary format, and explains how to convert it', async () => {
+  it('a certificate or key in a binary format, with instructions to convert it', async () => {
     const der = generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'der' });
     team.folder.write('binary', der);
     const [token, binary] = [await team.tokenFile('ida'), team.folder.pathOf('binary')];
@@ -197,7 +197,7 @@ describe('the server rejects', () => {
     );
   });
 
-  it('a key passed instead of a file path, without printing it', async () => {
+  it('a key passed instead of a file path, without printing the key', async () => {
     const key = '-----BEGIN PRIVATE KEY-----\nSECRET\n-----END PRIVATE KEY-----';
     const { code, err } = await flyball(['token', 'ida', '--key', key]);
     expect([code, err]).toEqual([
@@ -207,7 +207,7 @@ describe('the server rejects', () => {
     expect(err).not.toContain('SECRET');
   });
 
-  it('a revoked token immediately, aborts its stream, and accepts the next token in the same run', async () => {
+  it('a revoked token immediately, aborting its stream, but accepts a replacement token in the same run', async () => {
     const { base } = await relayOf('jo');
     const stream = await chat(base, { 'x-provider-fault': 'stall:2' }, { ...CHAT, stream: true });
     team.folder.write('revoked', Buffer.from('\ufeffid-of-jo  # lost laptop\r\n', 'utf16le'));
@@ -322,7 +322,7 @@ describe('a team server with an identity provider behind a private CA', () => {
     expect(await response.text()).toMatch(/"name":"user keys","ok":false,"advisory":true.*--upstream-ca/);
   });
 
-  it('names the team in each warning, and revokes a user with a numeric id by email address', async () => {
+  it('names the group in each limit warning, and can revoke a user by email address when the user id is numeric', async () => {
     const { own, join, readiness } = await startWith('certFile');
     const bob = await join('1042', { email: 'Bob@example.com', groups: ['team-a', 'team-b'] });
     const ann = await join('1043', { email: 'ann@example.com', groups: ['team-c'] });

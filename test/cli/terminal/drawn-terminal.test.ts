@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { DrawnTerminal } from '../../../cli/terminal/drawn-terminal.ts';
 
-it('prints nothing over a command that went full-screen just after the last message', () => {
+it('prints nothing over a command that switched to full-screen mode just after the last message', () => {
   const written: string[] = [];
   const terminal = new DrawnTerminal(
     (text) => written.push(text),

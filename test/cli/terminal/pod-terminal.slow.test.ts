@@ -31,7 +31,7 @@ const SERVE = [
   'off',
 ];
 
-it('a sidecar logs startup and shutdown without usage hints', async () => {
+it('a sidecar in a pod logs startup and shutdown without command-line hints', async () => {
   const running = startFlyball([...SERVE, '--port', '0'], { env: IN_POD });
   await running.said('listening on');
   running.process.kill();

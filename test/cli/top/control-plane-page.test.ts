@@ -226,7 +226,7 @@ describe('the control plane view of top', () => {
     expect(linesOf("$(x)'", 60_000)[0]).toContain("flyball forget 'default/$(x)'\\''' --control");
   });
 
-  it('shows the hint about a disconnected sidecar first, even if a new owner has never seen it', () => {
+  it('shows the hint about a disconnected sidecar first, even if a new owner has never seen that sidecar', () => {
     const missing = [1_000, 60_000].map((missingMs) => ({ ...IDENTITY, name: `s${missingMs}`, missingMs }));
     const view = toControlPlaneView([answer('a', { missing }), answer('b', { missing })]);
     expect(controlPlanePage(view, new URL('http://127.0.0.1:15592/'))[1]).toContain(

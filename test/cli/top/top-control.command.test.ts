@@ -35,7 +35,7 @@ async function untilLent(sidecar: Governed): Promise<void> {
   );
 }
 
-it("shows the limits from all replicas with each sidecar's share, while a sidecar reports the limit's total", async () => {
+it("shows the limits from all replicas with each sidecar's share, while the sidecar's API reports the limit's total", async () => {
   const [first, second] = replicas as [WorldReplica, WorldReplica];
   const sidecar = await startControlled([first.address], { workload: { pod: 'one' } });
   await untilLent(sidecar);

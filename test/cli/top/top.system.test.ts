@@ -83,7 +83,7 @@ describe('flyball top --once', () => {
     });
   });
 
-  it("includes the last minute's calls and tokens, even from before it started", async () => {
+  it("includes the last minute's calls and tokens, even those from before `top` started", async () => {
     for (let i = 0; i < 3; i++)
       await askChat({ openaiBaseUrl: `${governed.url}/@new/openai/v1` }, chatBody({}));
     const { agents } = JSON.parse((await flyball(['top', '--url', governed.url, '--json'])).out);

@@ -38,7 +38,7 @@ describe('rates for a sidecar that does not report last-minute totals', () => {
     expect(ratesAfter(...views).callsPerSecond).toBe(0);
   });
 
-  it('are reset when another process responds', () => {
+  it('are reset when a different sidecar process responds', () => {
     expect(ratesAfter(view(90_000, 900), view(500, 1), view(1_500, 2)).tokensPerMinute).toBe(10);
   });
 });

@@ -41,7 +41,7 @@ test('the usage reported in a response does not change the bill', async () => {
   expect(await readBill(fixture.provider)).toEqual([6 * INPUT_TOKENS, 6 * OUTPUT_TOKENS]);
 });
 
-test('an aborted stream is billed up to the abort and counted as cut', async () => {
+test('an aborted stream is billed up to the abort and counted as interrupted', async () => {
   const options = { headers: { 'x-provider-event-delay-ms': '1', 'x-provider-output-tokens': '100000' } };
   const request = { model: OPENAI_MODEL, messages: MESSAGES, stream: true as const };
   const stream = await fixture.openai.chat.completions.create(request, options);

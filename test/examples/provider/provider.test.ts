@@ -75,7 +75,7 @@ test('closing does not wait for stalled, unfinished or idle connections', async 
   await fixture.provider.close();
 });
 
-test('fails if the port is in use', async () => {
+test('the mock provider fails to start if its port is in use', async () => {
   await expect(createProvider({ port: Number(new URL(fixture.provider.url).port) })).rejects.toMatchObject({
     code: 'EADDRINUSE',
   });

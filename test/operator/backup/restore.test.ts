@@ -113,7 +113,7 @@ describe('a restore', () => {
     expect(verifyAuditLog(await readAuditLog(store))).toMatchObject({ kind: 'unbroken', entries: 2 });
   });
 
-  it("resumes above the sidecars' revisions, even if the same backup is restored again", async () => {
+  it('continues with higher revisions than the sidecars have seen, even if the same backup is restored again', async () => {
     const backup = await save();
     let last = { policies: 1_000_000, owners: 1_000_000_000n };
     for (const _ of [1, 2]) {
@@ -148,7 +148,7 @@ describe('a restore', () => {
   it.each([
     ['the same period', HOUR_MS, { all: 375, 'each ann': 52, 'each bob': 100, 'each eve': 130 }],
     ['the next period', DAY_MS, { all: 375, 'each ann': 38, 'each bob': 38, 'each eve': 60 }],
-  ])("charges the stated amount and the sidecars' possible shares when it runs in %s", async (_, laterMs, expected) => {
+  ])('charges the stated amount and any shares that sidecars may have leased, when the restore runs in %s', async (_, laterMs, expected) => {
     const claim = await put(lost, claimKey(SHARD), '');
     const records = Object.entries({ ann: 20, bob: 95, eve: 130 }).map(
       ([user, used]): UsageRecord => ({
@@ -207,7 +207,7 @@ describe('a restore', () => {
     expect((await readSavedUsage(store, SHARD)).map(({ used }) => used)).toEqual(expected);
   });
 
-  it('restores each call in the usage history once, even from the middle of a compaction', async () => {
+  it('counts each call in the usage history once, even if the backup was taken during a compaction', async () => {
     const intake = new UsageIntake(lost, clock);
     const report = async (seq: number): Promise<void> => {
       const sums = [sumOf(), sumOf({ hourMs: START_MS - HOUR_MS })];

@@ -93,7 +93,7 @@ it('an owner whose etcd lease expires keeps its exact count, even if another rep
   expect(await untilBalanced(owner, CALLS)).toEqual([]);
 });
 
-it("a crashed owner's write-ahead amount scales with usage and appears in the history and a metric", async () => {
+it('the amount written off after an owner crashes is bounded by usage, and appears in the history and a metric', async () => {
   const own = createMemoryStore(clock, world.keys);
   const { other, names } = await startFleet(own);
   const lease = leaseOf(names[0]);

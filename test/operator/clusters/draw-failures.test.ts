@@ -29,7 +29,7 @@ it("ends an outage only when the same shard's lease request succeeds", () => {
   expect(failures.outage(13_000)).toBeUndefined();
 });
 
-it("clears a shard's failures when it moves to another replica, even if it returns", () => {
+it("clears a shard's failures when the shard moves to another replica, even if it later moves back", () => {
   expect(failAt(0, 12).outage(60_000)).toBeUndefined();
   expect(failAt(0, 12, 600).outage(600_000)).toBeUndefined();
 });

@@ -113,7 +113,7 @@ async function restoreWithoutUs(lost: number) {
   return { world, hub, eu, us };
 }
 
-it('a denial explains that the hub leased nothing, and the hub listens for clusters', {
+it('a denial explains that the hub has leased no more units to the cluster', {
   timeout: 600_000,
 }, async () => {
   const world = await createWorld();
@@ -140,7 +140,7 @@ it('a restored hub leases nothing until each cluster has reported, and the total
   await expect.poll(top, PATIENCE).toMatch(new RegExp(`^eu .*/all .* ${meterOf(eu.sidecar)} +0 `, 'm'));
 });
 
-it('a restored hub resumes leasing once a lost cluster is removed from --clusters, and then rejects that cluster', {
+it('a restored hub resumes leasing once a lost cluster is removed from --clusters, and rejects the removed cluster', {
   timeout: 600_000,
 }, async () => {
   const { world, hub, eu, us } = await restoreWithoutUs(0);

@@ -44,7 +44,7 @@ async function startOutage() {
   return { world, publisher, owner, read: async () => (await store.read(OUTAGES_PREFIX)).entries };
 }
 
-it("the publisher sees another replica's outage until it ends, at a cost of two writes", async () => {
+it("the publisher sees another replica's hub outage for its duration, using only two store writes", async () => {
   const { world, publisher, owner, read } = await startOutage();
   const written = await read();
   world.outage = { shards: [7], durationMs: 60_000, problem: 'refused' };

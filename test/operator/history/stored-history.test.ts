@@ -65,7 +65,7 @@ describe('a report', () => {
     expect(await calls()).toBe(JOURNAL_CAPACITY + 1);
   });
 
-  it('waits behind only one report from a flooding namespace, whose backlog is bounded', async () => {
+  it('waits behind at most one report from a namespace that floods the replica', async () => {
     const sums = agents(MAX_REPORT_ROWS);
     for (let at = 0; at < 20; at++)
       intake.enqueue({ namespace: 'flood', instance: `i${at}` }, { seq: 1, sums }, () => undefined);
@@ -144,7 +144,7 @@ describe('a query', () => {
     ]);
   });
 
-  it('returns the hours that start in its span, with a revision that depends only on them', async () => {
+  it('returns the hours that start in its time range, with a revision that changes only when those hours change', async () => {
     const spans = [-2, -1, 0].map((hour) => ({
       fromMs: START_MS + hour * HOUR_MS,
       toMs: START_MS + (hour + 1) * HOUR_MS,

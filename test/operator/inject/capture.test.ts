@@ -72,7 +72,7 @@ it.each<[string, Partial<Container>]>([
     'defined twice',
     { env: [fromOwn('NODE_OPTIONS'), fromOwn('PYTHONPATH'), { name: 'PYTHONPATH', value: '$(PYTHONPATH)' }] },
   ],
-])('preserves user values that are %s, even if the container is copied into a new pod', (_, container) => {
+])('preserves user-set variables that are %s, even if the container is copied into a new pod', (_, container) => {
   const { agent } = inject(podOf('hooks', container));
   for (const each of [agent, inject(podOf('hooks', agent?.container)).agent]) {
     expect(each?.env.NODE_OPTIONS?.split(' ').sort()).toEqual([HOOKS.NODE_OPTIONS, '--title=own']);
@@ -120,7 +120,7 @@ it('in mode `all` with the forward proxy, HTTPS goes to the capture port and HTT
 it.each([
   CA_IN_IMAGE,
   { name: 'ALL_PROXY', value: 'socks5://proxy.corp' },
-])('in mode `all`, a container whose $name would be overridden gets only the hooks, and the status reports it', (variable) => {
+])('in mode `all`, a container gets only the hooks if its $name would be overridden, and the status reports this', (variable) => {
   const { agent, annotations } = inject(podOf('all', { env: [CORPORATE, variable] }));
   expect(agent?.env).toMatchObject({
     ...HOOKS,
@@ -130,7 +130,7 @@ it.each([
   expect(annotations?.[UNGOVERNED]).toMatch(new RegExp(`only calls from Node and Python.*${variable.name}`));
 });
 
-it("the private CA annotation substitutes for the image's CAs", () => {
+it('the private CA annotation is used in place of a CA file inside the image', () => {
   const { agent, warnings } = inject(
     podOf('all', { env: [CA_IN_IMAGE] }, { 'flyball.dev/upstream-ca': 'company' }),
   );

@@ -135,7 +135,7 @@ describe('a provider API key', () => {
     expect(told.FLYBALL_PROVIDER_KEYS).toBe(files);
   });
 
-  it('is not used while its base URL is ambiguous, until the pod specifies one', () => {
+  it('with an ambiguous base URL is not used until the pod specifies the URL', () => {
     const containers = [{}, env({ OPENAI_BASE_URL: 'https://other.example/v1', OPENAI_API_KEY: 'own' })];
     const { told, agents, warnings } = inject(keys('openai=llm/token'), containers);
     expect([told.FLYBALL_PROVIDER_KEYS, agents[1]?.OPENAI_API_KEY]).toEqual(['', 'own']);
@@ -245,7 +245,7 @@ describe('private CAs', () => {
   });
 });
 
-it('a pod cannot lower the maximum body size, which would evade runaway detection', () => {
+it('a pod cannot lower the maximum body size to evade runaway detection', () => {
   const kindWith = (size: string) => decide({ 'flyball.dev/max-body': size }, [{}]).injection.kind;
   expect(kindWith('64MiB')).toBe('injected');
   expect(kindWith('1KiB')).not.toBe('injected');

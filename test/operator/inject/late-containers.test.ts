@@ -53,7 +53,7 @@ it.each<[string, Pod, Partial<Container>]>([
   ["the agent's CAs", podOf({}, trusting('one')), trusting('one')],
   ['capture', podOf({ 'flyball.dev/capture': 'all' }), {}],
   ['the forward proxy', podOf({ 'flyball.dev/forward-proxy': 'true' }), {}],
-])('a container with %s that a later webhook adds is injected like the original containers', (_case, pod, change) => {
+])('a container with %s is injected like the original containers when a later webhook adds it', (_case, pod, change) => {
   const late = { ...DAPRD, ...change };
   const after = injected(withContainer(injected(pod), late));
   expect(normalized(after)).toEqual(normalized(injected(withContainer(pod, late))));
@@ -77,7 +77,7 @@ it('an init container that is added later is governed only if it starts after th
   expect(after?.env).toContainEqual(expect.objectContaining({ name: 'OPENAI_BASE_URL' }));
 });
 
-it('a service mesh proxy, a pod with a hand-written sidecar, and all pods under `skip` are left unchanged', () => {
+it('injection skips a service mesh proxy, a pod with a hand-written sidecar, and any late container when lateContainers is `skip`', () => {
   const pod = injected(podOf({ 'flyball.dev/forward-proxy': 'true' }));
   const byHand = { containers: [DAPRD], initContainers: [{ name: 'flyball', restartPolicy: 'Always' }] };
   expect([

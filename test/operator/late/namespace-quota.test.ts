@@ -13,7 +13,7 @@ it('counts a large entry as several entries, and stops counting a deleted one', 
   expect([quota.usedFraction('a/') < 1, quota.oldestOf('a/')]).toEqual([true, 'a/1']);
 });
 
-it("leaves a namespace some room when others have filled the cluster's quota", () => {
+it("reserves some quota for a namespace when other namespaces have filled the cluster's quota", () => {
   const quota = new NamespaceQuota();
   for (const namespace of ['a', 'b']) fill(quota, namespace, 8_192);
   fill(quota, 'c', 255);

@@ -49,7 +49,7 @@ describe('a store that belongs to one installation', () => {
     expect([peer.health.kind, other.health.kind]).toEqual(['well', 'foreign']);
   });
 
-  it('cannot be claimed by a rejected replica while its owner restores a backup', async () => {
+  it('cannot be claimed by a rejected replica while the owning installation restores a backup', async () => {
     const [owner, other] = [open('a'), open('b')];
     await wait();
     await owner.close();

@@ -106,7 +106,7 @@ describe('a replica', () => {
     expect(a.own.has('publisher')).toBe(true);
   });
 
-  it('leases shares once all replicas support them, and hands no shard to one that does not', async () => {
+  it('leases shares only once all replicas support shares, and hands no shard to a replica without that support', async () => {
     const old = createMemoryStore(clock, keys);
     const entry = { address: 'old:1', healthPort: 2, policies: '', lease: 'of an earlier version' };
     await old.write([], [{ kind: 'put', key: memberKey('old'), value: JSON.stringify(entry) }]);

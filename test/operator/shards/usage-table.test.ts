@@ -47,7 +47,7 @@ describe("a shard's saved usage", () => {
     expect(await own().load(9)).toEqual({ saved: [], isFirst: false });
   });
 
-  it('is handed over only to the next owner, as current usage', async () => {
+  it('is handed over only to the next owner, timestamped with the load time', async () => {
     const [ann, bob, cid] = [recordOf('ann', 3), recordOf('bob', 4, 0), recordOf('cid', 5, 0)];
     const former = own();
     await former.save({ forgotten: [], records: [ann] });
@@ -60,7 +60,7 @@ describe("a shard's saved usage", () => {
     expect(await own().load(9)).toEqual({ saved: [ann], isFirst: false });
   });
 
-  it('can be marked as complete, with no other usage outstanding', async () => {
+  it('can be handed over with no additional usage records', async () => {
     await own().handOver([]);
     expect(await own().load(9)).toEqual({ saved: [], isFirst: false, handedOver: [] });
   });

@@ -44,7 +44,7 @@ it('two live sidecars with one name survive brief disconnections and are reporte
   expect((await replica.view()).namesakes).toEqual([]);
 });
 
-it('a sidecar immediately frees the shares of a dead predecessor with the same name, even if its exit was not observed', async () => {
+it('a new sidecar immediately frees the shares of a dead sidecar with the same name, even if the exit was not observed', async () => {
   for (const [instance, isSeen] of [
     ['first', true],
     ['second', false],

@@ -133,7 +133,7 @@ describe('a sidecar that has exited', () => {
     expect(await expected()).not.toContain('far');
   });
 
-  it('keeps its fallback allowance at a replica until its replacement connects to that replica', async () => {
+  it('is not forgotten by a replica until its replacement connects to that replica', async () => {
     const [missing, next] = [{ ...FAR, lastSeenAtMs: clock.wallMs() }, sidecarOf('next', 'pod', 'here')];
     members.add('b');
     await list('b', missing);

@@ -77,7 +77,7 @@ describe('a sidecar', () => {
     expect(await until(revisions, ([revision]) => revision !== 0)).toEqual([2]);
   });
 
-  it('is recognized immediately if it reconnects while it may have shares, and expires later', async () => {
+  it('is registered immediately if it reconnects while it may still have shares, and expires if it stays disconnected', async () => {
     const { register, registered, clock } = open('a');
     register.add(sidecarOf('one'));
     register.add(sidecarOf('two'));
@@ -165,7 +165,7 @@ it('registers thousands of simultaneous sidecars in a few writes', async () => {
   expect(writes).toBeLessThanOrEqual(2);
 });
 
-it('sidecars cannot pick instance ids that make one entry too large to write', async () => {
+it('sidecars cannot choose instance ids that make a register entry too large to write', async () => {
   const { register, registered } = open('a');
   const chosen = Array.from({ length: 30_000 }, (_, i) => `run ${i}`).filter(
     (run) => hashString(run) % 64 === 0,
@@ -179,7 +179,7 @@ it('sidecars cannot pick instance ids that make one entry too large to write', a
   );
 });
 
-it("a departed replica's register is deleted after ten minutes", async () => {
+it("a departed replica's list of registered sidecars is deleted after ten minutes", async () => {
   const { register } = open('gone');
   register.add(sidecarOf('one'));
   await until(known, (found) => found.length === 1);

@@ -169,7 +169,7 @@ it.each([
   );
 });
 
-it('actions after a restore take precedence within their permissions, including an early resume', async () => {
+it('actions after a restore override recovered stops if the user has permission, even a resume issued before the stop is recovered', async () => {
   const lost = await Plane.start();
   await lost.act(stop('again'));
   const backup = await lost.backup();
@@ -196,7 +196,7 @@ it('a recovered stop survives a second restore of the same backup, and an expire
   expect(await second.agents()).toEqual(['a', 'b']);
 });
 
-it('a sidecar cannot forge or lift a stop, and its stop list is ignored a day after the restore', async () => {
+it('a sidecar cannot forge or lift a stop, and a stop list reported a day after the restore is ignored', async () => {
   const lost = await Plane.start();
   await lost.act(stop('kept'));
   const backup = await lost.backup();

@@ -63,7 +63,7 @@ it('a stop on a label applies to the sidecars that have it', async () => {
   await untilStatus(research, 200);
 });
 
-it('a stop issued at one replica applies to every sidecar in its namespace until it is lifted at another', async () => {
+it('a stop issued through one replica applies to every sidecar in the namespace until it is lifted through another replica', async () => {
   const [first, second] = [await world.start(POLICY), await world.start(POLICY)];
   const stopped = await startControlled([second.address], { workload: { tenant: 'a', pod: 'a' } });
   const other = await startControlled([second.address], { workload: { tenant: 'b', pod: 'b' } });
@@ -149,7 +149,7 @@ it('concurrent actions do not overwrite each other, up to the maximum number of 
   expect(await one.act(actionOf({}))).toBe('done');
 });
 
-it("a namespace admin can lift a quarantine stored by an older version, but cannot lift or replace that version's stops", async () => {
+it('a namespace admin can lift a quarantine stored by an older version, but cannot lift or replace other stops from that version', async () => {
   const keys = new MemoryKeys();
   const [agent, runaway] = [
     { namespace: 'a', agent: 'x' },

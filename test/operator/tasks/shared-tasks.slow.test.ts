@@ -47,7 +47,7 @@ test("an agent's pods share a task, which outlives the pod and the replica that 
 test.each([
   'cancelled',
   'failed',
-])('a task that another pod marked %s keeps that state when the tool responds', async (status) => {
+])('a task that another pod has marked as %s keeps that state when the tool responds', async (status) => {
   const { world, tool, startPod } = await startCluster();
   const [a, b] = [await startPod('a'), await startPod('b')];
   const { task } = await a.submit();
@@ -65,7 +65,7 @@ test.each([
   await a.idle();
 });
 
-test('a result that is too large for etcd is served only by its worker, and other pods return 410', async () => {
+test('a result that is too large for etcd is served only by the pod that ran the task, and other pods return 410', async () => {
   const { tool, startPod } = await startCluster();
   const [a, b] = [await startPod('a'), await startPod('b')];
   const { task } = await a.submit();
@@ -109,7 +109,7 @@ test('a running task is stored through another replica when its original replica
   expect((await ended(task)).result?.body).toBe('done');
 });
 
-test('during a control plane outage, the sidecar that ran a tool reports that it has responded', async () => {
+test('during a control plane outage, the sidecar that ran a task still reports that the tool has responded', async () => {
   const { replica, tool, startPod } = await startCluster();
   const { submit, get, sidecar } = await startPod('a');
   const { task } = await submit();
@@ -135,7 +135,7 @@ test('during a control plane outage, the sidecar that ran a tool reports that it
   });
 });
 
-test('a task cancelled during a control plane outage does not report a response', async () => {
+test('a task cancelled during a control plane outage is reported as ended, not as having a tool response', async () => {
   const { replica, tool, startPod } = await startCluster();
   const { submit, get, cancel } = await startPod('a');
   const { task } = await submit();

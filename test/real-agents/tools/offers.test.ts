@@ -15,13 +15,13 @@ const TOOLS = readRecordedTools().map((tool) => ({
 }));
 const RECOGNIZED = TOOLS.filter(({ isNamed, parameters }) => isNamed || parameters.length > 0);
 
-it('every agent that can delete a file offers a tool that is recognized', () => {
+it('every agent that can delete files offers a tool that Flyball recognizes', () => {
   const agents = [...CAPTURED_PACKAGES.filter(({ removals }) => removals.length > 0), ...TOOL_PACKAGES];
   const covered = new Set(RECOGNIZED.flatMap(({ clients }) => clients));
   expect(agents.map(({ name }) => name).filter((name) => !covered.has(name))).toEqual([]);
 });
 
-it('every schema is read completely', () => {
+it('every tool schema is parsed completely', () => {
   expect(TOOLS.filter(({ isComplete }) => !isComplete).map(({ names }) => names)).toEqual([]);
 });
 

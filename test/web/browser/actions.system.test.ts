@@ -20,7 +20,7 @@ const stopped = ({ source }: Stage) => source.activeStops().flatMap(({ target })
 const extras = ({ source }: Stage) => source.budgets.map(({ result }) => 'extra' in result && result.extra);
 
 describe('using only the keyboard', () => {
-  it('a user can approve, resume and undo both', async () => {
+  it('a user can approve a request, resume an agent, and undo both actions', async () => {
     const stage = await open(busyScene());
     const { page } = stage;
     await stage.visit();
@@ -44,7 +44,7 @@ describe('using only the keyboard', () => {
     expect(await focused(page)).not.toBe('nothing');
   });
 
-  it('a user can deny, stop an agent for an hour, and find both in Activity', async () => {
+  it('a user can deny a request, stop an agent for an hour, and find both actions in Activity', async () => {
     const stage = await open(busyScene());
     const { page, source } = stage;
     await stage.visit();

@@ -133,7 +133,7 @@ it('keeps showing figures that cannot be refreshed, marked as stale', async () =
   await shows(page.locator('.live'), 'Live');
 });
 
-it('10,000 agents need three routes with small responses and no per-row requests', async () => {
+it('with 10,000 agents, the UI uses three routes with small responses and makes no per-row requests', async () => {
   const stage = await open(crowdScene());
   const { page, requests } = stage;
   const overview = page.waitForResponse('**/overview?*');

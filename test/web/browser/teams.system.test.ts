@@ -15,7 +15,7 @@ const POLICY = policyOf([
 ]);
 const MARKUP = '<img src=x onerror=alert(1)>';
 
-it("a key part's tab shows each value as text, with its amount", async () => {
+it('the tab for a custom key shows each value as plain text, with its amount', async () => {
   const [provider, browser] = await Promise.all([createProvider(), startChromium()]);
   const folder = folderOf({ 'policy.yaml': POLICY });
   const ports = ['--port', '0', '--health-port', '0', '--page-port', '0'];

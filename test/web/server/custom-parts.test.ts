@@ -8,7 +8,7 @@ import type { RowsReply } from '../../../core/page/page-api.ts';
 import { DAY, NOW } from '../../core/page/samples.ts';
 import { startPage, sumOf } from './page-world.ts';
 
-it('each value of a key part has one row, regardless of other key parts', async () => {
+it('grouping by one custom key gives one row per value, regardless of other custom keys', async () => {
   const spent = (micros: number, values: CustomValues, atMs = NOW) =>
     sumOf('coder', micros, atMs, toColumns(values));
   const sums = [NOW, NOW - DAY].flatMap((atMs) => [
@@ -22,7 +22,7 @@ it('each value of a key part has one row, regardless of other key parts', async 
   expect(await monthsBy('label:site')).toEqual(['x 2000', 'y 400', 'unknown 30', '(others) 4']);
 });
 
-it('a viewer gets the key parts of cluster policies and of their own namespaces', async () => {
+it('a viewer sees the custom keys of cluster policies and of policies in their own namespaces', async () => {
   const { as } = await startPage({
     policies: [
       { namespace: undefined, customParts: ['label:team'] },

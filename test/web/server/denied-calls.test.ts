@@ -50,7 +50,7 @@ it('shows the denial count of a denied tool', async () => {
   ]);
 });
 
-it("an agent's view lists its own limits, then shared ones, and omits limits that may not apply to it", async () => {
+it("an agent's view lists the agent's own limits before shared limits, and omits limits that may not apply to the agent", async () => {
   const shared = (limit: string, given = {}) => budgetOf('', '1.00', { limit, key: {}, ...given });
   const { as } = await startPage({
     agents: [agentOf('x'), agentOf('y')],

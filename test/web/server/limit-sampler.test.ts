@@ -78,7 +78,7 @@ it('does not count the reservation of an open call as spending', () => {
   expect(pace()).toBe(10);
 });
 
-it('counts a new key from zero, but not what was spent before sampling began', () => {
+it('counts all spending of a new key, but ignores spending from before sampling began', () => {
   const [fresh, resumed] = [createBudget(), createBudget()];
   resumed.spend(60_000, 0);
   for (const { sampler } of [fresh, resumed]) sampler.start();
@@ -149,7 +149,7 @@ it('leaves no timer behind if it is stopped during a sample', async () => {
   expect([listed.length, vi.getTimerCount()]).toEqual([KEYS_OF_STEP, 0]);
 });
 
-it('leaves no timer behind', () => {
+it('leaves no timer running after it is stopped', () => {
   createCalmBudget().sampler.stop();
   expect(vi.getTimerCount()).toBe(0);
 });

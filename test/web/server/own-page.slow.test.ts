@@ -66,7 +66,7 @@ async function startOwn(policies: string, parts: GovernedOptions['parts'] = {}) 
   return { ...governed, port, page, openai, anthropic, call, line, activity };
 }
 
-it("totals match the provider's in every grouping; no prompt, key or non-approval argument leaks", async () => {
+it("totals match the provider's in every grouping, and no prompt, key or tool argument leaks outside approval requests", async () => {
   // Usage is requested for OpenAI streams only under a token or dollar limit.
   const dollars = '{name: spend, unit: USD, rates: [{limit: 1000, window: 1h}]}';
   const own = await startOwn(payments([dollars], '  restrictedTools: [wipe]\n'));
@@ -228,7 +228,7 @@ it('wrong codes do not lock the user out, and actions are disabled without a ter
   expect(await Promise.all(others)).toEqual([403, 200]);
 });
 
-it('the first page load includes an earlier runaway in the forecast, and an idle limit keeps its key parts', async () => {
+it('the first page load includes an earlier runaway in the forecast, and shows the `per` fields of an idle limit', async () => {
   const idle = '{name: idle, unit: ToolCalls, per: [agent], rates: [{limit: 5, window: 1h}]}';
   const day = `{name: day, unit: Requests, per: [agent], budget: {limit: 8, period: Day, timeZone: ${ZONE}}}`;
   const { page, call } = await startOwn(policyOf([day, idle]));

@@ -65,7 +65,7 @@ describe('totals', () => {
     expect([berlin.hours[0], berlin.hours[15], berlin.month.days.at(-1)]).toEqual([10, 1, 11]);
   });
 
-  it('are computed once a second, and for a past day only when it changes', async () => {
+  it('are computed once a second, but a past day is recomputed only when its data changes', async () => {
     const all = sums();
     const { root, world, clock } = await startPage({}, all);
     const poll = async () => {
@@ -327,7 +327,7 @@ describe('actions', () => {
     );
   });
 
-  it('a verdict does not apply to requests for the same budget that were not shown in its row', async () => {
+  it('a verdict on a row does not apply to other requests for the same budget that the row did not show', async () => {
     const { budget } = requestOf('x');
     const ask = (id: string, namespace: string, agent: string) =>
       requestOf(agent, { id, namespace, policy: '/all', ...(budget && { budget }) });
@@ -342,7 +342,7 @@ describe('actions', () => {
     expect(await Promise.all(views.map(answered))).toEqual(['12', '123', '1234']);
   });
 
-  it('stops never replace each other, undo lifts no later stop, and undoing a resume restores it', async () => {
+  it('a duplicate stop is rejected, undoing a resume restores the stop, and undoing an old stop does not lift a later one', async () => {
     const { root, as, clock, world } = await startPage();
     const first = await as('ann').stop('a', 'x');
     expect(await root.stop('a', 'x')).toEqual({
@@ -454,7 +454,7 @@ describe('requests', () => {
     expect([acts.stops, acts.answers]).toEqual([[], []]);
   });
 
-  it('get 304 for unchanged data, and a same-origin content security policy', async () => {
+  it('get a same-origin content security policy, and 304 for unchanged data', async () => {
     const { root } = await startPage();
     const get = (etag: string) =>
       fetch(root.url('rows'), { headers: { viewer: 'root', 'if-none-match': etag } });
@@ -485,7 +485,7 @@ describe('requests', () => {
       expect(await root.send(view)).toMatchObject({ acts: [{ at: '2026-12-14T14:30:00.000Z' }] });
   });
 
-  it('get the error of a failing source, which is not cached', async () => {
+  it('get an uncached error when the data source fails', async () => {
     const { root, source } = await startPage();
     const { state } = source;
     source.state = () => Promise.reject(new Problem('UNAVAILABLE', 'etcd does not answer'));

@@ -60,7 +60,7 @@ it.each([
   [{ annotations: { 'flyball.dev/provider-keys': 'openai=llm' } }, {}, 'flyball.dev/provider-keys'],
   [{ annotations: { 'flyball.dev/upstreams': 'mail=http://mail' } }, {}, 'flyball.dev/upstreams'],
   [{}, { ownerReferences: [{ kind: 'Rollout', name: 'review', controller: true }] }, 'restart it manually'],
-])('lists but does not restart a workload that a restart would break: %j %j', (ofPod, ofController, why) => {
+])('lists a workload without restarting it if a restart would break it: %j %j', (ofPod, ofController, why) => {
   const pod = agentPod();
   const ownerReferences = [{ kind: 'ReplicaSet', name: 'review', controller: true }];
   const metadata = { name: 'review', namespace: 'agents', ...ofController };

@@ -4,7 +4,7 @@ import { AdminRequests } from '../../../../operator/kube/admin/admin-requests.ts
 import type { ApiRequest } from '../../../../operator/kube/api/api-connection.ts';
 import { SILENT } from '../../../silent-log.ts';
 
-it('old requests are read in small pages, because each may be a megabyte, and are all deleted', async () => {
+it('old requests are all deleted, and are listed in small pages because each may be a megabyte', async () => {
   const stored = Array.from({ length: 100 }, (_, at) => ({
     metadata: { name: `usage-${at}`, creationTimestamp: '2020-01-01T00:00:00Z' },
   }));

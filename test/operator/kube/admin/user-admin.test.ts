@@ -67,7 +67,7 @@ it("returns only the usage and agents of the user's namespace, regardless of the
     await expect(ann.usage({ ...query, where: { namespace } })).rejects.toThrow('may not view');
 });
 
-it('lets a user find and change only their own budgets, and records changes under their own name and action ids', async () => {
+it('lets a user find and change only their own budgets, records who made each change, and rejects reused action ids', async () => {
   await untilDone(whole, topUp('secret', 'ticket-1'));
   await expect(ann.changeBudget(topUp('secret', 'other'))).rejects.toThrow('may not make changes');
   for (const id of ['ticket-1', 'approval-0123456789'])
@@ -78,7 +78,7 @@ it('lets a user find and change only their own budgets, and records changes unde
   expect([found.buckets.length, JSON.stringify(found).includes('secret')]).toEqual([1, false]);
 });
 
-it('finds a limit by its short name within the namespaces that the user can read or specifies', async () => {
+it('finds a limit by its short name, searching only the specified namespace or those that the user can read', async () => {
   const namespacesOf = async (admin: ReplicaAdmin, limit: string) =>
     (await admin.findBudgets({ limit, key: {} })).buckets
       .map(({ ruleId }) => ruleId.split('/')[1])
@@ -96,7 +96,7 @@ it("shows a multi-namespace stop only if it covers the user's namespace and name
     expect(stops.map(({ target }) => target)).toEqual([{}, { tool: 'pay' }]);
 });
 
-it("limits stops to the user's namespace and bounds the length of their text", async () => {
+it("restricts stops to the user's namespace and limits the length of their text fields", async () => {
   for (const target of [{}, { namespace: '*' }, { namespace: '?' }, { namespace: 'secret' }])
     await expect(ann.stop(actionOf(target))).rejects.toThrow('may not make changes');
   await expect(ann.stop(actionOf({ namespace: 'a', tool: 'x'.repeat(257) }))).rejects.toThrow('at most 256');

@@ -80,7 +80,7 @@ describe("the annotation that records a policy's author", () => {
     expect(read(undefined)).toBeUndefined();
   });
 
-  it('applies to a policy with a generated name, but not to one with another prefix', async () => {
+  it('applies to a policy with a generated name, unless the generateName prefix differs', async () => {
     const metadata = { generateName: 'trial-', namespace: 'agents' };
     const { patch = [] } = await admit({ operation: 'CREATE', object: { ...policy(1), metadata } });
     const stored = { ...metadata, name: 'trial-x7k2p', generation: 1, annotations: patch[0]?.value };
@@ -118,7 +118,7 @@ describe('a policy', () => {
     );
   });
 
-  it('that only older versions accepted is rejected when new, but kept if already stored', async () => {
+  it('that is valid only in older versions is rejected on creation, but kept if already stored', async () => {
     const budget = { limit: 5, period: 'Day', timeZone: 'PST' };
     const outdated = { ...policy(1), spec: { limits: [{ name: 'calls', unit: 'Requests', budget }] } };
     expect((await admit({ operation: 'CREATE', object: outdated })).problem).toContain('timeZone = "PST"');

@@ -41,7 +41,7 @@ it('evicts the oldest incomplete body, even if it is still sending', async () =>
   await refused;
 });
 
-it('never evicts a request in progress, and lets a request that does not fit retry', async () => {
+it('never evicts a request that is being processed, and asks for a retry when a new request does not fit', async () => {
   const room = new RequestMemory();
   let finish = (): void => undefined;
   const answered = new Promise<void>((resolve) => {

@@ -234,7 +234,7 @@ describe('a namespace admin', () => {
   it.each([
     'root',
     'forwarding',
-  ])('cannot lift or shorten a stop issued by %s, although its author can', async (user) => {
+  ])("cannot lift or shorten a stop issued by %s, although the stop's author can", async (user) => {
     const target = `--agent of-${user} -n team-a`;
     await outputOf(user, `stop ${target}`);
     await expectRefusal('certificate', `resume ${target}`, 'requires cluster-wide permissions');
@@ -242,7 +242,7 @@ describe('a namespace admin', () => {
     expect(await outputOf(user, `resume ${target}`)).toContain('lifted the stop on');
   });
 
-  it("can decide the namespace's approval requests unless they are already decided", async () => {
+  it("can approve or deny the namespace's approval requests unless they are already decided", async () => {
     const clock = createClock();
     const store = createEtcdStore({ address: { urls: [etcd.url] }, clock });
     const keeper = new ApprovalKeeper({

@@ -94,7 +94,7 @@ describe('an operator with a kubeconfig', () => {
     expect(await whoIs(await open(kubeconfig, 'admin'))).toBe('admin');
   });
 
-  it('resolves a name from the first of several files', async () => {
+  it("uses the first file's entry when several files define the same name", async () => {
     const first = write({ token: provider.tokenOf('ann@example.com') }, { clusters: [] }, 'first');
     expect(await whoIs(await open(`${first}:${write({ token: server.token })}`))).toBe('ann@example.com');
   });

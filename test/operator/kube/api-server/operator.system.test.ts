@@ -160,7 +160,7 @@ describe('an operator', () => {
     expect(await until(statusOf, isNew)).toMatchObject({ targets: { pods: 0 } });
   });
 
-  it('confirms the status, and lists the confirmation time and the most utilized limit', async () => {
+  it("confirms a policy's status, so kubectl get shows the confirmation time and the most utilized limit", async () => {
     const status = await until(statusOf, ({ fullestLimit }) => fullestLimit !== undefined);
     expect(status).toMatchObject({ observedGeneration: 2, fullestLimit: { name: 'calls', usedPercent: 0 } });
     expect(server.kubectl('get', 'frlp', '-n', 'agents')).toMatch(
@@ -314,7 +314,7 @@ describe('an operator', () => {
     expect([before.length, watches()]).toEqual([2, before]);
   });
 
-  it('reports a policy as enforced only once the sidecar has applied the label that the policy selects', async () => {
+  it("reports a policy as enforced only after the sidecar has applied the label in the policy's selector", async () => {
     const quarantine = await createQuarantine();
     await quarantine('NoPods');
     const sidecar = await connect(await runForTest('slow'), 'slow', { followsLabels: true });
@@ -345,7 +345,7 @@ describe('an operator', () => {
     expect(sidecar.heard.map((message) => message.case)).not.toContain('labels');
   });
 
-  it('sends a placeholder policy alongside one with custom keys, and reports a sidecar that cannot read the real one', async () => {
+  it('sends a placeholder policy with each policy that uses custom keys, and reports sidecars too old to read custom keys', async () => {
     const teams = await create('ClusterRateLimitPolicy', 'teams', {
       limits: [{ name: 'calls', per: ['label:team'], unit: 'Concurrency', max: 1 }],
     });

@@ -105,7 +105,7 @@ afterEach(() => Promise.all(open.splice(0).map((each) => each.close())));
 afterAll(() => Promise.all([a?.stop(), b?.stop(), etcd?.stop()]));
 
 describe('two clusters on one etcd', () => {
-  it('do not share keys: the second is refused with the reason, until it has its own prefix', async () => {
+  it('do not share keys: the second cluster is refused with an explanation until it has its own prefix', async () => {
     const first = await start(a, 'a-old', '/flyball/');
     await recorded('/flyball/', 'a');
     await first.close();
@@ -139,7 +139,7 @@ describe('two clusters on one etcd', () => {
     expect(await (await start(a, 'a-new', '/moved/')).isReady()).toBe(false);
   });
 
-  it('leave keys written by an earlier version to the cluster that runs that version', async () => {
+  it('cannot take over keys that an earlier version in the other cluster is using', async () => {
     const member = { kind: 'put', key: memberKey('a-old'), value: '{"address":"a:1"}' } as const;
     await storeAt('/earlier/').write([], [member]);
     expect((await start(b, 'b-new', '/earlier/')).logged).toEqual([expect.stringContaining('replica a-old')]);

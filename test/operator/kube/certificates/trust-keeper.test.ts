@@ -78,7 +78,7 @@ describe("a replica's trust material", () => {
     expect([api.requests.filter(({ method }) => method !== 'GET'), warnings]).toEqual([[], []]);
   });
 
-  it('fills an empty webhook caBundle immediately, and overwrites a foreign one after a minute', async () => {
+  it('is written to an empty webhook caBundle immediately, and replaces a foreign caBundle after a minute', async () => {
     const written = api.at(WEBHOOKS)?.webhooks;
     api.put(WEBHOOKS, { webhooks: [{ name: 'a' }] });
     await keeper.reconcile();
@@ -91,7 +91,7 @@ describe("a replica's trust material", () => {
     expect(api.at(WEBHOOKS)?.webhooks).toEqual(written);
   });
 
-  it('is also owned by the StatefulSet if running etcd members need it', async () => {
+  it('lists the etcd StatefulSet as an additional owner of the etcd Secret while members are running', async () => {
     const ownerReferences = [{ kind: 'StatefulSet', name: 'flyball-etcd', uid: 'set', controller: true }];
     api.put('/api/v1/namespaces/flyball/pods/flyball-etcd-0', { metadata: { ownerReferences } });
     await keeper.reconcile();

@@ -156,7 +156,7 @@ describe('the API server', () => {
     expect(reviews).toEqual({ tokens: 0, rights: 0 });
   });
 
-  it('is queried for only two invalid tokens a second, while signed-in users keep access', async () => {
+  it('is queried for at most two invalid tokens a second, while signed-in users keep access', async () => {
     await see('token-of-ann');
     const link = await makeLink();
     for (let second = 0; second < 60; second++) {
@@ -238,7 +238,7 @@ describe('a cookie', () => {
     });
   });
 
-  it("takes precedence over a proxy's token if it came from a link, until the link expires", async () => {
+  it("from a link takes precedence over a proxy's token until the link expires", async () => {
     const cookie = await cookieOf(await makeLink({ namespaces: ['b'] }));
     const request = requestWith({ cookie, authorization: 'Bearer token-of-ann' });
     expect(await page.access.viewer(request)).toMatchObject({ reads: new Set(['b']) });

@@ -104,7 +104,7 @@ it('CallsPastSidecar survives a publisher failover and clears automatically', as
   await expect.poll(condition, PATIENCE).toMatch(/^True Enforced/);
 });
 
-it('a pod counts as unused until its first call', async () => {
+it("a pod's sidecar is reported as unused until its first call", async () => {
   const { first } = await startWorld();
   const sidecar = await startControlled([first.address], { settings: createPodState().settings, workload });
   await expect.poll(() => trafficAt(first), PATIENCE).toMatchObject([{ unusedSinceMs: 5 }]);

@@ -28,7 +28,7 @@ function review({ body }: ApiRequest): Resource {
 }
 
 describe('pod identity', () => {
-  it('is verified once per token, 50 at a time, when 2,000 connect together', async () => {
+  it('is verified once per token, 50 at a time, when 2,000 sidecars connect concurrently', async () => {
     let asked = 0;
     let most = 0;
     let all = 0;

@@ -156,7 +156,7 @@ it('the status suggests restarting a pod that started during an outage, and stil
   });
 });
 
-it('a pod without a sidecar counts until it has stopped, because it can call during its grace period', () => {
+it('a terminating pod without a sidecar counts as running, because it can make calls during its grace period', () => {
   const ending = pod('agents/x', KEY, { deletionTimestamp: '2026-01-01T00:00:00Z' });
   expect(readAgentPod({ ...ending, status: { phase: 'Running' } }).isRunning).toBe(true);
   expect(readAgentPod({ ...ending, status: { phase: 'Failed' } }).isRunning).toBe(false);

@@ -74,7 +74,7 @@ describe('a name that matches nothing in the cluster', () => {
     expect(warnings.find(policyWith(limit)).names).toEqual([expect.stringMatching(expected)]);
   });
 
-  it('gets a warning when it appears in a stop, or when only the selector excludes the agent', () => {
+  it("gets a warning when it appears in a stop, or names an agent that the policy's selector excludes", () => {
     expect(warnings.find(policyWith({}, { stops: [{ agent: 'boat' }] })).names).toHaveLength(1);
     const selector = { matchLabels: { app: 'job' } };
     expect(warnings.find(policyWith({ match: { agents: ['bot'] } }, { selector })).names).toHaveLength(1);

@@ -46,12 +46,12 @@ const CODER = { app: 'coder' };
 const STOPPED = { ...CODER, stopped: 'true' };
 
 describe('a sidecar that receives label updates', () => {
-  it('is counted as not enforcing only the policies with selectors, until it reports its labels', () => {
+  it('counts as not enforcing policies with selectors until it reports its labels, with no effect on other policies', () => {
     const pod = podOf(CODER, [NEW]);
     expect([lacksLabels(policyFor(CODER), pod), lacksLabels(policyFor({}), pod)]).toEqual([true, false]);
   });
 
-  it('is counted as not enforcing only the policies that select a new label, until it reports the label', () => {
+  it('counts as not enforcing policies that select a new label until it reports that label, with no effect on other policies', () => {
     const known = new SidecarLabels();
     podOf(CODER, [reportOf(CODER)], known);
     const pod = podOf(STOPPED, [reportOf(CODER)], known);
@@ -59,7 +59,7 @@ describe('a sidecar that receives label updates', () => {
     expect(podOf(STOPPED, [reportOf(STOPPED, 2)], known).labelLag).toBeUndefined();
   });
 
-  it('is evaluated by its newest report, ignoring dead and older replicas', () => {
+  it('is evaluated by its newest report, ignoring stale reports from other replicas', () => {
     const sidecars = [reportOf(STOPPED, 1), reportOf(CODER, 2), OLD, NEW];
     for (const listed of [sidecars, sidecars.toReversed()]) {
       expect(lacksLabels(policyFor(STOPPED), podOf(STOPPED, listed))).toBe(true);

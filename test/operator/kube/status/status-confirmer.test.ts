@@ -110,14 +110,14 @@ describe('status confirmation', () => {
     expect(world.overdue.toSorted()).toEqual(rejected.toSorted());
   });
 
-  it("reports a limit that fills up without waiting for its policy's turn", async () => {
+  it('reports an exhausted limit promptly, before the next scheduled confirmation of its policy', async () => {
     const world = new World(6_000);
     world.used.set('p5999', 100);
     await world.run(5);
     expect(world.statusOf('p5999').fullestLimit).toEqual({ name: 'calls', usedPercent: 100 });
   });
 
-  it('resumes with the oldest status on a new publisher', async () => {
+  it('starts with the oldest status when a new publisher takes over', async () => {
     const world = new World(20);
     await world.run(5);
     world.confirmer = world.createConfirmer();

@@ -163,7 +163,7 @@ describe('policy status', () => {
     expect(written().filter((name) => name === 'a')).toEqual(['a']);
   });
 
-  it('stays Uninstalled for two minutes, unless an earlier installation set it', async () => {
+  it('stays Uninstalled for two minutes, unless that status was left by an earlier installation', async () => {
     api.put(policyAt('earlier'), { ...allow(1), status: toUninstalledStatus(1, clock.wallMs() - 5_000) });
     api.put(policyAt('a'), { ...allow(1), status: toUninstalledStatus(1, clock.wallMs()) });
     startWriter();
