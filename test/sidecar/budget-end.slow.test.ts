@@ -61,7 +61,7 @@ describe('a budget that eight streams share', () => {
     // Lengths are learned in discrete steps, so the median of these responses is estimated at up to 430 tokens.
     { reserve: 'Learned', mostOver: 3.5, mostLeft: 1.5 },
     { reserve: 'Strict', mostOver: 0, mostLeft: 3 },
-  ])('is overspent or underspent by only a few average calls (reserve: $reserve, over: $mostOver, under: $mostLeft)', async ({
+  ])('is overspent or underspent by at most the cost of a few average calls (reserve: $reserve, over: $mostOver, under: $mostLeft)', async ({
     reserve,
     mostOver,
     mostLeft,

@@ -71,7 +71,7 @@ it('the revision of a time range changes only when the totals in that range chan
   expect(after[2]).toBe(0);
 });
 
-it('concurrent writers create one file without data loss, readable only by its owner', async () => {
+it('concurrent writers create a single database file with owner-only permissions and lose no data', async () => {
   const file = newFile();
   const writers = [open(file), open(file), open(file)].map(async (history) => {
     // Retry as a sidecar does, because a slow disk may hold the lock beyond a writer's timeout.
@@ -86,7 +86,7 @@ it('concurrent writers create one file without data loss, readable only by its o
   expect(statSync(file).mode & 0o077).toBe(0);
 });
 
-it('drops session detail after two months, hourly detail after 100 days, and everything after 800', async () => {
+it('drops session detail after two months, hourly detail after 100 days, and all data after 800 days', async () => {
   const history = open();
   const ago = (days: number, hour: number): number => START_MS - days * DAY_MS + hour * HOUR_MS;
   const twice = (days: number) =>
@@ -126,7 +126,7 @@ it('compacts older days before dropping the hourly detail of the last two days',
   expect(rows).toHaveLength(100);
 });
 
-it("bounds the row count for any number of names, and preserves each namespace's total", async () => {
+it("bounds the row count however many distinct names are recorded, and preserves each namespace's total", async () => {
   const history = open(undefined, 50);
   const sums = fc
     .sample(anySum, { numRuns: 2_000, seed: 1 })
@@ -137,7 +137,7 @@ it("bounds the row count for any number of names, and preserves each namespace's
   expect(sorted(await history.query(query))).toEqual(sorted(answerOf(sums, query)));
 });
 
-it("a flood of tags today does not erase any day's team data", async () => {
+it('keeps the per-team totals of every day when thousands of distinct tags are recorded today', async () => {
   const history = open(undefined, 50);
   const sums = [...floodOfTags(12, START_MS - 4 * DAY_MS), ...floodOfTags(2_000)];
   await history.add(sums);
@@ -145,14 +145,14 @@ it("a flood of tags today does not erase any day's team data", async () => {
   expect(sorted(await history.query(BY_TEAM))).toEqual(sorted(answerOf(sums, BY_TEAM)));
 });
 
-it('a row dated years ahead does not expire other rows', async () => {
+it('a row dated years in the future does not cause other rows to expire', async () => {
   const history = open();
   const hourMs = Math.floor(Date.now() / HOUR_MS) * HOUR_MS;
   await history.add([sumOf({ hourMs }), sumOf({ hourMs: hourMs + 5_000 * DAY_MS })]);
   expect(sumAmounts(await history.query(ALL)).calls).toBe(2);
 });
 
-it('a clock jump of years expires nothing before the next day', async () => {
+it('when the clock jumps forward by years, no rows expire until the next day', async () => {
   const history = open();
   await history.add([sumOf({ hourMs: START_MS - 5_000 * DAY_MS })]);
   await history.add([sumOf()]);
@@ -183,7 +183,7 @@ it.each([
     (file: string) =>
       run(file, 'CREATE TABLE t (a); PRAGMA application_id = 0x466c7968; PRAGMA user_version = 5'),
   ],
-])('leaves an unusable file untouched, and creates a new one once it is removed: file %s', async (words, write) => {
+])('leaves an unusable file untouched, and creates a new file after the user removes it: file %s', async (words, write) => {
   const file = newFile();
   write(file);
   const [history, bytes] = [open(file), readFileSync(file)];

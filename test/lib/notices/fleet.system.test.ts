@@ -41,7 +41,7 @@ async function startFleet(policies: string, count: number) {
   return { slack, alertmanager, replicas, sidecars, startReplica };
 }
 
-it('50 sidecars and 2 replicas send each notice once, even after a takeover', async () => {
+it('each notice is sent once across 50 sidecars and 2 replicas, even after a replica takes over', async () => {
   const { slack, alertmanager, replicas, sidecars, startReplica } = await startFleet(BUDGET, 50);
   // On a slow machine, retry calls that are held or find no owner.
   const callAll = (reason: string | null) =>
@@ -90,7 +90,7 @@ it('50 sidecars and 2 replicas send each notice once, even after a takeover', as
   ]);
 });
 
-it("one agent's runaways on two replicas produce one alert", async () => {
+it('runaways of the same agent produce one alert even if two replicas report them', async () => {
   const { slack, alertmanager, sidecars, replicas } = await startFleet(watching('Alert'), 4);
   const hours = new Set([new Date().getUTCHours()]);
   await Promise.all(sidecars.map((sidecar, at) => loop(sidecar, 10, { task: `prompt-canary ${at}` })));

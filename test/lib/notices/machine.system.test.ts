@@ -86,7 +86,7 @@ it('budget and stop notices reach Slack and Alertmanager without leaking request
   expect(JSON.stringify([alerts, slack.attempts, metrics])).not.toContain('canary');
 });
 
-it("Alertmanager accepts a notice for a budget keyed by tags and labels, showing the key's own limit", async () => {
+it("Alertmanager accepts a notice for a budget keyed by tags and labels, and the alert shows the key's override", async () => {
   const alertmanager = await startAlertmanager();
   const per = 'per: ["tag:cost-center", "label:example.com/team"]';
   const overrides = 'overrides: [{key: {"tag:cost-center": lab}, limit: 1}]';
@@ -105,7 +105,7 @@ it("Alertmanager accepts a notice for a budget keyed by tags and labels, showing
   expect(alert?.annotations.summary).toContain('1 request of 1 request');
 });
 
-it('a runaway triggers one notice when slowed and one when stopped', async () => {
+it('a runaway agent triggers one notice when it is slowed and another when it is stopped', async () => {
   const slack = await startSlack();
   const governed = await start({
     policies: watching('Quarantine'),
@@ -139,7 +139,7 @@ it.each([
   expect(slack.texts).toHaveLength(notices);
 });
 
-it('flyball run reads receivers from the environment and hides them from its command', async () => {
+it('flyball run reads notice receivers from the environment and hides them from the child process', async () => {
   const slack = await startSlack();
   const folder = createFolder({ 'policy.yaml': ONE_CALL, done: '' });
   onTestFinished(folder.remove);

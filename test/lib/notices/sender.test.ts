@@ -117,7 +117,7 @@ async function createWorld(limit = BUDGET) {
   return { slack, state, clock, senders, add, pass, spend, causes, turn, telemetry, scrape };
 }
 
-it('the Slack mock rejects what Slack rejects and reports mentions', async () => {
+it('the Slack mock rejects the same messages as Slack, and reports mentions', async () => {
   const { url, mentions } = await startSlack();
   const post = async (body: string, to = url, type = 'application/json') =>
     (await fetch(to, { method: 'POST', body, headers: { 'content-type': type } })).text();
@@ -168,7 +168,7 @@ it.each([
   expect([state.rules.length, causes()]).toEqual([1, []]);
 });
 
-it('10,000 users exhausting their budgets trigger 14 notices', async () => {
+it('sends only 14 notices when 10,000 users exhaust their budgets', async () => {
   const { add, spend, pass, causes } = await createWorld();
   add();
   let users = 0;
@@ -236,7 +236,7 @@ it('sends at most one notice an hour per runaway, and groups many runaways into 
   ]);
 });
 
-it("resolves a stop's alert when the stop is lifted or expires, but not when it is replaced or aggregated", async () => {
+it('resolves the alert for a stop when the stop is lifted or expires, but not when the stop is replaced or grouped with others', async () => {
   const { add, pass, causes, state, slack } = await createWorld();
   add();
   const quarantine = (id: number) =>
@@ -273,7 +273,7 @@ it('user text cannot inject mentions, hidden links or newlines', async () => {
   expect(text).not.toMatch(/@here|@everyone|\]\(|\nRunbook: x/);
 });
 
-it('retries a signed notice with the same id, with backoff, and honours Retry-After', async () => {
+it('retries a signed notice with backoff, reuses its id, and honours Retry-After', async () => {
   const { add, pass, state, slack, scrape } = await createWorld();
   const key = Buffer.alloc(32, 7);
   add({ noticeKeys: new Secret([key]) });
@@ -294,7 +294,7 @@ it('retries a signed notice with the same id, with backoff, and honours Retry-Af
   expect(state.log + (await scrape())).not.toContain('canary');
 });
 
-it('sends one message a second, and drops and counts rejected or overflowing ones', async () => {
+it('sends one message per second, and drops and counts messages that are rejected or overflow the queue', async () => {
   const { add, pass, state, slack, causes, scrape } = await createWorld();
   add();
   slack.failures.push([410]);
@@ -319,7 +319,7 @@ const KEEPERS = {
 
 it.each(
   Object.entries(KEEPERS),
-)('processes send each notice once and in order when they share %s', async (_, keep) => {
+)('each notice is sent once and in order when several processes share %s', async (_, keep) => {
   const { add, pass, state, slack, causes, clock } = await createWorld();
   const open = keep(clock);
   for (let count = 0; count < 3; count += 1) add({}, { sent: open() });
@@ -353,7 +353,7 @@ it.each(
   expect(await open().claim('a')).toBe('claimed');
 });
 
-it('resends alerts every minute and resolves them, unless another process now owns the budget', async () => {
+it("resends active alerts every minute, and does not resolve a budget's alert when the budget moves to another process", async () => {
   const { add, pass, state, spend } = await createWorld();
   const statuses = [200, 200, 500];
   const { url, calls } = await startRecorder((response) => response.writeHead(statuses.shift() ?? 200).end());

@@ -152,7 +152,7 @@ describe('the health port', () => {
     expect((await get('/metrics')).status).toBe(200);
   });
 
-  it('caches a scrape for ten times its duration', async () => {
+  it('caches metrics for ten times as long as they took to collect', async () => {
     let scrapes = 0;
     scrape = () => {
       clock.advance(20);
@@ -167,7 +167,7 @@ describe('the health port', () => {
     expect(texts).toEqual(['scrape 1\n', 'scrape 1\n', 'scrape 1\n', 'scrape 2\n']);
   });
 
-  it('caches a delayed scrape for at most one second', async () => {
+  it('caches metrics for at most one second, even after a slow scrape', async () => {
     let scrapes = 0;
     scrape = () => {
       clock.advance(3_000);

@@ -101,7 +101,7 @@ describe('shutdown', () => {
     expect(asked).toEqual(['probe', 'proxy', 'log']);
   });
 
-  it('runs only once, even if requested by a stopping component', async () => {
+  it('runs only once, even if a component requests shutdown again while it is stopping', async () => {
     const lifecycle = createLifecycle(clock);
     const stopped = vi.fn(() => {
       expect(lifecycle.stopping).toBe(true);
@@ -115,7 +115,7 @@ describe('shutdown', () => {
     expect(stopped).toHaveBeenCalledOnce();
   });
 
-  it('rejects a component that starts too late', async () => {
+  it('rejects a component that starts after shutdown has begun', async () => {
     const lifecycle = createLifecycle(clock);
     await lifecycle.stop(1_000);
     expect(() => lifecycle.onStop('late', () => {}, 1_000)).toThrow('late was started during shutdown');

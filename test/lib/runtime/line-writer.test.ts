@@ -42,7 +42,7 @@ describe('the line writer', () => {
     await writer.close(5_000);
   });
 
-  it('drops lines and reports it when its buffer is full', async () => {
+  it('drops lines when its buffer is full, and reports the loss', async () => {
     const writer = createLineWriter({ to: file, bufferBytes: 4_096, flushMs: 60_000, maxPendingBytes: 100 });
     expect(writer.write(`${'x'.repeat(90)}\n`)).toBe(true);
     expect(writer.write(`${'y'.repeat(90)}\n`)).toBe(false);
@@ -65,7 +65,7 @@ describe('the line writer', () => {
     );
   });
 
-  it('survives a full disk without an exception', async () => {
+  it('does not throw when the disk is full', async () => {
     const writer = createLineWriter({ to: '/dev/full', bufferBytes: 0, flushMs: 1, maxPendingBytes: 1_000 });
     for (let line = 0; line < 100; line += 1) writer.write(`${'x'.repeat(50)}\n`);
     await new Promise((resolve) => setImmediate(resolve));
@@ -81,7 +81,7 @@ describe('the line writer', () => {
     expect(readFileSync(file, 'utf8')).toBe('kept\n');
   });
 
-  it('survives its reader closing the pipe', () => {
+  it('does not crash when the reader closes the pipe', () => {
     const script = writeScript(`
       const writer = createLineWriter({ to: 1, bufferBytes: 0, flushMs: 10 });
       while (writer.write('line\\n')) await new Promise((resolve) => setImmediate(resolve));

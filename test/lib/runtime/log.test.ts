@@ -155,7 +155,7 @@ describe('the plain-text log', () => {
 });
 
 describe('an error in the log', () => {
-  it("shows a Problem's message and the safe parts of its causes", () => {
+  it('shows the message and the safe parts of the causes if the error is a Problem', () => {
     const cause = Object.assign(new Error('connect ECONNREFUSED 127.0.0.1:1'), {
       code: 'ECONNREFUSED',
       syscall: 'connect',
@@ -168,7 +168,7 @@ describe('an error in the log', () => {
     });
   });
 
-  it("shows a third-party error's location but not its message, which may quote a prompt", () => {
+  it('shows the location but not the message of a third-party error, because the message may quote a prompt', () => {
     let caught: unknown;
     try {
       JSON.parse('my secret prompt');
@@ -181,7 +181,7 @@ describe('an error in the log', () => {
     expect(JSON.stringify(described)).not.toContain('secret');
   });
 
-  it('does not mistake message text for a stack trace', () => {
+  it('does not have its message mistaken for a stack trace', () => {
     const error = new Error('x\n    at secret (file.ts:1:1)');
     expect(JSON.stringify(describeError(error))).not.toContain('secret');
     error.message = 'changed';
@@ -195,7 +195,7 @@ describe('an error in the log', () => {
     undefined,
     null,
     { prompt: 'my prompt' },
-  ])('shows only its type if it is not an Error', (thrown) => {
+  ])('shows only the type of a thrown value that is not an Error', (thrown) => {
     expect(describeError(thrown)).toEqual({ name: typeof thrown });
   });
 

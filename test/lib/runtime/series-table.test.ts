@@ -17,7 +17,7 @@ describe('the metric series table', () => {
     expect(table.at({ policy: 'x', outcome: 'allow', limit: 'a' })).not.toBe(series);
   });
 
-  it('stops growing when full, with one overflow series per enum label value', () => {
+  it('stops growing when full, and keeps one overflow series for each value of an enum label', () => {
     const table = createTable(3);
     for (let n = 0; n < 1_000; n += 1) {
       table.at({ policy: `p${n}`, outcome: n % 2 === 0 ? 'allow' : 'deny', limit: 'x' }).value += 1;
@@ -40,7 +40,7 @@ describe('the metric series table', () => {
     ]);
   });
 
-  it('merges values that print identically and truncates long ones', () => {
+  it('merges label values that print identically, and truncates long values', () => {
     const table = createTable(10);
     const series = table.at({ policy: 'a\u0000b', outcome: 'allow', limit: 'y'.repeat(500) });
     expect(table.at({ policy: 'ab', outcome: 'allow', limit: 'y'.repeat(600) })).toBe(series);

@@ -58,7 +58,7 @@ describe('reading settings', () => {
     'Bearer eyJhbGciOiJFZERTQSJ9.eyJzdWIiOiJhIn0.SECRET',
     '-----BEGIN PRIVATE KEY-----\nSECRET\n-----END PRIVATE KEY-----',
     '{"keys": [{"d": "SECRET"}]}',
-  ])('rejects a credential passed instead of a file path, without printing it: %#', (text) => {
+  ])('rejects a credential passed in place of a file path, and does not print the credential: %#', (text) => {
     const table = { file: { env: 'FLYBALL_KEY', parser: string('FILE'), doc: 'A key.' } };
     expect(readSettings(table, given({}, { FLYBALL_KEY: text }))).toEqual({
       kind: 'invalid',
@@ -142,7 +142,7 @@ describe('settings help', () => {
     expect(describeFlags(table)).toEqual([{ typed: '--once', doc: 'Print once.', facts: '' }]);
   });
 
-  it('documents a format separately for each setting that interprets it differently', () => {
+  it('documents a shared value format once per setting when the settings interpret it differently', () => {
     const row = (flag: string, hint: string) => ({
       flag,
       parser: { ...boolean(), form: 'X', hint },

@@ -23,7 +23,7 @@ it('work that never yields completes synchronously', () => {
 const run = (name: string, steps: number, log: string[]) =>
   new Promise((done) => inSlices(slow(name, steps, log), OPEN, done));
 
-it('a job that yields runs one slice per event loop turn, and finishes before the next job resumes', async () => {
+it('a job that yields runs one time slice per event loop turn, and finishes before the next job resumes', async () => {
   const log: string[] = [];
   const results = Promise.all([run('a', 3, log), run('b', 3, log), run('c', 3, log)]);
   expect(log.join('')).toBe('abc');

@@ -125,7 +125,7 @@ describe('the metrics exposition', () => {
     expect(families.get('open')?.samples.map(({ labels }) => labels.limit)).toEqual(['kept']);
   });
 
-  it('is collected once for concurrent scrapes, which share the result or the error', async () => {
+  it('is collected once for concurrent scrapes, and all of them receive the same result or error', async () => {
     const telemetry = createTelemetry(createFakeClock());
     let reads = 0;
     let broken = false;

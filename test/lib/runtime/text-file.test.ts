@@ -109,7 +109,7 @@ describe('an unparsable file', () => {
     await expect(read(fileOf(content))).rejects.toThrow(message);
   });
 
-  it('is not blamed on zero-width joiners in emoji or Persian text', () => {
+  it('is not attributed to zero-width joiners that are part of emoji or Persian text', () => {
     expect(describeFirstOdd('👩\u200d💻 ❤\ufe0f می\u200cشود\t\r\n')).toBeUndefined();
     expect(describeFirstOdd('\r\n\ra\u200db')).toMatch(/^line 3 has .*zero-width joiner/);
   });

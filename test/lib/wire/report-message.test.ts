@@ -66,7 +66,7 @@ describe('a report', () => {
     expect(readReport(message).asks[0]?.cost).toEqual(cost);
   });
 
-  it('falls back to plain token counts if the sidecar omits the counts that include cache reads', () => {
+  it('falls back to plain token counts if the sidecar omits the cache-inclusive counts', () => {
     const used = [1, 0, 500, 20, 520, 0, 1, 1, 9];
     const { ends } = readReport({
       ...toReportMessage(sample),
@@ -209,14 +209,14 @@ describe('a report', () => {
     expect(() => readReport(wrong)).toThrow(new RegExp(`^${field} `));
   });
 
-  it('may omit the usage of some units, which then stay charged as reserved', () => {
+  it('may omit the usage of some units, in which case their reserved amounts stay charged', () => {
     const report = readReport(
       create(ShardReportSchema, { ...good, ends: [{ id: 1n, used: [Number.NaN, 5] }] }),
     );
     expect(report.ends[0]?.used?.slice(0, 2)).toEqual([Number.NaN, 5]);
   });
 
-  it('is decoded without the unknown parts that a newer version adds', () => {
+  it('is decoded even if a newer version adds unknown parts, which are ignored', () => {
     const later = { ...ask, costAt: [0, 11, 96, 192], costAmounts: [1, 2, 3, 4], metering: 'partly' };
     const ends = [{ id: 1n, used: Array(14).fill(1) }];
     const { asks } = readReport(create(ShardReportSchema, { ...good, asks: [later], ends }));

@@ -41,7 +41,7 @@ describe('a usage report', () => {
     expect(toUsageMessage(1, [sum], 5 * HOUR_MS).sums).toBe(JSON.stringify([row]));
   });
 
-  it('has no guessed spend if it comes from an older sidecar', () => {
+  it('defaults the spend at guessed prices to zero if an older sidecar sent the report', () => {
     expect(read([ROW.slice(0, -1)])).toMatchObject([{ spendMicros: 7, guessedMicros: 0 }]);
   });
 
@@ -60,7 +60,7 @@ describe('a usage report', () => {
     expect(sumAmounts(readUsage(toUsageMessage(1, sums, START_MS)).sums)).toEqual(sumAmounts(sums));
   });
 
-  it('keeps the spend of each team under a flood of tags', () => {
+  it('preserves the spend of each team even with thousands of distinct tags', () => {
     const flood = floodOfTags(5_000, START_MS);
     const { sums } = readUsage(toUsageMessage(1, flood, START_MS));
     expect(sorted(answerOf(sums, BY_TEAM))).toEqual(sorted(answerOf(flood, BY_TEAM)));

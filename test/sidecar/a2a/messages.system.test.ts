@@ -39,7 +39,7 @@ async function serve(toAnswer: (origin: string) => string, type = 'application/j
 }
 
 describe.each(DIALECTS)('A2A over %s, version %s', (binding, version) => {
-  it('the agent card points at the sidecar, which counts messages but not reads', async () => {
+  it('the agent card points at the sidecar, and the sidecar counts messages but not read requests', async () => {
     const agent = await startAgent({ version });
     const governed = await govern(policyOf([MANY]), { researcher: agent.url });
     const client = await connect(`${governed.url}/upstream/researcher`, binding);
@@ -53,7 +53,7 @@ describe.each(DIALECTS)('A2A over %s, version %s', (binding, version) => {
     expect(await readUsed(governed)).toEqual({ many: 1 });
   });
 
-  it('the JavaScript client throws a denial with its message and data, and does not retry', async () => {
+  it('the JavaScript client throws a denial as an error with the message and data, and does not retry', async () => {
     const agent = await startAgent({ version, reply });
     const governed = await govern(policyOf([ONE]), { researcher: agent.url });
     const client = await connect(`${governed.url}/upstream/researcher`, binding);
@@ -70,7 +70,7 @@ describe.each(DIALECTS)('A2A over %s, version %s', (binding, version) => {
   });
 });
 
-it('the Python client receives responses, and denials with their error data', async () => {
+it('the Python client receives both normal responses and denials with error data', async () => {
   const [current, legacy] = [await startAgent({ reply }), await startAgent({ reply, version: '0.3' })];
   const governed = await govern(policyOf([ONE]), { '1.0': current.url, '0.3': legacy.url });
   const cases = DIALECTS.flatMap((dialect) => ['send', 'stream'].map((mode) => [...dialect, mode] as const));
@@ -119,7 +119,7 @@ it('an unreachable agent produces an A2A error with the request id', async () =>
   ]);
 });
 
-it('bodies pass byte for byte, and the context is the session unless a header names one', async () => {
+it('bodies are forwarded byte for byte, and the A2A context id is used as the session unless a header specifies one', async () => {
   const events =
     ': hi\r\n\r\ndata: { "result": {"task":{"id":"\\u0074","status":\r\ndata: {"state":"TASK_STATE_FAILED"}}}}\r\n\r\n';
   const server = await serve(() => events, 'text/event-stream');
@@ -161,7 +161,7 @@ describe('a request that looks like a read is still counted', () => {
     policyOf([
       '{name: none, match: {upstreams: [researcher]}, unit: Requests, budget: {limit: 0, period: Total}}',
     ]),
-  ])('if a policy forbids the upstream, and is therefore denied: %#', async (policy) => {
+  ])('if a policy forbids the upstream, so the request is denied: %#', async (policy) => {
     const governed = await govern(policyOf([MANY]), { researcher: (await startAgent()).url });
     await connect(`${governed.url}/upstream/researcher`);
     governed.change(policy);
@@ -179,7 +179,7 @@ describe('an agent card', () => {
   const read = async (url: string, headers = {}): Promise<string> =>
     (await fetch(`${url}/upstream/researcher/.well-known/agent-card.json`, { headers })).text();
 
-  it('lists only governed interfaces and omits its signatures, unless the original is requested', async () => {
+  it('lists only governed interfaces and has no signatures, unless the client requests the original card', async () => {
     const card = (origin: string): string =>
       toCard(
         [origin, 'GRPC'],
@@ -196,7 +196,7 @@ describe('an agent card', () => {
     expect(await read(base, { 'flyball-card': 'original' })).toBe(card(server.url));
   });
 
-  it('is rewritten for another host only if that host is an upstream', async () => {
+  it('has a URL on another host rewritten only if that host is a configured upstream', async () => {
     const card = toCard([`${DEAD_UPSTREAM.origin}/a2a/rpc`, 'JSONRPC']);
     const researcher = (await serve(() => card)).url;
     expect(await read((await govern(policyOf([MANY]), { researcher })).url)).toBe(card);

@@ -40,7 +40,7 @@ test('the denial of any A2A JSON-RPC request is valid JSON of at most 2 KiB', ()
   );
 });
 
-test('a path that ends in a message method is never treated as a read', () => {
+test('a path that ends in a message method is never treated as a read request', () => {
   const path = fc.string({
     unit: fc.constantFrom('/tasks', '/a', ':cancel', '/message:send', '/MESSAGE%3Astream', '/'),
   });
@@ -53,7 +53,7 @@ test('a path that ends in a message method is never treated as a read', () => {
   );
 });
 
-test('a stream yields the same task updates for any chunking, with URL-safe ids', () => {
+test('a stream yields the same task updates however it is chunked, and the ids are URL-safe', () => {
   const task = some({
     id: or(anyText),
     status: some({ state: or(fc.constantFrom('working', 'TASK_STATE_CANCELLED')) }),

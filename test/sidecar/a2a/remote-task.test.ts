@@ -80,7 +80,7 @@ it('one team member can use at most a quarter of the open tasks and of the waiti
   ]);
 });
 
-it("releases a task's slot after its agent has been unresponsive for a minute", async () => {
+it("releases a task's slot after the remote agent has been unresponsive for a minute", async () => {
   const { tasks, seen } = follow(undefined);
   await vi.advanceTimersByTimeAsync(59_000);
   expect(seen.settled).toBe(0);

@@ -91,7 +91,7 @@ describe('on one sidecar', () => {
     expect(await readUsed(governed)).toEqual({ tokens: inputTokens + outputTokens });
   });
 
-  it("a denial names the agent whose limit was exceeded, and does not charge the callee's limits", async () => {
+  it("a denial names the agent whose limit was exceeded, and the denied call is not charged to the callee's limits", async () => {
     const { agent, planner, researcher, client } = await start(policyOf([calls('each', 'agent', 2)]));
     await spendAll(planner);
     await begin(client);
@@ -100,7 +100,7 @@ describe('on one sidecar', () => {
     expect(await spendAll(researcher)).toBe(2);
   });
 
-  it("a callee is not charged if it disconnects while held by the caller's limit", async () => {
+  it("a callee is not charged if it disconnects while the caller's limit holds its call", async () => {
     const rate = `{name: rate, match: {kinds: [LLM]}, per: [agent], unit: Requests, rates: [{limit: 1, window: 50s}], onLimit: {action: Hold, maxWait: 60s}}`;
     const { agent, governed, planner, researcher, client } = await start(policyOf([rate]));
     await chat(planner);
@@ -121,7 +121,7 @@ describe('on one sidecar', () => {
     expect((await chat(researcher)).status).toBe(200);
   });
 
-  it("the callee's tool calls count, but it does not inherit the caller's slots or restrictions", async () => {
+  it("the callee's tool calls are counted, but the callee does not inherit the caller's slots or tool restrictions", async () => {
     const { agent, planner, researcher, client } = await start(
       policyOf(
         [
@@ -161,7 +161,7 @@ describe('on one sidecar', () => {
     expect(await spendAll(planner)).toBe(4);
   });
 
-  it("the sidecar replaces the caller's baggage member, and the callee passes on a new one", async () => {
+  it('the sidecar replaces a caller-supplied delegation id in the baggage header, and issues a new id for each hop', async () => {
     const { agent, planner, researcher } = await start(policyOf([calls('all', '', 9)]));
     const written = { baggage: `team=blue,flyball.delegation=${crypto.randomUUID()}` };
     await begin(await connect(`${planner}/upstream/researcher`, 'JSONRPC', written));
@@ -190,7 +190,7 @@ describe('on one sidecar', () => {
     expect(await spendAll(planner)).toBe(2);
   });
 
-  it("stopping the caller's session denies only the calls made on its behalf", async () => {
+  it("stopping the caller's session denies only the calls made on the caller's behalf", async () => {
     const limits = [calls('all', '', 9)];
     const { agent, governed, researcher, client } = await start(policyOf(limits), {
       ignoresCancellations: true,
@@ -275,7 +275,7 @@ describe('on two sidecars with a control plane', () => {
     expect((await chat(researcher.url)).status).toBe(200);
   });
 
-  it("the callee is charged to the bucket for the caller's label, even though it lacks that label", async () => {
+  it("the callee's calls are charged to the bucket for the caller's label, even though the callee lacks that label", async () => {
     const { planner, researcher, baggage } = await start(calls('five', '"label:app"', 5));
     await until(
       async () => (await spendAll(researcher.url, baggage)) + provider.meter.total().calls,
@@ -317,7 +317,7 @@ describe('on two sidecars with a control plane', () => {
     expect(await spendAll((await join('late', 'default')).url, baggage)).toBe(20);
   });
 
-  it('during a control plane outage, new messages and calls for an unknown caller are denied', async () => {
+  it('during a control plane outage, new messages are denied, as are calls on behalf of an unknown caller', async () => {
     const { agent, replica, researcher, client, baggage } = await start(calls('three', 'session', 3));
     await replica.close();
     await expect(begin(client)).rejects.toThrow(/cannot store who pays/);

@@ -32,7 +32,7 @@ async function cancel({ url }: Governed) {
 }
 
 describe.each(DIALECTS)('A2A over %s, version %s', (binding, version) => {
-  it('a task keeps its slot until the agent ends it, even if no client polls', async () => {
+  it('a task keeps its slot until the remote agent ends the task, even if no client polls', async () => {
     const { agent, governed, client } = await start({ version }, binding);
     const { id } = await begin(client);
     expect(await listTasks(governed.url)).toMatchObject([
@@ -60,7 +60,7 @@ describe.each(DIALECTS)('A2A over %s, version %s', (binding, version) => {
     expect(agent.jobs).toMatchObject([{ isCancelled: true }]);
   });
 
-  it('a stop ends a stream with an error, and cancels its task', async () => {
+  it("a stop ends a stream with an error and cancels the stream's task", async () => {
     const { agent, governed, client } = await start({ version }, binding);
     const stream = client.sendMessageStream(toMessage('go'));
     await stream.next();
@@ -102,7 +102,7 @@ it('no task stays open after its stream is fully read', async () => {
   expect(await listTasks(governed.url)).toEqual([]);
 });
 
-it('a task whose stream is abandoned is charged for its full run time', async () => {
+it('a task is charged for its full run time even if the client abandons the stream', async () => {
   const { agent, governed, client } = await start({}, 'JSONRPC', [SLOT, TIME]);
   const leaving = new AbortController();
   await client.sendMessageStream(toMessage('go'), { signal: leaving.signal }).next();
@@ -120,7 +120,7 @@ it('a task whose stream is abandoned is charged for its full run time', async ()
   await untilNothingOpen(governed);
 });
 
-it('a stop cancels a task, and its client can still read it', async () => {
+it('a stop cancels a task, and the client can still read the cancelled task', async () => {
   const { governed, client } = await start();
   const { id } = await begin(client);
   governed.change(STOPPED);

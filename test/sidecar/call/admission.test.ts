@@ -81,7 +81,7 @@ describe('multiple calls in one request', () => {
     expect(records).toEqual(['allowed mail', 'complete mail', 'allowed search', 'complete search']);
   });
 
-  it('are not charged if one is denied, and that denial supplies the reason', () => {
+  it("are not charged if any one of them is denied, and the request is denied with that call's reason", () => {
     for (const call of allowedOf(request('mail', 'mail'))) call.settle(USED);
     records = [];
     const { results } = request('search', 'mail', 'search');

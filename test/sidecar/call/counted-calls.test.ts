@@ -47,7 +47,7 @@ describe("a tool call already counted in a model's response", () => {
     expect([call, call].map(allows)).toEqual([true, false]);
   });
 
-  it('is also charged to its own tag if the model call had a different one', () => {
+  it('is also charged to its own tag if the model call had a different tag', () => {
     const { allows } = afterAsking([{ ...ONE, per: ['tag:job'] }]);
     const tagged = { ...SAME, keys: { 'tag:job': 'b' } };
     expect([tagged, tagged].map(allows)).toEqual([true, false]);
@@ -93,7 +93,7 @@ describe("a tool call already counted in a model's response", () => {
     expect(allows(SAME)).toBe(false);
   });
 
-  it('is removed when its charge is refunded', () => {
+  it('is forgotten when its charge is refunded', () => {
     const { asked, allows } = afterAsking([ONE]);
     asked?.abandon();
     expect([SAME, SAME].map(allows)).toEqual([true, false]);
@@ -125,7 +125,7 @@ describe("a tool call already counted in a model's response", () => {
     expect(allows(SAME)).toBe(true);
   });
 
-  it('counts in the bucket of its own upstream', () => {
+  it('is charged to the bucket of the upstream that receives it, under a per-upstream limit', () => {
     const { allows } = afterAsking([{ ...ONE, per: ['upstream'] }]);
     expect([SAME, SAME].map(allows)).toEqual([true, false]);
   });

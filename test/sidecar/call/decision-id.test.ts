@@ -41,7 +41,7 @@ describe('decision ids', () => {
     '0'.repeat(27),
     `${'0'.repeat(25)}\n`,
     '日'.repeat(26),
-  ])('are not matched by the invalid string "%s", which toSequence still maps to an integer', (text) => {
+  ])('do not include the invalid string "%s", although toSequence still returns an integer for it', (text) => {
     expect(isDecisionId(text)).toBe(false);
     expect(Number.isInteger(toSequence(text))).toBe(true);
   });

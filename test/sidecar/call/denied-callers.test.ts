@@ -26,7 +26,7 @@ describe('a caller that sends a retry count', () => {
     expect(callers.size).toBe(0);
   });
 
-  it('is distinct from a simultaneous first attempt, even on the same connection', () => {
+  it('is not confused with a concurrent first attempt, even on the same connection', () => {
     const { callers, number } = refused(FIRST);
     expect(callers.numberOf(FIRST, 999)).not.toBe(number);
     expect(callers.size).toBe(1);
@@ -37,7 +37,7 @@ describe('a caller that sends a retry count', () => {
     expect(callers.numberOf(FIRST, 1_000)).toBe(number);
   });
 
-  it('is matched to the earliest due retry if several callers made the same call', () => {
+  it('is matched to the retry that is due first if several callers made the same call', () => {
     const callers = new DeniedCallers();
     callers.expect(FIRST, 10, { nowMs: 0, dueMs: 900 });
     callers.expect(FIRST, 20, { nowMs: 0, dueMs: 500 });
@@ -45,7 +45,7 @@ describe('a caller that sends a retry count', () => {
     expect([1, 2, 3].map(() => callers.numberOf(REPEAT, 600))).toEqual([20, 30, 10]);
   });
 
-  it('is not recognized if it makes another call', () => {
+  it('is not recognized if it makes a different call', () => {
     const { callers, number } = refused(FIRST);
     expect(callers.numberOf({ ...REPEAT, digest: 2 }, 500)).not.toBe(number);
     expect(callers.size).toBe(1);
@@ -64,7 +64,7 @@ describe('a caller that sends a retry count', () => {
 describe('a caller that sends no retry count', () => {
   const uncounted = { digest: 1, connection: OPEN, repeats: undefined };
 
-  it('is recognized on its connection', () => {
+  it('is recognized when it retries on the same connection', () => {
     const { callers, number } = refused(uncounted);
     expect(callers.numberOf(uncounted, 1)).toBe(number);
   });
@@ -79,7 +79,7 @@ describe('a caller that sends no retry count', () => {
     expect(callers.numberOf({ ...uncounted, connection: OTHER }, 1_000)).toBe(number);
   });
 
-  it('is distinct from identical callers that were denied at the same time', () => {
+  it('is not confused with identical callers that were denied at the same time', () => {
     const { callers, number } = refused(uncounted);
     expect(callers.numberOf({ ...uncounted, connection: OTHER }, 999)).not.toBe(number);
   });

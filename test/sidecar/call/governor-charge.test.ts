@@ -63,7 +63,7 @@ describe('tool calls charged retroactively', () => {
   it.each([
     {},
     { restrictedTools: ['web_search'] },
-  ])('become debt, which is repaid before the next call: %j', async (spec) => {
+  ])('put the bucket into debt, which must be repaid before the next call: %j', async (spec) => {
     const clock = createFakeClock();
     const governor = new Governor(BOUNDS, clock);
     onTestFinished(() => governor.close());

@@ -66,7 +66,7 @@ function ask(...rules: readonly LimitRule[]) {
 }
 
 describe('a call that an owner has granted', () => {
-  it('is settled once at the owner and locally, leaving nothing to cancel', () => {
+  it('is settled once at the owner and once locally, and leaves nothing to cancel', () => {
     const { governor, hold, settled, decided, grant } = ask(shared);
     grant();
     hold.giveUp();
@@ -87,7 +87,7 @@ describe('a call that an owner has granted', () => {
     expect([decided[0]?.[0].kind, settled]).toEqual(['deny', [UNSENT]]);
   });
 
-  it('is refunded while held locally, and reserved again afterwards', () => {
+  it('is refunded while a local limit holds it, and is reserved again afterwards', () => {
     const slot = createRule({
       limit: 'slot',
       unit: 'Concurrency',
@@ -125,7 +125,7 @@ describe('a call that an owner has granted', () => {
     expect(decided.map(([{ kind }]) => kind)).toEqual(['allow']);
   });
 
-  it('reports how long it waited for the reply and how long the owner held it', () => {
+  it("reports the time spent waiting for the owner's reply and the time held at the owner", () => {
     const { decided, grant } = ask(shared);
     clock.advance(50);
     grant(30);

@@ -27,7 +27,7 @@ const governor = new Governor({ maxBuckets: 10, maxKeysPerAgent: 10, maxChains: 
 afterEach(() => governor.close());
 
 describe('a dry-run check', () => {
-  it("sees a budget's new period even if no call has been made in it", () => {
+  it("uses a budget's new period even before the first call of that period", () => {
     governor.apply({ revision: 1, rules: [SPENT_BY_ONE], tools: [] });
     expect(governor.check(REQUEST).kind).toBe('allow');
     governor.decide(REQUEST, () => undefined);

@@ -52,7 +52,7 @@ describe('the slots of running calls', () => {
     );
   });
 
-  it('are released as soon as their sidecar leaves', async () => {
+  it('are released as soon as their sidecar leaves the control plane', async () => {
     const control = await startScripted(policyOf([TWO_AT_ONCE]));
     const leaving = await startControlled([control.address], {
       settings: { grace: 0 },

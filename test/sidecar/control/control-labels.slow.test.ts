@@ -66,7 +66,7 @@ describe('labels from the control plane', () => {
     expect(await reasonOf(sidecar)).toBe('STOPPED');
   });
 
-  it('decide whether an agent is denied for lack of a policy', async () => {
+  it('determine whether an agent is denied because no policy selects it', async () => {
     const control = await startScripted(policyFor('tools', 'restrictedTools: [rm]'));
     control.sidecarSettings = '{"withoutPolicy": "deny"}';
     const sidecar = await startControlled([control.address]);
@@ -85,7 +85,7 @@ describe('labels from the control plane', () => {
     expect(await reasonOf(sidecar)).toBe('STOPPED');
   });
 
-  it('are never rolled back, even if a lagging replica has newer namespace labels', async () => {
+  it('are never rolled back, even by a lagging replica that sends newer namespace labels with older pod labels', async () => {
     const control = await startScripted(POLICIES);
     const sidecar = await startControlled([control.address]);
     const newest = await send(control, 2n ** 60n + 1n, { stopped: '' }, 1n);
@@ -93,7 +93,7 @@ describe('labels from the control plane', () => {
     expect(await reasonOf(sidecar)).toBe('STOPPED');
   });
 
-  it('put sidecars under one shared limit, whose usage survives removal of the label', async () => {
+  it('can place several sidecars under one shared limit, and the usage persists after the label is removed', async () => {
     const control = await startScripted(POLICIES);
     const one = await startControlled([control.address], { workload: { pod: 'one' } });
     const two = await startControlled([control.address], { workload: { pod: 'two' } });
@@ -107,19 +107,22 @@ describe('labels from the control plane', () => {
     expect(await statusesUnder(3n, { once: '' })).toEqual([429, 429]);
   });
 
-  it.each(['shared', 'local'])('can trigger a stop of a call held by a %s limit', async (limit) => {
+  it.each(['shared', 'local'])('can cause a call to be stopped while a %s limit holds it', async (limit) => {
     const { control, held } = await holdCall({ [limit]: '' });
     await send(control, 2n, { [limit]: '', stopped: '' });
     expect((await held).headers.get('flyball-reason')).toBe('STOPPED');
   }, 50_000);
 
-  it.each(['shared', 'local'])('release a held call whose %s limit no longer applies', async (limit) => {
+  it.each([
+    'shared',
+    'local',
+  ])('release a held call when the %s limit that holds it no longer applies', async (limit) => {
     const { control, held } = await holdCall({ [limit]: '' });
     await send(control, 2n, {});
     expect((await held).status).toBe(200);
   }, 50_000);
 
-  it('are not applied if they are incomplete, and the stream is closed', async () => {
+  it('are rejected if they are incomplete, and the control stream is closed', async () => {
     const control = await startScripted(POLICIES);
     const sidecar = await startControlled([control.address]);
     await send(control, 1n, { stopped: '' });

@@ -34,7 +34,7 @@ describe('policies from the control plane', () => {
     expect(answers.map(({ revision }) => revision)).toEqual([4, 4, 4, 7, 7]);
   });
 
-  it('are parsed without blocking other work, skipping superseded revisions', async () => {
+  it('are parsed without blocking other work, and superseded revisions are skipped', async () => {
     const { policies, taken } = follow();
     const documents = Array.from({ length: 500 }, (_, i) => GOOD.replace('"p"', `"p${i}"`));
     setImmediate(() => taken.push('a call'));
@@ -90,7 +90,7 @@ describe('a sidecar with a control plane', () => {
     expect((await call(sidecar)).status).toBe(200);
   });
 
-  it('keeps its policies and reports the mismatch when it connects to a different registry', async () => {
+  it('keeps its policies and reports the mismatch when it connects to a control plane with a different policy registry', async () => {
     const control = await startScripted(OPEN);
     const sidecar = await startControlled([control.address]);
     control.lineage = 'restored';

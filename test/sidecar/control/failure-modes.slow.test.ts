@@ -27,7 +27,7 @@ describe.each(LOSSES)('while the owner %s', (_loss, lose) => {
   it.each([
     'Closed',
     'Share',
-  ])('failureMode %s denies after 2 s with a retry time, and the pod stays ready', async (mode) => {
+  ])('failureMode %s denies calls after 2 s with a retry time, and the pod stays ready', async (mode) => {
     const control = await startScripted(policyOf([THREE], `  failureMode: ${mode}\n`));
     const sidecar = await startControlled([control.address]);
     expect((await call(sidecar)).status).toBe(200);
@@ -69,7 +69,7 @@ describe.each(LOSSES)('while the owner %s', (_loss, lose) => {
 });
 
 describe('without an owner', () => {
-  it('a budget fails closed regardless of its policy', async () => {
+  it("a budget fails closed regardless of the policy's failureMode", async () => {
     const control = await startScripted(policyOf([BUDGET], '  failureMode: Open\n'));
     const sidecar = await startControlled([control.address]);
     expect((await call(sidecar)).status).toBe(200);
@@ -77,7 +77,7 @@ describe('without an owner', () => {
     expect((await call(sidecar)).status).toBe(503);
   });
 
-  it('a limit in Shadow denies nothing', async () => {
+  it('a limit in Shadow mode denies no calls', async () => {
     const control = await startScripted(policyOf([THREE, BUDGET], '  mode: Shadow\n'));
     const sidecar = await startControlled([control.address]);
     await control.close();

@@ -56,7 +56,7 @@ async function keepOpen(sidecar: Governed, calls: number, signal: AbortSignal): 
 
 const openAt = ({ provider }: Governed): number => provider.meter.report().openCalls;
 
-it('allows calls in an outage, and the next owner reserves the slots of unreachable sidecars', async () => {
+it('sidecars allow calls during an outage, and the next owner keeps slots reserved for unreachable sidecars', async () => {
   const world = new ControlWorld();
   onTestFinished(() => world.close());
   const first = await world.start(FORTY);

@@ -30,7 +30,7 @@ it('counts all calls under a renamed limit even if the sidecar applies the new p
 it.each([
   'Open',
   'Share',
-])('a sidecar that cannot apply new policies reports it and does not fall back to a local limit (failureMode %s)', async (mode) => {
+])('a sidecar that cannot apply new policies reports the failure and does not fall back to a local limit (failureMode %s)', async (mode) => {
   const control = await startScripted(limitOf('old', `  failureMode: ${mode}\n`));
   const sidecar = await startControlled([control.address]);
   expect((await call(sidecar)).status).toBe(200);
@@ -43,7 +43,7 @@ it.each([
   expect(details['newest policies']).toMatch(/^Revision 2 is not active in this sidecar.*document 1/);
 });
 
-it('a limit in Shadow denies nothing at a sidecar that cannot apply the policies', async () => {
+it('a limit in Shadow mode denies no calls at a sidecar that cannot apply the policies', async () => {
   const control = await startScripted(limitOf('old', '  mode: Shadow\n'));
   const sidecar = await startControlled([control.address]);
   await control.publish(limitOf('new'), FROM_THE_FUTURE);

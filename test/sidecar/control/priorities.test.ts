@@ -16,7 +16,7 @@ function policiesOf(limit: string): string {
   return `${policyOf([`{name: all, unit: Requests, ${limit}}`])}---\n${priority}`;
 }
 
-it("an owner holds a Critical sidecar's calls that would time out at Normal priority", async () => {
+it('an owner holds calls from a Critical-priority sidecar that would time out at Normal priority', async () => {
   // At one call every 10 s and a maximum wait of a minute, six calls can be queued.
   const control = await startScripted(
     policiesOf('rates: [{limit: 1, window: 10s, strict: true}], onLimit: {maxWait: 60s}'),

@@ -119,7 +119,7 @@ describe('a changed policy', () => {
   });
 });
 
-describe('a limit in Shadow that two sidecars share', () => {
+describe('a limit in Shadow mode that two sidecars share', () => {
   it.each([
     ['rates: [{limit: 2, window: 744h}]', 'REQUEST_RATE_EXCEEDED'],
     ['budget: {limit: 2, period: Total}', 'BUDGET_EXHAUSTED'],

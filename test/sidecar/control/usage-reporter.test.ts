@@ -37,14 +37,14 @@ function connect(stream = streamOf()): Stream {
 }
 
 describe('the usage reporter', () => {
-  it('sends nothing to an older replica and keeps its totals for a newer one', () => {
+  it('sends nothing to a replica of an older version, and keeps the totals until it reaches a newer replica', () => {
     const old = connect(streamOf(0));
     vi.advanceTimersByTime(60_000);
     expect([old.heard, sums.length]).toEqual([[], 1]);
     expect(connect().heard).toEqual(['activity', 'usage 1']);
   });
 
-  it('resends a report after 10 s or on a new stream, and sends the next once it is stored', () => {
+  it('resends a report after 10 s or on a new stream, and sends the next report only after the first is stored', () => {
     const first = connect();
     sums.push(sumOf());
     vi.advanceTimersByTime(9_000);

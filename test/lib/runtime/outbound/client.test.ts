@@ -41,7 +41,7 @@ async function get(egress: Egress, url: string, more: Partial<OutboundRequest> =
 }
 
 describe('certificate verification', () => {
-  it("trusts a private CA only if it is configured or is one of the pod's current CAs", async () => {
+  it("trusts a private CA only if the CA is configured or is in the pod's current CA list", async () => {
     const url = `https://127.0.0.1:${await startTls()}`;
     const podCas = { certificates: [] as string[] };
     await expect(get({ ...DIRECT, podCas }, url)).rejects.toThrow(/certificate/);
@@ -95,7 +95,7 @@ describe('a request over TLS', () => {
   it.each([
     [PUBLIC, false],
     ['127.0.0.1', true],
-  ])("fails with the proxy's status if the proxy refuses it (host: %s, isProxyOnly: %s)", async (host, isProxyOnly) => {
+  ])("fails with the proxy's status if the proxy refuses the request (host: %s, isProxyOnly: %s)", async (host, isProxyOnly) => {
     const port = await startTls();
     const proxy = await startHttpProxy(port, { fault: 'refuse' });
     const egress = behind({ HTTPS_PROXY: `ann:secret@127.0.0.1:${proxy.port}` });
@@ -129,7 +129,7 @@ describe('a plain HTTP request', () => {
     expect([await get(egress, `http://${host}:${port}`), proxy.seen]).toEqual(['served', []]);
   });
 
-  it('fails without revealing credentials to the proxy if a private receiver is down', async () => {
+  it('fails without sending its credentials to the proxy if a receiver at a private address is down', async () => {
     const proxy = await startHttpProxy(await startPlain());
     const receiver = createServer(serve);
     const url = `http://${PRIVATE}:${await listen(receiver)}`;
@@ -140,7 +140,7 @@ describe('a plain HTTP request', () => {
     expect(proxy.seen).toEqual([]);
   });
 
-  it('uses the proxy to download prices, even from a private address', async () => {
+  it('goes through the proxy for a price download, even if the source has a private address', async () => {
     const port = await startPlain();
     const proxy = await startHttpProxy(port);
     const egress = behind({ HTTP_PROXY: `127.0.0.1:${proxy.port}` });
@@ -204,7 +204,7 @@ const OPENS_CLIENT = [
 const opensClient = (source: string): boolean => OPENS_CLIENT.some((pattern) => pattern.test(source));
 
 describe('the check for outbound HTTP clients', () => {
-  it('finds none besides sendRequest and createAgent in lib/runtime/outbound/client.ts', () => {
+  it('finds no clients other than sendRequest and createAgent in lib/runtime/outbound/client.ts', () => {
     const files = globSync('{core,lib,sidecar,operator,cli,web/server}/**/*.ts', {
       exclude: ['**/node_modules'],
     });

@@ -57,7 +57,7 @@ async function isConnected(sidecar: Governed): Promise<boolean> {
 }
 
 describe('a sidecar', () => {
-  it('authenticates with a certificate, even to an IP address', async () => {
+  it('authenticates with a certificate, even when it connects to an IP address', async () => {
     const certificate = { controlCert: own.certFile, controlKey: own.keyFile };
     await becomeConnected(await startSidecar({ tlsCa: authority.certFile }, certificate));
   });

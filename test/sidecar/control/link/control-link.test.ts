@@ -10,7 +10,7 @@ import { readiness, startControlled, startScripted } from '../controlled.ts';
 const POLICY = policyOf(['{name: l, unit: Requests, rates: [{limit: 9, window: 1s}]}']);
 
 describe('a sidecar', () => {
-  it('discovers all replicas through the configured one', async () => {
+  it('discovers all replicas from the one replica that is configured', async () => {
     const world = new ControlWorld();
     onTestFinished(() => world.close());
     const { address } = await world.start(POLICY);

@@ -4,7 +4,7 @@ import { Problem } from '../../../../lib/runtime/problem.ts';
 import { ReplicaLink } from '../../../../sidecar/control/link/replica-link.ts';
 import { until } from '../../until.ts';
 
-it("announcing a replica shortens the link's backoff and never extends it", async () => {
+it('a replica announcement can shorten the reconnect backoff but never extends it', async () => {
   let attempts = 0;
   const link = new ReplicaLink('127.0.0.1:1', {
     clock: createClock(),

@@ -35,7 +35,7 @@ class Owner {
   }
 }
 
-it('releases and repeats a reservation at one owner after waiting for a slower owner', () => {
+it("cancels one owner's grant and requests it again after a long wait for a second owner", () => {
   const clock = createFakeClock();
   const [quick, slow] = [new Owner(), new Owner()];
   const answers: string[] = [];

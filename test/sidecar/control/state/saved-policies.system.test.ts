@@ -54,7 +54,7 @@ async function followed(address: string): Promise<Folder> {
 }
 
 describe('a restarted sidecar', () => {
-  it('uses its saved policies while no replica is reachable, and reports that', async () => {
+  it('uses its saved policies while no replica is reachable, and reports that it is using them', async () => {
     const control = await startScripted(ONE);
     const { address } = control;
     const folder = await followed(address);
@@ -94,7 +94,7 @@ describe('a restarted sidecar', () => {
     );
   });
 
-  it('ignores a replacement registry and explains how to switch to it', async () => {
+  it('ignores a control plane whose policy registry was replaced, and explains how to switch to the new registry', async () => {
     const control = await startScripted(ONE);
     const folder = await followed(control.address);
     control.lineage = 'restored';

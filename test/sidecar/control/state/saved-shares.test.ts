@@ -33,7 +33,7 @@ it('loads the last saved state of each shard at startup', () => {
   expect(said).toEqual([]);
 });
 
-it('a sidecar uses an allowance that was saved in format 1', () => {
+it('a sidecar uses a fallback allowance that was saved in file format 1', () => {
   const rule = createRate(600, MINUTE_MS, { per: ['user'] });
   folder.write(
     'control-parts.json',
@@ -52,7 +52,7 @@ it.each([
   '{"format":2,"shards":[[1,ann',
   '{"format":3,"shards":[]}',
   '{"format":2,"shards":[[1,{}]]}',
-])('ignores an invalid file, and logs a warning without its content: %j', (text) => {
+])("ignores an invalid file, and logs a warning that omits the file's content: %j", (text) => {
   folder.write('control-parts.json', text);
   expect(open().read().size).toBe(0);
   expect(said).toEqual([

@@ -4,7 +4,7 @@ import { createFolder } from '../../../folder.ts';
 import { policyOf } from '../../governed.ts';
 import { call, startControlled, startScripted } from '../controlled.ts';
 
-it('rejects a second sidecar on the same --state folder until the first is killed', async () => {
+it('rejects a second sidecar on the same --state folder until the first sidecar is killed', async () => {
   const { address } = await startScripted(policyOf(['{name: l, unit: Concurrency, per: [pod], max: 1}']));
   const folder = createFolder({});
   onTestFinished(() => folder.remove());

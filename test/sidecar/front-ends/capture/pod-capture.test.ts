@@ -78,7 +78,7 @@ it('the hook files are world-readable, and the private key is readable only by t
   expect(statSync(saved).mode & 0o777).toBe(0o600);
 });
 
-it('a sidecar restarted with more hosts keeps the CA, and warns that they require a new pod', async () => {
+it('a sidecar restarted with additional hosts keeps the CA, and warns that the added hosts require a new pod', async () => {
   const { start, warnings } = createPod();
   const first = await start();
   const second = await start({
@@ -88,7 +88,7 @@ it('a sidecar restarted with more hosts keeps the CA, and warns that they requir
   expect(warnings).toEqual([expect.stringMatching(/until the pod is replaced.*crm\.test/)]);
 });
 
-it('a pod with format 1 certificates keeps its CA, and does not intercept hosts that they do not cover', async () => {
+it('a pod with certificates saved in format 1 keeps its CA, and intercepts only the hosts that those certificates cover', async () => {
   const { start, saved, warnings } = createPod({ mode: 'all' });
   const names = ['api.openai.com', '*.openai.azure.com'];
   const { ca, key, servers } = createCertificates(names, Date.now());
@@ -107,7 +107,7 @@ it('a pod with format 1 certificates keeps its CA, and does not intercept hosts 
   tunnel.destroy();
 });
 
-it('no certificate exceeds the name constraint comparison limits of Go and rustls', async () => {
+it('no certificate needs more name constraint comparisons than Go and rustls allow', async () => {
   const { start, saved } = createPod();
   const { names } = await start();
   const { servers } = JSON.parse(readFileSync(saved, 'utf8'));
@@ -118,7 +118,7 @@ it('no certificate exceeds the name constraint comparison limits of Go and rustl
 it.each([
   ['about to expire', 780, (text: string) => text],
   ['damaged', 0, (text: string) => text.slice(0, -9)],
-])('replaces unusable certificates (%s) once, with a warning that contains no key', async (_, days, change) => {
+])('replaces unusable certificates (%s) once, and logs a warning that contains no private key', async (_, days, change) => {
   const { start, saved, warnings } = createPod();
   const first = await start();
   writeFileSync(saved, change(readFileSync(saved, 'utf8')));
@@ -139,7 +139,7 @@ it("in mode `all`, agents trust the public roots, the sidecar's CA, and pod CAs 
   for (const each of [rootCertificates[0], company, ca]) expect(read('SSL_CERT_FILE.pem')).toContain(each);
 });
 
-it('a sidecar fails to start if it cannot write the hooks or if its proxy setting points at itself', async () => {
+it("a sidecar fails to start if it cannot write the hook files or if its proxy setting is the sidecar's own address", async () => {
   const { start, hookFolder } = createPod();
   await expect(start({ proxy: 'http://127.0.0.1:0' })).rejects.toThrow('points to this sidecar');
   rmSync(hookFolder, { recursive: true });

@@ -28,7 +28,7 @@ const HOSTS = [
 ] as const;
 
 describe('a host that serves models', () => {
-  it('is denied under a token limit, with a hint about the flag that adds it as an upstream', async () => {
+  it('is denied under a token limit, and the denial suggests the flag that adds the host as an upstream', async () => {
     const warned: string[] = [];
     const log = { ...SILENT, warn: (message: string) => void warned.push(message) };
     const world = await startProxy(policyOf([TOKENS]), { log });
@@ -44,7 +44,7 @@ describe('a host that serves models', () => {
   });
 
   // An agent with a local Ollama may use ollama.com only to search the web.
-  it('is denied with a warning that the suggested flag redirects all calls to that provider', async () => {
+  it("is denied with a warning that the suggested flag would send all of the provider's calls to this host", async () => {
     const { ask } = await startProxy(policyOf([TOKENS]));
     const { body } = await ask('https://ollama.com/api/web_search', { method: 'POST', body: '{}' });
     expect(body).toContain('That moves all ollama calls here.');

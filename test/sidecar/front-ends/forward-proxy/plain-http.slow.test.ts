@@ -87,7 +87,7 @@ describe('plain HTTP through the forward proxy', () => {
     expect(seen).toEqual([]);
   });
 
-  it('is attributed to the named upstream with the same URL, including provider tokens', async () => {
+  it('is attributed to the named upstream that has the same URL, and provider-reported tokens are counted', async () => {
     const { ask, provider, sidecar } = await startProxy(policyOf([OPEN]));
     const asked = post(chatBody({}));
     const headers = { ...asked.headers, authorization: 'Bearer key' };
@@ -96,7 +96,7 @@ describe('plain HTTP through the forward proxy', () => {
     expect(row).toMatchObject({ upstream: 'openai', outputTokens: provider.meter.total().outputTokens });
   });
 
-  it("cannot escape a named upstream's URL with an ambiguous path", async () => {
+  it("cannot use an ambiguous path to escape a named upstream's base URL", async () => {
     const { ask, provider } = await startProxy(policyOf([OPEN]), { upstreams: { mail: '/tools' } });
     const asked = post(chatBody({}));
     const headers = { ...asked.headers, authorization: 'Bearer key' };
@@ -154,7 +154,7 @@ describe('plain HTTP through the forward proxy', () => {
       expect((await ask('http://a.test/', { headers: { 'proxy-authorization': login } })).status).toBe(401);
   });
 
-  it('labels at most 100 of 300 hosts in metrics', async () => {
+  it('creates metric labels for at most 100 of 300 hosts', async () => {
     const { ask, metrics } = await startProxy(policyOf([OPEN]));
     for (let host = 0; host < 300; host++) await ask(`http://h${host}.test/`);
     const text = await until(metrics, (all) => /^flyball_calls_total\{.*upstream="other".* 200$/m.test(all));
@@ -178,7 +178,7 @@ describe('the forward proxy', () => {
     expect(seen).toEqual([]);
   });
 
-  it('refuses to start if its next hop is itself', async () => {
+  it('refuses to start if it is configured as its own next hop', async () => {
     const { sidecar, close } = await startGoverned({ policies: policyOf([OPEN]) });
     await close();
     vi.stubEnv('https_proxy', `localhost:${sidecar.port}`);

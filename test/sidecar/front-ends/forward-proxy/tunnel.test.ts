@@ -54,7 +54,7 @@ describe('a tunnel', () => {
     await untilClosed(world);
   });
 
-  it("occupies its host's slot until the host closes it, so other tunnels to that host are held", async () => {
+  it('occupies a slot for its host until the host closes the connection, so other tunnels to that host are held', async () => {
     const world = await startProxy(policyOf([SLOT]));
     const first = await world.tunnel('a.test:443');
     const second = world.tunnel('a.test:8443');
@@ -109,7 +109,7 @@ describe('a tunnel', () => {
     expect(head).toContain('flyball-reason: IDENTITY_INVALID');
   });
 
-  it('is charged to the A2A caller if its request carries the baggage', async () => {
+  it('is charged to the A2A caller if the CONNECT request carries the delegation baggage', async () => {
     const agent = await startAgent({});
     const one =
       '{name: one, match: {upstreams: [a.test]}, per: [agent], unit: Requests, budget: {limit: 1, period: Total}}';
@@ -146,7 +146,7 @@ describe('a tunnel', () => {
     expect(remaining(world, 'calls')).toBe(100);
   });
 
-  it.each([80, 8080])('has each plain HTTP request inside it metered (port %i)', async (port) => {
+  it.each([80, 8080])('meters each plain HTTP request that it carries (port %i)', async (port) => {
     const world = await startProxy(policyOf([CALLS, SLOT], '  restrictedTools: [delete]\n'));
     const { socket } = await world.tunnel(`a.test:${port}`);
     const get = (path: string, end: string) =>

@@ -21,7 +21,7 @@ describe('the arguments of a tool call', () => {
     for (let i = 0; i < 3; i++) await client.reserve({ call: { ...TOOL, args: { amount: 100 } } });
   });
 
-  it('make the limit apply if they are missing or have the wrong type', async () => {
+  it('are treated as matching a limit if they are missing or have the wrong type', async () => {
     const { client } = await startWorld(LARGE);
     await client.reserve({ call: { ...TOOL, args: { amount: 'a lot' } } });
     for (const args of [undefined, {}, { amount: null }, { Amount: 1 }, { ['__proto__']: { amount: 1 } }]) {
@@ -30,7 +30,7 @@ describe('the arguments of a tool call', () => {
     }
   });
 
-  it('are accepted even if numerous and deeply nested', async () => {
+  it('are accepted even if they are numerous and deeply nested', async () => {
     const { client } = await startWorld(limitOfLarge(`${'deep.'.repeat(20)}amount`));
     const reserve = (amount: number) => {
       let deep: JsonObject = { amount };

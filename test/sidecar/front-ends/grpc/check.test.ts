@@ -29,7 +29,7 @@ describe.each(TRANSPORTS)('Check over %s', (transport) => {
 });
 
 describe('Check', () => {
-  it('returns the same denial as the Reserve that follows', async () => {
+  it('returns the same denial as a subsequent Reserve', async () => {
     const { client } = await startWorld(LIMITS);
     const startedMs = performance.now();
     /** Waits get shorter while the test runs. */

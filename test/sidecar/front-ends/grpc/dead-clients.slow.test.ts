@@ -61,7 +61,7 @@ describe.each(TRANSPORTS)('an unresponsive client over %s', (transport) => {
     });
   });
 
-  it('loses its slot when suspended, after the ttl or, without a ttl, after the keepalive timeout', async () => {
+  it('loses its slot if it is suspended, either when the ttl expires or, without a ttl, at the keepalive timeout', async () => {
     const world = await startWorld(SLOTS, {}, transport);
     const bound = await startClient(world, 0);
     expect(await inUse(world)).toBe(1);

@@ -44,8 +44,8 @@ describe.each(TRANSPORTS)('graceful shutdown with clients over %s', (transport) 
   });
 });
 
-describe('a sidecar shutting down', () => {
-  it('charges unsettled reservations as reserved and logs them', async () => {
+describe('a sidecar that is shutting down', () => {
+  it('charges unsettled reservations their reserved amounts and logs them', async () => {
     const { client, sidecar } = await startWorld(ONE_SLOT, { settings: { grace: 300 } });
     await client.reserve({ call: CHAT });
     await sidecar.close();

@@ -21,7 +21,7 @@ function slotsFree({ remaining }: World, slots: number): Promise<unknown> {
 }
 
 describe.each(TRANSPORTS)('a reservation over %s', (transport) => {
-  it('ends with its connection if it has no ttl, releasing the slot and keeping the reserved tokens charged', async () => {
+  it('ends with its connection if it has no ttl: the slot is released and the reserved tokens stay charged', async () => {
     const world = await startWorld(LIMITS, {}, transport);
     const other = world.connect();
     const { reservationId, decisionId } = await other.reserve({ call: CHAT });

@@ -80,7 +80,7 @@ describe.each(TRANSPORTS)('Reserve over %s', (transport) => {
     });
   });
 
-  it('blocks until a slot is free if its limit holds calls', async () => {
+  it('blocks until a slot is free if the limit is configured to hold calls', async () => {
     const { client, sidecar } = await startWorld(ONE_AT_A_TIME, {}, transport);
     const first = await client.reserve({ call: TOOL });
     const second = client.reserve({ call: TOOL });
@@ -158,7 +158,7 @@ describe('Reserve', () => {
     expect(remaining('usd')).not.toBe('0.75');
   });
 
-  it('keeps error details small for any policy names and number of violations', async () => {
+  it('keeps error details small regardless of the policy names and the number of violations', async () => {
     const name = 'n'.repeat(60);
     const limits = Array.from(
       { length: 32 },
@@ -197,7 +197,7 @@ describe('Reserve', () => {
     expect(line.decision.heldMs).toBeLessThanOrEqual(await mostMs);
   });
 
-  it('uses no slot and logs the call as aborted if it is cancelled while held', async () => {
+  it('uses no slot and logs the call as aborted if the caller cancels while the call is held', async () => {
     const { client, sidecar, metrics } = await startWorld(ONE_AT_A_TIME);
     const first = await client.reserve({ call: TOOL });
     const held = client.send(LimitsService.method.reserve, { call: TOOL });

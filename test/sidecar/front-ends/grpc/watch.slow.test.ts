@@ -27,7 +27,7 @@ function watch({ client }: World, request: Parameters<World['client']['watch']>[
 }
 
 describe.each(TRANSPORTS)('Watch over %s', (transport) => {
-  it("sends the caller's limits immediately, on change, and on new policies", async () => {
+  it("sends the caller's limits immediately, and again whenever their state or the policies change", async () => {
     const world = await startWorld(PER_USER, {}, transport);
     const answers = watch(world, { user: 'u-1' });
     await until(
@@ -153,7 +153,7 @@ describe('Watch', () => {
 });
 
 describe('the health service', () => {
-  it('reports on both APIs and the overall server, and on no other service', async () => {
+  it('reports the health of both APIs and of the server overall, but not of any other service', async () => {
     const { client } = await startWorld(PER_USER);
     const { check, list } = Health.method;
     for (const service of ['', LimitsService.typeName]) {

@@ -45,7 +45,7 @@ describe('a watched state', () => {
     expect(stream.written.map(({ revision }) => revision)).toEqual([1n, 2n]);
   });
 
-  it('is not sent while an earlier update is unread, and is then sent with its latest value', () => {
+  it('is not sent while an earlier update is unread, and only its latest value is sent afterwards', () => {
     const { stream, watchers, state } = start();
     for (let revision = 2n; revision < 100n; revision += 1n) {
       state.revision = revision;
@@ -57,7 +57,7 @@ describe('a watched state', () => {
     expect(stream.written.map(({ revision }) => revision)).toEqual([1n, 99n]);
   });
 
-  it('is dropped when its watcher disconnects, and its stream ends with UNAVAILABLE at shutdown', () => {
+  it('is no longer watched after the client disconnects, and open streams end with UNAVAILABLE at shutdown', () => {
     const { stream, watchers } = start();
     stream.emit('cancelled');
     expect(watchers.size).toBe(0);

@@ -97,7 +97,7 @@ describe('the reservation of a background response', () => {
     expect([jobs.keep(UPSTREAM, call, endOf(update, status)), seen.ends]).toEqual([false, []]);
   });
 
-  it('is settled when the first response that reports its usage ends', () => {
+  it('is settled at the end of the first response that reports usage', () => {
     const { ends } = keep('r');
     receive({ id: 'r', isOver: false });
     jobs.watch({ upstream: UPSTREAM, id: 'r' }, readerOf(over('r'))).push(EMPTY);
@@ -127,7 +127,7 @@ describe('the reservation of a background response', () => {
     expect(ends).toEqual([]);
   });
 
-  it('is settled at its estimate before its deadline, and later usage is applied to the stored job', () => {
+  it('is settled at its estimate shortly before the reservation deadline, and usage reported later is applied to the stored job', () => {
     const { ends } = keep('r');
     pass(RESERVATION_DEADLINE_MS - 60_000);
     expect(ends).toEqual([]);
@@ -140,7 +140,7 @@ describe('the reservation of a background response', () => {
     ['closed', ['estimate']],
     ['open', []],
     [undefined, []],
-  ] as const)('is released within seconds only if another process has closed the job (stored state: %s)', async (state, expected) => {
+  ] as const)('is released early only if another process has closed the job (stored state: %s)', async (state, expected) => {
     const { ends } = keep('r');
     storedState = state;
     pass(10_000);
@@ -157,7 +157,7 @@ describe('the reservation of a background response', () => {
     expect(seen).toEqual({ ends: [], renewals: 61 });
   });
 
-  it('is settled at its estimate when too many are open, least recently renewed first', () => {
+  it('is settled at its estimate when too many reservations are open, starting with the least recently renewed', () => {
     const calls = Array.from({ length: MAX_OPEN_JOBS }, (_, index) => keep(`r${index}`));
     pass(1_000);
     receive({ id: 'r0', isOver: false });

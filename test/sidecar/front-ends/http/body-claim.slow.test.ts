@@ -106,8 +106,8 @@ describe('a request body', () => {
   });
 });
 
-describe('when body memory is full', () => {
-  it('a large request waits until another response begins, while a small request passes', async () => {
+describe('when the memory budget for bodies is exhausted', () => {
+  it('a large request waits until the response to another request begins, but a small request does not wait', async () => {
     const { send, begin, call, calls, untilOpen } = await startFull();
     const waiting = send(bodyOf(3 * MB));
     await untilOpen(4);
@@ -156,7 +156,7 @@ describe('when body memory is full', () => {
     expect((await waiting).outcome).toBe('503 SHUTTING_DOWN');
   });
 
-  it('held requests are evicted for a caller that uses less memory', async () => {
+  it("one caller's held requests are evicted to make room for a caller that uses less memory", async () => {
     const slot = '{name: slot, per: [user], unit: Concurrency, max: 1, onLimit: {maxWait: 60s}}';
     const { send, call, metrics } = await startSmall(policyOf([slot]));
     const bob = { 'flyball-user': 'bob', 'x-stainless-timeout': '600' };
@@ -169,7 +169,7 @@ describe('when body memory is full', () => {
     expect((await Promise.race(flood)).outcome).toBe('503 TOO_MUCH_HELD');
   });
 
-  it('a WebSocket whose message does not fit is closed', async () => {
+  it('a WebSocket is closed if its message does not fit in memory', async () => {
     const world = await startWorld({ parts });
     const [first, second] = [await connectSocket(world), await connectSocket(world)];
     for (const { socket } of [first, second])
@@ -263,7 +263,7 @@ describe('under tool rules', () => {
   it.each([
     ['from a model', bodyOf(0), CHAT.path],
     ['from a tool server', LIST, '/upstream/tools/mcp'],
-  ])('a buffered response %s counts against body memory until it ends', async (_, body, path) => {
+  ])('a buffered response %s counts against the memory budget until the response ends', async (_, body, path) => {
     const { send, call } = await startSmall(`${noDeletes()}  hideRestrictedTools: true\n`);
     const first = send(body, {}, path);
     const response = (await call(0)).writeHead(200, JSON_TYPE);
@@ -276,7 +276,7 @@ describe('under tool rules', () => {
     await call(1);
   });
 
-  it('a large body is retained for a follow-up request', async () => {
+  it('a large request body is retained so that the sidecar can send a follow-up request', async () => {
     const { send, begin, call } = await startSmall(noDeletes());
     void send(bodyOf(3 * MB));
     (await begin(0)).end(DELETE);
@@ -286,7 +286,7 @@ describe('under tool rules', () => {
   it.each([
     ['with a notice', {}, true],
     ['without a notice in JSON mode', { response_format: { type: 'json_object' } }, false],
-  ])('retained bodies are evicted for new ones, and their denied tool calls are still withheld %s', async (_, more, hasNotice) => {
+  ])('a denied tool call is still withheld %s after its request body was evicted from memory', async (_, more, hasNotice) => {
     const { send, begin, call, calls } = await startSmall(noDeletes());
     const open = async (at: number, bytes: number) =>
       (await Promise.all([send(bodyOf(bytes, CHAT, more), IMPATIENT), begin(at)]))[0];

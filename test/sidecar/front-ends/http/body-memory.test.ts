@@ -53,7 +53,7 @@ describe('buffering responses with a 16-byte memory budget', () => {
     expect(withAnswers(sizes, others).growing).toEqual(growing);
   });
 
-  it('the next largest response resumes when the largest ends', async () => {
+  it('the second-largest response resumes when the largest response ends', async () => {
     const { memory, answers, resumed, settled } = withAnswers([4, 6, 5]);
     memory.release(answers[1]);
     await settled();
@@ -121,7 +121,7 @@ describe('buffering requests with a 16-byte memory budget', () => {
     expect((await settled()).join(', ')).toBe(expected);
   });
 
-  it('releasing a claim is idempotent', async () => {
+  it('releasing a memory claim is idempotent', async () => {
     const { memory, claims, add, settled } = createMemory();
     for (const claim of ['busy aus9', 'wait bus9', 'wait cus9']) add(claim);
     expect(await settled()).toEqual([]);
@@ -130,7 +130,7 @@ describe('buffering requests with a 16-byte memory budget', () => {
     expect(await settled()).toEqual(['granted 1']);
   });
 
-  it('a growing claim evicts only spare claims, and a new claim does not overtake waiting ones', async () => {
+  it('a growing memory claim evicts only claims marked as spare, and a new claim does not overtake waiting claims', async () => {
     const { memory, claims, add, settled, claimantOf } = createMemory();
     for (const claim of ['spare aus3', 'spare bus4', 'held cus7']) add(claim);
     const claimant = claimantOf('a', 'u', 's');
@@ -141,14 +141,14 @@ describe('buffering requests with a 16-byte memory budget', () => {
     expect(memory.reserve(claimant, 1)).toBeUndefined();
   });
 
-  it('bytes buffered by waiting requests are bounded by evicting the largest caller', async () => {
+  it('when waiting requests buffer too many bytes, a request of the caller that uses the most memory is evicted', async () => {
     const { add, settled } = createMemory();
     add('busy aus12');
     for (const claim of ['wait bus5', 'wait bus5', 'wait cus6']) add(claim, 1);
     expect(await settled()).toEqual(['evicted 2']);
   });
 
-  it('no claim is left waiting at shutdown', async () => {
+  it('no memory claim is left waiting at shutdown', async () => {
     const { memory, add, settled } = createMemory();
     for (const claim of ['busy aus12', 'wait bus5']) add(claim);
     memory.drain();

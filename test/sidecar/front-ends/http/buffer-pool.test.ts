@@ -16,7 +16,7 @@ it('reuses the memory of a released buffer, and detaches its earlier views', () 
   ]);
 });
 
-it('never shares memory between open buffers, and wastes at most half of each', () => {
+it('never shares memory between open buffers, and wastes at most half of each buffer', () => {
   const step = fc.oneof(
     fc.record({ acquire: fc.integer({ min: 65_537, max: 300_000 }) }),
     fc.record({ release: fc.nat() }),

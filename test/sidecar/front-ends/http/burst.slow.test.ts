@@ -38,7 +38,7 @@ describe('400 concurrent calls', () => {
     expect(outcomes.every(({ complete }) => complete)).toBe(true);
   });
 
-  it('at least 40 are allowed immediately under a token limit that fits 100, and the rest as refunds arrive', async () => {
+  it('at least 40 are allowed immediately under a token limit sized for 100 calls, and the rest are allowed as unused tokens are refunded', async () => {
     const cost = await costOfOneCall();
     governed = await startGoverned({
       policies: policyOf([

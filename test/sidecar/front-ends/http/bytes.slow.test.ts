@@ -154,7 +154,7 @@ describe('the request body', () => {
     ['DELETE', []],
     ['POST', ['0']],
     ['PUT', ['0']],
-  ])('is not added to a request without one: %s', async (method, lengths) => {
+  ])('is not added to a request that has no body: %s', async (method, lengths) => {
     const lines = lengths.map((length) => `Content-Length: ${length}`);
     const call = await forwarded(requestHead(`${method} /upstream/raw/x`, lines));
     expect(call.requestLine).toBe(`${method} /base/x HTTP/1.1`);
@@ -243,14 +243,14 @@ describe('the headers of a request', () => {
     ['a=1, FLYBALL.session=x', 'a=1'],
     ['flyball.user=x', undefined],
     [' flyball.user=x , a=1', ' a=1'],
-  ])("have only Flyball's baggage members removed: %s", async (baggage, expected) => {
+  ])("lose only Flyball's own entries from the baggage header: %s", async (baggage, expected) => {
     const call = await forwarded(requestHead('GET /upstream/raw/x', [`baggage: ${baggage}`]));
     expect(valuesOf(call, 'baggage')).toEqual(expected === undefined ? [] : [expected.trim()]);
   });
 });
 
 describe('the response head', () => {
-  it('keeps its order and reason phrase, adds the decision, and drops hop-by-hop and Flyball headers', async () => {
+  it('keeps its header order and reason phrase, gains the decision header, and loses hop-by-hop and Flyball headers', async () => {
     const client = await answered(
       Buffer.from(
         'HTTP/1.1 201 Made\r\nSet-Cookie: a=1\r\nX-B: caf\u00e9\r\nset-cookie: b=2\r\nConnection: keep-alive, X-Hop\r\n' +
@@ -348,7 +348,7 @@ describe('the response body', () => {
   it.each([
     ['with Content-Length', `Content-Length: ${10 + REST.length}`, 'some of it', REST],
     ['chunked', 'Transfer-Encoding: chunked', chunk('some of it'), `${chunk(REST)}0\r\n\r\n`],
-  ])('reaches the caller even if the request is still incomplete: %s', async (_name, framing, first, rest) => {
+  ])('reaches the caller even if the request is still being uploaded: %s', async (_name, framing, first, rest) => {
     const client = connect(governed.sidecar.port, { staysOpen: true });
     await client.send(requestHead('POST /upstream/raw/x', [framing]) + first);
     const call = await upstream.next();
@@ -362,7 +362,7 @@ describe('the response body', () => {
     expect(await client.closed).toBe(false);
   });
 
-  it('can be empty and reach the caller before the request is complete', async () => {
+  it('reaches the caller before the request is fully uploaded, even if the response body is empty', async () => {
     const client = connect(governed.sidecar.port, { staysOpen: true });
     await client.send(`${requestHead('POST /upstream/raw/x', ['Content-Length: 20'])}half of it`);
     const call = await upstream.next();
@@ -426,7 +426,7 @@ describe('a stream', () => {
 
   it.each([
     1, 7, 1_000,
-  ])('drops only the usage event that the sidecar requested, in chunks of %s bytes', async (size) => {
+  ])('omits only the usage event that the sidecar requested, when the stream arrives in chunks of %s bytes', async (size) => {
     governed.change(TOKENS);
     const client = open();
     await client.send(requestOf(CHAT, asking, ['Accept-Encoding: gzip']));
@@ -457,7 +457,7 @@ describe('a stream', () => {
 });
 
 describe('connections', () => {
-  it('are reused on both sides', async () => {
+  it('are reused for both callers and upstreams', async () => {
     const client = open();
     for (const path of ['a', 'b', 'c']) {
       await client.send(requestOf(`POST /upstream/raw/${path}`, 'x'));

@@ -24,13 +24,13 @@ describe('the maximum hold time', () => {
     ["the table's value if the limit sets none", { maxWaitMs: 2_000, maxEndWaitMs: 60_000 }, 20_000],
     ["the limit's value if it sets one", { maxWaitMs: 45_000, maxEndWaitMs: 45_000 }, 45_000],
     ['zero if the limit disables holds', { maxWaitMs: 0, maxEndWaitMs: 0 }, 0],
-  ])('is chosen for a known client library as follows: %s', (_, rule, waitMs) => {
+  ])('depends on the client library if the library is known: %s', (_, rule, waitMs) => {
     const library = holdOf(service, new Map([['user-agent', 'OpenAI/JS 7.79.0']]));
     expect(longestWaitMs(rule, library, true)).toBe(waitMs);
     expect(library.maxHoldMs).toBe(60_000);
   });
 
-  it("is the limit's setting for an unknown client", () => {
+  it("is the limit's configured value if the client is unknown", () => {
     const unknown = new Map([['user-agent', 'curl/8']]);
     expect(holdOf(service, unknown)).toMatchObject({ maxHoldMs: 60_000, hasKnownTimeout: false });
   });
@@ -50,7 +50,7 @@ describe('a client that announces a deadline', () => {
     return answer.status;
   };
 
-  it('is held until its limit has room', async () => {
+  it('is held until the limit has capacity', async () => {
     governed = await startGoverned({ policies: limitOf(1) });
     expect(await ask(600)).toBe(200);
     const held = ask(600);
@@ -82,7 +82,7 @@ describe('a client that does not retry denials', () => {
     return answer.status;
   };
 
-  it('is held until its limit has room, while others are denied with a wait', async () => {
+  it('is held until the limit has capacity, whereas other clients are denied with a retry delay', async () => {
     const limitOf = (calls: number): string =>
       policyOf([`{name: calls, unit: Requests, rates: [{limit: ${calls}, window: 40s}]}`]);
     governed = await startGoverned({ policies: limitOf(1) });

@@ -41,7 +41,7 @@ async function ask(headers: Record<string, string>): Promise<Headers> {
   return answer.headers;
 }
 
-it('a client that displays limits gets the tightest one, and its API key is moved to the header that the upstream expects', async () => {
+it('a client that displays limits receives the tightest limit, and the sidecar moves its API key to the header that the upstream expects', async () => {
   const plain = await ask({});
   expect(plain.get('anthropic-ratelimit-tokens-remaining')).toBe('5');
   expect(plain.has('anthropic-ratelimit-unified-status')).toBe(false);

@@ -81,7 +81,7 @@ async function readEnds(): Promise<readonly string[]> {
   return [...ends.values()];
 }
 
-describe('a sidecar shutting down', () => {
+describe('a sidecar that is shutting down', () => {
   it('denies held and new calls, and lets open streams finish', async () => {
     await start({ grace: 30_000 });
     const idle = open();
@@ -119,7 +119,7 @@ describe('a sidecar shutting down', () => {
     expect(governed.sidecar.openCalls).toBe(0);
   });
 
-  it('denies a call that was still uploading if it would have to be held', async () => {
+  it('denies a call whose upload was in progress if the call would have to be held', async () => {
     await start({ grace: 30_000 });
     const streams = [await openStream(), await openStream()];
     const slow = open();

@@ -97,7 +97,7 @@ describe('a call that ends early', () => {
   }
 
   describe.each([LEARNED, STRICT])('if the provider keeps generating (limit: %s)', (limit) => {
-    it('is drained, keeps its slot until then, and is charged the reported usage', async () => {
+    it('is read to the end, keeps its slot meanwhile, and is charged the reported usage', async () => {
       await start(limit);
       const { call, response, leave } = await peek('mistral');
       await leave();
@@ -122,7 +122,7 @@ describe('a call that ends early', () => {
       expect(await chargedOutput()).toBe(4_000);
     });
 
-    it('is charged no tokens if the provider then rejects it', async () => {
+    it('is charged no tokens if the provider later rejects the call', async () => {
       await start(limit);
       const { call, leave } = await send('mistral', true);
       await leave();
@@ -132,7 +132,7 @@ describe('a call that ends early', () => {
     });
   });
 
-  it('is aborted immediately if the provider stops generating, and charged what was generated', async () => {
+  it('is aborted immediately if the provider stops generating on disconnect, and is charged for the output so far', async () => {
     await start(LEARNED);
     const { call, leave } = await peek('xai');
     await leave();
@@ -141,7 +141,7 @@ describe('a call that ends early', () => {
     expect(warnings).toEqual([]);
   });
 
-  it('is charged, under a strict limit, the most output possible in its duration if the provider stops generating', async () => {
+  it('is charged the maximum possible output for its duration if the limit is strict and the provider stops generating', async () => {
     await start(STRICT);
     const { response, leave } = await peek('xai');
     await leave();
@@ -151,7 +151,7 @@ describe('a call that ends early', () => {
     expect(charged).toBeGreaterThan(100);
   });
 
-  it('is aborted at an unknown provider and charged more than the observed output, with one warning', async () => {
+  it('is aborted and charged more than the observed output if the provider is unknown, and one warning is logged', async () => {
     await start(LEARNED);
     for (let calls = 0; calls < 2; calls++) {
       const { call, leave } = await peek('openrouter');
@@ -197,7 +197,7 @@ describe('a call that ends early', () => {
     it.each([
       LEARNED,
       STRICT,
-    ])('is reported in metrics at the charged amount if the client disconnects (limit: %s)', async (limit) => {
+    ])('reports the same output tokens in metrics as it is charged if the client disconnects (limit: %s)', async (limit) => {
       await start(limit);
       await (await post('openai/v1/responses', JOB)).leave();
       const charged = await chargedOutput();

@@ -74,7 +74,7 @@ describe('a caller that disconnects before usage is reported', () => {
     expect(row?.outputTokens).toBeGreaterThanOrEqual(stream ? 0 : 500);
   });
 
-  it('frees every slot, including those of pipelined requests', async () => {
+  it('frees all of its slots, including the slots of pipelined requests', async () => {
     const target = await start('{name: c, unit: Concurrency, max: 1, onLimit: {action: Deny}}');
     const body = JSON.stringify(chatBody({ stream: true }));
     const request = requestOf('POST /openai/v1/chat/completions', body, ['x-provider-fault: stall']);
@@ -103,7 +103,7 @@ describe('a tool', () => {
 });
 
 describe('a cross-site web page', () => {
-  it('cannot make calls, even without reading the response', async () => {
+  it('cannot make calls, even ones whose response it does not read', async () => {
     const { openaiBaseUrl, provider } = await start(TEN_REQUESTS);
     const statuses = [];
     for (const origin of ['https://evil.example', 'null', 'http://localhost:3000'])

@@ -47,7 +47,7 @@ describe('a Gemini call', () => {
     expect((await readRecord(governed, response)).settle).toMatchObject({ estimated: false });
   });
 
-  it('is priced as Google bills long contexts, cache reads, thinking, searches and service tiers', async () => {
+  it("is priced by Google's rules for long contexts, cache reads, thinking, searches and service tiers", async () => {
     const upstream = await createScriptedUpstream();
     onTestFinished(upstream.close);
     await governed.close();
@@ -87,7 +87,7 @@ describe('a Gemini call', () => {
     expect(governed.provider.meter.total().calls).toBe(0);
   });
 
-  it('forwards a key in the query string only to the provider', async () => {
+  it('sends an API key in its query string to the provider and nowhere else', async () => {
     const response = await post(`${MODEL}:generateContent?key=very-secret`, geminiBody(), {});
     expect(response.status).toBe(200);
     await response.text();

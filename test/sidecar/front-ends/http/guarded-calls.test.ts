@@ -23,7 +23,7 @@ it('an unreadable response fails its call without recording a second decision', 
   expect(governed.sidecar.usage()).toMatchObject([{ admitted: 1, refused: 0 }]);
 });
 
-it('sends only one Accept-Encoding header when both tool rules and usage metering need it', async () => {
+it('sends only one Accept-Encoding header when both tool rules and usage metering need to set that header', async () => {
   const limit = '{name: tokens, unit: TotalTokens, rates: [{limit: 1M, window: 1m}]}';
   const governed = await startScripted(noDeletes([limit]));
   const { path, body } = STREAMED.chat;

@@ -132,13 +132,13 @@ describe('invalid HTTP/1.1', () => {
     expect(client.text().match(/HTTP\/1\.1 /g)).toHaveLength(1);
   });
 
-  it('closes the connection immediately if it is a bad HTTP/2 preface', async () => {
+  it('causes the connection to close immediately if the input is a malformed HTTP/2 preface', async () => {
     const client = open();
     await client.send('PRI * HTTP/2.0\r\n\r\nXX\r\n\r\n');
     await client.closed;
   });
 
-  it('never turns a body into a second request', async () => {
+  it('never causes a body to be parsed as a second request', async () => {
     const inner = rawRequest('GET /upstream/tools/search');
     for (const lines of [
       ['Content-Length: 6', 'Transfer-Encoding: chunked'],
@@ -269,7 +269,7 @@ describe('an unparsable body', () => {
     }
   });
 
-  it('is not reported for 60 levels of nesting or 60,000 keys', async () => {
+  it('is not falsely detected in valid JSON with 60 levels of nesting or 60,000 keys', async () => {
     const keys = Array.from({ length: 60_000 }, (_, i) => `"${i}":0`).join(',');
     const client = open();
     for (const body of [nested(60), `{"model":"m","messages":[],"metadata":{${keys}}}`]) {
@@ -314,7 +314,7 @@ describe('a body that is too large', () => {
     await client.closed;
   });
 
-  it('is rejected with a response that the sender can read, however much was sent', async () => {
+  it('is rejected with a response that the sender can read, however many bytes were already sent', async () => {
     await restart({ maxBody: 12 * MIB });
     const client = connect(governed.sidecar.port, { staysOpen: true });
     const piece = `100000\r\n${' '.repeat(MIB)}\r\n`;
@@ -358,7 +358,7 @@ describe('a slow request', () => {
   /** Long enough for a busy machine, but short enough to detect a missing timeout. */
   const BOUND_MS = 25_000;
 
-  it('times out in its headers or body while other requests are served', async () => {
+  it('times out while sending its headers or body, and does not block other requests', async () => {
     await restart({ headersTimeout: 1_000, requestTimeout: 1_000 });
     const startMs = performance.now();
     const slow = Array.from({ length: 200 }, (_, i) => {

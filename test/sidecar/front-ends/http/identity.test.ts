@@ -90,7 +90,7 @@ describe('the user', () => {
 describe('the session', () => {
   const ORDER = ['x-claude-code-session-id', 'session-id', 'session_id', 'x-session-id', 'flyball-session'];
 
-  it('comes from the highest-priority header, then the body field, then the pod', async () => {
+  it('is taken from the highest-priority header, falling back to the body field and then to the pod', async () => {
     await start();
     const headers = Object.fromEntries(ORDER.map((name) => [name, `from-${name}`]));
     for (const name of ORDER) {
@@ -154,7 +154,7 @@ describe('client-supplied identities', () => {
     expect(governed.provider.meter.total().calls).toBe(UNVERIFIED);
   });
 
-  it("are bounded by the agent's own limit, however many there are", async () => {
+  it("cannot together exceed the agent's own limit, however many identities there are", async () => {
     await start([
       '{name: each, per: [user], unit: Requests, rates: [{limit: 5, window: 744h}]}',
       '{name: all, per: [agent], unit: Requests, rates: [{limit: 20, window: 744h}], onLimit: {action: Deny}}',

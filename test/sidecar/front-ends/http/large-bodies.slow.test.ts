@@ -65,7 +65,7 @@ it.each([
   await until(() => isDone, Boolean);
 });
 
-it('the buffers of large bodies are freed before they trigger a full garbage collection', async () => {
+it('the buffers of large bodies are freed before they can trigger a full garbage collection', async () => {
   let mostBytes = 0;
   const before = process.memoryUsage().arrayBuffers;
   for (let count = 0; count < 48; count += 1) {
@@ -103,7 +103,7 @@ it('a body marked for buffering can still be streamed', () => {
   expect([...first, String(body.take())]).toEqual(['first', 'first', 'second']);
 });
 
-it('a denied body that is being discarded is not forwarded after a pause', () => {
+it('the body of a denied request is not forwarded when the upload pauses while the body is being discarded', () => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   onTestFinished(() => void vi.useRealTimers());
   const body = incoming('chunked');

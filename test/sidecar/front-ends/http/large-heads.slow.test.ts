@@ -87,7 +87,7 @@ describe.each<[string, (path: string, headers: Headers) => Promise<Answer>]>([
     'a team server',
     async (path, headers) => overHttp1((await team.relay({ token })).base + PATH + path, headers),
   ],
-])('through %s', (_way, ask) => {
+])('a sidecar whose traffic passes through %s', (_way, ask) => {
   it.each([1, 5_000])('forwards 65,000 bytes in %i headers in both directions', async (count) => {
     const answer = await ask(`/${count}/65000`, padding(count, 65_000));
     expect(answer).toEqual({ status: 200, count, body: String(count) });

@@ -40,7 +40,7 @@ describe('a prompt that clearly exceeds the entire budget', () => {
     TOKENS,
     DOLLARS,
     `${TOKENS}, reserve: Strict`,
-  ])('is denied as too large in every API, whether or not the budget has been used: %s', async (limit) => {
+  ])('is denied as too large in every API, whether or not part of the budget has been spent: %s', async (limit) => {
     const governed = await start(limit);
     for (const api of Object.values(APIS)) {
       expect(await reasonOf(governed, api(words(40_000)))).toBe('REQUEST_EXCEEDS_LIMIT');

@@ -50,7 +50,7 @@ describe('limit header generation', () => {
     expect(looks).toBeLessThan(10 * standings.length);
   });
 
-  it("reports each limit's remaining amount and reset time, and warns from the first threshold", () => {
+  it("reports each limit's remaining amount and reset time, and adds a warning once the first threshold is reached", () => {
     const given = [
       { limit: 'calls', usedPercent: 10, windowMs: 60_000 },
       { limit: 'tokens', usedPercent: 90, windowMs: 3_600_000 },
@@ -74,7 +74,7 @@ describe('limit header generation', () => {
     ]);
   });
 
-  it('lists the four tightest limits in order, each by its tightest window', () => {
+  it('lists the four tightest limits in order, and reports the tightest window of each', () => {
     const given = fc.record({
       limit: fc.constantFrom('a', 'b', 'c', 'd', 'e', 'f'),
       usedPercent: fc.nat({ max: 12 }),

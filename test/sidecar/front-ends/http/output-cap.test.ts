@@ -55,7 +55,7 @@ describe('a call whose output cap does not fit', () => {
     expect(await readUsed(governed)).toEqual({ output: 1_000 });
   });
 
-  it('splits the lowered cap among its choices', async () => {
+  it('has the lowered cap divided among its completion choices', async () => {
     await start();
     const answer = await askChat(governed, chatBody({ n: 3, max_completion_tokens: 4_000 }));
     expect(answer.headers.get('flyball-output-cap')).toBe('333');
@@ -73,7 +73,7 @@ describe('a call whose output cap does not fit', () => {
     expect(describeDecision(entry)).toMatch(/output was capped at 1000 tokens, .*truncated at that cap/s);
   });
 
-  it('is not marked truncated if its response is shorter, and refunds the rest', async () => {
+  it('is not marked as truncated if the response is shorter than the cap, and the unused tokens are refunded', async () => {
     await start(OUTPUT, 24);
     for (const cap of ['1000', '976', '952']) {
       const answer = await askChat(governed, chatBody({ max_completion_tokens: 4_000 }));
@@ -83,7 +83,7 @@ describe('a call whose output cap does not fit', () => {
     expect(await readMetric(governed, 'flyball_cut_answers_total')).toBe(0);
   });
 
-  it('is capped by the strict limit with the least remaining', async () => {
+  it('is capped by the strict limit that has the least capacity remaining', async () => {
     const tokens = '{name: total, unit: TotalTokens, reserve: Strict, budget: {limit: 900, period: Total}}';
     governed = await startGoverned({
       policies: policyOf([OUTPUT, tokens]),
@@ -96,7 +96,7 @@ describe('a call whose output cap does not fit', () => {
     expect(inputTokens + outputTokens).toBeLessThanOrEqual(900);
   });
 
-  it('is denied as too large only if even the minimum cap does not fit', async () => {
+  it('is denied as too large only when the minimum cap does not fit either', async () => {
     await start(OUTPUT.replace('1000', '300'));
     expect((await askChat(governed, chatBody({ max_completion_tokens: 4_000 }))).status).toBe(413);
     expect((await askChat(governed, chatBody({ max_completion_tokens: 300 }))).status).toBe(200);
@@ -116,7 +116,7 @@ describe('a call whose output cap does not fit', () => {
 });
 
 describe('an uncapped call to a model with an unknown maximum output', () => {
-  it('gets a cap, which grows after responses reach it', async () => {
+  it('is given an output cap, and the cap grows after responses reach it', async () => {
     await start(OUTPUT.replace('1000', '100k'));
     const ask = async (): Promise<number> => {
       const answer = await askChat(governed, chatBody({ model: 'llama', max_completion_tokens: undefined }));
@@ -129,7 +129,7 @@ describe('an uncapped call to a model with an unknown maximum output', () => {
 });
 
 describe('with --strict-caps keep', () => {
-  it('a cap that does not fit denies the call, but provider-side tools do not', async () => {
+  it('a call is denied if its output cap does not fit, but not for using provider-side tools', async () => {
     await start(OUTPUT, 24, { settings: { strictCaps: 'keep' } });
     expect((await askChat(governed, chatBody({ max_completion_tokens: 4_000 }))).status).toBe(413);
     const tools = [{ type: 'web_search' }];
@@ -152,7 +152,7 @@ describe('a call under a strict limit', () => {
     expect((await readRecord(governed, answer)).decision.outputCap).toBe(0);
   });
 
-  it('is denied with a fix if it uses provider-side tools', async () => {
+  it('is denied with a suggested fix if it uses provider-side tools', async () => {
     await start();
     const search = [{ type: 'web_search_20250305', name: 'web_search' }];
     for (const [path, body] of [
@@ -166,7 +166,7 @@ describe('a call under a strict limit', () => {
     }
   });
 
-  it('may use provider-side tools if the limit uses reserve: Learned instead', async () => {
+  it('may use provider-side tools once the limit is changed to `reserve: Learned`', async () => {
     await start(OUTPUT.replace('Strict', 'Learned'), 24);
     const answer = await post('/openai/v1/responses', {
       model: 'gpt-5-mini',

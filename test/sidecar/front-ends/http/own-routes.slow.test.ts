@@ -177,7 +177,7 @@ describe('the status endpoints with several agents', () => {
     expect(JSON.parse(await read('/v1/usage'))).toMatchObject({ agent: 'agent', usage: [] });
   });
 
-  it('show an agent its denial even if the request was rejected before it became a call', async () => {
+  it('show an agent its denial even if the request was rejected for naming an unknown upstream', async () => {
     const response = await fetch(`${governed.url}/@coder/upstream/nothing/x`);
     const id = response.headers.get('flyball-decision');
     expect(JSON.parse(await read(`/@coder/v1/decisions/${id}`))).toMatchObject({
@@ -185,7 +185,7 @@ describe('the status endpoints with several agents', () => {
     });
   });
 
-  it('show all agents and keys, most used first, when no agent is specified', async () => {
+  it('show all agents and keys, sorted by highest usage, when no agent is specified', async () => {
     await call('coder', 'search', { 'flyball-user': 'ann' });
     for (let i = 0; i < 3; i++) await call('mailer', 'send', { 'flyball-user': 'bob' });
     const top: unknown = JSON.parse(await read('/v1/top'));
@@ -224,7 +224,7 @@ describe('the status endpoints with several agents', () => {
 });
 
 describe('unlisted agents', () => {
-  it('are governed up to a maximum, beyond which they are denied with a fix', async () => {
+  it('are governed up to a maximum number, and further agents are denied with a suggested fix', async () => {
     const ask = (agent: string, path = '/upstream/tools/x'): Promise<Response> =>
       fetch(`${governed.url}/@${agent}${path}`, {
         headers: { 'flyball-user': agent, 'x-session-id': agent },

@@ -18,7 +18,7 @@ async function spendWith(regionalHosts: RegExp): Promise<number> {
   }
 }
 
-it("a call to a regional host incurs its model's surcharge", async () => {
+it("a call to a regional host incurs the model's regional surcharge", async () => {
   const [regional, global] = [await spendWith(/^127\.0\.0\.1$/), await spendWith(/^eu\./)];
   expect(global).toBeGreaterThan(0);
   expect(Math.abs(regional - 1.1 * global)).toBeLessThan(2);

@@ -27,7 +27,7 @@ describe('a redirect', () => {
     ['/ai/v2/files', '/ai/v2/files'],
     ['more?c=d#e', '/ai/v1/more?c=d'],
     ['https://gateway.test/login', '/login'],
-  ])("continues the same call if it stays within the upstream's origin: %s", (location, pathAndQuery) => {
+  ])("is treated as part of the same call if it stays within the upstream's origin: %s", (location, pathAndQuery) => {
     const { redirects, warnings } = createRedirects();
     const path = redirects.rewrite(location, UPSTREAM, TARGET);
     expect(redirects.find(path)).toEqual({ ...TARGET, below: 'origin', pathAndQuery });
@@ -52,14 +52,14 @@ describe('a redirect', () => {
     );
   });
 
-  it('is matched even when many concurrent calls are redirected to the same location', () => {
+  it('is still matched to its call when many concurrent calls are redirected to the same location', () => {
     const { redirects } = createRedirects();
     const first = redirects.rewrite('/x', UPSTREAM, TARGET);
     for (let call = 0; call < 2_000; call++) redirects.rewrite('/x', UPSTREAM, { ...TARGET, agent: 'other' });
     expect(redirects.find(first)).toMatchObject({ agent: 'bot', pathAndQuery: '/x' });
   });
 
-  it('is evicted after a thousand redirects to other locations', () => {
+  it('is forgotten after a thousand newer redirects to other locations', () => {
     const { redirects } = createRedirects();
     const paths = Array.from({ length: 1_001 }, (_, at) => redirects.rewrite(`/${at}`, UPSTREAM, TARGET));
     expect(paths.map((path) => redirects.find(path) !== undefined).indexOf(true)).toBe(1);

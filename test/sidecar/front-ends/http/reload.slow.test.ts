@@ -59,7 +59,7 @@ async function untilChanged(count: number): Promise<PolicyLoad | undefined> {
   return changes.at(-1)?.load;
 }
 
-describe('a changed policy directory', () => {
+describe('a changed policy folder', () => {
   it('updates limits and preserves usage', async () => {
     await write('a.yaml', limitOf(2));
     await start();
@@ -127,7 +127,7 @@ describe('a changed policy directory', () => {
     expect(await readUsed(governed)).toEqual({ r: 2 });
   });
 
-  it('with thousands of policies is activated atomically and preserves usage', async () => {
+  it('is activated atomically and preserves usage, even with thousands of policies', async () => {
     await write('a.yaml', limitOf(1));
     await start();
     expect([await ask(), await ask()]).toEqual([200, 429]);
@@ -153,7 +153,7 @@ describe('a changed policy directory', () => {
     expect((await readLimits(governed)).limits[0]?.quota).toBe(limit);
   });
 
-  it('follows swapped symlinks, as used by mounted volumes', async () => {
+  it('is reloaded when its symlinks are swapped, as happens in mounted volumes', async () => {
     for (const [version, limit] of [
       ['1', 1],
       ['2', 3],
@@ -201,7 +201,7 @@ describe('a broken policy file', () => {
     expect([await ask(), await ask()]).toEqual([200, 429]);
   });
 
-  it('blocks the valid files from loading too', async () => {
+  it('prevents the valid files from being loaded too', async () => {
     await write('a.yaml', limitOf(2));
     await start();
     await write('b.yaml', 'kind: 1');
@@ -214,7 +214,7 @@ describe('a broken policy file', () => {
   it.each([
     ['has lost its only file', async () => rm(folder.pathOf('a.yaml'))],
     ['contains no policies', async () => write('a.yaml', '# nothing\n')],
-  ])('leaves the limits active, as does a policy folder that %s', async (_name, change) => {
+  ])('leaves the current limits active, and so does a policy folder that %s', async (_name, change) => {
     await write('a.yaml', limitOf(1));
     await start();
     expect(await ask()).toBe(200);

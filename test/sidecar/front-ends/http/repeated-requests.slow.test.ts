@@ -194,7 +194,7 @@ describe('a cached conversation', () => {
     expect(all.some(({ runaway }) => runaway !== null)).toBe(true);
   });
 
-  it('is scoped to agent, user, session, API and revision, and a name in the body affects only who is charged', async () => {
+  it('is reused only for the same agent, user header, session, API and revision, and a user named in the body affects only who is charged', async () => {
     const cache = watchCache();
     const limits = ['{name: each, per: [user], unit: Requests, budget: {limit: 100, period: Total}}'];
     const governed = await start({ policies: policyOf(limits) });

@@ -33,7 +33,7 @@ describe('a denied call that is retried too early', () => {
   it.each([
     ['without a retry count', {}],
     ['with a retry count that stays 0', { 'x-stainless-retry-count': '0' }],
-  ])('gets the same wait on each new connection: %s', async (_, headers) => {
+  ])('gets the same retry delay on each new connection: %s', async (_, headers) => {
     await startUsedUp();
     const waits: number[] = [];
     for (let repeat = 0; repeat < 5; repeat += 1) waits.push(await ask('again', false, headers));

@@ -13,7 +13,7 @@ const policies = policyOf([
 
 const post = (url: string, body = ''): Promise<Response> => fetch(url, { method: 'POST', body });
 
-it('a reservation is charged while open, and is settled only by its first valid usage report', async () => {
+it('a reservation is charged while it is open, and only the first valid usage report settles it', async () => {
   const governed = await start({ policies });
   const reserved = await post(`${governed.url}/v1/reservations?tool=work`);
   const settle = `${governed.url}/v1/reservations/${reserved.headers.get('reservation-id')}`;
@@ -49,7 +49,7 @@ it("a stop denies new calls but keeps a running call's reservation", async () =>
   expect([denied.status, (await post(settle, '{"outcome":"complete"}')).status]).toEqual([403, 200]);
 });
 
-it('arguments that look like an MCP message do not change the tool', async () => {
+it('arguments that look like an MCP message do not change which tool is reserved', async () => {
   const governed = await start({});
   const body = '{"jsonrpc":"2.0","id":1,"method":"tools/call","params":{"name":"read"}}';
   expect((await post(`${governed.url}/v1/reservations?tool=delete_file`, body)).status).toBe(403);

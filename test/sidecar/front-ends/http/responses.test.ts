@@ -160,7 +160,7 @@ async function readStream(call: APIPromise<Stream<ResponseStreamEvent>>) {
 }
 
 describe('a background response', () => {
-  it('stays charged as reserved until a poll returns its usage', async () => {
+  it('stays charged at the reserved amount until a poll returns its usage', async () => {
     const client = await start();
     const { data: queued, response } = await client.responses
       .create(asked({ background: true }))
@@ -225,7 +225,7 @@ describe('a background response', () => {
     expect(await readUsed(governed)).toMatchObject({ slots: 0, ...billed() });
   });
 
-  it('is settled when another agent fetches it, and counts for the agent that started it', async () => {
+  it('is settled when another agent fetches it, and is charged to the agent that started it', async () => {
     const client = await start();
     const { id } = await client.responses.create(
       asked({ background: true }),
@@ -260,7 +260,7 @@ describe('a background response', () => {
     expect(await readUsed(governed)).toMatchObject({ requests: 2, output: 24, slots: 0 });
   });
 
-  it('occupies a slot while it runs, but polling needs none', async () => {
+  it('occupies a slot while it runs, but can be polled without a slot', async () => {
     const client = await start(['{name: slots, unit: Concurrency, max: 1, onLimit: {action: Deny}}']);
     const { id } = await client.responses.create(asked({ background: true }));
     await expect(client.responses.create(asked())).rejects.toBeInstanceOf(OpenAI.RateLimitError);
@@ -277,7 +277,7 @@ describe('a background response', () => {
       { usage: 'none', 'pending-polls': '0' },
       (client, id) => client.responses.retrieve(id),
     ],
-  ])('stays charged as reserved and releases its slot if it %s', async (_how, settings, end) => {
+  ])('stays charged at the reserved amount and releases its slot if it %s', async (_how, settings, end) => {
     const client = await start();
     const { data, response } = await client.responses
       .create(asked({ background: true }), provider(settings))
@@ -296,7 +296,7 @@ describe('a background response', () => {
     expect(await readUsed(governed)).toMatchObject({ requests: 1, input: 0, output: 0, slots: 0 });
   });
 
-  it('is charged as reserved at shutdown if it was never polled', async () => {
+  it('is charged the reserved amount at shutdown if it was never polled', async () => {
     const client = await start();
     await client.responses.create(asked({ background: true }));
     await governed.sidecar.close();

@@ -229,7 +229,7 @@ describe.each<Api>([
   'openai',
   'anthropic',
 ])('a call to a provider that is not known to keep generating (%s)', (api) => {
-  it('is aborted upstream on a mid-stream disconnect and charged the observed usage', async () => {
+  it('is aborted upstream and charged the observed usage if the caller disconnects mid-stream', async () => {
     await start();
     const leave = new AbortController();
     const response = await send(api, { 'event-delay-ms': '600000' }, { stream: true, signal: leave.signal });
@@ -247,7 +247,7 @@ describe.each<Api>([
     expect(used.output).toBeLessThanOrEqual(2);
   });
 
-  it('is aborted upstream on a disconnect before the headers, and charged input plus expected output', async () => {
+  it('is aborted upstream and charged its input plus the expected output if the caller disconnects before the headers', async () => {
     await start();
     const leave = new AbortController();
     const left = send(api, { 'think-ms': '600000' }, { signal: leave.signal }).catch(() => 'left');

@@ -21,7 +21,7 @@ const runs: ToolProtocol = {
   },
 };
 
-it('one table entry adds a tool protocol with its own denials, and other traffic stays plain HTTP', async () => {
+it('adding one entry to the protocol table adds a tool protocol with its own denial format, and other traffic is still treated as plain HTTP', async () => {
   const server = await startRecorder((response) => response.end('done'));
   const { port, governor, close } = await startProxy('tools', server.url, [runs]);
   onTestFinished(close);

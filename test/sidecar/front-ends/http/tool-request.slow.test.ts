@@ -165,7 +165,7 @@ describe('MCP over HTTP', () => {
     });
   });
 
-  it('denies headers that contradict the body', async () => {
+  it('denies a request whose headers contradict its body', async () => {
     await start();
     for (const [body, line] of [
       [DELETE, 'Mcp-Name: search'],
@@ -211,7 +211,7 @@ describe('MCP over HTTP', () => {
     expect(received[0]?.body.toString()).toBe(DELETE + PADDING);
   });
 
-  it('holds a call until its limit has room', async () => {
+  it('holds a call until the limit has capacity', async () => {
     await start(policyOf(['{name: slots, unit: Concurrency, max: 1}']));
     const running = new Promise<ServerResponse>((resolve) => {
       respond = resolve;
@@ -273,7 +273,7 @@ describe('an MCP request cancelled on an open connection', () => {
     return { client, response };
   }
 
-  it('is never sent if it was held', async () => {
+  it('is never sent to the server if it was being held', async () => {
     const { client } = await startCall();
     const held = send('/mcp', toolCall('second', {}, 2), SESSION);
     await untilHeld(governed, 1);
@@ -284,7 +284,7 @@ describe('an MCP request cancelled on an open connection', () => {
     expect(received.map(({ body }) => String(body))).toEqual([toolCall('first'), both]);
   });
 
-  it('is distinguished from a request whose large id rounds to the same number', async () => {
+  it('is not confused with a request whose large id rounds to the same number', async () => {
     await startCall();
     const [kept, cancelled] = ['9007199254740992', '9007199254740993'];
     const first = send('/mcp', withId(toolCall('kept'), kept), SESSION);
@@ -296,7 +296,7 @@ describe('an MCP request cancelled on an open connection', () => {
     expect((await first).status).toBe(202);
   });
 
-  it('is never sent if it was still being read', async () => {
+  it('is never sent to the server if its body was still being read', async () => {
     await start(ONE_SLOT);
     await handshake();
     const client = connect(governed.sidecar.port);
@@ -356,7 +356,7 @@ it.each([
 it.each([
   ['over MCP', '/mcp', toolCall('send_email', OURS)],
   ['over plain HTTP', '/send_email', JSON.stringify(OURS)],
-])('counts a model-requested call once when it arrives %s', async (_, path, body) => {
+])('counts a tool call that a model requested only once when the call arrives %s', async (_, path, body) => {
   await start();
   await ask(governed, STREAMED.anthropic);
   for (const mails of [1, 2]) {
@@ -394,7 +394,7 @@ describe('an MCP call that its server did not run', () => {
       answer: `[${rpcError(-32_602, '1')},${DONE}]`,
       ran: 1,
     },
-  ])('counts only as a request if the server reports that: $name', async ({
+  ])('counts only as a request if the response shows that the tool did not run: $name', async ({
     body = pay(),
     status = 200,
     answer = '',
@@ -407,7 +407,7 @@ describe('an MCP call that its server did not run', () => {
     expect(await readUsed(governed)).toEqual({ requests, calls: ran, sum: 5 * ran });
   });
 
-  it('is counted once together with its retry if a model requested it', async () => {
+  it('is counted only once across the original attempt and the retry if a model requested the call', async () => {
     await start(MAIL_POLICY, '/mcp');
     await ask(governed, STREAMED.anthropic);
     for (const status of [404, 200]) {
@@ -417,7 +417,7 @@ describe('an MCP call that its server did not run', () => {
     expect(await readUsed(governed)).toMatchObject({ mails: 1 });
   });
 
-  it('counts as a call to its path if the server is not known to use MCP', async () => {
+  it('counts as a call to the tool named by its path if the server is not known to use MCP', async () => {
     await start(POLICY);
     respond = (response) => response.writeHead(404).end();
     await send('/search', toolCall('search'));
@@ -459,7 +459,7 @@ describe('name matching for MCP calls', () => {
     ['Shadow', 'match: {tools: [mcp]}'],
     ['Enforce', 'match: {tools: [mcp]}'],
     ['Enforce', `match: {when: 'call.tool == "mcp"'}`],
-  ])('lets a client connect under allowedTools and a limit on the path (mode: %s, %s)', async (mode, match) => {
+  ])('lets a client connect when allowedTools is set and a limit matches the path (mode: %s, %s)', async (mode, match) => {
     const limit = REQUESTS.replace('unit', `mode: ${mode}, ${match}, unit`);
     await start(policyOf([limit], '  allowedTools: [search]\n'));
     for (const body of [rpc('initialize'), rpc('tools/list'), toolCall('search')])
@@ -467,13 +467,13 @@ describe('name matching for MCP calls', () => {
     expect(await readUsed(governed)).toEqual({ requests: 1 });
   });
 
-  it('keeps a path blocked by a limit of 0 despite allowedTools', async () => {
+  it('still blocks a path that has a limit of 0 when allowedTools is set', async () => {
     const limit = REQUESTS.replace('100', '0').replace('unit', 'match: {tools: [mcp]}, unit');
     await start(policyOf([limit], '  allowedTools: [search]\n'));
     expect(reasonOf(await send('/mcp', rpc('prompts/get')))).not.toBe('allowed');
   });
 
-  it('does not charge discovery to an enforced limit because of a Shadow limit on the path', async () => {
+  it('does not charge discovery requests to an enforced limit when only a Shadow limit matches the path', async () => {
     const shadow = REQUESTS.replace('requests', 'shadow, mode: Shadow, match: {tools: [mcp]}');
     await start(policyOf([REQUESTS, shadow]));
     await send('/mcp', rpc('initialize'));
@@ -535,7 +535,7 @@ describe('before the server is known to use MCP', () => {
     expect(await readUsed(governed)).toEqual({ requests: 1 });
   });
 
-  it('discovery is free after the first MCP response', async () => {
+  it('discovery requests are no longer counted after the first MCP response', async () => {
     await start(policyOf([ONE_CALL]));
     for (const method of ['initialize', 'ping']) await send('/mcp', rpc(method));
     await send('/mcp', '', SESSION, 'DELETE');
@@ -547,19 +547,19 @@ describe('before the server is known to use MCP', () => {
     ['one slot, for a method without a tool', [ONE_SLOT], rpc('prompts/get')],
     ['a burst of 1', [ONE_CALL], toolCall('search')],
     ['a burst of 1 and a Shadow limit', [ONE_CALL, EACH_TOOL.replace('per', 'mode: Shadow, per')], DELETE],
-  ])('a call does not block itself by being counted twice: %s', async (_, limits, body) => {
+  ])('a call is not denied merely because it is counted twice: %s', async (_, limits, body) => {
     await start(policyOf(limits), '/rpc');
     expect(reasonOf(await send('', body, SESSION))).toBe('allowed');
   });
 
-  it('made-up tool names do not give a plain tool new buckets', async () => {
+  it('invented tool names do not create new buckets for a plain HTTP tool', async () => {
     await start(policyOf([ONE_SLOT, EACH_TOOL]));
     respond = (response) => response.end('deployed');
     for (const name of ['a', 'b']) expect(reasonOf(await send('/deploy', toolCall(name)))).toBe('allowed');
     expect(reasonOf(await send('/deploy', toolCall('c')))).toBe('TOOL_RATE_EXCEEDED');
   });
 
-  it('a call that counts twice under a limit of 1 is denied with a fix', async () => {
+  it('a call that counts twice against a limit of 1 is denied with a suggested fix', async () => {
     await start(policyOf([ONE_CALL, EACH_TOOL]), '/rpc');
     expect(String((await send('', DELETE, SESSION)).body)).toMatch(/TOO_LARGE.*connect again/);
   });
@@ -568,7 +568,7 @@ describe('before the server is known to use MCP', () => {
     ['', policyOf([ONE_SLOT]), 'GET', ''],
     ['/mcp', policyOf([ONE_SLOT]), 'POST', rpc('subscriptions/listen')],
     ['/mcp', policyOf([REQUESTS], ONLY_SEARCH), 'GET', ''],
-  ])('a listen-only stream at "%s" is told to reconnect later and uses no slot (%#)', async (path, policy, method, body) => {
+  ])('a request for a listen-only stream at "%s" gets a reconnect delay and uses no slot (%#)', async (path, policy, method, body) => {
     await start(policy);
     const putOff = await send(path, body, SESSION, method);
     expect([putOff.status, String(putOff.body), received]).toEqual([200, 'retry: 1000\n\n', []]);
@@ -576,7 +576,7 @@ describe('before the server is known to use MCP', () => {
     expect(String((await send(path, body, SESSION, method)).body)).toBe(DONE);
   });
 
-  it('a batch that can never fit is denied immediately with a fix', async () => {
+  it('a batch that can never fit the limit is denied immediately with a suggested fix', async () => {
     await start(policyOf([ONE_SLOT]), '/rpc');
     const denied = await send('', `[${DELETE},${toolCall('search', {}, 2)}]`, SESSION);
     expect(reasonOf(denied)).toBe('REQUEST_EXCEEDS_LIMIT');
@@ -620,7 +620,7 @@ describe('a plain HTTP tool', () => {
     ['a form', 'to=eve@example.org', form],
     ['a form embedded in JSON', '{"a":"&to=eve@example.org&"}', form],
     ['a body that looks like MCP', rpc('tools/list').replace('{', '{"to":"eve@example.org",')],
-  ])('has its argument rule enforced for %s, while other tools are unaffected', async (_, body, lines = []) => {
+  ])('is subject to its argument rule for %s, while other tools are unaffected', async (_, body, lines = []) => {
     await start();
     expect(reasonOf(await send('/send_email', body, lines))).toBe('LIMIT_IS_ZERO');
     await send('/upload', body, lines);
@@ -654,7 +654,7 @@ describe('a plain HTTP tool', () => {
   it.each([
     ['delete_file', 10],
     ['send_email', MAX_BODY + 1],
-  ])('is denied without requesting a body that cannot change the decision: %s', async (tool, bytes) => {
+  ])('is denied before the body is uploaded if the body cannot change the decision: %s', async (tool, bytes) => {
     await start();
     const client = connect(governed.sidecar.port);
     await client.send(
@@ -668,7 +668,7 @@ describe('a plain HTTP tool', () => {
     ['application/json', '{}\n'],
     ['application/octet-stream', 'PK'],
     ['application/x-ndjson', '{}\n'],
-  ])('receives a streamed upload before it ends (type: %s, first chunk: %j)', async (type, first) => {
+  ])('starts receiving a streamed upload before the upload ends (type: %s, first chunk: %j)', async (type, first) => {
     const arrived = once(await start(), 'request');
     const head = requestHead('POST /upstream/office/upload', [
       'Transfer-Encoding: chunked',

@@ -72,7 +72,7 @@ describe('a limit on tool calls', () => {
   const KIND_HTTP =
     '{name: http, match: {kinds: [HTTP]}, unit: Requests, rates: [{limit: 100, window: 744h}]}';
 
-  it('counts only tool calls, the same calls that kind Tool matches', async () => {
+  it('counts only tool calls, exactly like a limit that matches `kind: Tool`', async () => {
     await start([ALL_TOOLS, KIND_TOOL, KIND_HTTP]);
     expect(await statusOf('search')).toBe(200);
     expect(await statusOf('')).toBe(404);
@@ -118,7 +118,7 @@ describe('a limit on tool calls', () => {
     ]);
   });
 
-  it('reports the full strict limit in RateLimit fields, with the bucket level as remaining', async () => {
+  it('reports the full amount of a strict limit in the RateLimit headers, and the bucket level as the remaining amount', async () => {
     await start(['{name: calls, unit: Requests, rates: [{limit: 1k, window: 744h, strict: true}]}']);
     const response = await callTool('search');
     await response.arrayBuffer();
@@ -130,7 +130,7 @@ describe('a limit on tool calls', () => {
 describe('a limit on compute time', () => {
   const TIME = '{name: time, unit: ComputeSeconds, rates: [{limit: 600, window: 744h}]}';
 
-  it('charges a running tool every second, and its elapsed time when the caller disconnects', async () => {
+  it('charges a running tool every second, and charges the elapsed time when the caller disconnects', async () => {
     await start([TIME]);
     const leave = new AbortController();
     const seconds = createStopwatch();

@@ -117,7 +117,7 @@ describe('allowed tools', () => {
 });
 
 describe('a limit that matches tools', () => {
-  it('forbids those tools if it is 0', async () => {
+  it('forbids those tools if the limit is 0', async () => {
     await start([
       '{name: none, match: {tools: ["send_*"]}, unit: Requests, rates: [{limit: 0, window: 1h}]}',
     ]);
@@ -205,7 +205,7 @@ describe('a paid route that cannot be metered', () => {
     '/anthropic/v1/messages/',
     '/anthropic/messages;v=1',
     '/anthropic/v1/MESSAGES',
-  ])('cannot disguise a model call: %s', async (path) => {
+  ])('cannot be used to disguise a model call with an unusual path: %s', async (path) => {
     await start([REQUESTS]);
     expect(reasonOf(await askRaw(path))).toEqual([400, 'MALFORMED_REQUEST']);
     expect(governed.provider.meter.total().calls).toBe(0);
@@ -312,7 +312,7 @@ describe('a tool that a policy forbids', () => {
     });
   });
 
-  it('has its policy listed in the active revisions even without a limit', async () => {
+  it('has its policy listed in the policy revision metric, even if the policy has no limits', async () => {
     await start([REQUESTS]);
     governed.change(policyOf([], '  restrictedTools: [search]\n').replace('  limits:\n', ''));
     expect(await readMetric(governed, 'flyball_policy_revision', { policy: 'default/test' })).toBe(2);

@@ -103,13 +103,13 @@ describe('the usage event of a stream', () => {
       ]);
     });
 
-    it('is not requested if nothing needs it', async () => {
+    it('is not requested if nothing needs the token counts', async () => {
       const { governed, seen } = await startWith([REQUESTS], (_call, response) => sendEvents(response, DONE));
       await ask(governed);
       expect(seen.map((call) => [codingOf(call), call.body])).toEqual([['gzip', body]]);
     });
 
-    it('is not requested once the upstream has rejected the option', async () => {
+    it('is no longer requested after the upstream rejects the usage option', async () => {
       const { governed, seen } = await startWith([TOKENS], (call, response) => {
         if (asksForUsage(call)) sendJson(response, 400, { error: { message: 'unknown field' } });
         else sendEvents(response, DONE);
@@ -121,7 +121,7 @@ describe('the usage event of a stream', () => {
 
   it.each([
     400, 422,
-  ])('is not requested again after the upstream rejects the option with %s', async (status) => {
+  ])('is not requested again after the upstream rejects the usage option with %s', async (status) => {
     const { governed, seen } = await startWith([TOKENS], (call, response) => {
       if (asksForUsage(call)) sendJson(response, status, { error: { message: 'unknown field' } });
       else sendEvents(response, DELTA + DONE);
@@ -133,7 +133,7 @@ describe('the usage event of a stream', () => {
     expect(await readUsed(governed)).toMatchObject({ tokens: expect.any(Number) });
   });
 
-  it('is still requested after an unrelated rejection, which the caller sees', async () => {
+  it('is still requested after an unrelated upstream error, and that error reaches the caller', async () => {
     const { governed, seen } = await startWith([TOKENS], (_call, response) =>
       sendJson(response, 400, { error: { message: 'no such model' } }),
     );
@@ -173,8 +173,8 @@ describe('concurrent calls', () => {
   });
 });
 
-describe('a long-idle upstream', () => {
-  it("keeps its call's slot and completes normally", async () => {
+describe('a call whose upstream is idle for a long time', () => {
+  it('keeps its slot and completes normally', async () => {
     // Advance only the clock that limits use. Socket timeouts use their own timers.
     const now = performance.now.bind(performance);
     let aheadMs = 0;
@@ -252,7 +252,7 @@ describe('a redirect', () => {
     [307, (): string => '/v2/chat/completions'],
     [308, (origin: string): string => `${origin}/elsewhere?a=b`],
     [307, (): string => 'completions/'],
-  ])('is followed through the sidecar with the API key and counts as one call if it stays within the upstream (%s)', async (status, locationAt) => {
+  ])('is followed through the sidecar with the API key, and counts as one call, if its target is the same upstream (%s)', async (status, locationAt) => {
     const { governed, seen, origin } = await startWith([REQUESTS, TOKENS], ({ line }, response) => {
       if (line !== 'POST /v1/chat/completions') sendJson(response, 200, { choices: [], usage });
       else response.writeHead(status, { location: locationAt(origin) }).end();
@@ -291,7 +291,7 @@ describe('a redirect', () => {
     expect(await readUsed(governed)).toEqual({ requests: 1, tokens: 10 });
   });
 
-  it('still hides the usage event that the sidecar requested after two hops', async () => {
+  it('does not expose the usage event that the sidecar requested, even after two hops', async () => {
     const { governed } = await startWith([TOKENS], ({ line }, response) => {
       if (line === 'GET /second') sendEvents(response, DELTA + USAGE + DONE);
       else response.writeHead(303, { location: line === 'GET /first' ? '/second' : '/first' }).end();
@@ -338,7 +338,7 @@ describe('a redirect', () => {
     expect(await readUsed(governed)).toEqual({ requests: 0, tokens: 0 });
   });
 
-  it('is charged if a tool returns it after running', async () => {
+  it('leaves the original call charged if a tool ran before redirecting', async () => {
     const { governed } = await startWith([REQUESTS], ({ line }, response) =>
       response.writeHead(line.startsWith('POST') ? 303 : 200, { location: '/tools/result' }).end(),
     );
@@ -396,7 +396,7 @@ describe('a model id in the path', () => {
     expect(seen).toEqual([]);
   });
 
-  it('cannot hide the path of a POST to a model or tool', async () => {
+  it('cannot be used to disguise the path of a POST to a model or tool with an encoded slash', async () => {
     const { governed, seen } = await startWith([REQUESTS], (_call, response) => sendJson(response, 200, {}));
     for (const path of ['/openai/v1/chat%2fcompletions', '/upstream/mail/a%2fb'])
       expect((await fetch(governed.url + path, { method: 'POST', body: '{}' })).status).toBe(400);

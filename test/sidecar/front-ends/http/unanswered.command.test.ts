@@ -142,7 +142,7 @@ describe('an upstream failure', () => {
   });
 });
 
-describe('a sidecar shutting down', () => {
+describe('a sidecar that is shutting down', () => {
   it('gives callers on different connections different retry delays of 1 to 5 s', async () => {
     await start();
     await ask();

@@ -50,7 +50,7 @@ describe('a verified user', () => {
     });
   });
 
-  it("has an allowance that others cannot spend, and cannot use an unverified name's allowance", async () => {
+  it('has an allowance separate from that of an unverified user with the same name', async () => {
     await start();
     const token = await issuer.sign();
     const statusOf = async (headers: Record<string, string>): Promise<number> => (await ask(headers)).status;
@@ -103,7 +103,10 @@ describe('a user token', () => {
     expect(answer.text).toContain('This sidecar has no keys to verify user tokens: set --user-keys,');
   });
 
-  it.each(['flyball-user-token', 'x-user-jwt'])('is not forwarded from the %s header', async (header) => {
+  it.each([
+    'flyball-user-token',
+    'x-user-jwt',
+  ])('is not forwarded upstream when it is sent in the %s header', async (header) => {
     const upstream = await createScriptedUpstream();
     await start({ settings: { userTokenHeader: header, upstreams: everyUpstream(upstream) } });
     const token = await issuer.sign();
@@ -146,7 +149,7 @@ describe('a user token', () => {
 });
 
 describe('the user configured for a process', () => {
-  it('is the verified default, and is distinct from an unverified user with the same name', async () => {
+  it('is the default user, counts as verified, and is distinct from an unverified user with the same name', async () => {
     // The test workload has no user by default. In `flyball run`, it comes from the process's settings.
     await start({ workload: { user: 'alice' } });
     const own = await ask({});

@@ -61,7 +61,7 @@ describe('a limit with an expression', () => {
     expect(await ask('/upstream/tools/x')).toBe(200);
   });
 
-  it('only records denials in Shadow mode', async () => {
+  it('records denials without enforcing them in Shadow mode', async () => {
     await start(limitWhen('call.path.endsWith("/x")', ', mode: Shadow'));
     expect([await ask('/upstream/tools/x'), await ask('/upstream/tools/y')]).toEqual([200, 200]);
     const response = await fetch(`${governed.url}/upstream/tools/x`);

@@ -44,7 +44,7 @@ const joined = (): string[] => [
 ];
 const arrival = () => once(tool, 'request') as Promise<[IncomingMessage, ServerResponse]>;
 
-it('the client and the team server both print where prompts are sent, and the run prints its spend', async () => {
+it('the client and the team server both print where prompts are sent, and flyball run prints its spend', async () => {
   const call = `await (await fetch(process.env.OPENAI_BASE_URL + '/chat/completions',
     { method: 'POST', headers: { 'content-type': 'application/json' }, body: '${JSON.stringify(CHAT)}' })).text()`;
   const { code, err } = await flyball([...joined(), '--', ...nodeCommand(call)], { env: team.env });
@@ -58,7 +58,7 @@ it('the client and the team server both print where prompts are sent, and the ru
   );
 });
 
-it('flyball mcp in a joined run is governed by the server', async () => {
+it('flyball mcp is governed by the team server when the run has joined that server', async () => {
   const words = [...joined(), '--', FLYBALL, 'mcp', '--', 'cat'];
   const { out } = await flyball(words, {
     env: { ...team.env, FLYBALL_JOIN: team.url.origin },
@@ -68,7 +68,7 @@ it('flyball mcp in a joined run is governed by the server', async () => {
   expect(out.split('\n').filter((line) => line.includes('tools/call'))).toEqual([toolCall('read', {}, 2)]);
 });
 
-it('a limited function in a joined run is governed by the server', async () => {
+it('a function wrapped with limited() is governed by the team server when the run has joined that server', async () => {
   const script = `import { limited } from '${new URL('../../../../clients/typescript/src/index.ts', import.meta.url)}';
     console.log(await limited('read', () => 'ran')(), await limited('delete_all', () => 'ran')().catch(String))`;
   const { out } = await flyball([...joined(), '--', ...nodeCommand(script)], { env: team.env });
@@ -86,7 +86,7 @@ it("calls to the client's loopback address are not sent to the server's loopback
   });
 });
 
-it('the official SDK streams, and its abort reaches the provider', async () => {
+it('the official SDK can stream a response, and aborting the stream aborts the provider request', async () => {
   const { base } = await team.relay({ token });
   const client = new OpenAI({ baseURL: `${base}/openai/v1`, apiKey: 'aborter', maxRetries: 0 });
   const stream = await client.chat.completions.create(
@@ -144,7 +144,7 @@ it('an agent that stops reading applies backpressure to the upstream', async () 
   expect(bytes).toBe(all * piece.length);
 });
 
-it('a WebSocket is relayed and charged to the team member, and an unsupported one gets 426', async () => {
+it('a WebSocket is relayed and charged to the team member, and an unsupported upgrade gets 426', async () => {
   const { base } = await team.relay({ token: await team.tokenFile('ben') });
   const open = (path: string) =>
     new WebSocket(base.replace('http', 'ws') + path, { headers: { authorization: 'Bearer k' } });

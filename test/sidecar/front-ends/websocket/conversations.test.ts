@@ -78,7 +78,7 @@ describe('on a WebSocket', () => {
     expect((await agent.last()).response.output[0].type).toBe(type);
   });
 
-  it('a budget switches to its cheaper model, which receives the full conversation', async () => {
+  it('a budget switches the call to a cheaper model, and that model receives the full conversation', async () => {
     const cheaper = 'cheaperModels: [{fromSpentPercent: 1, replace: gpt-5, with: gpt-5-mini}]';
     const policies = policyOf([`{name: all, unit: USD, budget: {limit: "1.00", period: Total}, ${cheaper}}`]);
     const world = await startWorld({ policies, provider: { behaviour: { outputTokens: 1_500 } } });
@@ -100,7 +100,7 @@ describe('on a WebSocket', () => {
     expect(world.runaways.join()).toContain('learned nothing new in 8 calls');
   });
 
-  it('the mock, like the provider, retains only the latest unstored response', async () => {
+  it('the mock provider, like the real one, retains only the latest unstored response', async () => {
     const world = await startWorld();
     const agent = await connect(world.provider, '/v1/responses');
     const first = await agent.ask(UNSTORED);
@@ -110,7 +110,7 @@ describe('on a WebSocket', () => {
 });
 
 describe('retained conversations', () => {
-  it('stay within bounds by evicting the largest', async () => {
+  it('stay within their memory bound because the largest conversation is evicted', async () => {
     const conversations = new Conversations(60, new BodyMemory(100));
     const lanes = [{}, {}, {}, {}];
     for (const [at, bytes] of [50, 40, 40, 61].entries())

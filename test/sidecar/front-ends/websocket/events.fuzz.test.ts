@@ -65,7 +65,7 @@ it('batched frames match those that the ws library writes', () => {
   );
 });
 
-it('a create event is expanded with its full history, which is stripped again after an edit', () => {
+it('a create event is expanded with the conversation history, and the history is removed again before the edited event is sent', () => {
   const items = fc.array(fc.record({ content: value }), { maxLength: 3 });
   const input = fc.option(fc.oneof(items, fc.string()), { nil: undefined });
   fc.assert(
@@ -86,7 +86,7 @@ it('a create event is expanded with its full history, which is stripped again af
   );
 });
 
-it('any realtime usage yields non-negative integer counts or none', () => {
+it('any realtime usage report yields either non-negative integer counts or no counts', () => {
   const count = fc.oneof(value, fc.double());
   const details = fc.record({ audio_tokens: count, cached_tokens: count, cached_tokens_details: value });
   const total = fc.oneof(count, fc.nat(), fc.nat());

@@ -163,7 +163,7 @@ it.each([
   expect((await refusalOf(await startWorld(), `/openai/v1/realtime${query}`)).body).toContain(fix);
 });
 
-it('a realtime session ended by a new policy is recorded under its model', async () => {
+it("when a new policy ends a realtime session, the denial is recorded under the session's model", async () => {
   const world = await startWorld();
   const agent = await connect(world, REALTIME);
   world.change(policyOf(['{name: none, unit: Concurrency, max: 0}']));

@@ -86,12 +86,12 @@ describe('on a Responses WebSocket', () => {
     [[last('b', 'failed', { status: 'failed' })]],
     [[{ type: 'response.metadata' }, ...second]],
     [first],
-  ])('does not mistake the next turn for late events: %j', async (next) => {
+  ])('events of the next turn are not mistaken for late events: %j', async (next) => {
     const { turn } = await play(RESPONSES, first, next);
     expect([await turn(), await turn()]).toEqual([first, next]);
   });
 
-  it('a late event does not end the request that follows a withheld call', async () => {
+  it('a late event does not end the follow-up request sent after a withheld tool call', async () => {
     const output = [CALL];
     const { agent, turn, tokens } = await play(
       RESPONSES,

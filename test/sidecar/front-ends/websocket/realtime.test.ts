@@ -50,7 +50,7 @@ describe('a realtime response', () => {
     expect(world.sockets.realtime.responses).toBe(1);
   });
 
-  it('ends the session and blocks new ones if voice detection starts it over budget', async () => {
+  it('ends the session and blocks new sessions if voice detection triggers the response after the budget is exhausted', async () => {
     const world = await startWorld({ policies: policyOf([ONCE, TOKENS]) });
     const agent = await connect(world, REALTIME);
     await agent.ask(SPEAK);
@@ -103,7 +103,7 @@ describe('a realtime response', () => {
 });
 
 describe('a tool call in a realtime response', () => {
-  it('is withheld from the agent if it is restricted, and the model continues with the error', async () => {
+  it('is withheld from the agent if it is restricted, and the model receives an error and continues', async () => {
     const world = await startWorld({ policies: RESTRICTED });
     const agent = await connect(world, REALTIME);
     expect((await agent.ask(calling('delete_file'))).response.output).toEqual([]);
@@ -116,7 +116,7 @@ describe('a tool call in a realtime response', () => {
     });
   });
 
-  it('is forwarded if it is allowed, even next to a restricted one, and the agent starts the next response', async () => {
+  it('is forwarded if it is allowed, even alongside a restricted call, and the next response is left for the agent to start', async () => {
     const world = await startWorld({ policies: RESTRICTED });
     const agent = await connect(world, REALTIME);
     expect((await agent.ask(calling('delete_file read_file'))).response.output).toMatchObject([
@@ -180,7 +180,7 @@ describe('a realtime session', () => {
     expect((await agent.closed)[0]).toBe(1008);
   });
 
-  it("receives the provider's response if the provider rejects it", async () => {
+  it("fails with the provider's own error response if the provider rejects the handshake", async () => {
     expect(await refusalOf(await startWorld(), REALTIME, {})).toMatchObject({ status: 401, body: 'no key' });
   });
 });

@@ -84,7 +84,7 @@ describe('a response.create event', () => {
     expect(world.provider.meter.total()).toMatchObject({ cut: 1, completed: 1 });
   });
 
-  it("gets a strict limit's output cap, and still sends only the new input", async () => {
+  it('is given an output cap under a strict limit, and is still forwarded with only the new input', async () => {
     const limit = '{name: output, unit: OutputTokens, reserve: Strict, budget: {limit: 1000, period: Total}}';
     const world = await startWorld({
       policies: policyOf([limit]),
@@ -135,7 +135,7 @@ describe('a response.create event', () => {
     expect(types).toEqual([...Array(3).fill('response.completed'), 'error']);
   });
 
-  it('runs concurrently with other lanes and sequentially within its own', async () => {
+  it('runs concurrently with events that have another stream_id, and sequentially with events that have the same one', async () => {
     const world = await startWorld({ provider: { behaviour: { eventDelayMs: 1 } } });
     const agent = await connect(world);
     for (const [stream_id, max_output_tokens] of [
@@ -169,7 +169,7 @@ describe('a warm-up request', () => {
 });
 
 describe('a denial', () => {
-  it('is an error event with status, headers and lane, and the socket stays usable', async () => {
+  it('is an error event with a status, headers and stream_id, and the socket stays usable', async () => {
     const limit =
       '{name: mini, unit: Requests, match: {models: [gpt-5-mini]}, rates: [{limit: 1, window: 50s}], onLimit: {action: Deny}}';
     const world = await startWorld({ policies: policyOf([limit]) });
@@ -225,7 +225,7 @@ describe('a denial', () => {
     expect(world.sockets.received).toHaveLength(1);
   });
 
-  it('echoes the input of a response.steer event, as the provider does', async () => {
+  it('echoes the input when it rejects a response.steer event, as the provider does', async () => {
     const agent = await connect(await startWorld());
     const steer = { previous_response_id: 'resp_1', input: 'Stop.' };
     expect(await agent.ask({ type: 'response.steer', ...steer })).toMatchObject({
@@ -302,7 +302,7 @@ describe('a WebSocket', () => {
 });
 
 describe('an agent that does not read', () => {
-  it('pauses its upstream and receives everything later', async () => {
+  it('causes the upstream to be paused, and receives every event once it resumes reading', async () => {
     const world = await startWorld();
     const delta = JSON.stringify({ type: 'response.output_text.delta', delta: 'a'.repeat(2 ** 20) });
     const total = 96;

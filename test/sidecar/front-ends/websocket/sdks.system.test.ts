@@ -68,7 +68,7 @@ describe('the Node SDK', () => {
     expect(world.sockets.handshakes).toHaveLength(1);
   });
 
-  it('connects to the Realtime API, despite forcing wss, with the option in docs/guides/agents-and-providers.md#websockets', async () => {
+  it('connects to the Realtime API with the option from docs/guides/agents-and-providers.md#websockets, even though the SDK forces wss', async () => {
     const world = await startWorld({ policies: POLICIES });
     const client = new OpenAI({ apiKey: 'key', baseURL: world.openaiBaseUrl });
     const { hostname, port } = new URL(client.baseURL);
@@ -96,7 +96,7 @@ describe('the Python SDK', () => {
     expect(events.map((line) => summaryOf(JSON.parse(line)))).toEqual([...OF_RESPONSES, ...OF_REALTIME]);
   });
 
-  it("connects to an Azure deployment, which is charged at its underlying model's prices", async () => {
+  it("connects to an Azure deployment, and calls are charged at the underlying model's prices", async () => {
     const sockets = new MockSockets();
     const azure = await createProvider({ onUpgrade: sockets.onUpgrade });
     onTestFinished(azure.close);

@@ -56,7 +56,7 @@ describe('ShouldRateLimit', () => {
     expect([world.remaining('all'), world.remaining('search')]).toEqual([90, 2]);
   });
 
-  it('treats 0 hits as a free check, which is denied once reported usage has exhausted the limit', async () => {
+  it('treats 0 hits as a check that charges nothing, and denies the check once reported usage has exhausted the limit', async () => {
     const world = await startWorld(
       policyOf([budget('tokens', 'TotalTokens', 100), budget('all', 'Requests', 9)]),
     );
@@ -89,7 +89,7 @@ describe('ShouldRateLimit', () => {
     ['a request', [[MODEL], [{ unit: 'total_tokens' }, 0]], 'total_tokens'],
     ['an initial token report', [[{ ...MODEL, unit: 'total_tokens' }, 1]], 'total_tokens'],
     ['a request without tokens', [[{ upstream: 'openai' }]], 'output_tokens'],
-  ])('charges reported usage even if it exceeds the limit, after %s', async (_, before, unit) => {
+  ])('charges usage that is reported after %s, even if the usage exceeds the limit', async (_, before, unit) => {
     const world = await startWorld(policyOf([budget('tokens', 'TotalTokens', 100)]));
     expect(await ask(world, before)).toBe('OK');
     await ask(world, [[{ ...MODEL, unit }, 150]]);
@@ -102,7 +102,7 @@ describe('ShouldRateLimit', () => {
     expect(await usageOf(world)).toMatchObject([{ outputTokens: 240 }]);
   });
 
-  it('prices each token type reported by the descriptors in the agentgateway example', async () => {
+  it('prices each token type that the descriptors of the agentgateway example report', async () => {
     const example = readFileSync(
       new URL('../../../../../examples/envoy/agentgateway.yaml', import.meta.url),
       'utf8',
@@ -135,7 +135,7 @@ describe('ShouldRateLimit', () => {
     }
   });
 
-  it('denies a model call under a token limit that it cannot enforce', async () => {
+  it('denies a model call if a token limit applies but cannot be enforced', async () => {
     const world = await startWorld(policyOf([budget('tokens', 'TotalTokens', 100)]));
     expect(await ask(world, [[MODEL]])).toBe('ROUTE_NOT_METERED');
     world.change(policyOf([budget('tokens', 'TotalTokens', 100, ', reserve: Strict')]));
@@ -162,7 +162,7 @@ describe('ShouldRateLimit', () => {
     expect(world.remaining('all')).toBe(1);
   });
 
-  it(`leaves nothing held after ${ABORTS} cancelled requests, and denies a held one at shutdown`, async () => {
+  it(`leaves no calls held after ${ABORTS} cancelled requests, and denies a held call at shutdown`, async () => {
     const world = await startWorld(
       policyOf(['{name: slots, unit: Concurrency, max: 1, onLimit: {action: Hold, maxWait: 60s}}']),
     );

@@ -22,7 +22,7 @@ async function ask({ url }: Envoy, headers: Record<string, string> = {}, path = 
 }
 
 describe('a real Envoy', () => {
-  it("allows calls up to the user's limit, then returns Flyball's wait, headers and body", async () => {
+  it("allows calls up to the user's limit, then returns Flyball's denial with its retry delay, headers and body", async () => {
     const { target, decision } = await startWorld(
       policyOf(
         [`{name: calls, unit: Requests, per: [user], rates: [{limit: 2, window: 1h}], ${DENY}}`],
@@ -73,7 +73,7 @@ describe('a real Envoy', () => {
     ]);
   });
 
-  it('holds a call within its timeout, and denies it immediately if the wait is longer', async () => {
+  it("holds a call if the wait fits within Envoy's timeout, and otherwise denies the call immediately", async () => {
     const { target, client, sidecar, metrics } = await startWorld(
       policyOf(['{name: slots, unit: Concurrency, max: 1, onLimit: {action: Hold, maxWait: 60s}}']),
     );
