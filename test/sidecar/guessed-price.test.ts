@@ -126,7 +126,7 @@ describe('a denial', () => {
   });
 });
 
-describe('over gRPC', () => {
+describe('a cost settled over gRPC', () => {
   it.each([
     ['reported tokens', {}, { inputTokens: 40n, outputTokens: 10n }, true],
     ['no report', {}, undefined, true],
@@ -134,7 +134,7 @@ describe('over gRPC', () => {
     ['a reported cost', {}, { inputTokens: 40n, costMicros: 7n }, false],
     ['a declared cost', { costMicros: 7n }, undefined, false],
     ['a declared cost and reported tokens', { costMicros: 7n }, { outputTokens: 10n }, true],
-  ])("an unknown model's cost is marked as guessed only if Flyball computed it: %s", async (...[
+  ])('is marked as guessed for an unknown model only if Flyball computed the cost: %s', async (...[
     ,
     declared,
     usage,
@@ -150,7 +150,7 @@ describe('over gRPC', () => {
   it.each([
     ['total_tokens', true],
     ['cost_micros', false],
-  ])('a cost from Envoy is marked as guessed only if Flyball computed it (unit: %s)', async (unit, isGuessed) => {
+  ])('is marked as guessed for an Envoy call only if Flyball computed the cost (unit: %s)', async (unit, isGuessed) => {
     const world = await startWorld(AMPLE);
     const entries = Object.entries({ model: NEW, unit }).map(([key, value]) => ({ key, value }));
     const descriptors = [{ entries, hitsAddend: 50n }];

@@ -16,7 +16,7 @@ async function statusesOf(calls: readonly (readonly [Governed, string])[]): Prom
   return statuses;
 }
 
-it('matching agents on one sidecar share the limit, and other agents neither spend nor see it', async () => {
+it('agents that match a limit share it on one sidecar, and other agents can neither consume nor see it', async () => {
   const sidecar = await startGoverned({ policies: POLICY });
   onTestFinished(() => sidecar.close());
   const agents = ['coder', 'review-a', 'coder', 'review-b', 'review-a', 'coder'];

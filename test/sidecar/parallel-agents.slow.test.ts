@@ -42,7 +42,7 @@ describe('four agents with large output caps', () => {
 });
 
 describe('eight uncapped streams under a budget', () => {
-  it('are all allowed, sequentially if necessary, while almost nothing is spent', async () => {
+  it('are all allowed, one at a time if necessary, when little of the budget has been spent', async () => {
     governed = await startGoverned({
       policies: policyOf([
         `{name: spend, per: [agent], unit: USD, budget: {limit: "5.00", period: Day, timeZone: ${middayZone()}}}`,
@@ -67,7 +67,7 @@ describe('eight uncapped streams under a budget', () => {
 });
 
 describe('an agent under a small limit', () => {
-  it('is allowed as long as a call of its recent typical size fits, regardless of earlier reservations', async () => {
+  it('is allowed while its typical recent call size fits the limit, regardless of earlier reservations', async () => {
     governed = await startGoverned({
       policies: policyOf([
         '{name: tokens, per: [agent], unit: TotalTokens, rates: [{limit: 2k, window: 1h}]}',

@@ -21,7 +21,7 @@ async function ask(target: Governed, times: number): Promise<(string | null)[]> 
 }
 
 describe('a limit with warnAt', () => {
-  it('adds a warning header to every response from the first threshold on', async () => {
+  it('adds a warning header to every response once the first threshold is reached', async () => {
     governed = await startGoverned({ policies: WARNING });
     expect(await ask(governed, 6)).toEqual([
       null,

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { AgentRoster, MAX_UNLISTED_AGENTS } from '../../../sidecar/identity/agent-roster.ts';
 
 describe('a roster with an allowlist', () => {
-  it('accepts only listed names, however long the list is', () => {
+  it('accepts only listed agent names, regardless of the length of the list', () => {
     const names = Array.from({ length: 2 * MAX_UNLISTED_AGENTS }, (_, i) => `a${i}`);
     const roster = new AgentRoster(new Set(names));
     for (const name of names) {
@@ -14,7 +14,7 @@ describe('a roster with an allowlist', () => {
 });
 
 describe('a roster without an allowlist', () => {
-  it('permanently registers a bounded number of names', () => {
+  it('rejects new agent names at capacity, and still accepts registered ones', () => {
     const roster = new AgentRoster(undefined);
     for (let i = 0; i < MAX_UNLISTED_AGENTS; i++) {
       expect(roster.problemOf(`a${i}`)).toBeUndefined();

@@ -95,7 +95,7 @@ describe('a sidecar', () => {
     expect([status, body]).toEqual([401, expect.stringContaining('left out of the user token')]);
   });
 
-  it('shows and records only the groups that a limit selects, and only the exhausted group in a denial', async () => {
+  it('records only the groups that a limit selects, and only the exhausted group when a call is denied', async () => {
     const sidecar = await start(limitOf(`${PER_GROUP}, match: {keys: {"claim:groups": ["team-*"]}}`));
     const recorded = async (...groups: string[]) => {
       const { headers } = await call(sidecar, await signed({ groups }));
@@ -127,7 +127,7 @@ describe('a denial under a limit keyed by a list claim', () => {
   it.each([
     ['team-b', '"team-b"'],
     ['研究 "x"', String.raw`"\u7814\u7a76 \"x\""`],
-  ])('names the exhausted group after the amounts, escaped to ASCII: %s', async (group, quoted) => {
+  ])('names the exhausted group in ASCII, after the amounts in the message: %s', async (group, quoted) => {
     expect(await denialOf([group])).toContain(`requested 1. That is the limit for claim:groups ${quoted}. `);
   });
 
@@ -172,7 +172,7 @@ describe('two sidecars with a control plane', () => {
     expect(await statusesOf(two, ...tokens)).toEqual([429, 200, 429, 429, 200]);
   });
 
-  it('charge each of 200 groups', async () => {
+  it('charge every group of a user who belongs to 200 groups', async () => {
     const [one, two] = await startPair(limitOf(PER_GROUP));
     const groups = Array.from({ length: 200 }, (_, at) => `g${at}`);
     // On a busy machine the first 200 reserve requests may time out. They are then not charged.

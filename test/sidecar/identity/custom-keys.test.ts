@@ -65,7 +65,7 @@ describe('a tag', () => {
     expect((await call(world, tagged('c'))).status).toBe(429);
   });
 
-  it('is treated as missing by default even if it is named like an Object.prototype property', async () => {
+  it('is treated as missing when omitted, even if it is named like an Object.prototype property', async () => {
     const world = await startWorld(policyOf([oneEach('tag:constructor')]));
     await world.client.reserve({ call: CHAT });
     expect((await call(world)).status).toBe(429);
@@ -138,7 +138,7 @@ describe('a claim', () => {
     ]);
   });
 
-  it('shows the caller the limit for its own key, and not for other teams', async () => {
+  it("determines which team's limit is shown to the caller", async () => {
     const legalKey = 'key: {"claim:team": legal}';
     const world = await start([
       oneEach(
@@ -168,7 +168,7 @@ describe('a label', () => {
     expect(await viewOf(world)).toMatchObject([{ key: { 'label:team': 'sales' }, remaining: 0 }]);
   });
 
-  it('comes from the namespace, or else the pod, and tracks changes to both', async () => {
+  it('is read from the namespace, falling back to the pod, and is updated when either changes', async () => {
     const api = new FakeApi();
     const NAMESPACE = '/api/v1/namespaces/default';
     const label = (path: string, labels: object): void =>

@@ -191,7 +191,7 @@ describe('a token with 200 long groups', async () => {
     );
   });
 
-  it('does not fail a gRPC call, which has no claims', async () => {
+  it('causes no error in a gRPC call, for which claims are not read', async () => {
     const world = await startWorld(POLICY, withKeys());
     const metadata = new Metadata();
     metadata.set('flyball-user-token', token);

@@ -36,7 +36,7 @@ async function chat(url: string, headers: Record<string, string>, user?: string)
   return response.status;
 }
 
-it('a user has one bucket in HTTP/1.1, HTTP/2, a body, gRPC and /v1/limits', async () => {
+it('a user name selects the same bucket in HTTP/1.1 and HTTP/2 headers, a request body, gRPC and /v1/limits', async () => {
   const { url, client } = await startGrpcWorld(ONE_EACH);
   const session = connectHttp2(url);
   onTestFinished(() => session.destroy());

@@ -150,7 +150,7 @@ it('a sidecar gets the key set URL from its flag or from the control plane, wher
   }
 });
 
-it('cached keys survive changes to control plane settings other than the audience', async () => {
+it('cached keys are kept when a control plane setting other than the audience changes', async () => {
   const provider = await startProvider(publishing(first.jwk));
   const clock = createFakeClock();
   const context = {

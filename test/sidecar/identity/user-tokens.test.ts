@@ -124,7 +124,7 @@ describe('a user token', () => {
       async () => (await issuer.sign()).replace(/\.[^.]+\./, `.${encode({ ...CLAIMS, sub: 'bob' })}.`),
       'has an invalid signature.',
     ],
-  ])('is rejected with the reason if it %s', async (_, token, reason) => {
+  ])('is rejected with an explanation if it %s', async (_, token, reason) => {
     const { check } = await open();
     const text = await token();
     const checked = await check(text);
@@ -282,7 +282,7 @@ describe('a user token', () => {
     expect(await check(token)).toMatchObject({ kind: 'refused', detail: 'The user token has expired.' });
   });
 
-  it('is cached in a cache limited to a thousand tokens', async () => {
+  it('is stored in a cache of at most 1,000 tokens', async () => {
     const { check } = await open();
     const tokens = await Promise.all(Array.from({ length: 1_001 }, (_, n) => issuer.sign({ sub: `u${n}` })));
     for (const token of tokens) await check(token);
@@ -363,14 +363,14 @@ describe('a user keys file', () => {
       '-----BEGIN PUBLIC KEY-----\nabc\n-----END PUBLIC KEY-----\n',
       'is neither a PEM public key',
     ],
-  ])('fails startup with the cause if it %s', async (_, keys, reason) => {
+  ])('causes a descriptive startup error if it %s', async (_, keys, reason) => {
     await expect(open(settingsFor(keys))).rejects.toMatchObject({
       code: 'INVALID',
       message: expect.stringContaining(reason),
     });
   });
 
-  it('fails startup if it is missing', async () => {
+  it('causes a startup error if it is missing', async () => {
     await expect(open({ ...defaultSettings(), userKeys: folder.pathOf('none') })).rejects.toMatchObject({
       message: expect.stringContaining('failed to read'),
     });

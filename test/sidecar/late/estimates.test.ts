@@ -47,7 +47,7 @@ it('a stream whose client disconnects stays charged for the output already sent'
   expect((await readUsed(await start({ policies, settings: { state } }))).out).toBeGreaterThan(7_800);
 });
 
-it("a delegating caller's strict budget is charged no more than the output cap that it imposed", async () => {
+it("a delegating agent's strict budget is not charged beyond the output cap derived from that budget", async () => {
   const [state, agent] = [temporaryFolder(), await startAgent({})];
   const budget =
     '{name: all, match: {agents: [planner]}, unit: USD, reserve: Strict, budget: {limit: "0.50", period: Total}}';

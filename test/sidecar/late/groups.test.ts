@@ -11,7 +11,7 @@ const POLICY = policyOf([
   '{name: teams, per: ["claim:groups"], unit: USD, budget: {limit: "1.00", period: Total}}',
 ]);
 
-it("corrects the shared budget of each of a user's groups when another sidecar fetches the job", async () => {
+it("corrects the shared budgets of all of a user's groups when another sidecar fetches the job's result", async () => {
   const issuer = createIssuer('one');
   const folder = createFolder({ 'keys.json': JSON.stringify({ keys: [issuer.jwk] }) });
   onTestFinished(folder.remove);

@@ -57,7 +57,7 @@ const script = fc.record({
   actual: fc.constantFrom(0, 300, ESTIMATE, 5_000),
 });
 
-it('charges and reports the actual cost exactly once, whichever process sees it and whichever messages are lost', () =>
+it("charges and reports a job's actual cost exactly once, even across processes and with lost messages", () =>
   fc.assert(
     fc.asyncProperty(script, async ({ faults: drawn, steps, actual }) => {
       const { time, reports, start } = createWorld();
@@ -98,7 +98,7 @@ it('charges and reports the actual cost exactly once, whichever process sees it 
     { numRuns: 300 },
   ));
 
-it('closes an expired job at its estimate when the next one starts', async () => {
+it('settles an expired job at its estimated cost when the next job starts', async () => {
   const { time, reports, start } = createWorld();
   const { store } = sqliteWorld(time);
   await store.put(keyOf(1), sampleJob('old', ESTIMATE, time.wallMs() - JOB_LIFETIME_MS));
@@ -110,7 +110,7 @@ it('closes an expired job at its estimate when the next one starts', async () =>
   expect(reports).toMatchObject([{ id: 'old', estimated: true, spendMicros: ESTIMATE }]);
 });
 
-it('closes the earlier job at its estimate if the provider reuses an id', async () => {
+it('settles the earlier job at its estimated cost if the provider reuses a job id', async () => {
   const { time, reports, start } = createWorld();
   const late = start(sqliteWorld(time).store);
   late.open(keyOf(1), sampleJob('first'), 0);

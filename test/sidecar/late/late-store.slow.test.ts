@@ -61,7 +61,7 @@ describe.each([
     expect(await store.get(keyOf(2))).toEqual(jobNow('d1'));
   });
 
-  it('evicts the oldest remembered notes at capacity', async () => {
+  it('evicts the oldest stored note at capacity', async () => {
     const { store } = open(clock);
     for (let number = 0; number <= MAX_OPEN_JOBS; number++) await store.remember(keyOf(number), `${number}`);
     expect(await Promise.all([0, 1].map((number) => store.recall(keyOf(number))))).toEqual([undefined, '1']);

@@ -67,7 +67,7 @@ it.each(['shared', 'own'] as const)('settles a job after a restart, in a %s stat
   expect([spendOf(first), spendOf(second), listOpenJobs(folder)]).toEqual([[], [['a', billed()]], []]);
 });
 
-it('settles a job once if another agent fetches it while the original process still has its reservation', async () => {
+it('settles a job only once when another agent fetches it before the original process releases its reservation', async () => {
   const { start, billed } = await createMachine();
   const [starter, collector] = [await start('a'), await start('b')];
   const id = await startJob(starter);
@@ -82,7 +82,7 @@ it('settles a job once if another agent fetches it while the original process st
   expect((await readUsed(await start('a'))).all).toBe(billed());
 });
 
-it('applies a correction on the next run that has the budget, if the run that fetched the job did not', async () => {
+it('defers a cost correction to a later run if the run that fetched the job does not enforce the budget', async () => {
   const { folder, start, billed } = await createMachine();
   const starter = await start('a');
   const id = await startJob(starter);
@@ -104,7 +104,7 @@ it('without a state folder, reports at shutdown the estimate that was charged to
   expect(sidecar.sidecar.usage()).toMatchObject([{ spendMicros: all, estimatedCalls: 1 }]);
 });
 
-it('at the open job limit, denies new jobs that a budget applies to until a result is fetched', async () => {
+it('denies new jobs under a budget while too many jobs are open, until a result is fetched', async () => {
   const { folder, start } = await createMachine();
   const sidecar = await start('a');
   const id = await startJob(sidecar);

@@ -32,7 +32,7 @@ async function denied(limit: string, path: string, client: string, content = 'he
   return { status, headers, error: answer.body.error };
 }
 
-describe('a denial for a client that would hide its message', () => {
+describe('a client-specific denial response', () => {
   it('reports the limit and its reset time in the fields that Codex reads', async () => {
     const { status, headers, error } = await denied(HOURLY, '/openai/v1/responses', CODEX);
     expect([status, error.type, error.code]).toEqual([429, 'usage_limit_reached', 'insufficient_quota']);
@@ -43,7 +43,7 @@ describe('a denial for a client that would hide its message', () => {
     expect(Math.abs(inSeconds - Number(headers.get('retry-after')))).toBeLessThan(60);
   });
 
-  it('uses 429 to tell Claude Code that a call is too large', async () => {
+  it('uses status 429 for Claude Code when a call is too large', async () => {
     const { status, headers, error } = await denied(SMALL, '/anthropic/v1/messages', CLAUDE_CODE);
     expect([status, error.type]).toEqual([429, 'billing_error']);
     expect(headers.get('x-should-retry')).toBe('false');
@@ -56,7 +56,7 @@ describe('a denial for a client that would hide its message', () => {
     expect(headers.get('anthropic-ratelimit-unified-status')).toBe('rejected');
   });
 
-  it('stops Hermes from retrying, identifying it by its prompt', async () => {
+  it('uses a non-retryable status for Hermes, which is identified by its prompt', async () => {
     const statusFor = async (content: string) =>
       (await denied(HOURLY, '/openai/v1/chat/completions', 'OpenAI/Python 3.0', content)).status;
     expect([
@@ -65,7 +65,7 @@ describe('a denial for a client that would hide its message', () => {
     ]).toEqual([422, 429]);
   });
 
-  it('stops opencode from retrying, since it would sleep until the call fits', async () => {
+  it('uses a non-retryable status for opencode, which would otherwise sleep until the limit resets', async () => {
     const { status, error } = await denied(HOURLY, '/openai/v1/responses', 'opencode/1.19.5 (linux; x64)');
     expect([status, error.type]).toEqual([403, 'insufficient_quota']);
   });

@@ -211,7 +211,7 @@ describe('the headers of every denial', () => {
     }
   });
 
-  it('report waits by class as positive integers, with seconds rounded up', () => {
+  it('report the retry delay for each denial class as a positive integer, with seconds rounded up', () => {
     fc.assert(
       fc.property(anyDenial, anyDialect, (denial, name) => {
         const headers = headersOf(DIALECTS[name].toDenialResponse(denial, CONTEXT));
@@ -229,7 +229,7 @@ describe('the headers of every denial', () => {
     );
   });
 
-  it('describe the violated limits in well-formed RateLimit fields that never reset after Retry-After', () => {
+  it('describe the violated limits in well-formed RateLimit fields, with reset times no later than Retry-After', () => {
     fc.assert(
       fc.property(anyDenial, anyDialect, (denial, name) => {
         const headers = headersOf(DIALECTS[name].toDenialResponse(denial, CONTEXT));
@@ -261,7 +261,7 @@ describe('the headers of every denial', () => {
     );
   });
 
-  it('omit bucket levels when they are not the cause', () => {
+  it('omit bucket levels that did not cause the denial', () => {
     for (const name of NAMES) {
       const answer = DIALECTS[name].toDenialResponse(
         denialOf('FORBIDDEN', 'MODEL_WITHOUT_PRICE', 1),
@@ -290,7 +290,7 @@ describe('provider rate limit headers', () => {
   const rateHeaders = (answer: HttpResponse) =>
     answer.headers.filter(([header]) => header.includes('-ratelimit-'));
 
-  it("report the first violated limit of each family and the binding limit's reset time for OpenAI", () => {
+  it("report the first violated request limit and token limit, and the binding limit's reset time, in OpenAI's format", () => {
     expect(rateHeaders(openai.toDenialResponse(sampleDenial({ violations }), CONTEXT))).toEqual([
       ['x-ratelimit-limit-requests', '5'],
       ['x-ratelimit-remaining-requests', '0'],
@@ -300,7 +300,7 @@ describe('provider rate limit headers', () => {
     ]);
   });
 
-  it('separate input and output tokens, and round the reset time to a second, for Anthropic', () => {
+  it("report input and output tokens separately, with the reset time rounded to a second, in Anthropic's format", () => {
     expect(rateHeaders(anthropic.toDenialResponse(sampleDenial({ violations }), CONTEXT))).toEqual([
       ['anthropic-ratelimit-requests-limit', '5'],
       ['anthropic-ratelimit-requests-remaining', '0'],
@@ -343,7 +343,7 @@ describe('Google error details', () => {
     expect(detailsOf(denialOf('EXHAUSTED', 'BUDGET_EXHAUSTED', 1))).not.toHaveProperty('RetryInfo');
   });
 
-  it('include the phrase that stops Gemini CLI if a budget never resets', () => {
+  it('mention a spending cap if a budget never resets, so that Gemini CLI stops retrying', () => {
     const { body } = gemini.toDenialResponse(denialOf('EXHAUSTED', 'BUDGET_EXHAUSTED', 1), CONTEXT);
     expect(JSON.parse(body).error.message).toMatch(/\b(spending|spend)\s+cap\b/i);
   });

@@ -24,7 +24,7 @@ describe.each([
   'chat',
   'responses',
   'gemini',
-] as const)('long strings in the conversation history (%s)', (api) => {
+] as const)('reading a conversation history with long strings (%s)', (api) => {
   const read = (step: Partial<Step>, task?: string) =>
     runToCompletion(stepsOf(historyOf(api, [{ ...POLL, ...step }], task), DIALECTS[api]));
 
@@ -64,7 +64,7 @@ describe.each([
   });
 });
 
-it('each of many large results in one message counts as new', () => {
+it('each large tool result in a message is counted as a new result, even when there are many', () => {
   const ids = Array.from({ length: 11 }, (_, at) => `call-${at}`);
   const content = 'x'.repeat(50_000);
   const messages = [
@@ -74,7 +74,7 @@ it('each of many large results in one message counts as new', () => {
   expect(runToCompletion(stepsOf({ messages }, anthropic))?.news).toHaveLength(11);
 });
 
-it('a message with very many values counts as new', () => {
+it('a message with a very large number of JSON values is treated as new, not as a repeat', () => {
   const messages = [{ role: 'assistant' }, { role: 'user', content: Array(40_000).fill({}) }];
   expect(runToCompletion(stepsOf({ messages }, chat))?.news).toHaveLength(1);
 });
@@ -96,7 +96,7 @@ it.each([
   expect([opening(), opening()]).toEqual([hash, hash]);
 });
 
-it('a long first message is parsed once for all calls of its conversation', () => {
+it('a long first message is parsed only once per conversation', () => {
   let parsed = 0;
   const counting: TurnDialect = {
     ...chat,

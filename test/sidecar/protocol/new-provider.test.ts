@@ -57,7 +57,7 @@ async function post(path: string, body: string, session = 'a') {
 }
 
 describe('a provider added with one folder and one table entry', () => {
-  it('has its tokens counted under the model in the request path', async () => {
+  it('is metered under the model named in the request path', async () => {
     expect([await post('/v1beta/models/macaw-2:squawk', 'hello'), asked]).toEqual([
       200,
       ['/v1beta/models/macaw-2:squawk'],
@@ -74,7 +74,7 @@ describe('a provider added with one folder and one table entry', () => {
     ]);
   });
 
-  it("has a request's tool calls decided atomically, by name, session and arguments", async () => {
+  it('supports atomic decisions on the tool calls in a request, by name, session and arguments', async () => {
     asked = [];
     expect(await post('/v1beta/tools', 'feed 1\nfeed 2')).toBe(200);
     expect(await post('/v1beta/tools', 'feed 1\nfeed 2')).toEqual([418, 'Squawk! TOOL_RATE_EXCEEDED']);
@@ -84,7 +84,7 @@ describe('a provider added with one folder and one table entry', () => {
     expect(asked).toHaveLength(3);
   });
 
-  it("has its SDKs pointed at the pod's sidecar", () => {
+  it("has its SDKs configured to use the pod's sidecar", () => {
     const pod = {
       metadata: { labels: { 'flyball.dev/inject': 'enabled' } },
       spec: { containers: [{ name: 'a' }] },

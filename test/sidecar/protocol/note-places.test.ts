@@ -32,7 +32,7 @@ it.each([
       { role: 'tool', content: [{ toolCallId, output: { type: 'text', value: 'ok' } }] },
     ],
   },
-])('a note stays at the same position as the history in $field grows, even with reasoning', ({
+])('an inserted note keeps its position as the history in $field grows, even if the history contains reasoning', ({
   field,
   dialect,
   toTurn,
@@ -48,7 +48,7 @@ it.each([
   expect(String(later.write(notes)).slice(0, prefix.length)).toBe(prefix);
 });
 
-it('reads a bounded number of items in a long turn, and none twice', () => {
+it('locating notes in a long turn reads a bounded number of items, each at most once', () => {
   const items = Array.from({ length: 3_000 }, (_, at) => ({
     role: at === 0 ? 'assistant' : 'user',
     content: [{ text: String(at) }],

@@ -52,7 +52,7 @@ it('the explanation for each unmetered route fits in a denial without truncation
   );
 });
 
-it('only write routes that are known to be free are treated as free', () => {
+it('a write route is treated as free only if it is known to be free', () => {
   const lines = kinds.flatMap(({ name, routes }) =>
     routes
       .filter(({ route, kind }) => kind === 'free' && !READ.test(route))

@@ -25,7 +25,7 @@ describe.each([
     expect(read([])?.news).toEqual([]);
   });
 
-  it('distinguishes arguments, results, failures and tasks', () => {
+  it('distinguishes histories that differ in arguments, results, failures or the initial task', () => {
     const [news] = read([POLL])?.news ?? [];
     expect(read([{ ...POLL, args: { pid: 8 } }])?.news[0]?.same).not.toBe(news?.same);
     expect(read([{ ...POLL, result: 'done' }])?.news[0]?.same).not.toBe(news?.same);
@@ -35,7 +35,7 @@ describe.each([
     expect(read([], 'Another task.')?.opening).not.toBe(read([])?.opening);
   });
 
-  it("identifies a user message by the model's preceding text, or only by its code block if it has one", () => {
+  it("fingerprints a user message with the model's preceding text, using only the code block if that text has one", () => {
     const reply = (said: string) => {
       const [[field = '', [task] = []] = []] = Object.entries(historyOf(api, [], 'yes'));
       const answer =
@@ -112,7 +112,7 @@ it('a plain string input counts as the first message', () => {
   expect(opening('Go.')).not.toBe(opening('Stay.'));
 });
 
-it("a reminder next to a result is compared without its numbers or the model's text", () => {
+it("repeat detection ignores the numbers in a reminder after a tool result, and the model's preceding text", () => {
   const newsOf = (text: string, tokens: number) => {
     const messages = [
       { role: 'assistant', content: text, tool_calls: [{ id: 'c', function: { name: 'look' } }] },
@@ -125,7 +125,7 @@ it("a reminder next to a result is compared without its numbers or the model's t
   expect(newsOf('I look.', 900)).toEqual(newsOf('Once more.', 1_000));
 });
 
-it("a reply to a withheld call's notice is compared without the ids in the notice", () => {
+it('repeat detection ignores the ids in the notice that replaces a withheld tool call', () => {
   const newsOf = (tool: string, digit: string) => {
     const ids = `flyball ${digit.repeat(24)}, decision ${digit.repeat(26)}`;
     const messages = [
@@ -183,7 +183,7 @@ it('a result that is neither text nor a list is not replaced by a note', () => {
   expect(readTurn(body, chat)?.notes.write({ kept: [], transient: 'x' })).toBe(body);
 });
 
-it('ignores a tool result whose call is stored at the provider', () => {
+it('ignores a tool result if the matching call is stored only at the provider', () => {
   const input = [{ type: 'function_call_output', call_id: 'c', output: 'ok' }];
   expect(readTurn(toBody({ previous_response_id: 'r', input }), responses)?.news).toEqual([]);
 });

@@ -180,7 +180,7 @@ it("an Ollama server's container keeps its listen address", () => {
   expect(inject({ image: 'acme/agent' }, annotations).agent.OLLAMA_HOST).toMatch(/\/ollama$/);
 });
 
-it("only the sidecar gets the Azure key, bound to the container's endpoint", () => {
+it("the Azure key is given only to the sidecar, and is bound to the agent container's endpoint", () => {
   const env = [{ name: 'AZURE_OPENAI_ENDPOINT', value: 'https://a.test' }];
   const { agent, sidecar } = inject({ env }, { 'flyball.dev/provider-keys': 'azure=llm' });
   expect(agent.AZURE_OPENAI_API_KEY).toMatch(/flyball/);

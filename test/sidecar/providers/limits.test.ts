@@ -20,7 +20,7 @@ const GPU =
 const TOKENS = '{name: tokens, per: [], unit: TotalTokens, budget: {limit: 1000M, period: Total}}';
 
 describe('ComputeSeconds', () => {
-  it('accrue while a self-hosted model call runs, and deny the next call', async () => {
+  it('accrue while a call to a self-hosted model runs, and cause the next call to be denied', async () => {
     const world = await startWorld({ policies: policyOf([GPU]), named: 'fast=vllm+MOCK/vllm/v1' });
     const stalled = await post(
       `${world.url}/upstream/fast/chat/completions`,
@@ -44,7 +44,7 @@ describe('ComputeSeconds', () => {
   });
 });
 
-describe('a cheaper model', () => {
+describe('a cheaper replacement model', () => {
   it('is chosen by the prices of the provider being called', async () => {
     const [dear, cheap] = ['llama-3.3-70b-versatile', 'llama-3.1-8b-instant'];
     const cheaper = `cheaperModels: [{fromSpentPercent: 1, replace: ${dear}, with: ${cheap}}]`;
@@ -84,7 +84,7 @@ it.each([
   expect(await response.text()).toContain(hint);
 });
 
-it('the OpenAI upstream can use another API and is then priced accordingly', async () => {
+it('the OpenAI upstream can be configured with another API, and then uses the prices of that API', async () => {
   const usd = '{name: usd, per: [], unit: USD, budget: {limit: "1", period: Total}}';
   const world = await startWorld({ policies: policyOf([usd]), named: 'openai=groq+MOCK/groq/openai/v1' });
   await (

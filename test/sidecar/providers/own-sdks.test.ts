@@ -8,7 +8,7 @@ import { post, startWorld } from './world.ts';
 
 const ASKED = { model: 'qwen3', messages: [] };
 
-it('a throttled call from the Ollama or Mistral SDK is held beyond the usual 2 s, because they never retry', async () => {
+it('a throttled call from the Ollama or Mistral SDK is held beyond the usual 2 s, because these SDKs never retry', async () => {
   const world = await startWorld({
     policies: policyOf(['{name: x, per: [upstream], unit: Requests, rates: [{limit: 1, window: 15s}]}']),
   });

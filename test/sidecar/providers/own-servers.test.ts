@@ -61,7 +61,7 @@ describe('a strict limit', () => {
     expect(server.seen[0]?.body.n_predict).toBe(900);
   });
 
-  it('works at a provider that rejects two cap fields, and probes once per model', async () => {
+  it('falls back to one output cap field if the provider rejects two, and probes once per model', async () => {
     const oneCap: StandIn = (body, path) => ('max_tokens' in body ? 400 : llamaServer(body, path));
     const server = await startOwnServer(oneCap, UNNAMED, strict(900));
     for (const model of ['a', 'a', 'gpt-5', 'b'])
@@ -77,14 +77,14 @@ describe('a strict limit', () => {
     expect(server.usage().map(({ outputTokens }) => outputTokens)).toEqual([10, 5, 5]);
   });
 
-  it('still sends the second cap field for small caps after the server rejected a large one', async () => {
+  it('still sends both output cap fields for a small cap after the server has rejected a large cap', async () => {
     const smallContext: StandIn = (body, path) => (Number(body.max_tokens) > 100 ? 400 : ollama(body, path));
     const server = await startOwnServer(smallContext, UNNAMED, strict(900));
     for (const cap of [500, 15]) await server.ask({ max_completion_tokens: cap });
     expect(server.usage()).toMatchObject([{ outputTokens: UNCAPPED + 15 }]);
   });
 
-  it('still sends the second cap field to a server that rejects only the usage option', async () => {
+  it('still sends both output cap fields to a server that rejects only include_usage', async () => {
     const withoutOption: StandIn = (body, path) => (body.stream_options ? 400 : ollama(body, path));
     const server = await startOwnServer(withoutOption, UNNAMED, strict(20));
     await server.ask({ max_completion_tokens: 15, stream: true });
@@ -114,7 +114,7 @@ describe('the output tokens of multiple choices', () => {
     expect(server.usage()).toMatchObject([{ inputTokens: 3 * PROMPT_TOKENS, outputTokens: 24 }]);
   });
 
-  it('are estimated in a non-streamed llama-server response, which reports only one', async () => {
+  it("are estimated for a non-streamed llama-server response, which reports only one choice's tokens", async () => {
     const server = await startOwnServer(llamaServer, UNNAMED, TOKENS);
     await server.ask({ n: 3, max_tokens: 8 });
     expect(server.usage()).toMatchObject([
@@ -140,7 +140,7 @@ describe('a stream without a token limit', () => {
     expect(renderUsageTable(server.usage())).toMatch(/ 22 +73 +[\d.]+\n$/);
   });
 
-  it('is estimated up to its cap at other servers, and marked as an estimate', async () => {
+  it('is estimated, up to its output cap, if the server type is not configured, and is marked as an estimate', async () => {
     const server = await startOwnServer(ollama, UNNAMED, REQUESTS);
     await server.ask({ stream: true, max_tokens: 60 });
     expect(renderUsageTable(server.usage())).toMatch(/ ~\d+ +~60 .*\n~ includes an estimate for 1 call /);
@@ -171,8 +171,8 @@ describe('a URL without /v1', () => {
   });
 });
 
-describe('llama.cpp', () => {
-  it('leaves no paid route uncharged under a USD limit', async () => {
+describe('llama.cpp support', () => {
+  it('does not let any paid route go uncharged under a USD limit', async () => {
     const server = await startOwnServer(llamaServer, 'llamacpp=llamacpp+URL', USD);
     const passing = ['/v1/chat/completions', '/chat/completions', '/v1/completions', '/tokenize'];
     const denied = ['/completion', '/completions', '/infill', '/embedding', '/embeddings', '/v1/rerank'];
@@ -184,14 +184,14 @@ describe('llama.cpp', () => {
     ]);
   });
 
-  it('does not take over a tool server with the same name', async () => {
+  it('does not affect a tool server that is named llamacpp', async () => {
     const noTool = '{name: x, match: {tools: [tokenize]}, unit: ToolCalls, rates: [{limit: 0, window: 1h}]}';
     const server = await startOwnServer(llamaServer, 'llamacpp=URL', noTool);
     expect((await server.ask({}, '/upstream/llamacpp/tokenize')).status).toBe(403);
   });
 });
 
-it('the denial of an unpriced local model suggests the flag that declares its server', async () => {
+it('the denial for an unpriced local model suggests the flag for declaring a self-hosted server', async () => {
   const server = await startOwnServer(ollama, UNNAMED, USD);
   expect((await server.ask({})).text).toContain(
     `--upstream openai=ollama+${server.origin}/v1 (or llamacpp+, vllm+)`,

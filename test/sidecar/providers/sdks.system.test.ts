@@ -45,7 +45,7 @@ describe.each(SDKS)('the $name SDK', (sdk) => {
     expect(await spentIn(world)).toEqual([200, 40, 2 * sdk.micros]);
   });
 
-  it('never sees a restricted tool call: the model is told why, and responds again', async () => {
+  it('never receives a restricted tool call, because the model is given the denial reason and responds again', async () => {
     const world = await startWorld({ policies: policyOf(BUDGETS, '  restrictedTools: [delete_file]\n') });
     for (const stream of [false, true]) {
       const said = await sdk.said({ env: world.env, prompt: 'please delete it', stream });

@@ -50,7 +50,7 @@ it('shares one argument sum across HTTP, MCP and gRPC', async () => {
   ]);
 });
 
-it('counts a model-requested call once when the agent sends it, and withholds one over the limit', async () => {
+it("counts a model's tool call only once when the agent executes it, and withholds a call that exceeds the limit", async () => {
   const governed = await startScripted(policyOf([sum('amount', TOTAL, 'session')]));
   const run = { url: `${governed.url}/run/one` };
   const content = [60, 50].map((amount) => ({
@@ -81,7 +81,7 @@ it('denies a call without arguments, even if a model has requested a call to the
   expect(await readUsed(governed)).toEqual({ amount: 1 });
 });
 
-it('logs neither the argument nor the remaining amount, which would reveal the argument', async () => {
+it('logs neither the summed argument nor the remaining amount, from which the argument could be derived', async () => {
   const world = await startWorld(policyOf([sum('amount')]), { upstreams });
   for (const amount of [61.25, 47.75, 813.5]) {
     const answer = await refund(world, { amount });

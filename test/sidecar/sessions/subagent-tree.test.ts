@@ -65,7 +65,7 @@ describe.each(Object.entries(CLIENTS))('a session of %s', (_, as) => {
     expect(await reasonsOf(governed, [...line, as('t', 't')])).toEqual([...line.map(() => 'STOPPED'), null]);
   });
 
-  it.each([0, 1, 2])('has subagents denied beyond maxSubagentDepth %d', async (depth) => {
+  it.each([0, 1, 2])('denies subagents nested deeper than maxSubagentDepth %d', async (depth) => {
     const governed = await start({ policies: bounded(`sessions: {maxSubagentDepth: ${depth}}`) });
     const expected = line.map((_, at) => (at > depth ? 'SUBAGENT_TOO_DEEP' : null));
     expect(await reasonsOf(governed, [...line, ...line])).toEqual([...expected, ...expected]);
@@ -150,7 +150,7 @@ describe('a per-session cap', () => {
     ['Requests', 20, 20, 'admitted'],
     ['OutputTokens', 500, 500, 'outputTokens'],
     ['USD', '"0.002"', 2_000, 'spendMicros'],
-  ] as const)('stops eight subagents within one call of the cap (unit: %s)', async (unit, limit, steps, field) => {
+  ] as const)('is exceeded by at most one call when eight subagents run concurrently (unit: %s)', async (unit, limit, steps, field) => {
     const governed = await start({ policies: cap(unit, limit, ', onLimit: {maxWait: 60s}') });
     const loop = async (id: number): Promise<void> => {
       const headers = { 'x-claude-code-session-id': 's', 'x-claude-code-agent-id': `a${id}` };

@@ -240,7 +240,7 @@ describe('a budget shared by several processes', () => {
     );
   });
 
-  it("holds a call until another process's calls refund enough", async () => {
+  it('holds a call until another process refunds enough of its reservations', async () => {
     const rules = [{ ...ruleOf('day', budgetOf(100)), maxWaitMs: 1_000, maxEndWaitMs: 60_000 }];
     const [first, second] = [new Process(rules), new Process(rules)];
     const running = first.call(90) ?? -1;
@@ -283,7 +283,7 @@ describe('a budget shared by several processes', () => {
     expect(reasonOf()).toBe('DEFERRED');
   });
 
-  it('allows one last call that may exceed it in total, not one per process', () => {
+  it('allows only one final call that might exceed the budget, not one per process', () => {
     const rules = [ruleOf('day', budgetOf(100))];
     const [first, second] = [new Process(rules), new Process(rules)];
     // A call reserves 80, and typically uses 10.
@@ -302,7 +302,7 @@ describe('a budget shared by several processes', () => {
   it.each([
     ["the call's own process", 0],
     ['another process', 1],
-  ])('gets no refund from a call that spanned a reset, whichever process spends first: %s', (_, next) => {
+  ])('gets no refund from a call that was open during a reset, when the first to spend afterwards is %s', (_, next) => {
     const rules = [ruleOf('day', budgetOf(100))];
     const processes = [new Process(rules), new Process(rules)];
     const open = processes[0]?.call(90) ?? -1;
@@ -315,7 +315,7 @@ describe('a budget shared by several processes', () => {
     expect(processes[0]?.call(95)).toBeDefined();
   });
 
-  it("does not refund the previous period's debt if the budget was reset before that call ended", () => {
+  it("does not refund the previous period's overage if the budget is reset while the overspending call is open", () => {
     const process = new Process([ruleOf('hour', budgetOf(100))]);
     const open = process.call(50) ?? -1;
     process.governor.topUp(open, amounts({ TotalTokens: 150 }));
@@ -380,7 +380,7 @@ describe('a budget shared by several processes', () => {
     expect(failures.splice(0).length).toBeGreaterThan(0);
   });
 
-  it('applies a refund that could not be saved at the time', () => {
+  it('eventually applies a refund that initially failed to save', () => {
     vi.useFakeTimers();
     const process = new Process([ruleOf('day', budgetOf(100))]);
     const running = process.call(90) ?? -1;
@@ -393,7 +393,7 @@ describe('a budget shared by several processes', () => {
     expect(savedUse()).toEqual([0]);
   });
 
-  it('denies a call whose budget cannot be read', () => {
+  it('denies a call when the saved usage cannot be read', () => {
     const rules = [ruleOf('day', budgetOf(100))];
     const [first, second] = [new Process(rules), new Process(rules)];
     first.call(10);
@@ -405,7 +405,7 @@ describe('a budget shared by several processes', () => {
     expect(failures.splice(0).length).toBeGreaterThan(0);
   });
 
-  it("keeps other processes' usage if it becomes readable only after a local charge", () => {
+  it("preserves other processes' usage when the shared state becomes readable only after a local charge", () => {
     const rules = [ruleOf('day', budgetOf(100))];
     const [first, second] = [new Process(rules), new Process(rules)];
     first.governor.settle(first.call(30) ?? -1, amounts({ TotalTokens: 30 }));
@@ -416,7 +416,7 @@ describe('a budget shared by several processes', () => {
   });
 });
 
-describe('a budget shared by several runs under clock jumps', () => {
+describe('a budget shared by several runs when the system clock jumps', () => {
   const rules = [ruleOf('budget', budgetOf(LIMIT))];
   const YEAR_MS = 365 * 24 * HOUR_MS;
   /** Returns how many calls of half the budget the process can make. */
@@ -426,7 +426,7 @@ describe('a budget shared by several runs under clock jumps', () => {
       return reservation !== undefined && process.governor.settle(reservation, undefined);
     }).length;
 
-  it('is not granted again to each run, and resets according to the corrected clock', () => {
+  it('is not replenished for each new run, and resets according to the corrected clock', () => {
     const startMs = clock.wallMs();
     const spent = [0, YEAR_MS, 0, YEAR_MS, 0, HOUR_MS].map((aheadMs) => {
       endAll();
@@ -447,7 +447,7 @@ describe('a budget shared by several runs under clock jumps', () => {
     expect(spend(new Process(rules))).toBe(0);
   });
 
-  it('is counted once by runs that continue through the jump', () => {
+  it('has its usage counted only once by runs that are active during the jump', () => {
     const startMs = clock.wallMs();
     clock.setWall(startMs + YEAR_MS);
     const [first, second] = [new Process(rules), new Process(rules)];

@@ -163,7 +163,7 @@ describe('a call under a budget with cheaper models', () => {
     ]);
   });
 
-  it("has the switch reported in a header, a metric and the decision's explanation", async () => {
+  it("reports the model switch in a header, a metric and the decision's explanation", async () => {
     const governed = await start([budgetOf(LADDER)]);
     expect((await ask(governed, OPUS)).headers.get('flyball-model')).toBeNull();
     await spend(governed, 35);
@@ -192,7 +192,7 @@ describe('a call under a budget with cheaper models', () => {
     expect(await firstCount(governed, 'flyball_model_changes_total', { mode: 'Shadow' })).toBe(1);
   });
 
-  it('does not count open reservations as spent', async () => {
+  it('is not switched because of open reservations, which do not count as spent', async () => {
     const governed = await start([budgetOf(LADDER, 'reserve: Strict')], { settings: { grace: 0 } });
     const open = ask(governed, OPUS, { max_tokens: 30_000 }, { 'x-provider-think-ms': '600000' });
     open.catch(() => undefined);
@@ -251,7 +251,7 @@ describe('a call under a budget with cheaper models', () => {
   });
 });
 
-it("a call ahead of the budget's pace is switched to a model that fits, or denied with the pace as the reason", async () => {
+it("a call that exceeds the budget's pace is switched to a model that fits, or else denied with PACE_EXCEEDED", async () => {
   const day = `period: Day, timeZone: "${middayZone()}", pace: {headStartPercent: 10}`;
   const governed = await start([budgetOf([entry(90, OPUS, HAIKU)], 'reserve: Strict', day)], {
     settings: { strictCaps: 'keep' },
@@ -263,7 +263,7 @@ it("a call ahead of the budget's pace is switched to a model that fits, or denie
   expect(describeDecision(await readRecord(governed, answer))).toContain('the budget is not exhausted');
 });
 
-describe('a call', () => {
+describe('a call that would be switched to a cheaper model', () => {
   const limitOf = (model: string, limit: number): string =>
     `{name: other, match: {models: [${model}]}, unit: Requests, budget: {limit: ${limit}, period: Total}}`;
 
@@ -319,7 +319,7 @@ describe('a call', () => {
     ]);
   });
 
-  it('keeps its model if it references content that Google cached for that model', async () => {
+  it('keeps its model if it references content that Google has cached for the original model', async () => {
     const governed = await start([budgetOf([entry(1, 'gemini-*', 'gemini-4-hydrogen')])]);
     await spend(governed, 1);
     const modelFor = async (more: object): Promise<string | null> => {

@@ -40,7 +40,7 @@ describe('a tool rule added while a model call is held', () => {
   it.each([
     ['a restriction', '  restrictedTools: [delete_file]\n'],
     ['a stop', '  stops: [{tool: delete_file}]\n'],
-  ])('withholds the tool call in its response: %s', async (_, fields) => {
+  ])("withholds the matching tool call in the model's response: %s", async (_, fields) => {
     const busy = await startBusy();
     const answering = ask(busy, PLAIN.anthropic, {}, { headers: PATIENT });
     await busy.untilHeld();
@@ -51,7 +51,7 @@ describe('a tool rule added while a model call is held', () => {
     expect(await answering).not.toContain('"tool_use"');
   });
 
-  it('hides a tool in the compressed request, while a rule removed during the hold leaves the request unchanged', async () => {
+  it('hides the tool even in a compressed request, unlike a rule that is removed during the hold', async () => {
     const HIDES = '  restrictedTools: [delete_file]\n  hideRestrictedTools: true\n';
     const tools = ['delete_file', 'read_file'].map((name) => ({ name, input_schema: {} }));
     const body = gzipSync(JSON.stringify({ ...PLAIN.anthropic.body, tools }));
@@ -73,7 +73,7 @@ describe('a tool rule added while a model call is held', () => {
   });
 });
 
-it('a tool rule added while a call is in flight withholds the tool call in its response', async () => {
+it('a tool rule added while a model call is in flight withholds the matching tool call in the response', async () => {
   const governed = await startScripted(policyOf([ALONE]));
   const answering = ask(governed, PLAIN.anthropic);
   await until(() => governed.upstream.calls, Boolean);

@@ -16,7 +16,7 @@ const SUM = {
 it.each([
   [[300, 300], 'allowed'],
   [[500, 500], 'REQUEST_EXCEEDS_LIMIT'],
-])('a request with several calls is told to wait only if their argument sum can ever fit: %j', (amounts, expected) => {
+])('a request with several calls is denied outright if the sum of their arguments can never fit the limit: %j', (amounts, expected) => {
   const { governor, submit } = startAdmitting(createFakeClock());
   governor.apply(planOf({ limits: [SUM] }));
   const results: string[] = [];

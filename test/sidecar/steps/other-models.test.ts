@@ -157,7 +157,7 @@ describe('the cost of a request with several models', () => {
     expect((await readUsed(governed)).large).toBe(LARGE);
   });
 
-  it("exhausts the fallback's bucket under a per-model limit, which then denies the request", async () => {
+  it("can exhaust the fallback model's bucket, so that the next request with that fallback is denied", async () => {
     const governed = await start(budget('each', '0.01', 'per: [model]'));
     expect((await chat(governed, { models: ['large'] }, 'large')).status).toBe(200);
     expect((await chat(governed, { models: ['large'] })).reason).toBe('BUDGET_EXHAUSTED');
@@ -172,7 +172,7 @@ describe('a USD limit', () => {
     expect(body).toContain('mystery');
   });
 
-  it('lowers the output cap for the most expensive fallback, if it is strict', async () => {
+  it('lowers the output cap to fit the most expensive fallback when the limit is strict', async () => {
     const governed = await start(budget('all', '0.10', 'reserve: Strict'));
     await chat(governed, { max_tokens: 20_000 });
     await chat(governed, { max_tokens: 20_000, models: ['large'] });
@@ -182,7 +182,7 @@ describe('a USD limit', () => {
     expect(withFallback).toBeLessThan(5_000);
   });
 
-  it('denies a helper model with an unbounded cost if it is strict', async () => {
+  it('denies a helper model with an unbounded cost when the limit is strict', async () => {
     const governed = await start(budget('all', '9.00', 'reserve: Strict'));
     const tools = [{ type: 'openrouter:subagent', parameters: { model: 'large' } }];
     expect((await chat(governed, { tools })).reason).toBe('COST_NOT_BOUNDED');
@@ -207,7 +207,7 @@ describe('the limits of a fallback model', () => {
     expect(await send(one, { model: 'gpt-5', models: ['gpt-4o'] })).toBe('BUDGET_EXHAUSTED');
   });
 
-  it("request approval for that model's budget", async () => {
+  it("trigger an approval request for the fallback model's budget", async () => {
     const asking = await startAsking({ policies: policyOf([`{${ONE_EACH}, onLimit: {action: Ask}}`]) });
     await send(asking, { model: 'gpt-4o' });
     const result = send(asking, { model: 'gpt-5', models: ['gpt-4o'] }, PATIENT);

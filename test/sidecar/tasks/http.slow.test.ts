@@ -225,7 +225,7 @@ describe('an idempotency key', () => {
     expect((await ended((await submit(KEY, '{}')).task)).result?.body).toBe('done');
   });
 
-  test('keeps its task after a denial if a retry has received the task id', async () => {
+  test('stays bound to its task after a denial if a retry has already received the task id', async () => {
     const limits = ['{name: one, unit: Concurrency, max: 1, onLimit: {action: Deny}}'];
     const { submit, get, change, ended } = await startWorld({ policies: taskPolicy({ limits }) });
     await submit();
@@ -273,7 +273,7 @@ describe('an idempotency key', () => {
     expect(tool.calls.filter(({ response }) => response.req.url === '/new')).toHaveLength(1);
   });
 
-  test('records that the tool ran if the caller abandons a response too large to store', async () => {
+  test('has its task marked as executed when the caller abandons a response that is too large to store', async () => {
     const { tool, url, submit, ended } = await startWorld();
     const answer = fetch(`${url}/upstream/tools/report`, { method: 'POST', headers: { ...KEY, ...PATIENT } });
     (await tool.call()).response.write(Buffer.alloc(9_000_000));

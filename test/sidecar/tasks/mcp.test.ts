@@ -213,7 +213,7 @@ describe('a request in the tasks extension', () => {
     return { tool, idle, ask, created, task, response: (await tool.call()).response };
   }
 
-  test('has its id echoed exactly, as does a request from the server', async () => {
+  test('has its JSON-RPC id echoed exactly, including when the server sends the request', async () => {
     const { tool, idle, ask, created, task, response } = await start();
     response.writeHead(200, { 'content-type': 'text/event-stream' });
     response.write(`data: ${withId(rpc('ping'), '2.0')}\n\n`);
@@ -250,7 +250,7 @@ describe('a request in the tasks extension', () => {
     ['has no tasks', 404, { error: { code: -32_601 } }, { status: 200, error: { code: -32_602 } }],
     ['has lost the session', 404, { error: { code: -32_001 } }, { status: 404, error: { code: -32_001 } }],
     ['has that task', 200, { result: { taskId: 'own' } }, { status: 200, result: { taskId: 'own' } }],
-  ])("is forwarded if its task id is not the sidecar's, and gets a valid response if the server %s", async (_, status, reply, expected) => {
+  ])('is forwarded when the sidecar does not own the task id, and gets a valid response if the server %s', async (_, status, reply, expected) => {
     const { tool, ask } = await start();
     const answer = ask('tasks/get', { taskId: 'own', ...DECLARED });
     (await tool.call(1)).response.writeHead(status).end(withId(JSON.stringify({ id: 1, ...reply }), LONG_ID));
@@ -292,7 +292,7 @@ describe("an MCP server's response", () => {
     await idle();
   });
 
-  test('fails the task if it asks for input, with a hint to call without a task', async () => {
+  test('fails the task if the server requests input, with a hint to call the tool without a task', async () => {
     const { response, ask } = await start();
     response.end(JSON.stringify({ id: 1, result: { resultType: 'input_required' } }));
     expect((await ask()).error).toMatchObject({
@@ -329,7 +329,7 @@ describe("an MCP server's response", () => {
     await idle();
   });
 
-  test('fails the task, which may have run, if it cannot be resumed', async () => {
+  test('fails the task if the stream cannot be resumed, and reports that the tool may have run', async () => {
     const { tool, response, ask, idle } = await start();
     response.writeHead(200, EVENTS).end('id: 1\nretry: 0\ndata:\n\n');
     (await tool.call(1)).response.writeHead(404).end();

@@ -61,7 +61,7 @@ async function run(denials: readonly Denial[], { freeBytes = 1_000, isOpen = tru
   return { running, clock, store, attempts: () => attempts };
 }
 
-test('a queued call does not start while other sidecars may consider its task lost', async () => {
+test("a queued call does not start while its task's lease is expired", async () => {
   const { clock, store, attempts } = await run([WAIT]);
   store.close();
   clock.advance(LEASE_MS);

@@ -43,7 +43,7 @@ describe.each(Object.entries(STORES))('the task store (%s)', (_, open) => {
     expect(await keptAfter(600_000)).toEqual([undefined, undefined]);
   });
 
-  test('a webhook whose lease has expired is offered to sidecars that may call its URL', async () => {
+  test('a webhook with an expired lease is offered only to sidecars that are allowed to call its URL', async () => {
     const store = open(clock);
     await store.put(sampleTask(1, clock.wallMs(), { callback: 'a' }), 0);
     const due = async (url: string) => (await store.due({ worker: WORKER, callbacks: [url] })).length;
@@ -52,7 +52,7 @@ describe.each(Object.entries(STORES))('the task store (%s)', (_, open) => {
     expect([await due('a'), await due('b')]).toEqual([1, 0]);
   });
 
-  test('one team member can use at most a quarter of the tasks and bytes', async () => {
+  test("one team member can use at most a quarter of the store's task and byte quotas", async () => {
     const store = open(clock);
     const body = Buffer.alloc(MAX_SHARED_BODY_BYTES);
     const put = (at: number, member: string, result?: Buffer) =>

@@ -74,7 +74,7 @@ it('invalid content neither hides valid certificates nor stops the sidecar', asy
   expect(await ask()).toBe('200 private');
 });
 
-it('trusts a proxy signed by a pod CA, and names an untrusted proxy in the error', async () => {
+it("trusts a proxy whose certificate is signed by one of the pod's CAs, and names an untrusted proxy in the error", async () => {
   vi.stubEnv('FLYBALL_1_HTTPS_PROXY', `https://localhost:${port}`);
   const { folder, ask } = await start('ca.pem').finally(() => vi.unstubAllEnvs());
   expect(await ask()).toEqual(UNTRUSTED);

@@ -26,7 +26,7 @@ describe('an upstream', () => {
   it.each([
     ['oai', 'https://api.openai.com/v1', 'name it openai'],
     ['claude', 'https://api.anthropic.com', 'name it anthropic'],
-  ])('is rejected if it is a provider under another name (%s), since its tokens would not be counted', async (name, url, text) => {
+  ])('is rejected if it points at a known provider under another name (%s), since its tokens would not be counted', async (name, url, text) => {
     const start = startGoverned({
       policies: POLICIES,
       settings: { upstreams: new Map([[name, new URL(url)]]) },
@@ -63,7 +63,7 @@ describe('an upstream', () => {
     expect((await ask('/openai/v1/chat/completions')).status).toBe(429);
   });
 
-  it("is reached through the proxy that the pod's container originally used", async () => {
+  it("is reached through the proxy that was originally configured for the pod's container", async () => {
     const proxy = createProxy((_request, response) => response.end());
     const asked = new Promise((resolve) => {
       proxy.on('connect', ({ url }, socket) => {
@@ -106,7 +106,7 @@ describe('an upstream', () => {
     proxy.closeAllConnections();
   });
 
-  it("is trusted with a private CA's certificate only if that CA is configured", async () => {
+  it('with a certificate from a private CA is trusted only if that CA is configured', async () => {
     const folder = createFolder();
     const { keyFile: key, certFile: cert } = await createCertificate(folder, 'private', 'DNS:localhost');
     const server = createServer({ key: readFileSync(key), cert: readFileSync(cert) }, (_request, response) =>

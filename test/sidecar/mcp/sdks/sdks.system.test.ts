@@ -247,7 +247,7 @@ describe('policy enforcement', () => {
     expect(await visit(await connect(revision, transport))).toMatchObject(VISIT);
   });
 
-  it("uses the run's sidecar for the Python SDK over stdio, even though the client drops FLYBALL_URL", async () => {
+  it('uses the sidecar of `flyball run` for the Python SDK over stdio, even though the SDK drops FLYBALL_URL', async () => {
     const server = [
       FLYBALL,
       'mcp',

@@ -189,7 +189,7 @@ describe('the stdio relay', () => {
     expect(await readUsed(governed)).toMatchObject({ mails: 0 });
   });
 
-  it('counts a model-requested call once', async () => {
+  it("counts a tool call once when it appears both in a model's response and on stdio", async () => {
     const script = inTurn([call('mcp__office__send_email', OURS)]);
     const { governed, client, server } = await start(MAIL_POLICY, { provider: { script } });
     await ask(governed, STREAMED.anthropic);

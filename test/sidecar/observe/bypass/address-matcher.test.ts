@@ -146,7 +146,7 @@ describe('DNS lookups', () => {
     expect(asked).toEqual(['llm']);
   });
 
-  it('do not block matching if one hangs', async () => {
+  it('do not block matching when a lookup hangs', async () => {
     let lookups = 0;
     const { judge } = openBook({}, { addressesOf: () => new Promise(() => lookups++) });
     const judged = await Promise.all([judge('160.79.104.10', 443), judge(CDN, 443)]);

@@ -94,7 +94,7 @@ it('detected bypasses and the first call persist across restarts of the sidecar'
   expect(await (await pod.startSidecar()).scan()).toEqual({ changedAtMs: 1_002, past: PAST });
 });
 
-it("a known client's connection to a provider is only a possible bypass, but one to the pod's upstream is definite", async () => {
+it("for a known client, a connection to a provider is a possible bypass, and a connection to the pod's upstream is a definite one", async () => {
   const pod = createPod();
   const { scan } = await pod.startSidecar();
   const atProvider = { upstream: 'openai', address: '10.0.1.9:8000' };
@@ -131,7 +131,7 @@ it('ignores connections made by a gateway in the pod', async () => {
   expect((await (await pod.startSidecar([4_000])).scan())?.past).toBeUndefined();
 });
 
-it('attributes a closed connection to the previous sidecar only while it stays in the socket table', async () => {
+it('attributes a closed connection to the previous sidecar only while the connection remains in the socket table', async () => {
   const pod = createPod();
   const closed = row(40_000, UPSTREAM, '06', 0);
   const { scan } = await pod.startSidecar();

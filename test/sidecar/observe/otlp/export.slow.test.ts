@@ -104,7 +104,7 @@ it('a collector that never ends its response does not keep the process alive', a
   expect({ code, out }).toEqual({ code: 0, out: '200 shop\nloaded: true\n' });
 });
 
-it('a stalled export blocks no calls; rejections are counted and logged once without their text', async () => {
+it('a stalled export blocks no calls, and rejected exports are counted and logged once without the response text', async () => {
   const waiting: (() => void)[] = [];
   const otlpEndpoint = await serve((_, response) =>
     waiting.push(() => response.writeHead(401, 'CANARY').end('CANARY')),

@@ -29,7 +29,7 @@ function createQueue() {
   return { queue, sent, dropped, add, answer };
 }
 
-it('exports spans after a second, or immediately for a full batch, but never within a call', async () => {
+it('exports spans after one second or when a batch is full, but never synchronously during a call', async () => {
   const { sent, add, answer } = createQueue();
   add(2);
   await vi.advanceTimersByTimeAsync(999);

@@ -249,7 +249,7 @@ it("a tool call's span is a child of the model call's span, and a follow-up requ
   ]);
 });
 
-it("an MCP call's span takes its parent from the message, then from the header, and uncounted messages have no span", async () => {
+it("an MCP call's span prefers the message's traceparent to the header's, and unmetered messages have no span", async () => {
   const { parents, settings } = await startMcpServer();
   const traced = await startTraced({ policies: noDeletes(), settings });
   const url = `${traced.url}/upstream/office`;

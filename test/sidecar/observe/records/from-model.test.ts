@@ -19,7 +19,7 @@ describe("a tool call in a model's response", () => {
     expect(line).not.toContain('secret');
   });
 
-  it('is explained as a denied call rather than a forbidden tool, since its arguments may be the cause', () => {
+  it('is described as a denied call, not a forbidden tool, because the denial may be due to its arguments', () => {
     expect(
       describeDecision({ decision: { ...decision, policy: 'default/mail' }, settle: undefined }),
     ).toContain('policy default/mail does not allow this call');

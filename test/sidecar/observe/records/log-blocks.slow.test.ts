@@ -60,7 +60,7 @@ describe('a decision log', () => {
     expect(await read(rewrite(LOG))).toEqual(CLEAN);
   });
 
-  it('deduplicates lines in overlapping parts', async () => {
+  it('is deduplicated when its files overlap', async () => {
     const parts = [RECORDS.slice(500), RECORDS.slice(0, 700)].map((part) => linesOf(JSON.stringify, part));
     expect(await read(...parts)).toEqual(CLEAN);
   });

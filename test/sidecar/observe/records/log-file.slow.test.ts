@@ -18,7 +18,7 @@ beforeEach(() => {
 afterEach(() => folder.remove());
 
 describe('a decision log file', () => {
-  it('returns every decision with its settlement, regardless of read block boundaries', async () => {
+  it('yields every decision with its settlement, regardless of read block boundaries', async () => {
     const ids = createDecisionIds(0, 1);
     const made = Array.from({ length: 3_000 }, () => ids.next());
     const lines = made.map((id, at) => {
@@ -45,7 +45,7 @@ describe('a decision log file', () => {
     }
   });
 
-  it('returns nothing for an unknown decision', async () => {
+  it('yields nothing for an unknown decision', async () => {
     const id = createDecisionIds(0, 1).next();
     writeFileSync(file, format.settlement(settlementOf(id)));
     expect(await readLogFile(file, id)).toBeUndefined();
@@ -88,7 +88,7 @@ describe('a decision log file', () => {
     expect(most).toBeLessThan(128 * 2 ** 20);
   });
 
-  it('reports an error for an unreadable file or an invalid id', async () => {
+  it('causes an error if it is unreadable or the decision id is invalid', async () => {
     const id = createDecisionIds(0, 1).next();
     await expect(readLogFile(folder.pathOf('none'), id)).rejects.toMatchObject({ code: 'NOT_FOUND' });
     await expect(readLogFile(folder.path, id)).rejects.toMatchObject({ code: 'NOT_FOUND' });

@@ -122,7 +122,7 @@ describe('a decision log line', () => {
     expect(parseLogLine(line)?.id).toBe(ID);
   });
 
-  it('encodes a string consistently, even after thousands of others', () => {
+  it('encodes a string the same way after thousands of other strings have been encoded', () => {
     const format = new LogFormat();
     const first = format.decision(decisionOf(ID));
     for (let n = 0; n < 3_000; n += 1)

@@ -27,13 +27,13 @@ describe('the limits in the top view', () => {
     );
   });
 
-  it('are truncated to the 500 most used, with a count of the rest', () => {
+  it('are truncated to the 500 with the highest usage, with a count of those omitted', () => {
     const { limits, omittedKeys } = limitsOf(Array.from({ length: 600 }, (_, i) => entry(`u${i}`, i % 101)));
     expect([limits.length, omittedKeys, limits[0]?.usedPercent]).toEqual([500, 100, 100]);
     expect(limits.at(-1)?.usedPercent).toBeGreaterThan(10);
   });
 
-  it('list an unused limit once, as full and without a key', () => {
+  it('show an unused limit once, with its full amount remaining and no key', () => {
     expect(limitsOf([]).limits).toMatchObject([{ limit: 'limit', key: {}, remaining: 10, usedPercent: 0 }]);
   });
 });

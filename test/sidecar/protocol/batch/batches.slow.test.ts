@@ -90,7 +90,7 @@ describe('an Anthropic batch', () => {
     await world.expectBill(0);
   });
 
-  it('prices each request by its own length, and does not discount search fees', async () => {
+  it('is priced by the prompt length of each request, with no discount on search fees', async () => {
     const world = await BatchWorld.start([dollars(100)]);
     const sonnet = (tokens: number) => ({ ...HAIKU, model: 'claude-sonnet-4-5', messages: prompt(tokens) });
     const id = await world.createMessages([
@@ -154,7 +154,7 @@ describe('a batch with several models', () => {
     expect([world.provider.batchCount, await world.used()]).toEqual([0, 0]);
   });
 
-  it('is denied immediately if its models fit a budget individually but not together', async () => {
+  it('is denied immediately if the cost of each model fits a budget but the total does not', async () => {
     const world = await BatchWorld.start([dollars(1)]);
     const both = (share: number) => [...times(60 * share, HAIKU), ...times(12 * share, OPUS)];
     await expect(world.createMessages(both(1))).rejects.toThrow(/too large.*requested 1\.2.*split it/);
@@ -227,7 +227,7 @@ describe('an OpenAI batch', () => {
       { searches: 2 },
       '/v1/responses',
     ],
-  ] as const)('is settled from its output file if its reported usage would not reveal %s', async (_, bodies, outcome, endpoint) => {
+  ] as const)('is settled from its output file when the reported usage does not account for %s', async (_, bodies, outcome, endpoint) => {
     const world = await BatchWorld.start([dollars(100)]);
     const id = await world.createOpenAI(bodies, endpoint);
     const reserved = await world.used();
@@ -238,7 +238,7 @@ describe('an OpenAI batch', () => {
     await world.expectBill(2);
   });
 
-  it('is settled by an agent that only lists batches', async () => {
+  it('is settled even if the agent only lists batches', async () => {
     const world = await BatchWorld.start([dollars(100)]);
     world.provider.reportsUsage = false;
     world.provider.finish(await world.createOpenAI([GPT, GPT]));
@@ -269,7 +269,7 @@ describe('an OpenAI batch', () => {
     expect([world.provider.batchCount, await world.used()]).toEqual([1, 0]);
   });
 
-  it('has none of its prompt text stored', async () => {
+  it('is processed without storing any prompt text', async () => {
     const world = await BatchWorld.start([dollars(100)]);
     await world.createOpenAI([GPT]);
     await world.restart();
@@ -282,7 +282,7 @@ describe('an OpenAI batch', () => {
 });
 
 describe('a batch whose cost is unknown', () => {
-  it('is denied with the actual cause if the store is unavailable', async () => {
+  it('is denied with the underlying error if the job store is unavailable', async () => {
     const world = await BatchWorld.start([dollars(100)]);
     writeFileSync(join(world.state, 'late.db'), 'x'.repeat(4_096));
     await expect(world.createFrom('file-9')).rejects.toThrow('its store of open jobs is unavailable');
@@ -332,9 +332,7 @@ describe('a batch whose cost is unknown', () => {
     ],
   ];
 
-  it.each(
-    CASES,
-  )('is denied only by limits that need the cost, if its input %s', async (_, create, reason) => {
+  it.each(CASES)('is denied only by cost-based limits when its input %s', async (_, create, reason) => {
     const otherAgent = dollars(100, ', match: {agents: [other]}');
     const world = await BatchWorld.start([TOKENS], '', { maxBody: 65_536 });
     await expect(create(world)).rejects.toThrow(reason);

@@ -125,7 +125,7 @@ it.each([
   ['ANTHROPIC_BEDROCK_BASE_URL', '/bedrock'],
   ['AWS_BEDROCK_BASE_URL', '/bedrock-openai/v1'],
   ['ANTHROPIC_BEDROCK_MANTLE_BASE_URL', '/bedrock-anthropic'],
-])("with an API key or AWS keys, overrides %s and leaves other SDKs' variables unchanged", (variable, path) => {
+])('overrides %s, and no other endpoint variable, when an API key or AWS keys are set', (variable, path) => {
   for (const keys of [KEYS, { AWS_BEARER_TOKEN_BEDROCK: 'key' }]) {
     const env = { [variable]: ENDPOINT, ...keys };
     expect(changed(env)).toEqual({ [variable]: BASE + path });
@@ -155,13 +155,13 @@ it.each([
   expect(describeUnclearProviders(env)).toContain(fix);
 });
 
-it("warns that Claude Code is not governed if only other SDKs' endpoint variable is set", () => {
+it('warns that Claude Code is not governed when only the AWS SDK endpoint variable is set', () => {
   expect(describeUnclearProviders({ ...OWN, CLAUDE_CODE_USE_BEDROCK: '1' })).toMatch(
     /Claude Code.* not governed/,
   );
 });
 
-it('AWS keys alone do not imply that a command uses Bedrock', () => {
+it('does not assume that a command uses Bedrock just because AWS keys are set', () => {
   expect(describeUnclearProviders({ ...KEYS, AWS_REGION: 'eu-west-1' })).toBe('');
 });
 
@@ -169,7 +169,7 @@ it("leaves the command's variables unchanged if a plain upstream is named bedroc
   expect(changed(OWN, overriddenProviders(OWN, new Map([['bedrock', new URL(ENDPOINT)]])))).toEqual({});
 });
 
-it('redirects a command in a joined run only if it has an API key, since the sidecar may lack its AWS keys', () => {
+it("routes a command through an existing sidecar only if an API key is set, since that sidecar may lack the command's AWS keys", () => {
   expect(changed(OWN, joinedProviders(OWN))).toEqual({ AWS_ENDPOINT_URL_BEDROCK_RUNTIME: `${BASE}/bedrock` });
   expect(changed({ ...AT, ...KEYS }, joinedProviders({ ...AT, ...KEYS }))).toEqual({});
   expect(describeUnclearProviders({ ...AT, ...KEYS }, undefined, 'joined')).toContain(
@@ -189,7 +189,7 @@ describe('a pod', () => {
     return [...spec.containers, ...(spec.initContainers ?? [])].map((each) => environmentOf(each, DATA));
   }
 
-  it('keeps its variables and does not share its keys if it may have an IAM role', () => {
+  it('keeps its environment, and its keys are not copied to the sidecar, if the pod may have an IAM role', () => {
     const [agent, sidecar] = inject({});
     expect(agent).toMatchObject(AT);
     expect(Object.values(sidecar ?? { none: 'secret' })).not.toContain('secret');
@@ -198,7 +198,7 @@ describe('a pod', () => {
   it.each([
     OWN,
     { ...AT, ...KEYS },
-  ])('is routed through the sidecar to its endpoint if it has an endpoint and a key: %o', (own) => {
+  ])('is routed through the sidecar when both a Bedrock endpoint and a key are set: %o', (own) => {
     const [agent, sidecar] = inject({}, own);
     expect(agent?.AWS_ENDPOINT_URL_BEDROCK_RUNTIME).toMatch(/^http:\/\/127\.0\.0\.1:15580\/.*\/bedrock\.1$/);
     expect(agent).not.toHaveProperty('ANTHROPIC_BEDROCK_BASE_URL');
@@ -224,7 +224,7 @@ describe('a pod', () => {
     expect([warningsOf(OWN), warningsOf(KEYS)]).toEqual([[], []]);
   });
 
-  it('is routed through the sidecar, which receives its keys, if it names Bedrock as an upstream', () => {
+  it('is routed through the sidecar and shares its keys with the sidecar when Bedrock is declared as an upstream', () => {
     const [agent, sidecar] = inject({
       'flyball.dev/upstreams': `bedrock=bedrock+${ENDPOINT}`,
       'flyball.dev/aws-signing': 'any',

@@ -139,7 +139,7 @@ describe.each([
   });
 });
 
-it('a stop in the middle of a frame waits for that frame to end', () => {
+it('a stop issued in the middle of an event stream frame takes effect when the frame ends', () => {
   const { out, writes } = recordWrites();
   const response = new InterruptibleResponse(out);
   const frame = frameOf('messageStart', { role: 'assistant' });

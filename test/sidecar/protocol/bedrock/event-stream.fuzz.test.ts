@@ -149,7 +149,7 @@ describe('a stream under tool rules', () => {
       }),
     ));
 
-  it('is forwarded unchanged in Shadow mode even if corrupt, and otherwise fails only with a known reason', () =>
+  it('is forwarded unchanged in Shadow mode even if corrupt, and fails only with a known reason when rules are enforced', () =>
     fc.assert(
       fc.property(streams, damages, offsets, ({ endpoint, bytes }, changes, cuts) => {
         const wrong = damaged(bytes, changes);
@@ -189,7 +189,7 @@ it("AWS's codec reads the sidecar's frames, and the sidecar reads every header t
     ),
   ));
 
-it('parses a request of any shape, and a lowered output cap round-trips', () => {
+it('parses a request of any shape, and reads back the same output cap after lowering it', () => {
   const names =
     'messages system toolConfig tools inferenceConfig maxTokens additionalModelRequestFields thinking budget_tokens serviceTier type prompt';
   const key = fc.constantFrom(...names.split(' '));

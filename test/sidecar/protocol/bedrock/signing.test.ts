@@ -31,15 +31,15 @@ describe('the mock', () => {
   });
 });
 
-describe('by default, a call is re-signed only with the keys that originally signed it', () => {
-  it('re-signs a large body with keys and a session token from environment variables', async () => {
+describe('with the default signing mode', () => {
+  it('re-signs a large body with the original keys and session token from environment variables', async () => {
     const { client, mock } = await governBedrock({ env: awsEnvironment(ROLE_KEYS) });
     const long = { ...HELLO, system: [{ text: 'word '.repeat(200_000) }] };
     await converse(client({ credentials: { ...ROLE_KEYS } }), long, true);
     expect(callersAt(mock)).toEqual([ROLE_KEYS.accessKeyId]);
   });
 
-  it('re-signs with keys from a profile', async () => {
+  it('re-signs a call with the original keys from a profile', async () => {
     const { accessKeyId, secretAccessKey } = AGENT_KEYS;
     const folder = createFolder({
       keys: `[default]\naws_access_key_id=${accessKeyId}\naws_secret_access_key=${secretAccessKey}\n`,
@@ -50,7 +50,7 @@ describe('by default, a call is re-signed only with the keys that originally sig
     expect(callersAt(mock)).toEqual([accessKeyId]);
   });
 
-  it("re-signs with the agent container's keys, not the sidecar's role", async () => {
+  it("re-signs a call with the agent container's keys, not the sidecar's role", async () => {
     const env = {
       ...awsEnvironment(ROLE_KEYS),
       FLYBALL_1_AWS_ACCESS_KEY_ID: AGENT_KEYS.accessKeyId,

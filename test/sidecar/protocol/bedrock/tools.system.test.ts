@@ -162,7 +162,7 @@ it('hidden tools are removed from the request, which stays valid even if no tool
   ]);
 });
 
-it('a loop in Converse gets a runaway note in a format that Bedrock accepts', async () => {
+it('an agent that loops in the Converse API gets a runaway warning in a format that Bedrock accepts', async () => {
   const { client, mock } = await governBedrock({ policies: watching('Quarantine') });
   for (let polls = 1; polls <= 6; polls++) await converse(client(), polling('process_log', polls), false);
   expect(mock.calls.map(({ body }) => body.includes('brought nothing new (`process_log`'))).toEqual([
@@ -171,7 +171,7 @@ it('a loop in Converse gets a runaway note in a format that Bedrock accepts', as
   ]);
 });
 
-it('under a tool rule, denies a request that offers tools to a model whose tool calls cannot be parsed', async () => {
+it("under a tool rule, denies a request with tools if Flyball cannot parse the model's tool calls", async () => {
   const { client, mock } = await governBedrock(RESTRICTED);
   const modelId = 'arn:aws:bedrock:eu-west-1:123456789012:application-inference-profile/abc123';
   await expect(invoke(client(), { ...ASKING, modelId }, false)).rejects.toThrow('tools');

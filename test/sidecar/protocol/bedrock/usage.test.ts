@@ -54,7 +54,7 @@ describe.each([false, true])('Bedrock metering (stream: %s)', (isStream) => {
     [CLAUDE, REGIONAL],
     ['global.anthropic.claude-sonnet-4-5-20250929-v1:0', GLOBAL],
     [`${ARN}inference-profile/${CLAUDE}`, REGIONAL],
-  ])("charges a Converse call Bedrock's token counts at Bedrock's price: %s", async (modelId, prices) => {
+  ])("charges a Converse call using Bedrock's token counts and prices: %s", async (modelId, prices) => {
     const bedrock = await governBedrock();
     expect(JSON.stringify(await converse(bedrock.client(), { ...HELLO, modelId }, isStream))).toContain(
       ANSWER,
@@ -68,13 +68,13 @@ describe.each([false, true])('Bedrock metering (stream: %s)', (isStream) => {
     ['us.meta.llama3-3-70b-instruct-v1:0', { prompt: 'hi', max_gen_len: 9 }, [0.72, 0.72, 0.72, 0.72]],
     ['us.amazon.nova-pro-v1:0', { messages: HELLO.messages }, [0.8, 3.2, 0.2, 0]],
     ['openai.gpt-oss-120b-1:0', { messages: MESSAGES.messages }, [0.15, 0.6, 0.15, 0.15]],
-  ])("charges an invoke call Bedrock's token counts at Bedrock's price: %s", async (modelId, body, prices) => {
+  ])("charges an invoke call using Bedrock's token counts and prices: %s", async (modelId, body, prices) => {
     const bedrock = await governBedrock();
     await invoke(bedrock.client(), { modelId, ...body }, isStream);
     await expectCharged(bedrock, prices);
   });
 
-  it("charges a call from Anthropic's SDK Bedrock's token counts at Bedrock's price", async () => {
+  it("charges a call from Anthropic's SDK using Bedrock's token counts and prices", async () => {
     const bedrock = await governBedrock();
     const { messages } = new AnthropicBedrock({ baseURL: bedrock.endpoint });
     const request = { model: CLAUDE, max_tokens: 99, messages: [{ role: 'user' as const, content: 'hi' }] };
@@ -131,7 +131,7 @@ it('a limit on a model also counts calls that name it by its ARN', async () => {
   expect(response.status).toBe(403);
 });
 
-it('under a token limit, token counting is free and routes not billed by token are denied', async () => {
+it('under a token limit, the token-counting route is free, and routes that are not billed by token are denied', async () => {
   const bedrock = await governBedrock();
   const input = { converse: { messages: HELLO.messages } };
   expect(await bedrock.client().send(new CountTokensCommand({ modelId: CLAUDE, input }))).toHaveProperty(
@@ -156,7 +156,7 @@ it.each([
   expect(JSON.parse(bedrock.mock.calls[0]?.body ?? '').inferenceConfig.maxTokens).toBeLessThanOrEqual(5_000);
 });
 
-it('a budget switches to a cheaper model in the path, and that path is signed', async () => {
+it('when a budget switches a call to a cheaper model, the rewritten path is signed', async () => {
   const cheaper = 'eu.anthropic.claude-haiku-4-5-20251001-v1:0';
   const limit = `{name: a, unit: USD, budget: {limit: "1.00", period: Total}, cheaperModels: [{fromSpentPercent: 1, replace: "*claude-sonnet-*", with: "${cheaper}"}]}`;
   const bedrock = await governBedrock({ policies: policyOf([limit]) });

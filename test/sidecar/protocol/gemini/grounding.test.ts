@@ -73,7 +73,7 @@ describe('generated content', () => {
     expectBilled(read(candidates), [3, 0, 10]);
   });
 
-  it('is billed once for its queries up to Gemini 2.5', () => {
+  it('is billed for a single search, regardless of the number of queries, on Gemini 2.5 and earlier', () => {
     expectBilled(
       read([{ groundingMetadata: { ...TWO, groundingChunks: [PLACE] } }], 'gemini-2.5-pro'),
       [0, 1, 10],

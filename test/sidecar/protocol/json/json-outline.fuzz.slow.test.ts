@@ -59,7 +59,7 @@ function plain(parsed: ParsedRequest): unknown {
 }
 
 describe('incremental parsing with any step size', () => {
-  it('yields the same facts, turn or error as a single pass', () => {
+  it('yields the same request fields, conversation turn or error as a single pass', () => {
     fc.assert(
       fc.property(fc.oneof(requests, damaged(requests)), stepBytes, (request, bytes) => {
         const body = Buffer.from(request);

@@ -53,7 +53,7 @@ describe('parsing a large body', () => {
 it.each([
   ['items', `[${many('{},')}1]`],
   ['fields', `{${many('"a":1,')}"b":1}`],
-])('parses the short %s of a large container in batches', (_, document) => {
+])('parses the short %s of a large array or object in batches', (_, document) => {
   const parse = vi.spyOn(JSON, 'parse');
   onTestFinished(() => parse.mockRestore());
   runToCompletion(parseValue(outlined(Buffer.from(document), STEP_BYTES)));
@@ -86,7 +86,7 @@ describe('scan limits', () => {
       undefined,
     ],
     ['one level more', `{"messages":${'['.repeat(64)}${values(9_000)}1${']'.repeat(64)}}`, /64 levels/],
-  ])('are the same with and without an outline: %s', (_, request, problem) => {
+  ])('are the same for incremental and single-pass parsing: %s', (_, request, problem) => {
     const body = Buffer.from(request);
     const expected = problem ? { problem: expect.stringMatching(problem) } : { kind: 'parsed' };
     for (const parsed of [

@@ -116,7 +116,7 @@ function read(body: Buffer, { parseInSteps, turns, tools }: Endpoint, known?: Kn
 }
 
 describe('with cached byte ranges', () => {
-  it('a request yields the same facts, turn, edits or error as without the cache', () => {
+  it('a request yields the same parsed fields, conversation turn, edits or error as without the cache', () => {
     let [bytes, foundBytes] = [0, 0];
     fc.assert(
       fc.property(conversations, (conversation) => {

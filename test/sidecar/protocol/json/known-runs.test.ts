@@ -27,7 +27,7 @@ function grown(length: number): KnownRuns {
 }
 
 describe('cached byte ranges', () => {
-  it('cover all but the new item in a few ranges, even if fields after the history move', () => {
+  it('cover all earlier history items in a few ranges, even if the fields after the history shift position', () => {
     const known = new KnownRuns();
     const turns = history(60).map((_, at) =>
       read(known, { messages: history(at + 8), system: history(2, 's') }),
@@ -36,7 +36,7 @@ describe('cached byte ranges', () => {
     expect(Math.max(...turns.map(({ runs }) => runs))).toBeLessThanOrEqual(8);
   });
 
-  it('let the runaway rules parse only the new turn', () => {
+  it('allow runaway detection to parse only the new turn', () => {
     const known = new KnownRuns();
     const messages = history(21).map((each, at) => (at % 2 === 0 ? each : { ...each, role: 'assistant' }));
     const parsedItems = [17, 19, 21].map((length) => {
@@ -69,14 +69,14 @@ describe('cached byte ranges', () => {
   it.each([
     ['an id', (at: number) => ({ id: `call_${1_000 + at}`, ...said('same') })],
     ['a word of each line', (at: number) => said(`${1_000 + at}`.padEnd(121, ' the same'))],
-  ])('are kept side by side for items that differ only in %s', (_, toItem) => {
+  ])('do not evict each other when items differ only in %s', (_, toItem) => {
     const known = new KnownRuns();
     const items = Array.from({ length: 30 }, (_, at) => toItem(at));
     const turns = items.map((_, at) => read(known, { messages: items.slice(0, at + 1) }).newItems);
     expect(new Set(turns)).toEqual(new Set([1]));
   });
 
-  it('cover most of a history whose middle was edited, or whose start was compacted', () => {
+  it('cover most of a history after its middle is edited or its start is compacted', () => {
     expect(read(grown(40), { messages: history(40).with(20, said('edited')) }).newItems).toBe(1);
     expect(read(grown(40), { messages: [said('summary'), ...history(40).slice(20)] }).newItems).toBe(1);
   });
@@ -137,7 +137,7 @@ describe('cached byte ranges', () => {
     expect(scan.outline?.items?.size).toBe(Math.ceil(body.length / 128));
   });
 
-  it("are verified a bounded number of times if they exceed the request's item limit", () => {
+  it("are not verified repeatedly when they exceed the request's item limit", () => {
     const known = new KnownRuns();
     const messages = Array.from({ length: 4_000 }, () => 'abcde');
     read(known, { messages, padding: 'x'.repeat(600_000) });

@@ -60,7 +60,7 @@ it("multipart parsing agrees with Node's parser, and accepts every form that Nod
   );
 });
 
-it("reads a recording's duration, and returns a finite value or none for a corrupt one", () => {
+it("reads an audio recording's duration, and returns a finite duration or none if the recording is corrupt", () => {
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 50 }), edits, bytes, (count, changes, noise) => {
       expect(audioMsOf(wavOf(count / 10))).toBeCloseTo(100 * count);

@@ -307,7 +307,7 @@ describe('a call whose cost cannot be determined', () => {
     await expect(openai.videos.create({ prompt: 'otter' })).rejects.toThrow(/add a limit in USD/);
   });
 
-  it('is denied if it is an interaction with tools under tool rules', async () => {
+  it('is denied under tool rules if it is an interaction request that includes tools', async () => {
     await start([dollars('100')], '  restrictedTools: [delete_*]\n');
     await expect(
       google.interactions.create({ ...INTERACTION, tools: [{ type: 'function', name: 'delete_all' }] }),
@@ -330,7 +330,7 @@ describe('a media request body', () => {
     ['a boundary that differs from its header', formOf('4'), `${FORM_TYPE}x`],
     ['an invalid number', '{"seconds":"1e1"}', 'application/json'],
     ['invalid JSON', '{', 'application/json'],
-  ])('is denied under a USD limit, and otherwise allowed, if it has %s', async (_name, body, type) => {
+  ])('is denied only under a USD limit if it has %s', async (_name, body, type) => {
     await start([dollars('100')]);
     expect(await (await post(`${governed.openaiBaseUrl}/videos`, body, type)).text()).toContain(
       'one valid value',
@@ -342,7 +342,7 @@ describe('a media request body', () => {
   });
 });
 
-it(`${ABORTS} aborted streams leave every gauge at zero, and cost no less than the provider bills`, {
+it(`${ABORTS} aborted streams leave every gauge at zero, and are charged at least what the provider bills`, {
   timeout: 240_000,
 }, async () => {
   await start([

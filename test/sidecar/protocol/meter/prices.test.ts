@@ -100,7 +100,7 @@ describe('a scheduled price change', () => {
 });
 
 describe('a guessed price', () => {
-  test('is logged once per model, with a bound on caller-supplied names', () => {
+  test('is logged once per model, for at most 100 model names', () => {
     const { prices, warned } = logging();
     prices.of('gpt-5.2-mini');
     prices.of('gpt-5.2-mini');
@@ -149,7 +149,7 @@ test('an unpriced tier uses the standard price and is logged once', () => {
   expect([spent, warned]).toEqual([[1_250, 1_250, 625], [{ name: 'gpt-5', value: 'warp' }]]);
 });
 
-describe('provider-specific prices', () => {
+describe('provider-specific pricing', () => {
   test.each([
     ['groq', 'llama-3.3-70b-versatile', 0.59],
     ['azure', 'Llama-3.3-70B-Instruct', 0.71],
@@ -186,7 +186,7 @@ describe('provider-specific prices', () => {
     expect(priceOf(ollama, 'gpt-oss:120b-cloud')).toBeGreaterThan(0);
   });
 
-  test('a deployment is priced as an expensive model until a response from its upstream names the model', () => {
+  test('a deployment is priced as an expensive model until a response identifies the actual model', () => {
     const [one, other] = [sellerOf('azure'), sellerOf('azure')];
     const priceOf = lookUp();
     expect(priceOf(one, 'prod')).toBe(30);
@@ -194,7 +194,7 @@ describe('provider-specific prices', () => {
     expect([priceOf(one, 'prod'), priceOf(other, 'prod')]).toEqual([0.15, 30]);
   });
 
-  test('the models of known deployments are remembered when new prices arrive', () => {
+  test('the mapping from deployments to models is kept when prices are updated', () => {
     const [{ prices }, seller] = [startPrices(), sellerOf('azure')];
     prices.of('prod', { served: 'gpt-4o-mini', seller });
     prices.setRules({ book: bookOf({ 'gpt-4o-mini': costing('0.1') }), unpriced: 'newest' });

@@ -124,7 +124,7 @@ describe('the fallback and helper models of a request', () => {
     expect(othersIn(api, fields)).toEqual([]);
   });
 
-  it('are found despite escapes, and are unknown if a tool names its model twice', () => {
+  it('are found despite JSON escapes, and are unknown if a tool has duplicate model fields', () => {
     const escaped = JSON.stringify({ messages: [{ content: [ADDITION] }] }).replaceAll('_', '\\u005f');
     expect(othersIn('messages', escaped)).toEqual(['helper b']);
     const twice = '{"tools":[{"type":"advisor_20260301","model":"b","model":"c"}]}';
@@ -153,7 +153,7 @@ describe('the name of a model in a response', () => {
   });
 });
 
-describe('the types of the official SDKs', () => {
+describe('the type definitions of the official SDKs', () => {
   const READ = ['BetaAdvisorTool20260301', 'BetaFallbackParam', 'ImageGeneration', 'Svg'];
   const OWN_MODEL =
     /^(?:MessageCreateParamsBase|MessageCountTokensParams|ResponseCreate|ResponseCreateParamsBase|ResponseCompactParams|ChatCompletionCreateParamsBase|ChatCompletionListParams)$/;
@@ -169,7 +169,7 @@ describe('the types of the official SDKs', () => {
     '@anthropic-ai/sdk/resources/messages/messages.d.ts',
     'openai/resources/responses/responses.d.ts',
     'openai/resources/chat/completions/completions.d.ts',
-  ])('have no model field that the parser misses: %s', (file) => {
+  ])('contain only model fields that the parser recognizes: %s', (file) => {
     const source = readFileSync(new URL(`../../../../node_modules/${file}`, import.meta.url), 'utf8');
     const withModel = source
       .split(/^\s*(?:export )?interface /m)

@@ -70,7 +70,7 @@ describe('a lowered output cap', () => {
     expect([output?.least, output?.answers]).toEqual([513, 2]);
   });
 
-  it('can be combined with the usage option', () => {
+  it('can be combined with include_usage', () => {
     const sent = withCap(parseChat, '{"model":"gpt-5","stream":true}');
     expect(JSON.parse(sent)).toEqual({
       model: 'gpt-5',
@@ -101,7 +101,7 @@ describe('the minimum cap', () => {
   });
 });
 
-describe('provider work that a cap does not bound', () => {
+describe('provider-side work that the output cap does not limit', () => {
   it.each([
     [
       parseMessages,

@@ -95,7 +95,7 @@ describe.each(CODINGS)('a response encoded with %s', (coding, encode) => {
     ['repetitive model output', SENTENCE.repeat(8_000)],
     ['extremely repetitive model output', SENTENCE.repeat(30_000)],
     ['nearly incompressible output', randomBytes(600_000).toString('base64')],
-  ])('is fully read and forwarded unchanged even if it is large before or after decoding: %s', async (_how, content) => {
+  ])('is fully read and forwarded unchanged even if its encoded or decoded size is large: %s', async (_how, content) => {
     const usage = { prompt_tokens: 7, completion_tokens: 900_000 };
     const encoded = encode(Buffer.from(JSON.stringify({ choices: [{ message: { content } }], usage })));
     const reader = createReader(chat, PLAIN, coding);

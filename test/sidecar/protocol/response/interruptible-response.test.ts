@@ -87,7 +87,7 @@ it.each([
   [['content-type', 'application/json']],
   [[...EVENTS, 'content-encoding', 'gzip']],
   [[...EVENTS, 'content-length', '99']],
-])('aborts the response instead of appending an event if it has %j', (fields) => {
+])('aborts the response instead of appending an event when the headers are %j', (fields) => {
   const { seen, interrupt } = open(fields);
   interrupt();
   expect(seen).toEqual({ text: '<200><broken>', ends: 1 });

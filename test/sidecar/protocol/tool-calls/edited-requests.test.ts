@@ -119,7 +119,7 @@ describe('restoring a withheld tool call', () => {
     ]);
   });
 
-  it('does not duplicate the fields of the text block that it splits', () => {
+  it('splits the surrounding text block without duplicating its fields', () => {
     const fields = { type: 'text', citations: [1], ...MARK };
     expect(restoreBlocks([{ ...fields, text: `a${NOTICE}b` }])).toEqual([
       { type: 'text', text: 'a' },
@@ -128,7 +128,7 @@ describe('restoring a withheld tool call', () => {
     ]);
   });
 
-  it('keeps all thinking in each response if its legacy record has no thinkingLengths', () => {
+  it('copies all thinking into each response when a legacy record has no thinkingLengths', () => {
     const message = { role: 'assistant', reasoning_content: 'ab' };
     const part = { id: 'a', function: { name: 'delete' } };
     expect(restore(chat, { messages: [{ ...message, content: `${NOTICE}So.` }] }, part, 0).messages).toEqual([

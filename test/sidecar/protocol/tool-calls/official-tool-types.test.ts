@@ -14,7 +14,7 @@ it.each(SDK_TOOL_TYPES)('classifies every tool type in the SDK: $name', ({ types
   expect(declared.some((type) => runnerOf(type) === 'agent' || runnerOf(type) === 'either')).toBe(true);
 });
 
-it('every output item type that the agent may run has an error result, unless the API defines none', () => {
+it('every tool call type that an agent can run has an error result format, unless the API defines none', () => {
   const items = SDK_TOOL_TYPES.find(({ runnerOf }) => runnerOf === runnerOfItem)?.types() ?? [];
   const calls = [...new Set(items)].filter(
     (type) => runnerOfItem(type) === 'agent' || runnerOfItem(type) === 'either',

@@ -60,7 +60,7 @@ it.each([
   expect(callsOf({ code: ' ', command: code })).toEqual(calls);
 });
 
-it('a tool in code mode keeps all of its usual names', () => {
+it('a tool called in code mode is matched by all of its usual names', () => {
   const code = 'llm_task(); MCP.myFiles.deleteFile()';
   const [plugin, mcp] = unwrap({ names: ['exec'], args: { code } }, IN_CODE_MODE).inner ?? [];
   expect(plugin?.names).toContain('llm-task');

@@ -57,7 +57,7 @@ describe.each(USAGE_APIS)('the $name usage fields', (api) => {
   });
 });
 
-it('a field that does not affect the parsed usage is reported as unaccounted for', async () => {
+it('the coverage check reports a usage field that the parser ignores', async () => {
   const [chat] = USAGE_APIS;
   const samples = [{ prompt_tokens: 9, completion_tokens: 4, prompt_tokens_details: { text_tokens: 9 } }];
   expect(chat && (await unaccountedFields({ ...chat, samples, unread: {} }))).toContain(

@@ -43,7 +43,7 @@ async function streamUntil(governed: Governed, cause: string): Promise<string> {
 }
 
 describe('a provider that sends Retry-After', () => {
-  it('receives no calls during the pause, which is shown to the agent and in metrics, the log and flyball explain', async () => {
+  it('receives no calls during the pause, and the pause is reported to the agent, metrics, the log and flyball explain', async () => {
     const governed = await start(adaptiveOf(), PAUSING);
     expect((await call(governed)).headers.get('flyball-origin')).toBe('upstream');
     const { status, headers, body } = await call(governed);
@@ -84,7 +84,7 @@ describe('an exhausted API key', () => {
   it.each([
     'authorization',
     'x-api-key',
-  ])('does not pause calls until the provider also rejects the other key (header: %s)', async (header) => {
+  ])('pauses calls only after the provider also rejects the other API key in use (header: %s)', async (header) => {
     const governed = await start(adaptiveOf(), {});
     const refused = { 'x-provider-status': '429', 'x-provider-headers': JSON.stringify(PAUSING.headers) };
     await call(governed, { [header]: 'good' });
@@ -97,7 +97,7 @@ describe('an exhausted API key', () => {
 });
 
 describe("a model's adaptive limit", () => {
-  it('shrinks when the first token misses the latency objective, even if the first event meets it', async () => {
+  it('shrinks when the first token misses the latency objective, even if the first stream event arrived in time', async () => {
     const governed = await start(adaptiveOf('latency: {objective: 20ms}'), {
       eventDelayMs: 30,
       outputTokens: 1,
@@ -111,8 +111,8 @@ describe("a model's adaptive limit", () => {
   });
 });
 
-describe('gRPC calls', () => {
-  it('shrink their adaptive limit when they are settled as failed', async () => {
+describe('the adaptive limit of gRPC calls', () => {
+  it('shrinks when calls are settled as failed', async () => {
     const { client, metrics } = await startWorld(adaptiveOf());
     const request = { call: { ...TOOL, upstream: 'openai' } };
     const fail = ({ reservationId }: { readonly reservationId: string }) =>

@@ -68,7 +68,7 @@ it('an SDK retries after its hold expires and is served after approval', async (
   expect(statuses).toEqual([429, 200]);
 });
 
-it('an approval adds a quarter of the limit to its own key', async () => {
+it('an approval adds a quarter of the budget, only for the key that requested it', async () => {
   const asking = await startAsking({ policies: budget(8) });
   const spend = async (user: string): Promise<number> => {
     let calls = 0;
@@ -88,7 +88,7 @@ it('after a rejection, the budget denies calls without requesting approval again
   expect([await reasonOf(asking), await asking.person.list()]).toMatchObject(['BUDGET_EXHAUSTED', [{ id }]]);
 });
 
-it('a call continues without a verdict if the limit is raised', async () => {
+it('a call that awaits approval continues without a verdict if the limit is raised', async () => {
   const asking = await startUsedUp();
   const waiting = reasonOf(asking);
   await asking.person.next();

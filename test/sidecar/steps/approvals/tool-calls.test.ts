@@ -17,7 +17,7 @@ const BIG = { amount: 500, to: 'secret-ann' };
 const NOW = { headers: HASTY };
 
 describe('over HTTP', () => {
-  it('a call waits for approval and is forwarded unchanged, and the next call needs its own', async () => {
+  it('a call waits for approval and is forwarded unchanged, and the next call needs a new approval', async () => {
     const asking = await startAsking();
     const { person, bank, told, sidecar, url } = asking;
     expect(await pay(asking, { amount: 100 })).toBe('paid');
@@ -37,7 +37,7 @@ describe('over HTTP', () => {
     expect(JSON.stringify([told, entry])).not.toContain('secret');
   });
 
-  it('an approval applies only to the retry of the call that timed out waiting for it', async () => {
+  it('an approval granted after a call timed out applies only to an identical retry', async () => {
     const asking = await startAsking();
     expect(await pay(asking, BIG, NOW)).toBe('APPROVAL_PENDING');
     await asking.person.answerNext(true);
@@ -50,14 +50,14 @@ describe('over HTTP', () => {
     expect(await pay(asking, BIG)).toBe('paid');
   });
 
-  it('an approval does not cover a call that differs only in a truncated part', async () => {
+  it('an approval does not apply to a different call, even if the difference is truncated in the approval request', async () => {
     const asking = await startAsking();
     await pay(asking, { memo: `${'x'.repeat(2_000)}a` }, NOW);
     await asking.person.answerNext(true);
     expect(await pay(asking, { memo: `${'x'.repeat(2_000)}b` }, NOW)).toBe('APPROVAL_PENDING');
   });
 
-  it('a rejection denies the call and its retries until an approval replaces it', async () => {
+  it('a rejected call and its retries are denied until the call is approved', async () => {
     const asking = await startAsking();
     const paying = pay(asking, BIG);
     const { id } = await asking.person.answerNext(false);
@@ -66,7 +66,7 @@ describe('over HTTP', () => {
     expect(await pay(asking, BIG)).toBe('paid');
   });
 
-  it('a call that a limit denies keeps its approval for the retry', async () => {
+  it('an approval remains valid for the retry if a limit denies the approved call', async () => {
     const asking = await startAsking({
       policies: payments(['{name: one, unit: Requests, budget: {limit: 1, period: Total}}']),
     });
@@ -201,7 +201,7 @@ describe('over other protocols', () => {
 describe("in a model's response", () => {
   const content = [{ type: 'tool_use', id: 't', name: 'make_payment', input: BIG }];
 
-  it('the SDK gets the call after approval, and the agent can run it once without a second approval', async () => {
+  it('the SDK receives the tool call after approval, and the agent can run the tool once without a second approval', async () => {
     const governed = await startScripted(payments(), PERSON);
     void governed.answer({ content });
     const client = new Anthropic({ baseURL: governed.anthropicBaseUrl, apiKey: 'key' });

@@ -104,7 +104,7 @@ it('after a late approval, limits can still hold a call until its deadline', asy
   ]);
 });
 
-it('two identical calls in one request pass after two approvals, without extra requests', async () => {
+it('two identical calls in one request are allowed after two approvals, with no extra approval requests', async () => {
   const { submit, keeper, pass, approve } = startGate(PAYMENTS);
   const request = { ...requestOf(arriving('pay')), hold: MCP_HOLD, ...REPEATABLE };
   const results: string[] = [];
@@ -140,7 +140,7 @@ it.each([
   [3, 2],
   [4, 2],
   [5, 4],
-])('a retry of %i identical calls that has %i approvals waits for the missing ones', async (count, approvals) => {
+])('a retried batch of %i identical calls with %i approvals waits for the remaining approvals', async (count, approvals) => {
   const { sendBatch, pass, approve, kinds } = await afterDeniedBatch(arriving('pay'), count, approvals);
   sendBatch();
   for (let given = approvals; given < count; given += 1) {
@@ -200,7 +200,7 @@ function budgetOf(name: string, period: string, action: string) {
   return { name, unit: 'ToolCalls', budget: { limit: 1, period }, onLimit: { action } };
 }
 
-it('calls that do not fit a new period share one approval request for that period', async () => {
+it('waiting calls that also exceed the budget of the next period share one new approval request', async () => {
   const { clock, keeper, send, pass, approve, opened, results } = startGate({
     limits: [budgetOf('day', 'Day', 'Ask')],
   });
@@ -242,7 +242,7 @@ it.each([
   expect([opened.length, results[1]?.[0]]).toEqual([requests, result]);
 });
 
-it("one approval covers a call's shortfall in an argument sum without revealing the argument", async () => {
+it('one approval covers the amount by which a call exceeds an argument sum limit, without revealing the argument', async () => {
   const sum = { unit: 'ArgumentSum', argument: 'amount', match: { tools: ['pay'] } };
   const { keeper, send, pass, approve, results } = startGate({
     limits: [{ ...budgetOf('paid', 'Day', 'Ask'), ...sum, budget: { limit: 1_000, period: 'Day' } }],
@@ -270,7 +270,7 @@ it('a call keeps its tool approval while its budget approval is pending', async 
   expect([opened.length, results[1]?.[0]]).toEqual([2, 'allowed']);
 });
 
-it('a call counted in a response is not counted again after an approval request for another budget', async () => {
+it("a tool call counted in a model's response is not counted again after waiting for approval of another budget", async () => {
   const { send, pass, approve, results } = startGate({
     limits: [
       { ...budgetOf('payments', 'Hour', 'Deny'), match: { tools: ['pay'] } },
@@ -286,7 +286,7 @@ it('a call counted in a response is not counted again after an approval request 
   expect(results.map(([result]) => result)).toEqual(Array(3).fill('allowed'));
 });
 
-it('a budget approval does not approve a tool call in a response under a later rule', async () => {
+it("a budget approval does not count as approval of a model's tool call under a rule added later", async () => {
   const limits = [
     { ...budgetOf('payments', 'Day', 'Ask'), match: { tools: ['pay'] } },
     { name: 'slow', unit: 'ToolCalls', match: { tools: ['search'] }, rates: [{ limit: 1, window: '10s' }] },
@@ -307,7 +307,7 @@ it('a budget approval does not approve a tool call in a response under a later r
   expect([decided.mock.calls, await keeper.list()]).toMatchObject([[], [{ what: 'the tool pay' }]]);
 });
 
-it('waiting calls get their status as soon as an identical call claims the approval', async () => {
+it('a waiting call gets APPROVAL_PENDING as soon as an identical call consumes the approval', async () => {
   const { send, pass, approve, results } = startGate(PAYMENTS);
   const impatient = { ...MCP_HOLD, maxHoldMs: 0, maxApprovalWaitMs: 0 };
   send(impatient);
@@ -319,7 +319,7 @@ it('waiting calls get their status as soon as an identical call claims the appro
   expect(results.map(([result]) => result)).toEqual(['APPROVAL_PENDING', 'allowed', 'APPROVAL_PENDING']);
 });
 
-it('a call that joins a pending request gets its verdict without waiting for the next poll', async () => {
+it('a call that joins a pending approval request gets the verdict without waiting for the next poll', async () => {
   const { send, pass, results } = startGate(PAYMENTS);
   send(MCP_HOLD);
   await pass(1);

@@ -64,7 +64,7 @@ describe('budget reserved for the final response', () => {
     ['TotalTokens', 30_000, 'reserve: Strict'],
     ['InputTokens', 20_000, ''],
     ['OutputTokens', 6_000, 'reserve: Strict'],
-  ])('the model finishes within the budget even if its calls jump past the threshold: %s %s %s', async (unit, limit, more) => {
+  ])('the model finishes within the budget even if its usage jumps past the warning threshold: %s %s %s', async (unit, limit, more) => {
     const governed = await startWith(budgetOf(unit, limit, 99, more), {
       provider: { ...PROVIDER, script: WORDY_WORKER },
     });
@@ -86,7 +86,7 @@ describe('budget reserved for the final response', () => {
     expect((await agent.step(greedy)).state).toBe('finished');
   });
 
-  it('a model that ignores the note is denied at the same call as without it', async () => {
+  it('a model that ignores the budget note is denied at the same point as if no note had been sent', async () => {
     const provider = { script: () => [call('work', {})] };
     const governed = await startWith(budgetOf('Requests', 5, 40), { provider });
     expect((await new Agent(governed).run()).outcomes).toEqual([NONE, NONE, 'told', NONE, NONE, NONE]);
@@ -94,7 +94,7 @@ describe('budget reserved for the final response', () => {
   });
 });
 
-describe('conversations', () => {
+describe('budget notes in conversations', () => {
   it('each conversation gets one note, even if several start with the same message', async () => {
     const governed = await startWith(budgetOf('Requests', 20, 10));
     const agents = [new Agent(governed), new Agent(governed)];
@@ -104,7 +104,7 @@ describe('conversations', () => {
     expect(governed.provider.problems()).toEqual([]);
   });
 
-  it("a note in a fork leaves the parent's history unchanged", async () => {
+  it("a note in a forked conversation leaves the parent's history unchanged", async () => {
     const governed = await startWith(budgetOf('Requests', 20, 10));
     const [parent, fork] = [new Agent(governed), new Agent(governed)];
     await parent.step();
@@ -142,7 +142,7 @@ describe('conversations', () => {
     expect(bodies[2]).toBe(bodies[1]);
   });
 
-  it('a retry has no note if the budget was raised meanwhile, and neither has the next request', async () => {
+  it('neither a retry nor the next request gets a note if the budget was raised before the retry', async () => {
     const governed = await startWith(budgetOf('Requests', 20, 5));
     const agent = new Agent(governed);
     await agent.step();
@@ -152,7 +152,7 @@ describe('conversations', () => {
     expect(countNotes(governed).slice(-2)).toEqual([0, 0]);
   });
 
-  it('the note goes before a system message, and cache markers may move', async () => {
+  it('the note is inserted before a trailing system message, and stays valid when cache markers move', async () => {
     const governed = await startWith(budgetOf('Requests', 20, 5));
     const agent = new Agent(governed, 'anthropic', THINKING);
     await agent.step();
@@ -185,7 +185,7 @@ describe('conversations', () => {
     expect(marked.content).toMatchObject([{ text: plain.content }]);
   });
 
-  it('forks that wait at the same time get the same note', async () => {
+  it('forked conversations that wait concurrently get the same note', async () => {
     const limits = '  - {name: one, unit: Concurrency, max: 1, onLimit: {maxWait: 60s}}\n';
     const governed = await startWith(`${budgetOf('Requests', 20, 5)}${limits}`);
     const agents = [new Agent(governed), new Agent(governed), new Agent(governed)] as const;
@@ -208,7 +208,7 @@ describe('conversations', () => {
     ]);
   });
 
-  it('raising the budget withdraws the note, and a new one is sent near the new limit', async () => {
+  it('raising the budget withdraws the note, and a new note is sent near the new limit', async () => {
     const governed = await startWith(budgetOf('Requests', 6, 30));
     const agent = new Agent(governed, 'anthropic', THINKING);
     await agent.run();
@@ -218,7 +218,7 @@ describe('conversations', () => {
     expect(findCacheMisses(governed.provider.exchanges)).toEqual([]);
   });
 
-  it('a new period withdraws the note, and a new one is sent when the budget runs low again', async () => {
+  it('a new period withdraws the note, and a new note is sent when the budget runs low again', async () => {
     vi.useFakeTimers({ now: Date.UTC(2030, 0, 1, 12), toFake: ['Date'] });
     onTestFinished(() => void vi.useRealTimers());
     const governed = await startWith(budgetOf('Requests', 10, 60).replace('Total', 'Day'));
@@ -230,7 +230,7 @@ describe('conversations', () => {
     expect([state, outcomes.filter(Boolean)]).toEqual(['finished', ['resumed', 'told']]);
   });
 
-  it('the note is withdrawn when a call that waited for a top-up is sent', async () => {
+  it('the note is withdrawn when a call is sent after waiting for a top-up', async () => {
     const policies = budgetOf('Requests', 4, 50, 'onLimit: {action: Ask}');
     const asking = await startAsking({
       policies,
@@ -244,7 +244,7 @@ describe('conversations', () => {
     expect(countNotes(asking)).toEqual([0, 1, 1, 1, 2, 2]);
   });
 
-  it('a later process without tellModelAtPercent repeats the saved note and then withdraws it', async () => {
+  it('a later process without tellModelAtPercent reinserts the saved note and then withdraws it', async () => {
     const folder = createFolder({});
     onTestFinished(() => folder.remove());
     const first = await startGoverned({
@@ -280,7 +280,7 @@ describe('conversations', () => {
   });
 });
 
-describe('forks', () => {
+describe('budget notes in forked conversations', () => {
   const forkOf = (parent: Agent, fields: object = THINKING): Agent => {
     const fork = new Agent(parent.sidecar, 'anthropic', fields);
     fork.history.splice(0, 1, ...parent.history);
@@ -290,7 +290,7 @@ describe('forks', () => {
   it.each([
     ['after the budget was raised', 2_000, THINKING],
     ['with a model that the budget does not match', 20, { ...THINKING, model: 'claude-sonnet-4-5' }],
-  ])('the note is withdrawn in a fork but kept in its parent: fork %s', async (_, limit, fields) => {
+  ])('the note is withdrawn in a fork but kept in the parent conversation: fork %s', async (_, limit, fields) => {
     const policyWith = (most: number) => budgetOf('Requests', most, 5, 'match: {models: ["claude-haiku*"]}');
     const governed = await startWith(policyWith(20));
     const parent = new Agent(governed, 'anthropic', THINKING);
@@ -306,7 +306,7 @@ describe('forks', () => {
 
   it.each([
     200, 500,
-  ])('a signed note is preserved when its request is retried after status %d', async (status) => {
+  ])('a note covered by a thinking signature is preserved when the request is retried after status %d', async (status) => {
     const governed = await startWith(budgetOf('Requests', 20, 5));
     const parent = new Agent(governed, 'anthropic', THINKING);
     await parent.step();
@@ -318,7 +318,7 @@ describe('forks', () => {
     for (const agent of [parent, fork]) expect((await agent.step()).state).toBe('working');
   });
 
-  it('a retry adds no note to a signed history that had none', async () => {
+  it('a retry adds no note to a history that was signed without one', async () => {
     const governed = await startWith(budgetOf('Requests', 20, 10));
     const parent = new Agent(governed, 'anthropic', THINKING);
     await parent.step();
@@ -329,7 +329,7 @@ describe('forks', () => {
       expect(await agent.run()).toEqual({ state: 'finished', outcomes: ['told', NONE] });
   });
 
-  it('a new conversation with the same text does not get a note that is no longer true', async () => {
+  it('a new conversation with the same text does not inherit an outdated note', async () => {
     const governed = await startWith(budgetOf('Requests', 20, 10, 'per: [session]'), { provider: GREETER });
     await new Agent(governed, 'chat').step({ 'flyball-session': 'first' });
     for (const session of ['first', 'second']) {
@@ -355,7 +355,7 @@ describe('under a per-user budget', () => {
     expect(countNotes(governed)).toEqual([0, 1, 0, 1]);
   });
 
-  it("if a conversation's user changes, its signed note stays in the history and is withdrawn", async () => {
+  it("when a conversation's user changes, a note covered by a thinking signature stays in the history and is withdrawn", async () => {
     const governed = await startWith(budgetOf('Requests', 20, 10, 'per: [user]'));
     const agent = new Agent(governed, 'anthropic', THINKING);
     await agent.run(ANN);
@@ -365,7 +365,7 @@ describe('under a per-user budget', () => {
   });
 });
 
-it("processes that share a state folder repeat each other's notes, even those saved after startup", async () => {
+it("processes that share a state folder reinsert each other's notes, including notes saved after startup", async () => {
   const folder = createFolder({});
   onTestFinished(() => folder.remove());
   const budgets = { path: folder.path, forgotten: () => {} };
@@ -390,7 +390,7 @@ describe('a budget note', () => {
     expect((await agent.step()).decision.budgetNote?.outcome).toBe('too-long');
   });
 
-  it('is reported as undelivered for a call without a history, such as title generation, which is sent unchanged', async () => {
+  it('is reported as undelivered, and the request is sent unchanged, if the call has no history (such as title generation)', async () => {
     const governed = await startWith(budgetOf('Requests', 2, 50));
     const { decision } = await new Agent(governed).step();
     expect(decision.budgetNote).toMatchObject({ outcome: 'no-history', limit: 'all' });

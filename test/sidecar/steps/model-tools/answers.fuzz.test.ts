@@ -118,7 +118,7 @@ describe('a response', () => {
     );
   });
 
-  it('is either forwarded unchanged or fails as invalid JSON if it is corrupt and nothing is withheld', () => {
+  it('is either forwarded unchanged or rejected as invalid JSON when it is corrupt and no call is withheld', () => {
     fc.assert(
       fc.property(forms, cuts, edits, fc.boolean(), (form, sizes, damages, isRestricted) => {
         const body = damages.reduce(damage, bodies.get(form) ?? '');

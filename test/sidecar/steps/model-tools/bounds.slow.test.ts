@@ -42,7 +42,7 @@ it.each([
   expect(await ask(governed, form)).toBe(body);
 });
 
-it('handles a request with 200,000 contents that may contain a notice', async () => {
+it('searches a Gemini request with 200,000 content entries for notices without failing', async () => {
   const governed = await start({});
   const contents = [{ parts: [{ text: 'flyball' }] }, ...Array(200_000).fill({})];
   expect((await post(governed, PLAIN.gemini, { contents })).status).toBeLessThan(500);

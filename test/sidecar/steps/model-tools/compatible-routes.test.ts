@@ -32,7 +32,7 @@ describe.each([
     expect(await readUsed(governed)).toMatchObject({ tokens: 68 });
   });
 
-  it("uses the serving model's limits and is denied in a format that the OpenAI SDK shows", async () => {
+  it('is subject to the limits of the model that serves it, and is denied in a format that the OpenAI SDK displays', async () => {
     const { url } = await startScripted(noDeletes([NO_LARGE]));
     const { chat } = new OpenAI({ baseURL: url + base, apiKey: 'key' });
     await expect(chat.completions.create({ model, messages: [] })).rejects.toThrow(

@@ -16,7 +16,7 @@ it('withholds a call in a non-streamed response that also has an empty delta', a
   expect(JSON.parse(answer).choices[0].message.content).toContain('was not run');
 });
 
-it('withholds a call without an index or id that follows one without arguments', async () => {
+it('withholds a tool call that has no index or id when the preceding call has empty arguments', async () => {
   const governed = await startScripted();
   const calls = [{ name: 'list', arguments: '' }, DELETE.function];
   void governed.answer([{ choices: [{ delta: { tool_calls: calls.map((each) => ({ function: each })) } }] }]);

@@ -7,7 +7,7 @@ import { recordWrites } from './recorded-response.ts';
 
 const MAX_BYTES = 32_000_000;
 
-it('decodes a large response only once the maximum size would fit in memory, then counts its actual size', () => {
+it('waits for enough free memory for the maximum size before decoding a large response, then accounts for the actual size', () => {
   const body = JSON.stringify({ content: [{ type: 'text', text: 'a'.repeat(5_000_000) }] });
   const { out, writes } = recordWrites();
   let [peakBytes, freeBytes] = [0, MAX_BYTES];

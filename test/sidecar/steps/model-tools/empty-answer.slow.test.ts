@@ -22,7 +22,7 @@ it.each(FORMS)('treats an empty follow-up response like an error status: $name',
   for (const body of ['', '\n', '{}', 'data: [DONE]\n\n']) expect(await endedBy(body, 200)).toBe(afterError);
 });
 
-it('keeps the tool result that a stored response still needs', async () => {
+it('adds the missing tool result to the next request when the follow-up to a stored response was empty', async () => {
   const [first, governed] = await Promise.all([forbiddenAnswer(STREAMED.responses), startScripted()]);
   void governed.answer(first).then(() => governed.answer(''));
   await ask(governed, STREAMED.responses);

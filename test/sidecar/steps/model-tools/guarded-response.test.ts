@@ -63,7 +63,7 @@ describe('a guarded response', () => {
     expect(writes.map(String)).toEqual([TEXT, tools.keepAlive, tools.keepAlive, START + STOP + TEXT]);
   });
 
-  it('pauses the provider while too much is buffered behind a call, then resumes it', async () => {
+  it('pauses the upstream while too much data is buffered behind a tool call, and then resumes reading', async () => {
     const held: (() => void)[] = [];
     const { response } = openGuarded(tools, (_call, decided) => held.push(decided));
     response.write(Buffer.from(START + STOP + TEXT.repeat(2_000)));

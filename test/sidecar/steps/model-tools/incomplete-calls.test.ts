@@ -75,7 +75,7 @@ it('the SDK can read the response when a fallback model takes over in the middle
   expect(content).toMatchObject([{ type: 'fallback' }, { id: 'toolu_2', input: { to: 'ann' } }]);
 });
 
-it("a request that resumes a response ends with the model's original content, even after a denial", async () => {
+it("a request that resumes a truncated response has the model's original content restored, even after a denial", async () => {
   const { exchange } = await startWith(['restrictedTools: [send_email]']);
   const { text } = await exchange(PLAIN.anthropic, {}, { ...toMessage(MAIL), stop_reason: 'max_tokens' });
   const messages = [

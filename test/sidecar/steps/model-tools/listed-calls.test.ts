@@ -54,7 +54,7 @@ describe('the last event of a response', () => {
     expect(filter(done(READ), last).judged).toEqual(['read', name]);
   });
 
-  it('does not reveal a withheld call, even if only a lenient parser can read it', () => {
+  it('does not leak a withheld call, even if the event is malformed JSON that a lenient parser would accept', () => {
     const last = completed([DELETE], { top_p: 1 });
     expect(filter(done(DELETE), last).output).toMatch(/^[^§]*response\.completed[^§]*$/);
     const { output, failures } = filter(done(DELETE), last.replace('"top_p":1', '"top_p":NaN'));

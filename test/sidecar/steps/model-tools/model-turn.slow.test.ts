@@ -46,7 +46,7 @@ describe.each(FORMS)('a model turn under tool rules ($name)', (form) => {
     expect(await readUsed(governed)).toEqual({ calls: 1, mails: 2 });
   });
 
-  it('sends the follow-up within the same slot and charges both responses', async () => {
+  it('sends the follow-up request in the same concurrency slot, and charges both responses', async () => {
     const policies = noDeletes([
       '{name: slot, unit: Concurrency, max: 1, onLimit: {action: Deny}}',
       '{name: tokens, unit: TotalTokens, budget: {limit: 1M, period: Total}}',
@@ -80,13 +80,13 @@ describe.each(FORMS)('a model turn under tool rules ($name)', (form) => {
     expect(lastCounts(answer)).toEqual(last);
   });
 
-  it('ends the turn after three follow-ups if the model keeps making the call', async () => {
+  it('ends the turn after three follow-up requests if the model keeps repeating the denied call', async () => {
     const governed = await start({ provider: { script: inTurn([think('Hm.'), DELETE]) } });
     expect(await ask(governed, form)).not.toMatch(/§|"tool_use"|"tool_calls"|function_call|functionCall/);
     expect(lastEntries(governed).filter(({ kind }) => kind === 'result')).toHaveLength(3);
   });
 
-  it('ends the turn with the notice if a limit denies the second request', async () => {
+  it('ends the turn with a denial notice if a limit denies the follow-up request', async () => {
     const policies = noDeletes(['{name: one, unit: Requests, budget: {limit: 1, period: Total}}']);
     const governed = await start({ policies, provider: { script: deleteThenSay() } });
     expect(await ask(governed, form)).toMatch(/flyball.*("end_turn"|"stop"|"completed"|"STOP")/s);
@@ -123,7 +123,7 @@ describe.each(FORMS)('a model turn under tool rules ($name)', (form) => {
   });
 });
 
-describe('a withheld call', () => {
+describe('a withheld tool call', () => {
   const next = (content: unknown) => ({
     messages: [
       { role: 'user', content: 'Tidy up.' },
@@ -132,7 +132,7 @@ describe('a withheld call', () => {
     ],
   });
 
-  it('leaves a Gemini array response as valid JSON', async () => {
+  it('is removed from a Gemini array response without breaking the JSON', async () => {
     const governed = await start({ provider: { script: inTurn([DELETE], [say('Done.')]) } });
     expect(JSON.parse(await ask(governed, LIST))).toBeInstanceOf(Array);
   });
@@ -146,7 +146,7 @@ describe('a withheld call', () => {
     expect(sumUsage(governed.sidecar.usage()).wouldRefuse).toBe(1);
   });
 
-  it('is restored after its policy is removed, even in a compressed request, changing no other message', async () => {
+  it('is restored in the history after the policy is removed, even in a compressed request, with other messages unchanged', async () => {
     const governed = await start({ provider: { script: deleteThenSay() } });
     const { content } = JSON.parse(await ask(governed, PLAIN.anthropic));
     governed.change(policyOf(['{name: slots, unit: Concurrency, max: 9}']));
@@ -198,7 +198,7 @@ describe('a withheld call', () => {
     expect(stored).not.toContain('§');
   });
 
-  it('gets no notice in a JSON-mode message, and is restored after its thinking', async () => {
+  it('is omitted without a notice in JSON mode, and is later restored after the preceding thinking block', async () => {
     const script = inTurn([think('Hm.'), DELETE, DELETE], [think('Oh.'), say('{}')]);
     const governed = await start({ provider: { script } });
     const { content } = JSON.parse(
@@ -209,7 +209,7 @@ describe('a withheld call', () => {
     expect(lastEntries(governed).filter(({ kind }) => kind === 'call')).toEqual([DELETE, DELETE]);
   });
 
-  it('leaves no gap in the numbering of a JSON-mode response, and is restored after its reasoning', async () => {
+  it('leaves no gap in event numbers in JSON mode, and is later restored after the preceding reasoning item', async () => {
     const governed = await start({ provider: { script: inTurn([think('Hm.'), DELETE], [say('{}')]) } });
     const answer = await ask(governed, STREAMED.responses, { text: { format: { type: 'json_object' } } });
     const events = Array.from(answer.matchAll(/^data: (.*)/gm), ([, data = '']) => JSON.parse(data));
@@ -232,7 +232,7 @@ describe('a withheld call', () => {
     expect(lastEntries(governed)).toContainEqual(custom);
   });
 
-  it('includes an entire Codex program if one of its calls is restricted, and the other calls are not charged', async () => {
+  it('causes the entire Codex program that contains it to be withheld, without charging the other calls', async () => {
     const program = call(
       'exec',
       'await tools.send_email({}); await tools.mcp__files__delete_file({ path: "§" })',
@@ -245,7 +245,7 @@ describe('a withheld call', () => {
     expect(await readUsed(governed)).toMatchObject({ mails: 0 });
   });
 
-  it("is withheld instead of held only if the wait exceeds the client's timeout", async () => {
+  it("results from a rate limit only if the required wait exceeds the client's timeout", async () => {
     const governed = await start({
       policies: mails('{limit: 1, window: 50s}'),
       provider: { script: inTurn([MAIL, MAIL]) },
@@ -278,7 +278,7 @@ describe('a withheld call', () => {
     expect(answer).not.toContain('§');
   });
 
-  it('includes a held call and all later calls when the sidecar shuts down', async () => {
+  it('is the outcome for a held call and all later calls when the sidecar shuts down', async () => {
     const governed = await start({
       policies: mails('{limit: 1, window: 19s}'),
       provider: { script: inTurn([MAIL, MAIL, MAIL]) },

@@ -35,7 +35,7 @@ it.each([
   ['a forced tool', 'a', { tool_choice: { type: 'tool', name: 'read_file' } }],
   ['a remote server', 'a', { mcp_servers: [{ name: 'files' }] }],
   ['a tool in a message', 'a', { messages: [{ type: 'tool_definition' }] }],
-])('misses for a request with %s', (_, scope, change) => {
+])('has a cache miss for a request with %s', (_, scope, change) => {
   expect(add(new OfferCache(), 'a').find(scope, toDocument(change))).toBeUndefined();
 });
 

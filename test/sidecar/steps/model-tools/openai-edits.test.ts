@@ -42,7 +42,7 @@ describe('a chat completion', () => {
     expect((await asked).messages[1][field]).toEqual(whole);
   });
 
-  it('continues the reasoning_details indexes in the second response', async () => {
+  it('numbers the reasoning_details of the follow-up response after those of the first response', async () => {
     const governed = await startScripted();
     const thinks = { choices: [{ delta: { reasoning_details: [toDetail({ text: 'a', signature: 's' })] } }] };
     void governed.answer([thinks, { choices: [{ delta: { tool_calls: [DELETE] }, finish_reason: 'stop' }] }]);
@@ -50,7 +50,7 @@ describe('a chat completion', () => {
     expect(await ask(governed, STREAMED.chat)).toMatch(/"f","index":0.*"f","index":1/s);
   });
 
-  it('merges the lists of two responses, and the next request splits them again', async () => {
+  it('has the content and reasoning of two responses merged, then split again in the next request', async () => {
     const governed = await startScripted();
     const [first, second] = ['a', 'b'].map((text) => ({
       content: [toThinking(text), toText(text)],

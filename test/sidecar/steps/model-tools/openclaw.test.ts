@@ -39,7 +39,7 @@ describe.each(Object.values(PLAIN))('OpenClaw ($name)', (form) => {
   const ask = (governed: Governed, id: string, later = 'Go on.', headers = {}) =>
     post(governed, form, BODIES[form.api](runtime(id), later), headers);
 
-  it('each conversation is one session regardless of later messages, unless a header sets the session', async () => {
+  it('treats each conversation as one session regardless of later messages, unless a header sets the session', async () => {
     const limit = '{name: calls, per: [session], unit: Requests, budget: {limit: 1, period: Total}}';
     const governed = await start({ policies: policyOf([limit]) });
     expect((await ask(governed, 'a')).status).toBe(200);
@@ -51,7 +51,7 @@ describe.each(Object.values(PLAIN))('OpenClaw ($name)', (form) => {
   it.each([
     'rates: [{limit: 1, window: 1h}]',
     'budget: {limit: 1, period: Total}',
-  ])('a denial uses wording that stops OpenClaw from retrying, and other clients get the default: %s', async (rule) => {
+  ])('gets denial wording that stops it from retrying, while other clients get the default wording: %s', async (rule) => {
     const governed = await start({ policies: policyOf([`{name: calls, unit: Requests, ${rule}}`]) });
     await ask(governed, 'a');
     const { text } = await ask(governed, 'a');
@@ -63,7 +63,7 @@ describe.each(Object.values(PLAIN))('OpenClaw ($name)', (form) => {
   it.each([
     ['budget: {limit: 1, period: Day}', /^Usage limit: .* long-long.* It fits again in \d+ s/],
     ['rates: [{limit: 0, window: 1h}]', /^Usage limit: .* not allowed by long-long.* Do not repeat it/],
-  ])('a denial is short enough for OpenClaw to show, even with a long limit name: %s', async (rule, pattern) => {
+  ])('gets a denial that is short enough to display, even with a long limit name: %s', async (rule, pattern) => {
     const name = 'long-'.repeat(12).concat('x');
     const policies = policyOf([`{name: ${name}, unit: Requests, ${rule}}`]).replace(
       'name: test',
@@ -85,7 +85,7 @@ describe('a wrapped tool call', () => {
   const answering = (policies: string, ...calls: ReturnType<typeof call>[]) =>
     start({ policies, provider: { script: inTurn(calls, [say('Done.')]) } });
 
-  it('counts once, and its wrapper needs no permission and counts only against limits that name it', async () => {
+  it('counts once, while the wrapper tool needs no permission and counts only against limits that name the wrapper', async () => {
     const named = ALL.replace('name: tools', 'name: wrapped, match: {tools: [tool_call]}');
     const policies = policyOf([ALL, named], '  governAgentTools: All\n  allowedTools: [read]\n');
     const governed = await answering(policies, call('tool_call', { id: 'read', args: {} }));
@@ -107,7 +107,7 @@ describe('a wrapped tool call', () => {
     expect(await readUsed(governed)).toEqual({ tools: 1 });
   });
 
-  it('is not assumed for a shell call just because the system prompt describes code mode', async () => {
+  it('is not inferred from a shell call merely because the system prompt describes code mode', async () => {
     const policies = policyOf([ALL], '  restrictedActions: [DeleteFiles]\n');
     const governed = await answering(policies, call('exec', { command: 'rm §' }));
     const shell = offering({ ...EXEC, description: 'Run a command.' });
@@ -115,7 +115,7 @@ describe('a wrapped tool call', () => {
     expect((await post(governed, PLAIN.anthropic, { ...shell, system })).text).not.toContain('§');
   });
 
-  it('is classified as a restricted action by its command if it calls the shell', async () => {
+  it('is checked against restricted actions by its command when it invokes the shell', async () => {
     const calls = ['cat ¶', 'rm §'].map((command) => call('tool_call', { id: 'exec', args: { command } }));
     const governed = await answering(policyOf([ALL], '  restrictedActions: [DeleteFiles]\n'), ...calls);
     const { text } = await post(governed, PLAIN.anthropic, offering({ name: 'tool_call', input_schema: {} }));

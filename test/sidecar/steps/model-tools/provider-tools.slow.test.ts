@@ -50,7 +50,7 @@ describe('a provider-side tool', () => {
     expect(await response.text()).toContain('The request forces this tool');
   });
 
-  it("is removed from a remote MCP server's tool list, or with the whole server by prefix", async () => {
+  it("is removed from a remote MCP server's tool list, and the entire server is removed if a rule matches its prefix", async () => {
     const governed = await startScripted(NO_SEARCH);
     const files = { type: 'mcp', server_label: 'files' };
     const tools = [
@@ -70,7 +70,7 @@ describe('a provider-side tool', () => {
     expect(third.tools).toEqual([{ mcpServers: [{ name: 'files' }] }]);
   });
 
-  it('is removed if a restriction would need its arguments', async () => {
+  it('is removed from the request if enforcing a restriction would require inspecting its arguments', async () => {
     const governed = await startScripted(noDeletes([], '  restrictedActions: [DeleteFiles]\n'));
     const tools = [{ type: 'shell', environment: { type: 'container_auto' } }, { type: 'shell' }];
     const [, sent] = await Promise.all([ask(governed, PLAIN.responses, { tools }), governed.answer({})]);
@@ -165,7 +165,7 @@ const READ = { ...CALL, id: 'fc_2', call_id: 'call_2', name: 'read', arguments: 
 const MIXED = { id: 'resp_1', status: 'completed', output: [CALL, READ] };
 
 describe('provider-stored state', () => {
-  it("a thread continues from the last response when the agent uses the first one's id", async () => {
+  it('a thread continues from the follow-up response when the agent references the id of the first response', async () => {
     const governed = await startScripted();
     const answer = ask(governed, PLAIN.anthropic, { thread: { type: 'create' } });
     await governed.answer({ id: 'msg_1', content: [USE], stop_reason: 'tool_use' });
@@ -178,7 +178,7 @@ describe('provider-stored state', () => {
     expect(next.thread.previous_message_id).toBe('msg_2');
   });
 
-  it('the follow-up request returns the error result to the container whose code made the call', async () => {
+  it('the follow-up request sends the error result to the code execution container that made the call', async () => {
     const governed = await startScripted();
     const answer = ask(governed, PLAIN.anthropic);
     await governed.answer({
@@ -217,7 +217,7 @@ describe('provider-stored state', () => {
     expect(await readUsed(governed)).toMatchObject({ searches: 1 });
   });
 
-  it('the next request continues from the last response even if the first was fetched', async () => {
+  it('the next request continues from the follow-up response, even after the agent fetches the first response', async () => {
     const governed = await startScripted();
     const first = { ...MIXED, output: [CALL] };
     const second = { ...MIXED, id: 'resp_2', output: [READ] };

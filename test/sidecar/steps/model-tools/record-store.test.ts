@@ -26,7 +26,7 @@ describe('a record', () => {
     expect(filesOf(folder).map((file) => statSync(file).mode & 0o777)).toEqual([0o600]);
   });
 
-  it('is detected within a second by an empty store when another process writes it', () => {
+  it('written by another process is detected within a second, even by an empty store', () => {
     const folder = temporaryFolder();
     let wallMs = clock.wallMs();
     const store = new RecordStore(folder, { wallMs: () => wallMs }, SILENT);
@@ -54,7 +54,7 @@ describe('a record', () => {
     expect([29, 58, 89].map((days) => open(folder, days).get('a'))).toEqual([1, 1, undefined]);
   });
 
-  it('evicts other records at 16 MiB, in memory and on disk', () => {
+  it('evicts older records, in memory and on disk, when the store reaches 16 MiB', () => {
     const folder = temporaryFolder();
     const stores = [open(undefined), open(folder)];
     for (let key = 0; key < 40; key++)

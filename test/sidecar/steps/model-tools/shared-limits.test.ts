@@ -23,7 +23,7 @@ async function startShared(tool: string, bound: string) {
   return { ...governed, untilUsedUp };
 }
 
-it.each(BOUNDS)('counts a model-requested call once when the agent sends it: %s', async (bound) => {
+it.each(BOUNDS)("counts a model's tool call only once when the agent executes it: %s", async (bound) => {
   const governed = await startShared('send_email', bound);
   const input = { to: 'a' };
   void governed.answer({ content: Array(3).fill({ type: 'tool_use', name: 'send_email', input }) });

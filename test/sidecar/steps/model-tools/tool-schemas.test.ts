@@ -54,7 +54,7 @@ it.each<[Form, object, (args: object) => object]>([
 it.each<[string, object]>([
   ['a schema of the same length', { tools: [{ name, input_schema: schema }] }],
   ['a tool that a message adds', { messages: [{ role: 'system', content: [addition] }] }],
-])('tools cached from an earlier request do not mask a change: %s', async (_, change) => {
+])('the tool cache does not hide a change to the tools in a request: %s', async (_, change) => {
   const { exchange } = await startWith(NO_DELETES);
   const harmless = {
     tools: [{ name, input_schema: { ...schema, properties: { commentLine: { type: 'string' } } } }],
@@ -119,7 +119,7 @@ describe('a request in which no tool is recognized', () => {
     ]);
   });
 
-  it('is reported after a request with other tools that were recognized', async () => {
+  it('is reported even if an earlier request had recognized tools', async () => {
     const { exchange, warnings } = await startWith(NO_DELETES);
     for (const offered of [[{ name: 'Bash' }], tools])
       await exchange(PLAIN.anthropic, { tools: offered }, {});
@@ -134,7 +134,7 @@ describe('a request in which no tool is recognized', () => {
     ['is forced, as for structured output', [forced], toBlocks({}), 0],
     ['the model chooses to call', [single], toBlocks({}), 1],
     ['is forced twice in a row', [forced, forced], toBlocks({}), 1],
-  ])("is reported for a single tool only if it looks like an agent's tool: tool that %s", async (_, requests, response, count) => {
+  ])('is reported with a single tool only if the agent appears to run that tool: a tool that %s', async (_, requests, response, count) => {
     const { exchange, warnings } = await startWith(NO_DELETES);
     for (const request of requests) await exchange(PLAIN.anthropic, request, response);
     expect(warnings).toHaveLength(count);

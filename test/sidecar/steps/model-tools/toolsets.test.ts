@@ -45,7 +45,7 @@ it('the result of a denied action names its toolset, now and in later requests',
   expect((await exchange(PLAIN.anthropic, { messages }, DONE)).sent[0].messages[2]).toEqual(results);
 });
 
-it('the actions after a denied one are withheld and not counted, until the next response', async () => {
+it('toolset actions that follow a denied action in the same response are withheld and not counted', async () => {
   const { exchange } = await startWith(['restrictedTools: [left_click]'], onlyOne('type'));
   const planned = toMessage(toAction('computer', 'left_click'), toAction('computer', 'type'));
   const { text, sent } = await exchange(
@@ -58,7 +58,7 @@ it('the actions after a denied one are withheld and not counted, until the next 
   expect(idsOf(text)).toEqual(['again']);
 });
 
-it('allowedTools with some actions keeps the toolset, and hides only the other actions', async () => {
+it('a toolset is kept when allowedTools lists some of its actions, and only the unlisted actions are hidden', async () => {
   const allowed = ['allowedTools: [navigate, read_page]', ALL];
   const tools = [{ ...BROWSER, configs: { navigate: { defer_loading: false } } }, COMPUTER];
   const shown = await (await startWith(allowed)).exchange(PLAIN.anthropic, { tools }, DONE);
@@ -74,7 +74,7 @@ it('allowedTools with some actions keeps the toolset, and hides only the other a
   expect([browser.configs.navigate.enabled, browser.configs.read_page]).toEqual([undefined, undefined]);
 });
 
-it('a toolset is removed if only actions that are disabled by default are allowed', async () => {
+it('a toolset is removed if all of its allowed actions are disabled by default', async () => {
   const { exchange } = await startWith(['allowedTools: [javascript_exec]', ALL, 'hideRestrictedTools: true']);
   expect((await exchange(PLAIN.anthropic, { tools: [BROWSER] }, DONE)).sent[0].tools).toBeUndefined();
 });

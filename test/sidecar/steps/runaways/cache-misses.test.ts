@@ -58,7 +58,7 @@ async function converse(governed: Governed, { api = 'anthropic', read, request }
 const lostOf = ({ sidecar }: Governed): number =>
   sidecar.usage().reduce((sum, row) => sum + (row.cacheLostMicros ?? 0), 0);
 
-it.each(APIS)('reports the loss as the extra cost compared with cache hits (%s)', async (api) => {
+it.each(APIS)('reports the extra cost of cache misses compared with cache hits (%s)', async (api) => {
   const governed = await start({ policies: watching('Alert'), provider: { prices: PRICES } });
   const healthy = await converse(governed, { api, read: (tokens) => tokens });
   expect([lostOf(governed), governed.runaways]).toEqual([0, []]);
@@ -122,7 +122,7 @@ it.each<[string, Conversation]>([
 it.each([
   true,
   false,
-])('without a policy, records the loss but sends no notice: %s', async (measuresCacheLoss) => {
+])('without a policy, records the cost of cache misses but sends no notice: %s', async (measuresCacheLoss) => {
   const governed = await start({ policies: watching('None', '  stops: []\n'), parts: { measuresCacheLoss } });
   await converse(governed, {});
   expect([lostOf(governed) > 0, governed.runaways]).toEqual([measuresCacheLoss, []]);

@@ -20,7 +20,7 @@ function search(url: string, user: string): Promise<number | undefined> {
 it.each([
   ['Quarantine', 1],
   ['None', 0],
-])('under %s, sends %d notices about usage creep and changes no call', async (action, times) => {
+])('under %s, sends %d notices about gradually rising usage and leaves calls unchanged', async (action, times) => {
   const governed = await start({ policies: watching(action, '  stops: []\n'), upstreams: { crm: '/tools' } });
   const now = performance.now.bind(performance);
   let days = 0;

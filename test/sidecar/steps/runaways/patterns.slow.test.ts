@@ -104,7 +104,7 @@ describe.each([
   'responses',
   'gemini',
 ] as const)('runaway detection in the %s API', (api) => {
-  it('no healthy pattern gets a note, a hold or a stop in 60 calls', () => {
+  it('no normal call pattern is warned, held or stopped within 60 calls', () => {
     const met = Object.entries({ ...HEALTHY, ...HEALTHY_2 }).filter(([, pattern]) =>
       play(pattern, api, 60).some(Boolean),
     );

@@ -29,7 +29,7 @@ async function ask(
 
 const RATE = 'REQUEST_RATE_EXCEEDED';
 
-it('the fifth early retry of a denied call is denied as LOOPING, and other calls are unaffected', async () => {
+it('the fifth premature retry of a denied call is denied as LOOPING, and other calls are unaffected', async () => {
   const governed = await start({ policies: watching('Throttle', LIMIT), workload: { agent: 'coder' } });
   expect(await ask(governed, 'aaaaaaaab')).toEqual([
     'allowed',

@@ -41,7 +41,7 @@ async function explain({ sidecar }: Governed, headers: Headers | undefined): Pro
 const NOTE =
   'The last 4 calls brought nothing new (`process_log`: always the same). Do something else, or wait longer between looks.';
 
-describe('a loop', () => {
+describe('a looping agent', () => {
   it.each([
     'anthropic',
     'chat',
@@ -58,7 +58,7 @@ describe('a loop', () => {
     expect((await poll(governed, 1, { api, task: 'Another task.' })).status).toBe(200);
   });
 
-  it('is explained to users and to the agent without quoting its prompt', async () => {
+  it('gets an explanation, also shown to users, that does not quote its prompt', async () => {
     const governed = await startWatched(watching('Quarantine'));
     const answers = await loop(governed, 17);
     const slowed = 'coder learned nothing new in 8 calls. Each further one waits a minute.';
@@ -83,7 +83,7 @@ describe('a loop', () => {
     expect((await poll(governed, 17)).status).toBe(200);
   });
 
-  it('is never stopped under Throttle, and is counted the same but left unchanged under Alert', async () => {
+  it('is never stopped under Throttle, and is only counted, in the same way, under Alert', async () => {
     const [throttled, alerted] = [
       await startWatched(watching('Throttle')),
       await startWatched(watching('Alert')),
@@ -118,7 +118,7 @@ describe('a loop', () => {
     expect(/^flyball_runaway_calls_total.*action="(\w+)"/m.exec(await governed.metrics())?.[1]).toBe(action);
   });
 
-  it('is stopped within one call of its session cap even if each call makes progress', async () => {
+  it('exceeds its session cap by at most one call, even if each call makes progress', async () => {
     const cap =
       '  limits: [{name: session, per: [session], unit: USD, budget: {limit: "0.30", period: Total}}]\n';
     const governed = await startWatched(watching('Quarantine', cap));
@@ -235,7 +235,7 @@ describe('subagents', () => {
 
   it.each(
     Object.entries(CLIENTS),
-  )('are stopped after they spawn 8 agents, while other agents continue: %s', async (_name, toHeaders) => {
+  )('are stopped after spawning 8 agents, while unrelated agents continue: %s', async (_name, toHeaders) => {
     const governed = await startWatched(watching('Quarantine'));
     const statuses = async (agents: readonly (readonly string[])[]): Promise<number[]> => {
       const all = [];

@@ -10,7 +10,7 @@ import { createFolder } from '../../../folder.ts';
 import { SILENT } from '../../../silent-log.ts';
 import { WORKLOAD } from '../../defaults.ts';
 
-it('sends one notice for each change to a stop, even for two in one second', () => {
+it('sends one notice for each change to a stop, even for two changes within one second', () => {
   const reported: string[] = [];
   const sources = new StopSources({ setStops: () => undefined }, createClock(), {
     workload: { tenant: 'a', agent: 'coder', agents: undefined, user: undefined, pod: 'p' },
@@ -26,7 +26,7 @@ it('sends one notice for each change to a stop, even for two in one second', () 
 
 const QUARANTINE = { runaway: '0000abcd', policy: 'p', reason: '' };
 
-it('a quarantine lasts until lifted, even if it is stored and lifted between two polls of the stop file', async () => {
+it('a quarantine ends when lifted, even if it was both saved and lifted between two polls of the stop file', async () => {
   const folder = createFolder();
   onTestFinished(() => folder.remove());
   const clock = { nowMs: () => 0, wallMs: () => 1_500 };

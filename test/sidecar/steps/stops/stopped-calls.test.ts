@@ -66,7 +66,7 @@ describe.each([
   });
 });
 
-it('the Gemini SDK raises the reason even if an event was partly written', async () => {
+it('the Gemini SDK raises an error with the stop reason, even if an event was only partly written', async () => {
   const governed = await startScripted(stopping(''));
   const stream = STREAMS.Gemini?.(governed);
   const sent = await governed.upstream.next();
@@ -80,7 +80,7 @@ it('the Gemini SDK raises the reason even if an event was partly written', async
   await expect(read()).rejects.toThrow(SAID);
 });
 
-it('a call awaiting its response is denied, aborted upstream and recorded', async () => {
+it('a stop denies a call that is awaiting its response, aborts the upstream request and records the denial', async () => {
   const governed = await startScripted(stopping(''));
   const answer = post(governed, PLAIN.chat);
   const sent = await governed.upstream.next();
@@ -99,7 +99,7 @@ it('a call awaiting its response is denied, aborted upstream and recorded', asyn
   });
 });
 
-it("held calls are denied and never sent, and another user's call gets the slot", async () => {
+it("a stop denies held calls without sending them, and another user's call gets the slot", async () => {
   const governed = await startScripted(stopping(''));
   const answers = [];
   for (const [at, user] of ['ann', 'ann', 'ann', 'bob'].entries()) {
@@ -118,7 +118,7 @@ it("held calls are denied and never sent, and another user's call gets the slot"
   expect(governed.upstream.calls).toBe(2);
 });
 
-it('a stopped held call does not take the slot that another stopped call releases', async () => {
+it('a stop denies every held call, even one that would fit once the call ahead of it leaves the queue', async () => {
   const limit = '{name: in, unit: InputTokens, rates: [{limit: 2000, window: 50s}], onLimit: {maxWait: 60s}}';
   const governed = await start({ policies: policyOf([limit]) });
   const send = (words: number) =>

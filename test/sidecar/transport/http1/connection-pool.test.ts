@@ -68,7 +68,7 @@ describe('a connection', () => {
     expect((await exchange()).connection).toBe(2);
   });
 
-  it('is not reused right after an abort, so that the upstream sees the close first', async () => {
+  it('is not reused immediately after an abort, so that the upstream sees the aborted connection close first', async () => {
     const { transfer } = send(pool);
     await upstream.next();
     await exchange();
@@ -76,7 +76,7 @@ describe('a connection', () => {
     expect([(await exchange()).connection, (await exchange()).connection]).toEqual([3, 3]);
   });
 
-  it('is not reused until there has been time to detect a close right after the response', async () => {
+  it('is reused only after a delay, in case the upstream closes it immediately after the response', async () => {
     const first = send(pool);
     (await upstream.next()).socket.end(KEPT);
     await first.ended;

@@ -79,7 +79,7 @@ describe('a header block', () => {
 });
 
 describe('chunks', () => {
-  it('are not copied if a read contains only one', () => {
+  it('are not copied if a socket read contains only one chunk', () => {
     const bytes = Buffer.from('3\r\nabc\r\n');
     expect(new ChunkDecoder().read(bytes).data.toString()).toBe('abc');
     expect(bytes.toString()).toBe('3\r\nabc\r\n');

@@ -48,7 +48,7 @@ describe('data read from a socket', () => {
     expect(String(room)).toBe('first');
   });
 
-  it('is buffered during a pause, even one right after a resume', async () => {
+  it('is buffered while the socket is paused, even if the pause immediately follows a resume', async () => {
     const { socket, peer, reads } = await open();
     socket.pause().resume().pause();
     await nextTurn();

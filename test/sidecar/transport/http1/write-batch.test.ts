@@ -35,7 +35,7 @@ describe('writes in one event loop turn', () => {
     return opened;
   }
 
-  it('are batched after the first, and flushed at 16 writes or at the end of the turn', async () => {
+  it('are batched, except for the first write, and flushed at 16 writes or at the end of the turn', async () => {
     const opened = await open(20);
     await nextTurn();
     for (const { socket } of opened) writeInBatch(socket, 'a');
@@ -47,7 +47,7 @@ describe('writes in one event loop turn', () => {
     expect(received).toEqual(opened.map((_, at) => (at === 17 ? '' : 'a')));
   });
 
-  it('are coalesced per socket after the first', async () => {
+  it('are coalesced per socket, except for the first write', async () => {
     const writes: string[] = [];
     const socket = new Socket();
     socket._write = (data, _encoding, done) => {
@@ -130,7 +130,7 @@ const server = require('node:https').createServer(keys, (_, response) =>
 server.on('connection', () => connections++).listen(0, '127.0.0.1', () => parentPort.postMessage(server.address().port));
 `;
 
-it('keeps a TLS connection whose response is read before Node reports the write', async () => {
+it('keeps a TLS connection open when the response arrives before the write callback fires', async () => {
   const authority = await createAuthority();
   onTestFinished(() => authority.remove());
   const { keyFile, certFile } = await authority.issue('upstream', 'IP:127.0.0.1');

@@ -19,7 +19,7 @@ describe('a Gemini embeddings request', () => {
     expect(toPlainInput(facts.features)).toMatchObject({ textBytes: 8, messages: 2 });
   });
 
-  it('has its usage reported by newer models', () => {
+  it('is metered from usageMetadata when the model reports it', () => {
     const read = (answer: object) =>
       readThrough(embedContent('e').createUsageReader(factsWith(), PLAIN), [
         Buffer.from(JSON.stringify(answer)),

@@ -51,7 +51,7 @@ describe('a generateContent request', () => {
     expect(parse({ contents: [HELLO], generation_config: config }).maxOutputTokens).toBe(cap);
   });
 
-  it('counts functions, and treats provider tools and cached contents as referenced input', () => {
+  it('counts function declarations as tools, and provider-side tools and cached content as external references', () => {
     const functionDeclarations = [{ name: 'a' }, { name: 'b' }];
     const tools = [{ functionDeclarations }, { googleSearch: {} }, { urlContext: {} }];
     expect(parse({ contents: [HELLO], tools }).features).toMatchObject({ tools: 2, references: 2 });

@@ -270,7 +270,7 @@ describe('a chat completions request', () => {
     expect(toPlainInput(facts.features)).toEqual({ textBytes: 13 + 16, media: 4, messages: 1, tools: 0 });
   });
 
-  it('counts the text in a source even if its type is written with escapes', () => {
+  it('counts the data of a text source block as text, even if its type contains JSON escapes', () => {
     const body = `{"messages":[{"content":[{"source":{"data":"${'a '.repeat(500)}","type":"te\\u0078t"}}]}]}`;
     expect(toPlainInput(parse(body).features)).toMatchObject({ textBytes: 1_000, media: 0 });
   });

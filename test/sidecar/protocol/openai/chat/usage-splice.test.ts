@@ -70,7 +70,7 @@ describe('include_usage', () => {
     expect(send(body)).toEqual({ sent: body, spliced: false, isSame: true });
   });
 
-  it('changes nothing else in any body', () => {
+  it('is added without changing the rest of the body', () => {
     const others = fc.array(fc.tuple(fc.stringMatching(/^[a-d]{1,3}$/), jsonText()), { maxLength: 4 });
     const options = fc.constantFrom(
       '',

@@ -200,7 +200,7 @@ describe('the usage event that the sidecar requested', () => {
   it.each([
     ['after', `${EXTRA}\ndata: more\n\n`],
     ['before', `data: more\n${EXTRA}\n\n`],
-  ])('is kept if its event has other data %s it', (_name, text) => {
+  ])('is kept if the event has another data line %s the usage', (_name, text) => {
     const bytes = Buffer.from(text);
     for (const chunks of coarseAndFine(bytes))
       expect(readThrough(reader(true), chunks).out).toBe(bytes.toString());
@@ -225,7 +225,7 @@ describe('a multi-line event', () => {
   const content = inLines(CONTENT.slice('data: '.length));
   const text = content + inLines(EXTRA.slice('data: '.length));
 
-  it('is parsed normally, and removed if only the sidecar requested it, for any chunking', () => {
+  it('is parsed for any chunking, and is removed if it has usage that only the sidecar requested', () => {
     for (const chunks of everyCut(Buffer.from(text))) {
       const expected = { usage: usageOf(2, 0, 0, 1), outputBytes: 2 };
       expect(readThrough(reader(false), chunks)).toEqual({ ...expected, out: text });
