@@ -105,7 +105,7 @@ const LINES: Readonly<Record<RestrictedAction, readonly string[]>> = {
 describe('restrictedActions', () => {
   it.each(
     ACTIONS.flatMap((action) => LINES[action].map((line) => [line, action])),
-  )('denies %j as %s and no other action', (command, action) => {
+  )('denies %j as the action %s, and does not classify it as any other action', (command, action) => {
     expect(deniedAs(fromModel('Bash', { command }))).toEqual([action]);
   });
 

@@ -120,7 +120,7 @@ it('accepts any JSON as a schema and as arguments', () => {
   fc.assert(fc.property(value, value, (schema, args) => Array.isArray(actionsOf('shell', schema, args))));
 });
 
-it('reads a definition once, however many parameters refer to it', () => {
+it('reads a schema definition once, however many parameters refer to it', () => {
   let reads = 0;
   const values = new Proxy(['a', 'send_email'], {
     get: (target, key) => {

@@ -44,7 +44,7 @@ describe('a target that loses 60 % of its capacity for 120 s', () => {
     expect(figures.backS).toBeLessThanOrEqual(15);
   });
 
-  it('returns to its configured limit afterwards, and each change is reported once', () => {
+  it('returns to its configured limit after recovery, and each limit change is reported once', () => {
     const { processes } = runServers({ seed, perS: 70 }, [DROPS]);
     expect(processes[0].news.map(({ cause }) => cause)).toEqual(['slow', undefined]);
     expect(processes[0].decider.policySet?.rules).toHaveLength(1);
@@ -58,7 +58,7 @@ describe('a target that loses 60 % of its capacity for 120 s', () => {
     expect(servedPercent).toBeGreaterThanOrEqual(94);
   });
 
-  it('is protected alongside another degraded target, without affecting a healthy one', () => {
+  it('is protected when a second target also degrades, and a healthy target is unaffected', () => {
     const { targets } = runServers({ seed, spec: specOf(`${RATE}, per: [upstream]`) }, [DROPS, DROPS, ROOMY]);
     const [first, second, third] = targets.map((target) => figuresOf(target, DROPS));
     for (const figures of [first, second]) {
@@ -74,7 +74,7 @@ describe('a target that loses 60 % of its capacity for 120 s', () => {
     expect(figures.slowS).toBeLessThanOrEqual(10);
   });
 
-  it('is protected under a per-user limit that no user reaches', () => {
+  it('is protected under a per-user limit even if no user reaches that limit', () => {
     const spec = specOf('unit: Requests, per: [user], rates: [{limit: 10, window: 1s}]');
     const { targets } = runServers(
       { seed, spec, toCall: ({ choices }) => ({ user: `u${choices.between(1, 500)}` }) },
@@ -169,7 +169,7 @@ describe('minPercent', () => {
       'unit: Requests, rates: [{limit: 100k, window: 1h}, {limit: 100, window: 1s}]',
     ],
     ['a concurrency limit', 'unit: Concurrency, max: 60'],
-  ])('is the floor for %s while the objective is missed', (_, limit) => {
+  ])('is the floor for %s while the target misses its objective', (_, limit) => {
     const { targets } = runServers({ seed, spec: specOf(limit, OBJECTIVE, 'minPercent: 20'), ms: 61_000 }, [
       SLOWER,
     ]);
@@ -189,7 +189,7 @@ it('throttles an unresponsive target before any call has completed', () => {
   expect(runServers({ seed, ms: FROM_MS + 5_000 }, [hangs]).processes[0].share).toBeCloseTo(0.05);
 });
 
-it('degradation adds a local limit and leaves the shared limit unchanged', () => {
+it('a degraded target causes a local limit to be added and leaves the shared limit unchanged', () => {
   const spec = specOf(RATE, OBJECTIVE);
   const { processes } = runServers({ seed, spec, sidecars: 2, ms: FROM_MS + 5_000 }, [DROPS]);
   expect(processes[0].decider.policySet?.rules).toEqual([
@@ -225,7 +225,7 @@ describe('a provider that halves its limit', () => {
   });
 });
 
-it('two models with equal provider limits cause no throttling while neither is running out', () => {
+it('two models with equal provider limits are not throttled while both have quota left', () => {
   const world = createWorld(seed);
   const process = new AdaptiveProcess(world, planOf(specOf()));
   for (const [model, remaining] of [
@@ -270,7 +270,7 @@ describe('API keys that are low on quota', () => {
   it.each([
     ['get 429', 429, 'failing'],
     ['have little quota left', 200, 'ceiling'],
-  ])('shrink the limit for all callers when two keys %s, but not when only one does', (_, status, cause) => {
+  ])('shrink the limit for all callers when two keys %s, but not when only one key does', (_, status, cause) => {
     expect(causesBeside(['one'], status)).toEqual([]);
     expect(causesBeside(['one', 'two'], status)).toContain(cause);
   });
@@ -301,7 +301,7 @@ describe('Retry-After', () => {
     return results;
   }
 
-  it('denies calls with the remaining wait, or holds them if it is short', () => {
+  it('denies calls with the remaining wait, or holds them if the wait is short', () => {
     const [early, late, after] = afterPause(10_000, [1_000, 9_000, 11_000]);
     expect(early).toMatchObject({ denial: { class: 'THROTTLED' }, waitMs: expect.closeTo(9_000, -3.5) });
     expect([late, after]).toEqual([expect.closeTo(10_001, -0.5), 11_000]);
@@ -321,7 +321,7 @@ describe('Retry-After', () => {
     expect(announcedMs).toBeLessThan(10_500);
   });
 
-  it('does not resume a longer pause after a policy is removed and re-added', () => {
+  it('from before a policy was removed and re-added does not extend a later, shorter pause', () => {
     const world = createWorld(seed);
     const process = new AdaptiveProcess(world, planOf(specOf()));
     process.call({}, createAnswering(world, 10, 503, 30_000), () => undefined);

@@ -33,14 +33,14 @@ it('an added rule counts all calls to one upstream in this process only', () => 
   });
 });
 
-it('a shrunk rule rounds up and allows at least one call', () => {
+it('a reduced limit is rounded up and allows at least one call', () => {
   expect([0, 0.11].map((calls) => toShrunkRule(RATE, 'u', calls).quota)).toEqual([1, 2]);
   expect([0, 2.1].map((calls) => toShrunkRule(MAX, 'u', calls))).toMatchObject(
     [1, 3].map((quota) => ({ unit: 'Concurrency', quota, shape: { capacity: quota, windowMs: 0 } })),
   );
 });
 
-it('a pause refills one call per millisecond, even under a concurrency limit', () => {
+it('the rule added for a pause is a rate of one call per millisecond, even under a concurrency limit', () => {
   expect(toPausedRule(MAX, 'u', 0)).toMatchObject({
     unit: 'Requests',
     shape: { limit: 1_000, windowMs: 1_000 },

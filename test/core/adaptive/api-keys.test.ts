@@ -12,7 +12,7 @@ function isShortAlone(nowMs: number, roomy: readonly Answer[], short?: Answer): 
   return keys.isShortAlone(1, nowMs);
 }
 
-describe('a quota shortage is attributed to a single key', () => {
+describe('a quota shortage is attributed to one API key instead of the whole provider', () => {
   const own: Answer[] = [
     [1, 1],
     [1, 2],
@@ -27,7 +27,7 @@ describe('a quota shortage is attributed to a single key', () => {
     expect([300_999, 301_000].map((nowMs) => isShortAlone(nowMs, [[2, 1_000]]))).toEqual([true, false]);
   });
 
-  it('even if the other key ran low earlier', () => {
+  it('even if the key that has quota left ran low earlier', () => {
     expect(isShortAlone(1_000, [[2, 0]], [1, 500])).toBe(true);
   });
 
@@ -36,7 +36,7 @@ describe('a quota shortage is attributed to a single key', () => {
     expect([11_000, 11_001].map(isAloneAt)).toEqual([false, true]);
   });
 
-  it('only if a call was served since a third key ran low', () => {
+  it('only if a call was served after a third key ran low', () => {
     expect(isShortAlone(60_000, [[2, 1_000]], [3, 1_000])).toBe(false);
   });
 });

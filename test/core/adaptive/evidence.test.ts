@@ -30,7 +30,7 @@ it('earlier good calls do not delay the detection of degradation', () => {
   expect(certainAfter(`${'.'.repeat(900)}xxxxx`, 0.05)).toBe(905);
 });
 
-it('detects a small sustained excess, but never flags the acceptable fraction', () => {
+it('detects a failure rate slightly above the tolerated rate, but never flags the tolerated rate itself', () => {
   expect([certainAfter('x.........', 0.05), certainAfter('x...', 0.25)]).toEqual([251, undefined]);
 });
 
@@ -38,7 +38,7 @@ it('in-flight calls count as good calls', () => {
   expect(certainAfter('x', 0.05, 100)).toBe(16);
 });
 
-it('a detection persists until cleared, and clearing resets the evidence', () => {
+it('detected degradation persists until it is cleared, and clearing resets the evidence', () => {
   const evidence = new Evidence();
   certainAfter('x', 0.05, 0, evidence);
   for (let i = 0; i < 200; i++) evidence.add(false, 0.05);

@@ -73,7 +73,7 @@ describe('the adaptive pace during degradation', () => {
     expect(paceAfter(steps).fullPaceOf({ ...BOUNDS, scope, written })).toBe(whole);
   });
 
-  it('reports its latest cause', () => {
+  it('reports the latest cause of the degradation', () => {
     const failing: Step = { verdict: 'failing' };
     expect([paceAfter([HALVING, failing]).trouble, paceAfter([failing, HALVING]).trouble]).toEqual([
       'failing',
@@ -129,7 +129,7 @@ describe('the adaptive pace after recovery', () => {
     expect(growthAt([...steps, {}])).toBeCloseTo(0.005, 6);
   });
 
-  it('grows from near zero as fast as from a quarter of the prior usage', () => {
+  it('grows by the same step when near zero as when at a quarter of the prior usage', () => {
     expect(callsAfter([{ ...HALVING, sent: 200 }, HALVING, {}], AT_ONCE)).toBeCloseTo(25 + 0.005 * 50);
   });
 });
@@ -138,16 +138,16 @@ describe('adaptive pacing', () => {
   /** Sets the pace to 100 after a usage of 100. */
   const WHOLE = { written: 100, minPercent: 100 };
 
-  it('ends on reaching the configured limit, and for a rate only once 10 percent of it is unused', () => {
+  it('ends when the pace reaches the configured limit, but for a rate only once 10 percent of the rate is unused', () => {
     expect(callsAfter([HALVING], { ...WHOLE, ...AT_ONCE })).toBeUndefined();
     expect([90, 89].map((sent) => callsAfter([{ ...HALVING, sent }], WHOLE))).toEqual([100, undefined]);
   });
 
-  it('continues until the prior usage is reached if that exceeded the configured limit', () => {
+  it('continues until the pace reaches the prior usage if that usage exceeded the configured limit', () => {
     expect(callsAfter([HALVING], { ...AT_ONCE, written: 40 })).toBe(50);
   });
 
-  it('does not end on reaching a per-key limit', () => {
+  it('does not end when the pace reaches a per-key limit', () => {
     expect(callsAfter([HALVING], { ...WHOLE, ...AT_ONCE, scope: 'key' })).toBe(100);
   });
 
@@ -160,7 +160,7 @@ describe('adaptive pacing', () => {
     [{}, { sent: 101 }, 200],
     [{ sent: 101 }, {}, 200],
     [{}, { verdict: 'unsure' }, 200],
-  ])('ends when a healthy pace is twice the prior (%o) and current (%o) usage: resulting pace %s', (before, now, calls) => {
+  ])('ends when the target is healthy and the pace is twice both the prior (%o) and the current (%o) usage (resulting pace: %s)', (before, now, calls) => {
     expect(callsAfter([before, HALVING, now], { minPercent: 20 })).toBe(calls);
   });
 
@@ -187,7 +187,7 @@ describe('provider headroom', () => {
     [{ sent: 20, room: 2 }, 50, 'slow'],
     [{ sent: 40, room: 1.25 }, 50, 'slow'],
     [{ sent: 40, room: 1.5 }, 50, 'slow'],
-  ])('can only lower the pace, and only when it is below twice the usage: %o', (step, calls, trouble) => {
+  ])('never raises the pace, and lowers it only when the headroom is below twice the usage: %o', (step, calls, trouble) => {
     const pace = paceAfter([HALVING, { verdict: 'unsure', ...step }]);
     expect([pace.calls, pace.trouble]).toEqual([calls, trouble]);
   });

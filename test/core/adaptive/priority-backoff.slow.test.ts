@@ -6,7 +6,7 @@ import { DROPS, FROM_MS, RATE, runServers, servedIn, specOf } from './scenarios.
 
 const seed = 1;
 
-describe('when a shared target loses 60 % of its capacity', () => {
+describe('priorities when a shared target loses 60 % of its capacity', () => {
   it.each([
     ['an objective', undefined],
     ['its baseline latency', ''],
@@ -39,7 +39,7 @@ describe('when a shared target loses 60 % of its capacity', () => {
   });
 });
 
-it('Background loses few calls in a brief, slight slowdown', () => {
+it('Background priority loses few calls in a brief, slight slowdown', () => {
   const workMs = (nowMs: number): number => (nowMs >= FROM_MS && nowMs < FROM_MS + 500 ? 450 : 200);
   const spec = specOf(RATE, 'latency: {objective: 400ms}').replace('{', '{priority: Background, ');
   const { targets, processes } = runServers({ seed, spec, sidecars: 2, ms: FROM_MS + 6_000 }, [
@@ -58,7 +58,7 @@ it.each([
   expect(visitsOf(specOf().replace('{', `{priority: ${priority}, `))).toEqual(visitsOf(specOf()));
 });
 
-describe('backoff is deferred to lower priorities', () => {
+describe('a higher priority delays its backoff so that lower priorities yield first', () => {
   /**
    * `seconds` has `x` for each degraded second and `.` for each healthy one. The result has `w` where the sidecar
    * waits.
@@ -70,7 +70,7 @@ describe('backoff is deferred to lower priorities', () => {
     );
   }
 
-  it('for longer the further a priority is above Normal', () => {
+  it('and the delay grows with each priority level above Normal', () => {
     const weights = [WEIGHTS.Critical, WEIGHTS.High, WEIGHTS.Normal, WEIGHTS.Background];
     expect(weights.map((weight) => waitsOf(weight, 'xxxxxx'))).toEqual([
       'wwwwxx',
@@ -80,7 +80,7 @@ describe('backoff is deferred to lower priorities', () => {
     ]);
   });
 
-  it('for a bounded time under intermittent degradation, and again after a healthy period', () => {
+  it('and the delay is bounded under intermittent degradation, then resets after a healthy period', () => {
     expect(waitsOf(WEIGHTS.High, 'x.x.x.x.......x')).toBe('w.w.x.x.......w');
   });
 });

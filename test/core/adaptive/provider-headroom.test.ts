@@ -19,7 +19,7 @@ describe('provider headroom', () => {
     expect(roomOf([6_000, 1_700, 1_600])).toBeCloseTo(1);
   });
 
-  it('is ample while more than half of the quota remains, however fast it falls', () => {
+  it('is ample while more than half of the quota remains, however fast the quota is consumed', () => {
     expect(roomOf([6_000, 6_000, 3_100])).toBe(Number.POSITIVE_INFINITY);
   });
 
@@ -39,7 +39,7 @@ describe('provider headroom', () => {
     expect(roomOf([60_000, 100, 2_100])).toBe(Number.POSITIVE_INFINITY);
   });
 
-  it('is derived from readings that are 300 ms apart, each pair once', () => {
+  it('is derived from pairs of readings at least 300 ms apart, and each pair is used once', () => {
     const room = new ProviderHeadroom();
     const rooms = [
       [630, 1_000],

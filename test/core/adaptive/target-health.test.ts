@@ -116,7 +116,7 @@ describe('a measurement step', () => {
     [0, 215, true],
     [30, 223, false],
     [30, 225, true],
-  ])('flags queueing at 7 percent plus noise above a 200 ± %i ms baseline (nine responses of %i ms: %s)', (spreadMs, ms, isQueueing) => {
+  ])('detects queueing when latency exceeds a 200 ± %i ms baseline by 7 percent plus noise (nine responses of %i ms: %s)', (spreadMs, ms, isQueueing) => {
     expect(new Watched().learn('find', spreadMs).answer(9, ms).step()?.isQueueing).toBe(isQueueing);
   });
 });
@@ -269,7 +269,7 @@ describe('a degradation', () => {
     expect(target.verdict(5_000)).toBe(verdict);
   });
 
-  it('continues while recovery is uncertain, and one failure after recovery does not restart it', () => {
+  it('continues while recovery is uncertain, and does not restart on a single failure after recovery', () => {
     const target = troubled();
     const verdicts = [1, 1, 0, 1].map((failures) => target.failCalls(failures).verdict(5_000));
     expect(verdicts).toEqual(['unsure', 'unsure', 'well', 'well']);

@@ -35,7 +35,7 @@ describe('the baseline latency', () => {
     expect([usual.slowMs, usual.meanMs, usual.spreadMs]).toEqual([1.5 * 480, 255, 480 - 255]);
   });
 
-  it('has zero spread when outliers raise the mean above it', () => {
+  it('has zero spread when outliers raise the mean above the baseline', () => {
     const usual = learned(1, 200);
     answer(usual, 49, 200, 10_000);
     answer(usual, 1, 5_200, 10_000);
@@ -75,14 +75,14 @@ describe('a newly accepted baseline', () => {
   it.each([
     [900, 900],
     [100, 200],
-  ])('comes from the latest responses, unless they are faster than the old baseline (%i ms)', (latencyMs, usualMs) => {
+  ])('is computed from the latest responses, unless they are faster than the old baseline (%i ms)', (latencyMs, usualMs) => {
     const usual = learned(20, 200);
     for (let i = 0; i < 50; i++) usual.add(latencyMs, false, 10_000);
     usual.accept();
     expect([usual.slowMs, usual.meanMs]).toEqual([1.5 * usualMs, usualMs]);
   });
 
-  it('adapts as fast as a newly learned one', () => {
+  it('adapts as fast as a baseline learned from scratch', () => {
     const usual = learned(20, 900);
     usual.accept();
     answer(usual, 50, 300, 10_000);

@@ -50,7 +50,7 @@ describe('a watched call', () => {
     [429, 'failing', 10],
     [499, undefined, 0],
     [500, 'failing', 10],
-  ])('on a slow response with status %i, marks its target as %s and honours Retry-After %i times out of 10', (status, cause, pauses) => {
+  ])('with a slow response of status %i marks its target as %s, and Retry-After is honoured %i times out of 10', (status, cause, pauses) => {
     const play = answered(answerOf(status, { retryAfterMs: 7 }), 900);
     expect(causeAfter(play)).toBe(cause);
     expect(call(createWatch(), play)).toEqual(Array(pauses).fill(7));
@@ -103,7 +103,7 @@ describe('a watched call', () => {
     [200, 429, undefined],
     [400, 429, 'failing'],
     [200, 500, 'failing'],
-  ])('when another API key got status %i and this one gets %i, marks its target as %s', (other, status, cause) => {
+  ])("marks its target according to both API keys (other key's status: %i, this key's status: %i, target: %s)", (other, status, cause) => {
     const watch = createWatch();
     call(watch, (call) => {
       call.recordResponse(answerOf(other), 2, 0);
@@ -224,15 +224,15 @@ describe('an upstream watcher', () => {
     expect(quotasOf(failed(watch))).toEqual(['limit:shrunk 1']);
   });
 
-  it('caps its fraction at 1 when usage exceeded the configured limit', () => {
+  it('reports a fraction of at most 1 when usage exceeded the configured limit', () => {
     expect(failed(createWatch({ quota: 2 })).adaptation).toMatchObject({ share: 1, cause: 'failing' });
   });
 
-  it('keeps minPercent of a per-user limit that exceeds the usage', () => {
+  it('keeps at least minPercent of a per-user limit when that limit is higher than the usage', () => {
     expect(quotasOf(failed(createWatch({ per: ['user'] })))).toEqual(['limit:shrunk 100']);
   });
 
-  it('restores the limit once a slower latency is accepted', () => {
+  it('restores the limit once a higher latency is accepted as the baseline', () => {
     const watch = createWatch();
     watch.health.target = { ...TARGET, latency: undefined };
     const causes = Array.from({ length: 25 }, (_, second) => {

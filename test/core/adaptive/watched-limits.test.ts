@@ -69,7 +69,7 @@ class Process {
   }
 }
 
-describe('a call is watched', () => {
+describe('a call is monitored for upstream degradation', () => {
   it('only while an adaptive limit exists', () => {
     const processes = [new Process(PLAIN), new Process(PLAIN, adapting())];
     expect(processes.map(({ limits }) => limits.isOn)).toEqual([false, true]);
@@ -132,7 +132,7 @@ describe('degradation', () => {
       value: 'openai',
       amount: 2_000,
     },
-  ] as const)('shrinks a limit with overrides based on its lowest amount when $when', ({
+  ] as const)('shrinks a limit that has overrides, starting from its lowest amount, when $when', ({
     part,
     quota,
     value,

@@ -52,7 +52,7 @@ class Keeper {
   }
 }
 
-it('identical requests are merged, and only one claim gets the approval, even if it asks again', () => {
+it('identical approval requests are merged, and only one call gets the approval, even if that call retries', () => {
   const keeper = new Keeper();
   expect([keeper.consult('a'), keeper.consult('b')]).toEqual(['open 1', 'open 1']);
   keeper.answer('1', true);
@@ -99,7 +99,7 @@ it('a verdict can be changed until an approval is used', () => {
   expect([keeper.consult('a'), keeper.answer('1', false).outcome]).toEqual(['yes 1', 'used']);
 });
 
-it('a verdict removes the arguments from the stored list, and the list still parses', () => {
+it("a verdict removes the call's arguments from the stored approval list, which remains parseable", () => {
   const keeper = new Keeper();
   keeper.consult('a');
   keeper.answer('1', false);
@@ -136,7 +136,7 @@ it.each([
   expect(keeper.consult('a', budgetUntil(undefined))).toBe('open 2');
 });
 
-it('a budget approval applies once to all calls, with no new request while the top-up is pending', () => {
+it('one budget approval covers all waiting calls, and no new request is opened while the top-up is pending', () => {
   const keeper = new Keeper();
   const question = budgetUntil(undefined);
   keeper.consult('a', question);
@@ -163,7 +163,7 @@ it.each([
   expect(keeper.consult('a', question)).toBe('open 1');
 });
 
-it('the list is bounded, and one agent cannot fill it', () => {
+it('the approval list is bounded, and one agent cannot fill it', () => {
   const keeper = new Keeper();
   const fill = (agent: string, calls: number): number =>
     Array.from({ length: calls }, (_, at) => keeper.consult('c', { ...CALL, agent }, agent + at)).filter(
@@ -189,7 +189,7 @@ it.each([
   expect(parseApprovals(JSON.parse(JSON.stringify(keeper.list)))).toEqual(keeper.list);
 });
 
-it('one namespace cannot fill the list under a cluster budget', () => {
+it('one namespace cannot fill the approval list under a cluster budget', () => {
   const keeper = new Keeper();
   const ask = (namespace: string, agent: string): string =>
     keeper.consult('c', { ...budgetUntil(undefined), policy: '/all', namespace, agent }, agent);
@@ -197,7 +197,7 @@ it('one namespace cannot fill the list under a cluster budget', () => {
   expect(ask('b', 'other')).toBe(`open ${MAX_OPEN_OF_AGENT + 1}`);
 });
 
-it('only the claim that received an approval can give it back for another claim to use', () => {
+it('only the call that claimed an approval can release it for another call to use', () => {
   const keeper = new Keeper();
   keeper.consult('a');
   keeper.answer('1', true);

@@ -161,7 +161,7 @@ describe('a token bucket', () => {
     },
     { name: 'that is full stays full', used: 0, level: 10, later: 10 },
     { name: 'that is in debt keeps the same debt', used: 1_003, level: -3, later: 2 },
-  ])('when its limit is lowered, a bucket $name', ({ used, level, later }) => {
+  ])('$name when its limit is lowered', ({ used, level, later }) => {
     const table = new BucketTable();
     const slot = allocateBucket(table, { capacity: 1_000, limit: 1_000, windowMs: 1_000 }, 1_000, 0);
     table.chargeMore(slot, used);
@@ -171,7 +171,7 @@ describe('a token bucket', () => {
     expect(table.levelOf(slot)).toBe(later);
   });
 
-  it('refunds nothing that was reserved before its limit was lowered below its usage', () => {
+  it('does not refund earlier reservations after its limit is lowered below its usage', () => {
     const table = new BucketTable();
     const slot = allocateBucket(table, { capacity: 1_000, limit: 1_000, windowMs: 1_000 }, 1_000, 0);
     const before = chargeMarked(table, slot, 1_000);
@@ -215,7 +215,7 @@ describe('a token bucket', () => {
     );
   });
 
-  it('gains nothing from lowering and raising its limit before its usage has refilled', () => {
+  it('gains no capacity when its limit is lowered and then raised again', () => {
     const table = new BucketTable();
     const large = { capacity: 1_000, limit: 1_000, windowMs: 1_000 };
     const slot = allocateBucket(table, large, 0, 0);
@@ -226,7 +226,7 @@ describe('a token bucket', () => {
     expect(table.levelOf(slot)).toBe(1_000);
   });
 
-  it('refills the same however often it is read', () => {
+  it('refills by the same amount however often it is read', () => {
     fc.assert(
       fc.property(
         anyShape,

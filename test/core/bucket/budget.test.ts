@@ -125,7 +125,7 @@ describe('a budget', () => {
     expect(world.level).toBe(4);
   });
 
-  it('conservatively drops a call older than the periods that it tracks', () => {
+  it('charges only the overrun of a call that is older than all tracked periods', () => {
     const world = new BudgetWorld(10);
     world.reserve(10);
     for (let hour = 0; hour <= MAX_CLOSED; hour++) world.passHours(1);

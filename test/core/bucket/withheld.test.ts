@@ -90,8 +90,8 @@ function play(given: readonly Step[], isLeasing: boolean): number {
   return bucket.level(nowMs);
 }
 
-describe('a reservation that a bucket withholds for a sidecar', () => {
-  it('has no lasting effect if it is never used, regardless of concurrent calls', () => {
+describe('a reservation set aside for a sidecar', () => {
+  it('has no lasting effect if the sidecar never uses it, regardless of concurrent calls', () => {
     fc.assert(
       fc.property(steps, (given) => {
         expect(play(given, true)).toBe(play(given, false));

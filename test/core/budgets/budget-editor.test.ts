@@ -81,7 +81,7 @@ describe('a top-up', () => {
     ['unspent', 0, 100],
     ['spent', 150, 100],
     ['overrun', 170, 80],
-  ])('expires with its period and creates no debt in the next: %s', (_, used, left) => {
+  ])('expires with its period and creates no debt in the next period: %s', (_, used, left) => {
     add(50);
     spend(1, 'ada', used);
     pass(HOUR_MS);
@@ -114,7 +114,7 @@ describe('a top-up', () => {
     expect(decider.budgets.isSaved(bucketOf('ada'), nowMs)).toBe(true);
   });
 
-  it('is not reapplied by a retry in the next period or after its record is dropped', () => {
+  it('is not applied again when retried in the next period or after its idempotency record is evicted', () => {
     add(1);
     for (let i = 0; i < MAX_ENTRIES; i++) {
       pass(1);
@@ -140,7 +140,7 @@ describe('a top-up', () => {
     expect(decider.wake(nowMs).map(({ decision }) => decision.kind)).toEqual(['allow']);
   });
 
-  it('does not hide the end of the period from callers', () => {
+  it('still lets denied callers wait for the end of the period once it is spent', () => {
     add(50);
     spend(150);
     expect(decide(120)).toMatchObject({ denial: { class: 'DEFERRED', waitMs: HOUR_MS } });
@@ -158,7 +158,7 @@ describe('a top-up', () => {
   });
 });
 
-describe('a reset', () => {
+describe('a budget reset', () => {
   it('restores the full limit regardless of debt and top-ups', () => {
     add(50);
     spend(1, 'ada', 170);
@@ -176,7 +176,7 @@ describe('a reset', () => {
   });
 });
 
-describe('an undo', () => {
+describe('undoing a top-up', () => {
   it('revokes the unspent amount only once', () => {
     add(50);
     spend(120);
@@ -194,7 +194,7 @@ describe('an undo', () => {
   });
 });
 
-describe('a correction', () => {
+describe('a correction of an estimated cost', () => {
   function correct(units: number, atMs = 0, rule: LimitRule = RULE): void {
     decider.budgets.correct({ bucket: bucketOfCall(rule, createCall({ user: 'ada' })), units, atMs }, nowMs);
     save();
@@ -213,7 +213,7 @@ describe('a correction', () => {
     expect(left - Number(status()?.remaining ?? 100)).toBeOneOf([0, 1, 2]);
   });
 
-  it('gives no refund to the next period, but charges an overrun there', () => {
+  it('charges an overrun to the next period, but does not credit a refund to that period', () => {
     spend(60);
     pass(HOUR_MS);
     spend(30);
@@ -237,7 +237,7 @@ describe('a correction', () => {
     expect(decider.wake(nowMs).map(({ decision }) => decision.kind)).toEqual(['allow']);
   });
 
-  it('gives no refund once an idle reset may have occurred', () => {
+  it('gives no refund if the budget may have been reset by resetAfterIdle', () => {
     start({ ...RULE, idleMs: 60_000 });
     spend(60);
     pass(30_000);
@@ -270,7 +270,7 @@ describe('a correction', () => {
     expect(status()?.remaining).toBe(95);
   });
 
-  it('charges overruns to a rate but does not refund it', () => {
+  it('charges overruns to a rate limit, but gives the rate limit no refunds', () => {
     const rate = ruleOf('rate', { capacity: 100, limit: 100, windowMs: HOUR_MS });
     start(rate);
     spend(60);

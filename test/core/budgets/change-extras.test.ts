@@ -21,11 +21,11 @@ it.each([
   { held: 20 },
   { leased: 20 },
   { spent: 120 },
-])('an undo does not revoke units that are already committed: %o', (given) => {
+])('undoing a top-up does not revoke units that are already committed: %o', (given) => {
   expect(after([ADD, UNDO], given)?.units).toBe(20);
 });
 
-it('a second undo does not reduce earlier top-ups', () => {
+it('undoing the same top-up twice does not reduce earlier top-ups', () => {
   expect(after([ADD, UNDO, UNDO], { spent: 0 })?.units).toBe(0);
 });
 

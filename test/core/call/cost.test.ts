@@ -80,7 +80,7 @@ describe('call cost', () => {
     expect(blockOf(createModelCost(ESTIMATE, undefined), STRICT).USD).toBeUndefined();
   });
 
-  it('counts the full output cap as a known cost under Strict only if the output is bounded', () => {
+  it('includes the full output cap in the known cost under Strict only if the output is bounded', () => {
     const cost = createModelCost({ ...ESTIMATE, outputBounded: true }, undefined);
     expect(blockOf(cost, KNOWN_STRICT)).toMatchObject({ OutputTokens: 4_000, TotalTokens: 4_080 });
     expect(blockOf(cost, KNOWN_LEARNED).OutputTokens).toBeUndefined();

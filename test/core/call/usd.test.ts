@@ -40,7 +40,7 @@ describe('parseUsd', () => {
     expect(parseUsd(text)).toBeUndefined();
   });
 
-  it('shifts the decimal point six places, exactly up to 2^53, and keeps larger values above it', () => {
+  it('converts to micro-dollars exactly up to 2^53, and returns at least 2^53 for larger values', () => {
     const dollars = fc.bigInt({ min: 0n, max: 999_999_999_999n });
     const decimals = fc.string({ unit: fc.constantFrom(...'0123456789'), minLength: 1, maxLength: 6 });
     fc.assert(

@@ -70,7 +70,7 @@ function countingCall(given: Partial<Call>): { call: Call; reads: () => number }
 }
 
 describe('a limit with an expression', () => {
-  it('applies exactly to the calls that satisfy it, regardless of cached chains', () => {
+  it('applies only to the calls that satisfy the expression, regardless of cached bucket chains', () => {
     const rules = MEANT.map(([rule]) => rule);
     fc.assert(
       fc.property(fc.array(calls, { minLength: 1, maxLength: 60 }), (made) => {
@@ -85,7 +85,7 @@ describe('a limit with an expression', () => {
     );
   });
 
-  it('shares one chain among calls with the same result, so memory stays bounded', () => {
+  it('caches one bucket chain for all calls with the same expression result, so memory stays bounded', () => {
     const { chains } = createChains([
       createRule({ shape: SHAPE, match: { when: 'call.path.startsWith("/a")' } }),
     ]);
@@ -113,7 +113,7 @@ describe('a limit with an expression', () => {
     expect(elsewhere.reads()).toBe(0);
   });
 
-  it('is tracked separately from every other expression, however many there are', () => {
+  it('is matched independently of other limits, however many have expressions', () => {
     const rules = Array.from({ length: 70 }, (_, i) =>
       createRule({ limit: `l${i}`, shape: SHAPE, match: { when: `call.path == "/${i}"` } }),
     );

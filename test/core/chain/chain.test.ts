@@ -130,7 +130,7 @@ describe('the chain cache', () => {
   });
 });
 
-describe('a chain', () => {
+describe("a call's chain of buckets", () => {
   it.each([
     { match: {}, applies: true },
     { match: { kinds: ['LLM' as const] }, applies: false },
@@ -145,7 +145,7 @@ describe('a chain', () => {
     { match: { models: ['unknown'] }, applies: true },
     { match: { upstreams: ['bill*'] }, applies: true },
     { match: { upstreams: ['bill*'], tools: ['mail'] }, applies: false },
-  ])('includes a rule only when all of its match conditions are met: $match', ({ match, applies }) => {
+  ])("includes a rule only when all of the rule's match conditions are met: $match", ({ match, applies }) => {
     const rule = createRule({ shape: SHAPE, match });
     const call = createCall({
       kind: 'HTTP',
@@ -205,7 +205,7 @@ describe('a chain', () => {
     { names: ['mail', 'search'], restricted: [], allowed: ['search'], forbidden: true },
     { names: ['search'], restricted: ['search'], allowed: ['search'], forbidden: true },
     { names: [], restricted: ['*'], allowed: [], forbidden: false },
-  ])('denies a tool by any of its names, but allows it only by the first: $names', ({
+  ])('denies a tool if any of its names is restricted, but allows it only if its first name is allowed: $names', ({
     names,
     restricted,
     allowed,

@@ -277,7 +277,7 @@ describe('a reservation', () => {
     });
   });
 
-  it('does not allow another 100 calls after 100 calls hang for a minute and are refunded', () => {
+  it('gives no extra capacity when 100 calls hang for a minute and are then refunded', () => {
     const world = oneBucket(100, 100, 60_000);
     const admitted = () => Array.from({ length: 400 }, () => world.reserve([0], 1)).filter(Boolean).length;
     expect(admitted()).toBe(100);
@@ -361,8 +361,8 @@ describe('a Shadow rule', () => {
   });
 });
 
-describe('settling', () => {
-  it('ends every reservation exactly once, and a stale id changes nothing', () => {
+describe('settling a reservation', () => {
+  it('ends the reservation exactly once, and ignores a stale id', () => {
     fc.assert(fc.property(stepsOf(150), fc.array(fc.nat(), { minLength: 1 }), expectEndedOnce), {
       numRuns: 300,
     });
@@ -405,12 +405,12 @@ describe('settling', () => {
     expect(world.levels()).toEqual([10 - charged]);
   });
 
-  it('releases concurrency slots regardless of usage, never exceeds the maximum, and ends at zero', () => {
+  it('releases concurrency slots regardless of usage, so slots in use never exceed the maximum and return to zero', () => {
     fc.assert(fc.property(fc.integer({ min: 1, max: 5 }), fc.array(fc.nat()), expectGauge));
   });
 });
 
-describe('a top-up', () => {
+describe('increasing the reservation of a running call', () => {
   it("charges a call's usage beyond its reservation exactly once", () => {
     const world = oneBucket(10, 1);
     const call = world.reserve([0], 4);
@@ -427,11 +427,11 @@ describe('a top-up', () => {
     expect(world.levels()).toEqual([-3]);
   });
 
-  it('is refunded as of the time when it was charged', () => {
+  it('records when the increase was charged, and computes its refund from that time', () => {
     fc.assert(fc.property(fourRules(fc.boolean()), flowingSteps, expectToppedUpReferences), { numRuns: 500 });
   });
 
-  it('never leaves a bucket above its reference level, however often a call is topped up', () => {
+  it('never leaves more in a bucket than the reference model does, however often it is repeated', () => {
     fc.assert(fc.property(fourRules(fc.constant(false)), flowingSteps, expectNeverAbove), { numRuns: 400 });
   });
 

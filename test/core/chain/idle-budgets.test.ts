@@ -57,7 +57,7 @@ function spend(tokens: number, user = 'ada'): boolean {
   return decision.kind === 'allow';
 }
 
-describe('a key under resetAfterIdle', () => {
+describe('a budget key with resetAfterIdle', () => {
   it('is evicted from memory and disk, so new keys keep getting their own budgets', () => {
     for (let round = 0; round < 5; round++) {
       expect(['a', 'b', 'c'].map((user) => spend(100, user + round))).toEqual([true, true, true]);
@@ -107,7 +107,7 @@ describe('a key under resetAfterIdle', () => {
     expect(disk.records).toEqual([]);
   });
 
-  it('is kept permanently once the field is removed', () => {
+  it('is kept permanently once resetAfterIdle is removed', () => {
     spend(100);
     start(FOR_GOOD);
     pass(9 * HOUR_MS);
@@ -122,7 +122,7 @@ describe('an idle key under a control plane', () => {
     return allowedOf(world.run(5_000)).length;
   };
 
-  it('is evicted by its sidecar and its owner', () => {
+  it('is evicted by both the sidecar and the shard owner', () => {
     const world = new SharedWorld({ seed: 1, rule, sidecars: 1 });
     world.run(1_000);
     expect([tryAll(world), tryAll(world)]).toEqual([1, 0]);
@@ -130,7 +130,7 @@ describe('an idle key under a control plane', () => {
     expect([tryAll(world), tryAll(world)]).toEqual([1, 0]);
   });
 
-  it('is kept by a new owner while a missing sidecar may still spend its share', () => {
+  it('is kept by a new owner while a missing sidecar may still spend its share of the budget', () => {
     const world = new SharedWorld({ seed: 1, rule, sidecars: 2 });
     world.run(1_000);
     world.call(1, { user: 'ada' });

@@ -53,7 +53,7 @@ const CASES: readonly (readonly [PeriodName, string, string, string, number])[] 
 ];
 
 describe('a calendar period', () => {
-  it.each(CASES)('the %s in %s that contains %s starts at %s and lasts %d hours', (...[
+  it.each(CASES)('of one %s in %s that contains %s starts at %s and lasts %d hours', (...[
     period,
     timeZone,
     at,
@@ -134,7 +134,7 @@ describe('a time zone', () => {
     'Mars/Crater',
     '',
     '+01:00',
-  ])('is valid if periods can be computed in it: %j', (timeZone) => {
+  ])('is valid only if calendar periods can be computed for it: %j', (timeZone) => {
     const findPeriod = (): unknown => periodAt({ period: 'Day', timeZone }, 0);
     if (isTimeZone(timeZone)) findPeriod();
     else expect(findPeriod).toThrow(RangeError);

@@ -37,7 +37,7 @@ describe('denied callers that never retry', () => {
     expect(Math.max(...waits)).toBeLessThanOrEqual(2_000);
   });
 
-  it('do not reorder retrying callers, who are denied at most once more', () => {
+  it('do not change the order of retrying callers, and cause each at most one more denial', () => {
     const decider = createDecider([RULE]);
     flood(decider, 50, 20_000);
     const agenda = new Agenda();
@@ -57,7 +57,7 @@ describe('denied callers that never retry', () => {
     expect(Math.max(...announced.map(({ length }) => length))).toBe(2);
   });
 
-  it('do not displace other callers while they are few', () => {
+  it('do not displace other callers when only a few never retry', () => {
     const decider = createDecider([RULE]);
     const come = (hash: number, nowMs: number) => waitOf(decider.decide(tokenRequest(1, hash), nowMs)) ?? 0;
     const dues = Array.from({ length: 212 }, (_, hash) => come(hash, 0));

@@ -55,14 +55,14 @@ it('rejects values that a server could parse as a different amount', () => {
   expect(readSummand({ a: [1] }, 'a.length')).toBeUndefined();
 });
 
-it('adds decimals exactly and does not wait for refunds from open calls', () => {
+it('sums decimal arguments exactly, and denies a call without waiting for refunds from open calls', () => {
   const { refund } = start(sum('amount', 'budget: {limit: "0.3", period: Total}'));
   expect([0.1, 0.2, 0.000001, 0, 0.31].map((amount) => outcomeOf(refund({ amount })))).toEqual([
     ...['allow', 'allow', 'BUDGET_EXHAUSTED amount', 'allow', 'REQUEST_EXCEEDS_LIMIT amount'],
   ]);
 });
 
-it('sums two arguments separately and charges neither if one does not fit', () => {
+it('sums two arguments separately and charges neither if one exceeds its limit', () => {
   const { refund } = start(sum('amount', total(100)), sum('items', total(3)));
   const calls = [
     [10, 2],
@@ -84,7 +84,7 @@ it('charges a call that ran, whatever its outcome, and refunds one that did not'
   expect([4.000001, 4].map((amount) => refund({ amount }).kind)).toEqual(['deny', 'allow']);
 });
 
-it('holds a call until a rate has room for its argument, even if limits change meanwhile', () => {
+it("holds a call until the rate has room for the argument's value, even if limits change meanwhile", () => {
   const rate = sum('amount', 'rates: [{limit: 100, window: 10s}]');
   const { decider, apply, refund } = start(rate);
   refund({ amount: 100 });

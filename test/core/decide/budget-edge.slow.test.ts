@@ -25,7 +25,7 @@ function meanOf(values: readonly number[]): number {
   return values.reduce((sum, each) => sum + each, 0) / values.length;
 }
 
-describe('a learned budget exhausted by concurrent streams', () => {
+describe('a budget with learned reservations that is exhausted by concurrent streams', () => {
   it.each([
     { workload: 'code', most: 3.5, mean: 0.5, sizes: SMALL },
     { workload: 'chat', most: 3.5, mean: 0.5, sizes: SIZES },
@@ -66,7 +66,7 @@ describe('a strict budget exhausted by concurrent streams', () => {
 });
 
 describe('a budget of 100 calls for 128 streams', () => {
-  it('would overshoot if charged afterwards, and be underused if the maximum output were reserved', () => {
+  it('would be exceeded if calls were charged only on completion, and underused if they reserved the maximum output', () => {
     const size = [{ calls: 100, streams: 128 }];
     const meanOver = (law: Law): number => meanOf(endsOf(law, 'agent', size).map(({ over }) => over));
     expect(meanOver('afterwards')).toBeGreaterThan(50);

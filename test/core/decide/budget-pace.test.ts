@@ -67,7 +67,7 @@ class Process {
 }
 
 describe('a paced budget', () => {
-  it('allows its head start immediately, then reports the wait and the reason', () => {
+  it('makes its initial allowance available immediately, then denies calls with a wait and a reason', () => {
     const process = new Process(pacedOf());
     expect(process.spend(600)).toBe(true);
     const denial = process.denialOf(50);
@@ -83,7 +83,7 @@ describe('a paced budget', () => {
     expect([process.spend(601), process.spend(600)]).toEqual([false, true]);
   });
 
-  it("is exhausted only when fully spent, and the wait then follows the next period's pace", () => {
+  it("is exhausted only when fully spent, and then reports a wait based on the next period's pace", () => {
     const process = new Process(pacedOf());
     process.pass(59 * MINUTE_MS);
     expect(process.spend(6_000)).toBe(true);
@@ -98,7 +98,7 @@ describe('a paced budget', () => {
     expect(process.denialOf(5_500)).toMatchObject({ reason: 'PACE_EXCEEDED', waitMs: 50 * MINUTE_MS });
   });
 
-  it('makes a top-up available immediately and does not count its spending as debt', () => {
+  it('makes a top-up available immediately and does not count spending from the top-up as debt', () => {
     const rule = pacedOf();
     const process = new Process(rule);
     process.spend(600);
@@ -155,7 +155,7 @@ describe('a paced budget', () => {
     expect(process.open(0, { cost }).kind).toBe('allow');
   });
 
-  it('lowers a strict cap to the accrued amount, but not to the end-of-budget minimum', () => {
+  it('lowers a strict output cap to the accrued amount, but not as far as a nearly exhausted budget would', () => {
     const process = new Process(pacedOf({ reserve: 'Strict' }));
     const price = { inputMicros: 0, outputMicrosPerMTok: 0 };
     const output = { tokens: 4_000, least: 100, leastBeside: 700, isKept: true, price };

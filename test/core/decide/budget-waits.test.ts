@@ -7,7 +7,7 @@ import { costOf, createCall, createRule } from '../sample-rules.ts';
 
 const HOUR_MS = 3_600_000;
 
-it('a call denied by a learned budget fits in the next period, even if debt leaves less than its reservation', () => {
+it('a call denied by a budget with learned reservations is allowed in the next period, even if debt leaves less than the call reserves', () => {
   const decider = new Decider({ maxBuckets: 10, maxKeysPerAgent: 10, maxChains: 10 });
   const calendar = { period: 'Hour', timeZone: 'UTC' } as const;
   const shape = { capacity: 100, limit: 100, windowMs: BUDGET_WINDOW_MS, calendar };

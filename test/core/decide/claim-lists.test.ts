@@ -29,7 +29,7 @@ const numbered = (count: number): string[] => Array.from({ length: count }, (_, 
 const decide = (decider: Decider, call: Call) => decider.decide(tokenRequest(1, 0, { call }), 0);
 const allows = (decider: Decider, ...members: string[]) => decide(decider, callOf(members)).kind === 'allow';
 
-describe('on random policies and calls', () => {
+describe('list claims with random policies and calls', () => {
   const NAMES = ['a', 'b', 'c', 'team-x', 'team-y'];
   const name = fc.constantFrom(...NAMES);
   const members = fc.uniqueArray(name, { minLength: 1 });
@@ -116,7 +116,7 @@ describe('a limit keyed by a list claim', () => {
     expect([allows(decider), allows(decider), allows(decider, 'a', 'b')]).toEqual([true, false, true]);
   });
 
-  it('charges each of 200 groups, and names the one that is used up', () => {
+  it('charges each of 200 groups, and names the exhausted group in a denial', () => {
     const decider = createDecider([ONE_EACH]);
     expect(allows(decider, ...numbered(200))).toBe(true);
     expect(numbered(200).filter((group) => allows(decider, group))).toEqual([]);
@@ -125,7 +125,7 @@ describe('a limit keyed by a list claim', () => {
     });
   });
 
-  it('charges each combination of two lists, and denies a call with too many', () => {
+  it('charges each combination of members from two lists, and denies a call with too many combinations', () => {
     const decider = createDecider([createRule({ per: [GROUPS, 'claim:roles'], shape: budgetOf(1) })]);
     const both = (groups: string[], roles: string[]) =>
       decide(decider, createCall({ keys: { [GROUPS]: listOf(groups), 'claim:roles': listOf(roles) } }));
@@ -137,7 +137,7 @@ describe('a limit keyed by a list claim', () => {
     expect(decider.counts.keys.trusted).toBe(5);
   });
 
-  it('denies only matching calls when a claim is omitted, and only records it in Shadow mode', () => {
+  it('denies only matching calls when the claim is omitted, and only records the denial in Shadow mode', () => {
     const dollars = createRule({ per, unit: 'USD', shape: budgetOf(5) });
     const call = callOf([], 'omitted');
     const paid = tokenRequest(1, 0, { call, cost: costOf({ USD: 1 }) });
@@ -162,7 +162,7 @@ describe('a limit keyed by a list claim', () => {
     expect(decider.counts).toMatchObject({ keys: { trusted: 3 }, overflow: { trusted: 1 } });
   });
 
-  it('reserves at the owner for every list member, even those that share a local overflow bucket', () => {
+  it('reserves at the owner for every list member, even for members that share a local overflow bucket', () => {
     const decider = new Decider({ maxBuckets: 1, maxKeysPerAgent: 3, maxChains: 100 });
     decider.apply({ revision: 1, rules: [{ ...ONE_EACH, shared: true }], tools: [] }, 0);
     expect(decide(decider, callOf(['a', 'b', 'c']))).toMatchObject({
@@ -171,7 +171,7 @@ describe('a limit keyed by a list claim', () => {
     });
   });
 
-  it('evaluates the expression that selects members for each call', () => {
+  it('evaluates its member-selecting expression again for each call', () => {
     const when = `call.keys["${GROUPS}"] == call.path`;
     const decider = createDecider([{ ...ONE_EACH, match: { when } }]);
     const kinds = ['a', 'b', 'b'].map((path) => decide(decider, { ...callOf(['a', 'b']), path }).kind);
@@ -188,7 +188,7 @@ describe('a limit keyed by a list claim', () => {
     expect(question).toMatchObject({ budget: { key: ['trusted', '', 'b'] } });
   });
 
-  it("charges a stored payer's groups even if the call lacks them", () => {
+  it('charges the groups of a stored payer even if the current caller is not in those groups', () => {
     const decider = createDecider([ONE_EACH]);
     const call = callOf(['a', 'b']);
     const charged = allowedOf(decide(decider, call)).chain.rules.map((rule) => bucketIdOf(rule, call));

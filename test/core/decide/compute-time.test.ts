@@ -127,7 +127,7 @@ describe('a limit on compute time', () => {
     expect(leftOf(decider, rule, 60_000)).toBe(2_000);
   });
 
-  it('lets a running tool go into debt, which is repaid before the next call', () => {
+  it('lets a running tool exceed the limit, and requires the debt to be repaid before the next call', () => {
     const rule = timeRule({ limit: 2, window: '2s' });
     const decider = createDecider([rule]);
     const { reservation } = allowedOf(decider.decide(toolRequest(), 0));

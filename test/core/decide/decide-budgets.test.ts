@@ -100,7 +100,7 @@ describe('a call over budget', () => {
     expect(denialOf(call(1, { callerHash: () => 2 ** 31 })).waitMs).toBe(HOUR_MS + 2_500);
   });
 
-  it('is held in arrival order until the period ends if its limit allows that', () => {
+  it('is held in arrival order until the period ends if the limit allows such a long hold', () => {
     apply(budgetOf(100, { maxWaitMs: 2_000 }));
     pass(HOUR_MS - 1_500);
     call(100);
@@ -117,7 +117,7 @@ describe('a call over budget', () => {
     ]);
   });
 
-  it("is denied by the budget if its wait exceeds the rate's, and only by the rate while budget remains", () => {
+  it("cites the budget if the budget's wait is longer than the rate's, and cites only the rate while budget remains", () => {
     const rate = createRule({
       unit: 'TotalTokens',
       limit: 'rate',
@@ -145,7 +145,7 @@ describe('a call over budget', () => {
   });
 });
 
-describe('a call blocked by open reservations on a learned budget', () => {
+describe('a call blocked by open reservations on a budget with reserve: Learned', () => {
   /** A call that reserves 60 tokens, of which 10 are certain, and typically uses 20. */
   const learned = (given: Partial<DecideRequest> = {}): Decision => {
     const cost = Array.from(costOf({ TotalTokens: 60 }, { TotalTokens: 10 }));
@@ -158,7 +158,7 @@ describe('a call blocked by open reservations on a learned budget', () => {
   };
   const woken = (): readonly string[] => decider.wake(nowMs).map(({ decision }) => decision.kind);
 
-  it("waits up to its client's timeout and is allowed when they settle", () => {
+  it("waits up to its client's timeout and is allowed when the reservations settle", () => {
     apply(budgetOf(100, { maxWaitMs: 2_000, maxEndWaitMs: 60_000 }));
     const first = learned();
     expect(learned().kind).toBe('hold');
@@ -168,7 +168,7 @@ describe('a call blocked by open reservations on a learned budget', () => {
     expect(woken()).toEqual(['allow']);
   });
 
-  it("waits for the limit's maximum if its client specifies no timeout", () => {
+  it("waits up to the limit's maximum wait if its client specifies no timeout", () => {
     apply(budgetOf(100, { maxWaitMs: 2_000, maxEndWaitMs: 60_000 }));
     learned();
     expect(learned({ hold: { maxHoldMs: 60_000, hasKnownTimeout: false } }).kind).toBe('hold');
@@ -214,7 +214,7 @@ describe('a call blocked by open reservations on a learned budget', () => {
     expect(woken()).toEqual(['allow']);
   });
 
-  it('is never allowed under Strict', () => {
+  it('is denied as exhausted if the budget uses reserve: Strict instead', () => {
     apply(budgetOf(100, { reserve: 'Strict' }));
     settle(learned(), 75);
     expect(denialOf(learned())).toMatchObject({ reason: 'BUDGET_EXHAUSTED' });
@@ -232,7 +232,7 @@ describe('a call blocked by open reservations on a learned budget', () => {
 });
 
 describe('a stream that spans the end of a period', () => {
-  it('is charged to the period in which it began, and any excess to the next', () => {
+  it('is charged to the period in which it began, with any excess charged to the next period', () => {
     const rule = budgetOf(100);
     apply(rule);
     const decision = call(40);

@@ -168,7 +168,7 @@ describe('a dry-run check', () => {
     expect(seen).toEqual(['hold', 'deny']);
   });
 
-  it('returns a denial without limits before policies are loaded', () => {
+  it('returns a denial that lists no limits when policies have not loaded yet', () => {
     const decider = new Decider({ maxBuckets: 10, maxKeysPerAgent: 10, maxChains: 10 });
     expect(decider.check(tokenRequest(1, 0), 0)).toMatchObject({
       kind: 'deny',

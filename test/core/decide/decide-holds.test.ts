@@ -192,7 +192,7 @@ function expectDeadlines(
 }
 
 describe('held calls', () => {
-  it('are served in fair order as soon as the first one fits, ahead of new calls, and never after their deadline', () => {
+  it('are served in fair order, ahead of new calls, as soon as capacity allows and never after their deadline', () => {
     fc.assert(
       fc.property(
         fc.record({ capacity: fc.integer({ min: 20, max: 40 }), limit: fc.integer({ min: 1, max: 60 }) }),
@@ -251,7 +251,7 @@ describe('held calls', () => {
     ]);
   });
 
-  it('do not block a call that has zero cost for their bucket', () => {
+  it('do not block a call that costs nothing in the bucket that they wait for', () => {
     const decider = createDecider([RULE, createRule({ limit: 'all', shape: SHAPE })]);
     decider.decide(request(10), 0);
     decider.decide(request(10), 0);
@@ -259,7 +259,7 @@ describe('held calls', () => {
     expect(decider.decide({ ...request(0), cost: costOf({ Requests: 1 }) }, 0).kind).toBe('allow');
   });
 
-  it('do not cause a call that can never fit to be held', () => {
+  it('do not delay the denial of a call that can never fit', () => {
     const decider = createDecider([RULE]);
     decider.decide(request(10), 0);
     decider.decide(request(10), 0);
@@ -313,7 +313,7 @@ describe('a call is held', () => {
     expect([1, 2, 3].map(() => decider.decide(request(1), 0).kind)).toEqual(['hold', 'hold', 'deny']);
   });
 
-  it('only if it can be served, even behind other calls of its session', () => {
+  it('only if it can be served in time, even when queued behind other calls of its session', () => {
     fc.assert(
       fc.property(
         fc.array(fc.integer({ min: 1, max: 10 }), { minLength: 2, maxLength: 30 }),
@@ -335,7 +335,7 @@ describe('a call is held', () => {
     );
   });
 
-  it("behind a session's fair share, not its entire backlog", () => {
+  it("only behind another session's fair share of calls, not behind that session's entire backlog", () => {
     const decider = createDecider([RULE]);
     const flood = Array.from({ length: 100 }, () => decider.decide(request(1, 'greedy'), 0).kind);
     expect(flood.filter((kind) => kind === 'hold')).toHaveLength(20);
@@ -356,14 +356,14 @@ describe('a call is held', () => {
       (at: number) => ({ user: 'u', session: `s${at}` }),
       { user: 'u', userVerified: true },
     ],
-  ])('behind only one call from a flooding party, which consists of %s', (_, flood, other) => {
+  ])('behind only one call when the queue is flooded by %s', (_, flood, other) => {
     const decider = createDecider([RULE]);
     for (let at = 0; at < 30; at++) decider.decide({ ...request(1), call: createCall(flood(at)) }, 0);
     const held = heldOf(decider.decide({ ...request(1), call: createCall(other) }, 0));
     expect([100, 200].flatMap((nowMs) => decider.wake(nowMs))[1]?.held).toBe(held);
   });
 
-  it("for a time that depends on its party's weight and on the other parties' shares", () => {
+  it("for a time that depends on its caller's weight and on the other callers' fair shares", () => {
     const decider = createDecider([RULE]);
     const heldOfParty = (agent: string, weight: number): number =>
       Array.from({ length: 40 }, () =>

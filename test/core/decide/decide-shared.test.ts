@@ -10,7 +10,7 @@ const shared = createRule({ limit: 'shared', shape, unit: 'TotalTokens', shared:
 const granted: SharedTerms = { kind: 'granted', rules: new Set([shared.id]) };
 
 describe('a call under a shared limit', () => {
-  it('must reserve at its owner first, and is charged nothing meanwhile', () => {
+  it("must first be reserved at the limit's owner, and is charged nothing meanwhile", () => {
     const decider = createDecider([own, shared]);
     expect(decider.decide(tokenRequest(60, 1), 0)).toEqual({ kind: 'needs-owner', rules: [shared] });
     expect(decider.decide(tokenRequest(60, 1, { terms: granted }), 0).kind).toBe('allow');
@@ -51,7 +51,7 @@ describe('a call under a shared limit', () => {
     expect(decider.wake(10)).toMatchObject([{ decision: { kind: 'needs-owner', rules: [newer] } }]);
   });
 
-  it('shows the level that its owner reported, which refills until the next report', () => {
+  it('shows the bucket level that the owner last reported, plus the refill since then', () => {
     const decider = createDecider([shared]);
     const { chain } = allowedOf(decider.decide(tokenRequest(1, 1, { terms: granted }), 0));
     decider.noteShared(createCall(), new Map([[shared.id, 20]]), 0);
@@ -71,7 +71,7 @@ describe('a shared limit enforced locally while its owner is unavailable', () =>
     alone: new Set(rules.map(({ id }) => id)),
   });
 
-  it('is charged locally with its own amounts, alongside limits that owners granted', () => {
+  it('is charged against its local fallback amounts, while other limits are still granted by their owners', () => {
     const other = createRule({ ...shared, limit: 'other', id: 'other' });
     const decider = createDecider([shared, other]);
     const terms = { ...alone(shared), rules: new Set([other.id]) } as const;
@@ -130,7 +130,7 @@ describe('a shared limit enforced locally while its owner is unavailable', () =>
 });
 
 describe('an owner', () => {
-  it('evaluates the requested rules without checking their match conditions', () => {
+  it('evaluates the rules named in a reserve request without checking their match conditions', () => {
     const others = createRule({ limit: 'others', shape, match: { models: ['gpt-*'] } });
     const decider = createDecider([own, others]);
     const request = tokenRequest(60, 1, { terms: { kind: 'requested', rules: [others.id, 'unknown'] } });

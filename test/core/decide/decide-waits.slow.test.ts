@@ -113,7 +113,7 @@ describe('callers that are denied at the same time', () => {
     );
   });
 
-  it("are allowed on time with whole-second retries if the burst fits a second's refill plus the largest call", () => {
+  it('are allowed on time with waits rounded up to seconds if the burst covers one second of refill plus the largest call', () => {
     fc.assert(
       fc.property(allDenied, (given) => {
         const { shape } = given.rule;
@@ -263,7 +263,7 @@ describe('the retry delay in a denial', () => {
   it.each([
     { windowMs: 59_000, class: 'THROTTLED', waitMs: 59_000 },
     { windowMs: 60_000, class: 'DEFERRED', waitMs: 60_000 },
-  ])('determines the class: $waitMs ms is $class', ({ windowMs, class: denyClass, waitMs }) => {
+  ])('determines the denial class: $waitMs ms is $class', ({ windowMs, class: denyClass, waitMs }) => {
     const decider = createDecider([
       createRule({ shape: { capacity: 1, limit: 1, windowMs }, unit: 'TotalTokens' }),
     ]);
@@ -299,7 +299,7 @@ describe('the retry delay in a denial', () => {
     const come = (decider: Decider, hash: number, nowMs: number) =>
       decider.decide(tokenRequest(5, hash, { hold: { maxHoldMs: 60_000 } }), nowMs);
 
-    it('is never longer than the window, and callers further back keep their queue position', () => {
+    it('is never longer than the window, and callers with a longer wait keep their queue position', () => {
       const decider = createDecider([rule]);
       decider.decide(tokenRequest(10, 0), 0);
       const returnsAfterMs = (waitMs: number): number => {
@@ -331,7 +331,7 @@ describe('the retry delay in a denial', () => {
     });
   });
 
-  it('grows for a caller that retries early and now needs more', () => {
+  it('grows when a caller retries early with a higher cost', () => {
     const decider = createDecider([
       createRule({ shape: { capacity: 100, limit: 1, windowMs: 1_000 }, unit: 'TotalTokens' }),
     ]);

@@ -39,7 +39,7 @@ describe('a decision', () => {
       [createRule({ unit: 'ToolCalls', match: { tools: ['read'] }, shape: MINUTE })],
       true,
     ],
-  ])('for a tool call in a response, opens %s', (_, rules, isOpen) => {
+  ])("on a tool call in a model's response opens %s", (_, rules, isOpen) => {
     const decider = createDecider(rules);
     const reservation = admitted(decider, 0, 0, {
       kind: 'Tool',
@@ -251,7 +251,7 @@ describe('limit statuses', () => {
     });
   });
 
-  it('warn once for each threshold, again after the bucket has recovered, and again for a new bucket', () => {
+  it('warn once for each threshold, and warn again for a recovered or new bucket', () => {
     const decider = createDecider([rule]);
     const warned = (amount: number, nowMs: number, user: string): number[] => {
       const asked = tokenRequest(amount, 0, { call: createCall({ user }) });

@@ -29,7 +29,7 @@ function denialOf(decision: Decision): Denial {
   return decision.denial;
 }
 
-describe('a denial behind held calls', () => {
+describe('the denial of a call that would queue behind held calls', () => {
   function behindTwo(agent: string): Denial {
     const decider = createDecider([TOKENS, CALLS]);
     const ask = (name: string, tokens: number, maxHoldMs: number) =>
@@ -59,7 +59,7 @@ describe('a denial behind held calls', () => {
 });
 
 describe('a denial', () => {
-  it('counts the denied callers that are due to retry first', () => {
+  it('reports how many other denied callers are due to retry first', () => {
     const decider = createDecider([CALLS]);
     decider.decide(tokenRequest(1, 0), 0);
     const ahead = [1, 2, 3, 2].map(
@@ -68,7 +68,7 @@ describe('a denial', () => {
     expect(ahead).toEqual([undefined, 1, 2, 1]);
   });
 
-  it('reports the reservations of running calls, and later their debt', () => {
+  it('reports the reservations of running calls, and the debt that those calls leave after settling', () => {
     const decider = createDecider([TOKENS]);
     const cost = costOf({ TotalTokens: 2_500 }, { TotalTokens: 500 });
     const { reservation } = allowedOf(decider.decide(tokenRequest(0, 0, { cost }), 0));

@@ -50,14 +50,14 @@ function capOf(decision: Decision): number | undefined {
 }
 
 describe('the output cap under a strict budget', () => {
-  it('is unchanged while it fits, then lowered to the unreserved remainder', () => {
+  it('is unchanged while it fits the budget, and otherwise lowered to the unreserved remainder', () => {
     const decider = createDecider([budgetOf(1_510)]);
     expect(capOf(decider.decide(requestOf(), 0))).toBeUndefined();
     expect(capOf(decider.decide(requestOf(), 0))).toBe(490);
     expect(decider.decide(requestOf(), 0).kind).toBe('hold');
   });
 
-  it('is not lowered below the p99 length while an open call may refund enough', () => {
+  it('is not lowered below the p99 response length while an open call may refund enough', () => {
     const decider = createDecider([budgetOf(1_110)]);
     const first = allowedOf(decider.decide(requestOf(), 0));
     // 100 tokens are free, which leaves 90 for output after the input.
@@ -66,7 +66,7 @@ describe('the output cap under a strict budget', () => {
     expect(decider.wake(1).map(({ decision }) => capOf(decision))).toEqual([600]);
   });
 
-  it('may fall to the p90 length when no refunds are pending; below that the budget is exhausted', () => {
+  it('may fall to the p90 response length when no refunds are pending, after which the budget is exhausted', () => {
     const decider = createDecider([budgetOf(1_010)]);
     const use = (tokens: number): void => {
       const { reservation } = allowedOf(
@@ -98,7 +98,7 @@ describe('the output cap under a strict budget', () => {
     expect(capOf(decider.decide({ ...request, output }, 0))).toBe(1_000);
   });
 
-  it('makes a call too large only if the minimum useful cap can never fit', () => {
+  it('causes a denial as too large only if the minimum useful cap can never fit', () => {
     expect(createDecider([budgetOf(59)]).decide(requestOf(), 0)).toMatchObject({
       denial: { class: 'TOO_LARGE', violations: [{ requested: 60 }] },
     });

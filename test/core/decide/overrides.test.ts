@@ -88,7 +88,7 @@ describe.each(KINDS)('overrides on a %s', (_, rule) => {
     expect(process.use(team('b'))).toEqual([5, 5]);
   });
 
-  it('overflow keys share the lowest nonzero amount, and a key with amount 0 gets nothing', () => {
+  it('keys in the overflow bucket share the lowest nonzero amount, and a key with amount 0 gets nothing', () => {
     const process = new Process(withOverrides(rule, [team('rogue'), 0], [team('big'), 20], [team('low'), 2]));
     for (const name of ['a', 'b', 'c']) process.use(team(name), 1);
     expect(process.use(team('rogue'))).toEqual([0, 0]);
@@ -97,7 +97,7 @@ describe.each(KINDS)('overrides on a %s', (_, rule) => {
   });
 });
 
-it('a key that leaves an overflow bucket inherits its usage, not its level', () => {
+it("a key that leaves an overflow bucket inherits that bucket's usage, not its remaining amount", () => {
   const process = new Process(withOverrides(BUDGET, [team('big'), 20], [team('r*'), 0]));
   for (const name of ['r1', 'r2', 'r3']) process.use(team(name));
   expect(process.use(team('big'), 3)).toEqual([3]);
@@ -144,7 +144,7 @@ it.each([
   ]);
 });
 
-it('an override applies again once a wrong clock is set back', () => {
+it('an override applies again once a clock that was ahead is corrected', () => {
   const process = new Process(withOverrides(BUDGET, [team('a'), 0, 9_000]));
   process.setClock(10_000);
   expect(process.use(team('a'), 1)).toEqual([1]);

@@ -95,7 +95,7 @@ describe('persisted usage', () => {
     );
   });
 
-  it('survives a crash for a slow-refilling bucket, with an error of at most one step', () => {
+  it('survives a crash for a slow-refilling bucket, with an error of at most one save step', () => {
     fc.assert(
       fc.property(fc.array(steps, { maxLength: 80 }), (list) => {
         const world = new CrashingProcess([ruleOf('slow', { capacity: 300, limit: 200, windowMs: HOUR_MS })]);
@@ -135,7 +135,7 @@ describe('persisted usage', () => {
   it.each([
     ['the process is running', [100, 100]],
     ['the process is down', [1_000, 100]],
-  ])('creates no debt when the limit is lowered while %s, and is not refunded when it is raised', (_, capacities) => {
+  ])('creates no debt when the limit is lowered while %s, and is not refunded when the limit is raised', (_, capacities) => {
     const disk = new Disk();
     const limitTo = (decider: Decider, capacity: number): number => {
       const rule = ruleOf('day', { capacity, limit: capacity, windowMs: 24 * HOUR_MS });

@@ -42,7 +42,7 @@ it('keeps the age of a session when the policy changes', () => {
   expect([call(HOUR_MS), call(2 * HOUR_MS)]).toEqual([undefined, 'SESSION_TOO_OLD']);
 });
 
-it('evicts a session only after many others have called more recently', () => {
+it('evicts a session only after many other sessions have made more recent calls', () => {
   const { call } = boundsOf('{maxAge: 1h}');
   const others = (count: number, name: string): void => {
     for (let i = 0; i < count; i++) call(0, { session: `${name}${i}` });

@@ -44,12 +44,12 @@ it.each([
   expect([spend(), spend({ pod: 'other' })]).toEqual([3, calls]);
 });
 
-it("other callers cannot spend a verified user's session limit by sending its id", () => {
+it("other callers cannot consume a verified user's session limit by sending the same session id", () => {
   const { spend } = start(atOwner());
   expect([spend(), spend({ user: 'ann', userVerified: true })]).toEqual([3, 3]);
 });
 
-it('a later run on the same machine continues the session, even as another agent', () => {
+it('a later run on the same machine continues the same session, even under another agent name', () => {
   const first = start(planned(specOf('session')));
   first.spend({}, 2);
   expect(start(planned(specOf('session')), first.save()).spend({ pod: 'later', agent: 'b' })).toBe(1);

@@ -193,7 +193,7 @@ describe('a limit on sessions', () => {
     expect(allowedOf(decider.decide(requestOf('b'), 10_000)).shadow).toBeUndefined();
   });
 
-  it('forbids all calls if it is 0', () => {
+  it('forbids all calls if the limit is 0', () => {
     const rule = sessionRule(0, { onLimit: undefined, warnAt: [] });
     expect(createDecider([rule]).decide(requestOf('a'), 0)).toMatchObject({
       denial: { class: 'FORBIDDEN', reason: 'LIMIT_IS_ZERO' },
@@ -211,7 +211,7 @@ describe('a limit on sessions', () => {
     expect(decider.decide(requestOf('e'), 5_000).kind).toBe('deny');
   });
 
-  it("gives a key that leaves a shared bucket that bucket's active session count", () => {
+  it("copies a shared bucket's active session count to a key that leaves that bucket", () => {
     const decider = new Decider({ maxBuckets: 1, maxKeysPerAgent: 10, maxChains: 10 });
     const rule = sessionRule(2, { per: ['user'] });
     decider.apply({ revision: 1, rules: [rule], tools: [] }, 0);

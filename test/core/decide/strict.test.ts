@@ -223,14 +223,14 @@ describe('a strict limit', () => {
     expect(calls.length).toBe(1);
   });
 
-  it('reports the full limit, and the bucket size as the per-call maximum', () => {
+  it('reports the full limit as the quota and the bucket size as the per-call maximum', () => {
     const rule = strictRule('TotalTokens', 100, { burst: 40 });
     expect(rule).toMatchObject({ quota: 100, shape: { capacity: 40, limit: 60 }, reserve: 'Strict' });
     const { refused } = playTokens(rule, [{ kind: 'call', amount: 41, times: 1 }]);
     expect(refused).toMatchObject([{ denial: { violations: [{ quota: 100, maxPerCall: 40 }] } }]);
   });
 
-  it('keeps usage when a limit becomes strict or outgrows the window log', () => {
+  it('preserves usage when it becomes strict or grows too large to track calls individually', () => {
     const loose = ruleOf({ rates: [{ limit: 50, window: '1s' }] });
     const decider = createDecider([loose]);
     const request = tokenRequest(0, 1);

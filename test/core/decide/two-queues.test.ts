@@ -81,7 +81,7 @@ it.each<[string, Limit[]]>([
   ['a rate and a concurrency limit', [rate(100), slot(100)]],
   ['a fast rate and long calls', [rate(20), slot(1_000)]],
   ['three limits', [rate(100), tokens(100), slot(100)]],
-])('under %s neither a call that needs every limit nor the other calls are starved', (_, limits) => {
+])('under %s, neither a call that is subject to every limit nor any other call is starved', (_, limits) => {
   const [ofAll = 0, ...others] = play(limits, [{ needs: limits, clients: 1, fromMs: 500 }, ...fill(limits)]);
   const turns = limits.map(({ everyMs }) => RUN_MS / everyMs);
   expect(ofAll).toBeGreaterThan(Math.min(...turns) / 3);
@@ -89,7 +89,7 @@ it.each<[string, Limit[]]>([
     expect((allowed + ofAll) / (turns[at] ?? 0)).toBeGreaterThan(0.75);
 });
 
-it("a flood of calls that need both limits does not take other calls' fair shares", () => {
+it("a flood of calls that are subject to two limits does not reduce other calls' fair shares", () => {
   const limits = [rate(100), tokens(100)];
   const flood = { needs: limits, clients: 100, fromMs: 500 };
   const [ofFlood = 0, ...others] = play(limits, [flood, ...fill(limits)]);
@@ -97,7 +97,7 @@ it("a flood of calls that need both limits does not take other calls' fair share
   expect(Math.min(...others)).toBeGreaterThan(120);
 });
 
-it('priorities apply among calls that need both limits', () => {
+it('priorities apply among calls that are subject to two limits', () => {
   const limits = [rate(100), tokens(100)];
   const both = [16, 1].map((weight) => ({ needs: limits, clients: 30, weight, fromMs: 500 }));
   const [critical = 0, background = 0, ...others] = play(limits, [...both, ...fill(limits)]);

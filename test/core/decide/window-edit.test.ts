@@ -59,7 +59,7 @@ describe.each([
     [rate(9, 1_000), rate(5, DAY_MS)],
     2,
   ],
-])('a window that is made %s', (_, before, after, left) => {
+])('a rate whose window is made %s', (_, before, after, left) => {
   it("keeps each key's usage", () => {
     const process = new Process(before);
     process.allowed(3);
@@ -68,7 +68,7 @@ describe.each([
     expect(process.allowed(2, { agent: 'other' })).toBe(2);
   });
 
-  it('keeps usage if edited between two runs', () => {
+  it('keeps usage if the window is edited between two runs', () => {
     const disk = new Disk();
     new Process(before, disk).allowed(3);
     expect(new Process(after, disk).allowed(20)).toBe(left);
@@ -97,14 +97,14 @@ it('saved usage from a long window blocks a shortened window for at most one win
   expect(new Process([rate(5, MINUTE_MS)], disk, MINUTE_MS).allowed(20)).toBe(5);
 });
 
-it('a window edit keeps active sessions active and admits no new ones in their place', () => {
+it('editing a window keeps existing sessions active and frees no room for new sessions', () => {
   const process = new Process([rate(1, HOUR_MS, 'Sessions')]);
   process.allowed(1, { session: 'first' });
   process.edit([rate(1, DAY_MS, 'Sessions')]);
   expect(['second', 'first'].map((session) => process.allowed(1, { session }))).toEqual([0, 1]);
 });
 
-it("editing a shared rate's window gives sidecars with shares no extra capacity", () => {
+it("editing a shared rate's window gives no extra capacity to sidecars that have leased shares", () => {
   const world = new SharedWorld({ seed: 1, rule: createRate(200, HOUR_MS), sidecars: 2 });
   for (const at of [0, 1]) world.keepCalling(at, 5);
   world.run(10_000);

@@ -72,7 +72,7 @@ describe.each([
     return days.map((day) => machine.spendOn(day));
   };
 
-  it('resets at the next midnight, as reported, after a clock that was a year ahead is corrected', () => {
+  it('resets at the next midnight, matching the reported wait, after a clock that was a year ahead is corrected', () => {
     const machine = new Machine(restarts);
     expect([0, 365, 0].map((day) => machine.spendOn(day))).toEqual([5, 5, 0]);
     expect(machine.waitMs).toBeGreaterThanOrEqual(12 * HOUR_MS);

@@ -46,7 +46,7 @@ describe('toBackpressure', () => {
     }
   });
 
-  it("omits the limit's amounts when they are not the cause", () => {
+  it("omits the limit's amounts when they did not cause the denial", () => {
     const object = toBackpressure(denialOf('FORBIDDEN', 'MODEL_WITHOUT_PRICE', 1), CONTEXT);
     expect(object.policy?.limit).toBe('output');
     expect([object.limit, object.violations]).toEqual([null, []]);
@@ -72,7 +72,7 @@ describe('toBackpressure', () => {
     expect(object.policy).toEqual({ ...LONGEST.policy, limit: LONGEST.limit });
   });
 
-  it('drops violations before truncating a name', () => {
+  it('drops violations to fit the size limit before it truncates a name', () => {
     const many = (nameLength: number) =>
       Array.from({ length: 12 }, () =>
         sampleViolation({ policy: { namespace: 'agents', name: 'p'.repeat(nameLength), revision: 7 } }),

@@ -118,7 +118,7 @@ describe('toMessage', () => {
     expect(toMessage(sampleDenial({ violations: [sampleViolation(changes)] }))).toContain(words);
   });
 
-  it('includes the detail as a sentence when amounts are not the cause', () => {
+  it("includes the detail as a sentence when the limit's amounts did not cause the denial", () => {
     const text = toMessage({
       ...denialOf('INVALID', 'MALFORMED_REQUEST', 0),
       detail: 'messages is missing',
@@ -136,7 +136,7 @@ describe('toMessage', () => {
     }
   });
 
-  it('makes clients that parse a THROTTLED message wait long enough and keep retrying', () => {
+  it('words a THROTTLED message so that clients that parse it wait long enough and keep retrying', () => {
     fc.assert(
       fc.property(anyDenial, ({ waitMs, violations }) => {
         const denial = sampleDenial({ waitMs, violations });

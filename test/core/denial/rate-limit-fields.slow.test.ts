@@ -30,7 +30,7 @@ describe('toLimitText', () => {
     else expect(quotaUnit).toMatch(/^flyball:[a-z_]+$/);
   });
 
-  it('omits the window for limits without one', () => {
+  it('omits the window for limits that have no window', () => {
     expect(SLOTS.policy).toBe('"code-review/slots";q=10;qu="concurrent-requests"');
   });
 });

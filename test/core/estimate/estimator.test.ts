@@ -214,7 +214,7 @@ describe('the learned input estimate for an agent that uses prompt caching', () 
     expect(covered / 800).toBeGreaterThanOrEqual(0.85);
   });
 
-  test('is the full input for another agent, and stays so without cache reads', () => {
+  test('is the full input for any other agent until that agent reports cache reads', () => {
     const estimator = new Estimator();
     learnTimes(estimator, 100, CALL, cachedUsage);
     learnTimes(estimator, 100, { ...CALL, agent: 'plain' }, toUsage(1_000));
@@ -222,7 +222,7 @@ describe('the learned input estimate for an agent that uses prompt caching', () 
     expect(estimator.estimate({ ...CALL, agent: 'plain' }).learned.input).toBeGreaterThanOrEqual(1_000);
   });
 
-  test('has no known minimum cost, so a cached prompt of any size may pass', () => {
+  test('has a known minimum of zero, so a cached prompt of any size may be allowed', () => {
     const estimator = new Estimator();
     const long = toCall({ ...PROSE, proseBytes: 4_000_000 });
     expect(estimator.estimate(long).known.input).toBeGreaterThan(30_000);
@@ -269,7 +269,7 @@ describe('the output estimate', () => {
     expect({ learned: learned.output, strict: strict.output, bounded: outputBounded }).toEqual(expected);
   });
 
-  test("reserves twice the agent-model pair's average, up to the cap or the model's maximum", () => {
+  test("is twice the agent-model pair's average, up to the output cap or the model's maximum", () => {
     const estimator = new Estimator();
     for (let i = 0; i < 1_000; i++) estimator.learn(CALL, toUsage(1_000, i % 10 === 0 ? 3_000 : 200));
     const outputOf = (part: Partial<EstimateInput>): number =>
@@ -317,7 +317,7 @@ describe('the output estimate', () => {
     expect(new Estimator().estimate({ ...CALL, maxOutputTokens: 0 }).typical.output).toBe(0);
   });
 
-  test("is the agent-model pair's largest observed output in strict mode without a cap", () => {
+  test("is the agent-model pair's largest observed output in strict mode when the call has no output cap", () => {
     const estimator = new Estimator();
     learnTimes(estimator, 5, CALL, toUsage(1_000, 20_000));
     const { strict, outputBounded } = estimator.estimate(CALL);
@@ -346,7 +346,7 @@ describe('estimator memory', () => {
     expect([0, 1, 2, MOST_PAIRS - 1, MOST_PAIRS].map(warm)).toEqual([true, false, true, true, false]);
   });
 
-  test("a new pair's strict estimate is never below an evicted pair's", () => {
+  test('never gives a new agent-model pair a lower strict estimate than an evicted pair had', () => {
     const estimator = new Estimator();
     learnTimes(estimator, 30, agentCall(0), toUsage(1_000, 50_000));
     const remembered = estimator.estimate(agentCall(0));
@@ -355,7 +355,7 @@ describe('estimator memory', () => {
     expect(forgotten.strict.output).toBeGreaterThanOrEqual(remembered.strict.output);
   });
 
-  test("evicting a model's only agent also resets the model", () => {
+  test('resets a model when its only agent is evicted', () => {
     const estimator = new Estimator();
     const lonely = { ...CALL, model: 'house-model' };
     learnTimes(estimator, 30, lonely, toUsage(1_000, 10));
@@ -365,7 +365,7 @@ describe('estimator memory', () => {
     expect(estimator.estimate(lonely).learned.output).toBeLessThan(COLD_OUTPUT_TOKENS);
   });
 
-  test('families beyond the bound share one entry, which still learns and does not lower estimates', () => {
+  test('stores model families beyond its bound in one shared entry, which still learns and does not lower estimates', () => {
     const estimator = new Estimator();
     const family = (i: number): EstimateInput => ({ ...CALL, model: `family${i}x` });
     for (let i = 0; i < MOST_FAMILIES; i++) learnTimes(estimator, 30, family(i), toUsage(2_000));
@@ -378,7 +378,7 @@ describe('estimator memory', () => {
   });
 });
 
-describe('input that a request only references', () => {
+describe('the estimate for input that a request references but does not contain', () => {
   const POINTING = toCall({ ...PROSE, references: 1 });
   const usage = (inputTokens: number): Usage => ({
     inputTokens,
@@ -387,7 +387,7 @@ describe('input that a request only references', () => {
     outputTokens: 10,
   });
 
-  test("uses a default until learned from the pair's calls, and never counts as known", () => {
+  test('uses a default until it is learned for the agent-model pair, and never counts as known', () => {
     const estimator = new Estimator();
     const shown = estimator.estimate(CALL);
     const pointing = estimator.estimate(POINTING);
@@ -437,7 +437,7 @@ describe('input that a request only references', () => {
     expect(estimator.expectedInput({ ...searching, previousResponseId: 'short' })).toBeGreaterThan(45_000);
   });
 
-  test('is learned per pair and does not affect text estimates', () => {
+  test('is learned per agent-model pair and does not affect text estimates', () => {
     const estimator = new Estimator();
     learnTimes(estimator, 30, CALL, usage(1_000));
     const before = estimator.estimate(CALL);
@@ -454,7 +454,7 @@ describe('input that a request only references', () => {
     expect(estimator.estimate(other).learned.input).toBeLessThan(10_000);
   });
 
-  test('can only increase an estimate', () => {
+  test('can only increase the total estimate', () => {
     fc.assert(
       fc.property(histories, features, fc.nat(3), (history, body, references) => {
         const estimator = taught(

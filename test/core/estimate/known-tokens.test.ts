@@ -40,7 +40,7 @@ describe.each(CORPUS.tokenizers)('the known input token count, with the %s token
   });
 });
 
-test('the bound is tight: halving the bytes per token would violate it', () => {
+test('the bytes-per-token bound is tight: half the value would overestimate the known tokens', () => {
   const tooHigh = CORPUS.tokenizers.filter((tokenizer) => {
     const bytesPerToken = mostBytesPerToken(modelFamily(MODEL_OF[tokenizer] ?? '')) / 2;
     return CORPUS.runs.some(
@@ -55,7 +55,7 @@ test('a family with an unpublished vocabulary uses the longest token of any fami
   expect(mostBytesPerToken('house-model')).toBeGreaterThan(mostBytesPerToken('gpt-5'));
 });
 
-test('counts as known uncached input only the part of a prompt that cannot have been cached', () => {
+test('counts a part of a prompt as known uncached input only if that part cannot have been cached', () => {
   const estimator = new Estimator();
   const callOf = (proseBytes: number) =>
     toCall({ proseBytes, codeBytes: 0, nonAsciiBytes: 0, messages: 1, media: 0, tools: 0 }, 'gpt-5');

@@ -65,10 +65,12 @@ describe('the corpus', () => {
   });
 });
 
-describe.each(CORPUS.tokenizers)('after 50 calls of one class, counted by %s', (tokenizer) => {
+describe.each(
+  CORPUS.tokenizers,
+)('after learning from 50 calls of one content class, with tokens counted by %s', (tokenizer) => {
   test.each(
     CLASSES,
-  )('the median error on other %s calls is at most 15 %, and the p90 covers 85 %', (name) => {
+  )('the median error on other %s calls is at most 15 %, and the p90 estimate covers 85 % of them', (name) => {
     const covered: number[] = [];
     for (const stride of STRIDES) {
       const { learned, rest } = split(name, stride);
@@ -95,8 +97,12 @@ const MIXED_CJK_ERROR: Readonly<Record<string, number>> = {
   qwen3: 0.17,
 };
 
-describe.each(CORPUS.tokenizers)('after 150 mixed calls of one family, counted by %s', (tokenizer) => {
-  test.each(CLASSES)('the median error on other %s calls is bounded, and the p90 covers 85 %', (name) => {
+describe.each(
+  CORPUS.tokenizers,
+)('after learning from 150 mixed calls of one model family, with tokens counted by %s', (tokenizer) => {
+  test.each(
+    CLASSES,
+  )('the median error on other %s calls is bounded, and the p90 estimate covers 85 % of them', (name) => {
     const errors: number[] = [];
     const covered: number[] = [];
     for (const stride of STRIDES) {

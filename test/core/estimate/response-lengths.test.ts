@@ -45,7 +45,7 @@ function taught(answers: readonly number[]): ResponseLengths {
 }
 
 describe('the expected response length', () => {
-  it('matches its definition for any length generated so far', () => {
+  it('matches its reference formula for any number of tokens generated so far', () => {
     fc.assert(
       fc.property(fc.array(lengths, { maxLength: 60 }), lengths, (answers, seen) => {
         const plain = new PlainLengths();

@@ -34,7 +34,7 @@ function actualOf(vector: FeatureVector): number {
 }
 
 describe('token weights', () => {
-  test("converge to a linear tokenizer's within 10 % after 200 calls of any mix", () => {
+  test("converge to within 10 % of a linear tokenizer's weights after 200 calls of any mix", () => {
     fc.assert(
       fc.property(fc.array(vectors, { minLength: 200, maxLength: 200 }), (calls) => {
         const weights = new TokenWeights();
@@ -49,7 +49,7 @@ describe('token weights', () => {
   test.each([
     ['one class of text', [4_000, 0], 0.93],
     ['two equally weighted classes of text', [2_000, 1_760], 0.87],
-  ])('correct the error of a first call in proportion to their uncertainty (%s)', (_name, bytes, corrected) => {
+  ])('are each corrected in proportion to their uncertainty after the first call (%s)', (_name, bytes, corrected) => {
     const weights = new TokenWeights();
     // A variance of 0.4 in each weight against 0.03 between calls: 0.4 / 0.43, and 0.2 / 0.23.
     const vector = Float64Array.from([...bytes, 0, 0, 0, 0, 0, 0]);

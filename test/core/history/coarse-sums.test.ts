@@ -36,7 +36,7 @@ describe('coarsened totals', () => {
     );
   });
 
-  it('preserve namespace totals if there is room for one row each', () => {
+  it('preserve namespace totals if there is room for one row per namespace', () => {
     fc.assert(
       fc.property(sums, fc.integer({ min: 3, max: 100 }), (all, rows) => {
         const kept = coarsen(all, { rows, joinsHours: true });
@@ -45,7 +45,7 @@ describe('coarsened totals', () => {
     );
   });
 
-  it('drop sessions first, then hours, then models, and agents last', () => {
+  it('drop the session column first, then the hour, then the model, and the agent last', () => {
     const all = many(16, (at) => ({
       session: `s${at & 1}`,
       hourMs: START_MS + (at & 2) * HOUR_MS,
@@ -78,7 +78,7 @@ describe('coarsened totals', () => {
     ]);
   });
 
-  it('are unaffected in one namespace when another floods names and amounts', () => {
+  it('are unaffected in one namespace when another namespace reports a flood of names and amounts', () => {
     const own = many(10, (at) => ({ session: `s${at}` }));
     const flood = many(500, (at) => ({ namespace: 'flood', agent: `a${at}`, spendMicros: 10 ** 9 }));
     const kept = coarsen([...flood, ...own], { rows: 20, joinsHours: false });

@@ -7,7 +7,7 @@ it('equal values produce equal columns, regardless of order or missing values', 
   );
 });
 
-it('long tags displace only later tags', () => {
+it('tags that exceed the column size displace only later tags, never labels', () => {
   const long = '"'.repeat(256);
   const { labels, tags } = toColumns({ 'tag:a': long, 'tag:b': long, 'label:team': 'sales' });
   expect([valueIn(tags, 'tag:a'), valueIn(tags, 'tag:b'), valueIn(labels, 'label:team')]).toEqual([

@@ -13,7 +13,7 @@ import {
   sumOf,
 } from '../../lib/history/sums.ts';
 
-it('below capacity, each hour and combination of names has one row with its total', () => {
+it('below the row limit, each hour and combination of names has one row with its total', () => {
   fc.assert(
     fc.property(fc.array(anySum), (all) => {
       const sums = new HourSums();
@@ -25,7 +25,7 @@ it('below capacity, each hour and combination of names has one row with its tota
   );
 });
 
-it('at capacity, no amount is lost or moved to another hour, namespace or label', () => {
+it('at the row limit, no amount is lost or moved to another hour, namespace or label', () => {
   fc.assert(
     fc.property(fc.array(anySum, { minLength: 30, maxLength: 200 }), (all) => {
       const sums = new HourSums(4);
@@ -56,7 +56,7 @@ it('a flood of tags drops the tags but keeps team and user', () => {
   expect(sorted(answerOf(rows, query))).toEqual(sorted(answerOf(flood, query)));
 });
 
-it('a call counts in its own hour, even right after an identical call', () => {
+it('a call is counted in the hour in which it occurred, even right after an identical call', () => {
   const sums = new HourSums();
   for (const ms of [0, HOUR_MS - 1, HOUR_MS]) sums.at(sumOf(), START_MS + ms).calls += 1;
   expect(sums.drain().map(({ hourMs, calls }) => [hourMs - START_MS, calls])).toEqual([

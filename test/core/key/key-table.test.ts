@@ -219,7 +219,7 @@ function expectSwept(world: KeyWorld, rule: LimitRule, open: ReadonlySet<BucketI
 }
 
 describe('a key table', () => {
-  it.each(RULES)("never loosens a key's limit when its bucket moves: $limit", (rule) => {
+  it.each(RULES)("never loosens a key's limit when the key moves to another bucket: $limit", (rule) => {
     fc.assert(
       fc.property(anyBounds, fc.array(anyStep, { maxLength: 120 }), (bounds, steps) =>
         expectNoKeyLaxer(rule, bounds, steps),
@@ -320,7 +320,7 @@ describe('a key table', () => {
     });
   });
 
-  it('returns slots to a key that left an overflow gauge as the calls in that gauge end', () => {
+  it("returns concurrency slots to a key that left the overflow bucket as that bucket's calls end", () => {
     const shape = { capacity: 4, limit: 0, windowMs: 0 };
     const gauge = createRule({ limit: 'running', unit: 'Concurrency', shape, per: ['user'] });
     const { keys, buckets } = new KeyWorld({ maxBuckets: 1, maxKeysPerAgent: 1 });
@@ -363,7 +363,7 @@ describe('a key table', () => {
     expect([world.keys.sizeOf('claimed'), world.keys.sizeOf('trusted')]).toEqual([5, 0]);
   });
 
-  it('gives a verified user that floods model names a separate overflow bucket', () => {
+  it('uses a separate overflow bucket for a verified user who sends a flood of model names', () => {
     const world = new KeyWorld({ maxBuckets: 1_000, maxKeysPerAgent: 1_000 });
     const modelOf = (user: string, n: number) => createCall({ user, userVerified: true, model: `m${n}` });
     for (let n = 0; n < 500; n++) world.keys.rowOf(BY_MODEL, modelOf('mallory', n), 0);
@@ -376,7 +376,7 @@ describe('a key table', () => {
     ]);
   });
 
-  it('puts verified users in a shared bucket when full, without loosening their limits', () => {
+  it('puts verified users in a shared bucket when the table is full, without loosening their limits', () => {
     const world = new KeyWorld({ maxBuckets: 5, maxKeysPerAgent: 5 });
     const proven = (n: number) => createCall({ user: `u${n}`, userVerified: true });
     for (let n = 0; n < 5; n++) expect(world.take(BY_USER, proven(n), 12, 0)).toBeDefined();

@@ -40,7 +40,7 @@ describe('the estimate of a job', () => {
     expect(toEstimate(partsOf(...rules))[AT]).toBe(expected);
   });
 
-  it('is the full cost of a batch that fits a smaller budget only through a top-up', () => {
+  it("is the batch's full cost even if the batch fits the budget only because of a top-up", () => {
     const parts = partsOf(learned(200)).map((part) => ({
       ...part,
       cost: COST.with(KNOWN_LEARNED + AT, 300),

@@ -113,19 +113,19 @@ function assertBooks(
 }
 
 describe('the invariant used = calls + write-offs', () => {
-  it('holds with no write-offs after handovers and disconnections', () => {
+  it('is satisfied with no write-offs after handovers and disconnections', () => {
     assertBooks(GRACEFUL, (books, story) =>
       expect(books, story).toMatchObject({ unexplained: 0, writtenOff: 0 }),
     );
   });
 
-  it('holds exactly after owner crashes', () => {
+  it('is satisfied exactly after owner crashes', () => {
     assertBooks({ ...GRACEFUL, ...CRASHES }, (books, story) =>
       expect(books, story).toMatchObject({ unexplained: 0 }),
     );
   });
 
-  it('holds as an upper bound after sidecars die, since they may have spent the written-off units', () => {
+  it('is an upper bound after sidecars die, since they may have spent the written-off units', () => {
     assertBooks({ ...GRACEFUL, ...CRASHES, ...DEATHS }, ({ used, metered, unexplained }, story) => {
       expect(unexplained, story).toBeLessThanOrEqual(0);
       expect(used, story).toBeGreaterThanOrEqual(metered);
@@ -169,7 +169,7 @@ it.each([
   expect(world.lost.toSorted((a, b) => b.units - a.units)[0]?.cause).toBe(cause);
 });
 
-it('the reservation of a call whose sidecar stays disconnected is written off when it expires', () => {
+it("a call's reservation is written off on expiry if its sidecar stays disconnected", () => {
   const world = new SharedWorld({ seed: 1, rule: createBudget(1_000), sidecars: 1 });
   world.run(1_000);
   world.call(0, { units: 400, used: 0, lastsMs: 20 * MINUTE_MS });
@@ -181,7 +181,7 @@ it('the reservation of a call whose sidecar stays disconnected is written off wh
   expect(booksOf(world)).toMatchObject([{ used: 400, writtenOff: 400 }]);
 });
 
-describe('a restore', () => {
+describe('a restore from backup', () => {
   /**
    * Restores a one-minute-old backup with a spent percentage of 1, while the first `cutOff` sidecars are disconnected.
    */
@@ -198,7 +198,7 @@ describe('a restore', () => {
     return fleet;
   }
 
-  it('writes off the stated percentage, both while its margin is set aside and afterwards', () => {
+  it('reports the same write-off percentage during and after the time when the safety margin is set aside', () => {
     const { world, rest } = restoreFleet(20_000e6, 0);
     const expected = [
       { writtenOff: 200e6, unexplained: 0 },
@@ -211,7 +211,7 @@ describe('a restore', () => {
     expect(world.run(5_000).find(({ used }) => used > 1e9)?.reason).toBe('');
   });
 
-  it('keeps its margin for a disconnected sidecar, whose share has grown since the backup', () => {
+  it('keeps a safety margin for a disconnected sidecar whose share has grown since the backup', () => {
     const { world, rule } = restoreFleet(400e6, 1);
     world.run(5 * MINUTE_MS);
     for (const at of [0, 1]) world.keepCalling(at, 10, () => ({ user: 'ann', units: 1e6 }));

@@ -47,7 +47,7 @@ describe('with all clusters connected', () => {
     ['everywhere', [range(0, CLUSTERS)]],
     ['in one cluster', [range(0, 1)]],
     ['first in 49 clusters, then in the last', [range(1, CLUSTERS), range(0, 1)]],
-  ])('99 percent of a budget is used and the hub shows the spend, with demand %s', (_, phases) => {
+  ])('99 percent of a budget is used, and the hub reports that spend, when demand is %s', (_, phases) => {
     const world = new HubWorld({ seed: 1, rule: budgetOf({}), clusters: CLUSTERS });
     for (const clusters of phases) {
       const stop = demand(world, clusters, 250 / clusters.length);
@@ -61,7 +61,7 @@ describe('with all clusters connected', () => {
     expect(shown).toEqual(world.clusters.map(({ calls }) => usedBy(calls)));
   });
 
-  it('no call waits for the hub once chunks have grown to the demand', () => {
+  it("no call waits for the hub once the clusters' leases have grown to match demand", () => {
     const world = new HubWorld({ seed: 2, rule: budgetOf({}), clusters: CLUSTERS });
     demand(world, range(0, CLUSTERS), 2);
     world.run(12_000);
@@ -74,7 +74,7 @@ describe('with all clusters connected', () => {
 });
 
 describe('a partitioned cluster', () => {
-  it('spends its leased chunk without waiting, and never exceeds it', () => {
+  it('spends its lease without waiting, and never exceeds the lease', () => {
     const world = new HubWorld({ seed: 3, rule: budgetOf({ limit: 1_000 * CALL }), clusters: 2 });
     const stop = demand(world, [0], 10);
     world.run(20_000);
@@ -90,7 +90,7 @@ describe('a partitioned cluster', () => {
     expect(calls.at(-1)?.reason).toBe('OWNER_MISSING');
   });
 
-  it('leases at most an hour of its usage, or five calls', () => {
+  it('has leased at most one hour of its usage, or the cost of five calls', () => {
     const world = new HubWorld({ seed: 4, rule: budgetOf({ period: 'Month' }), clusters: 2 });
     demand(world, [0], 0.05);
     world.run(10 * 60_000);

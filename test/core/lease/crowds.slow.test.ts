@@ -20,7 +20,7 @@ it.each([
   expect(reportsPerS).toBeLessThan(2.7);
 });
 
-it('a hundred sidecars that hold calls do not release them in waves', () => {
+it('a hundred sidecars do not release their held calls in synchronized bursts', () => {
   const world = new SharedWorld({
     seed: 4,
     rule: createRate(300, 1_000, { maxWaitMs: 2_000 }),

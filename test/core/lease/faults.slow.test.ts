@@ -48,7 +48,7 @@ it.each(
     }
 });
 
-describe("a missing sidecar's allowance stays set aside", () => {
+describe("a missing sidecar's fallback allowance stays set aside", () => {
   /** Two sidecars have used one key equally, and sidecar 1 has been disconnected since before the takeover. */
   function takeOver(): { world: SharedWorld; pause: (isPaused: boolean) => void } {
     const tuning = { owner: () => OWNER_TUNING, sidecar: () => ({ ...SIDECAR_TUNING, unusedMs: 20_000 }) };
@@ -70,7 +70,7 @@ describe("a missing sidecar's allowance stays set aside", () => {
     expect(excessOf(RATE, world.calls)).toBe(0);
   }
 
-  it('when another sidecar restarts, and reports its allowance again', () => {
+  it('when another sidecar restarts and reports its own allowance again', () => {
     const { world } = takeOver();
     world.restart(0);
     expectWithinLimit(world);
@@ -95,7 +95,7 @@ function burst(world: SharedWorld, at: number, calls: number, ms: number): void 
 
 it.each([
   50, 200,
-])('a lost lease of %i units is not spent again after its sidecar has refilled its allowance', (units) => {
+])("a lease of %i units whose reply was lost is not spent again after the sidecar's fallback allowance has refilled", (units) => {
   const world = new SharedWorld({ seed: 1, rule: RATE, sidecars: 2 });
   for (const at of [0, 1, 0, 1]) burst(world, at, 1, 1_000);
   world.run(30_000);
@@ -114,7 +114,7 @@ it.each([
 
 it.each([
   800, 1_600,
-])("a share shrinks with its allowance, so a new owner's assumption is safe (shrunk %i ms before the change)", (ms) => {
+])("a share shrinks with the sidecar's fallback allowance, so a new owner does not over-allocate (shrunk %i ms before the owner change)", (ms) => {
   const world = new SharedWorld({ seed: 1, rule: RATE, sidecars: 2 });
   for (let round = 0; round < 10; round++) {
     world.call(0);
@@ -136,7 +136,7 @@ it.each([
 // accumulate.
 it.each([
   1, 2, 3,
-])('calls larger than an allowance exceed a rate by at most one call per sidecar (seed %i)', (seed) => {
+])('calls larger than the fallback allowance exceed a rate by at most one call per sidecar (seed %i)', (seed) => {
   const [sidecars, units] = [5, 200];
   const rule = createRate(300, MINUTE_MS, { failureMode: 'Closed' });
   const world = new SharedWorld({ seed, rule, sidecars });

@@ -14,7 +14,7 @@ const slot = createRule({
 
 it.each([
   5_000, 29_000,
-])('a reserve request gets a reply when its hold ends, even if the owner changes after %d ms', (afterMs) => {
+])('a held reserve request gets a reply when the hold ends, even if the owner changes after %d ms', (afterMs) => {
   const world = new OneSidecar([slot]);
   world.ask(slot, { Concurrency: 1 });
   world.pass(50);

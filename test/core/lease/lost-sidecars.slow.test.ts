@@ -70,7 +70,7 @@ describe('the write-off for a lost sidecar is at most an hour of its usage or fi
     expect(lose(world)).toBeLessThanOrEqual(360);
   });
 
-  it('except with large shares, where it is at least an eighth of the budget', () => {
+  it('except with budgetShares set to large, where the write-off is at least an eighth of the budget', () => {
     const world = connect({ budgetShares: 'large' });
     callEvery(world, 3_333, 6);
     world.run(20_000);
@@ -78,7 +78,7 @@ describe('the write-off for a lost sidecar is at most an hour of its usage or fi
   });
 });
 
-describe('a steadily busy sidecar survives half an hour without an owner', () => {
+describe('a steadily busy sidecar keeps allowing calls for half an hour without an owner', () => {
   it.each([
     ['one call every 2 s, for a minute', 2_000, MINUTE_MS, false],
     ['one call every 10 s, for five minutes', 10_000, 5 * MINUTE_MS, false],
@@ -101,7 +101,7 @@ describe('a steadily busy sidecar survives half an hour without an owner', () =>
   });
 });
 
-it('a large share that was saved can be spent without an owner, and the rest returns to the budget', () => {
+it('a sidecar can spend a large saved share while the owner is down, and the unspent part returns to the budget', () => {
   const rule = createBudget(4_000);
   const world = new SharedWorld({ seed: 1, rule, sidecars: 1, owner: { budgetShares: 'large' } });
   world.run(1_000);
@@ -147,7 +147,7 @@ describe('a write-off', () => {
     expect(world.lost[0]?.units).toBe(1_000 - allowedOf(world.calls).length);
   });
 
-  it('is recorded once for a sidecar that has reported to the next owner', () => {
+  it('is recorded only once when a sidecar is lost after an owner change', () => {
     const world = useBudget();
     world.killOwner();
     world.startOwner();
@@ -156,7 +156,7 @@ describe('a write-off', () => {
     expect(world.lost.filter(({ cause }) => cause === 'sidecar-lost')).toHaveLength(1);
   });
 
-  it('covers only the part of a share that the next process does not resume', () => {
+  it('covers only the part of a share that the restarted sidecar does not resume', () => {
     const world = useBudget();
     world.run(40_000);
     const held = world.sidecars[0]?.shares.all[0]?.levelAt(world.nowMs) ?? 0;

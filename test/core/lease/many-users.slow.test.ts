@@ -78,13 +78,13 @@ it(`each of ${USERS} daily users has a separate hourly limit and daily budget`, 
   expect(call(0, 1)).toEqual([expect.not.stringContaining('Others share')]);
 });
 
-it('tracks 1,000 users separately when other shards use all capacity, then reports bucket sharing', () => {
+it('tracks 1,000 users separately even when other shards use all key capacity, and reports a shared bucket for later users', () => {
   const { call, callAll } = createOwner([HOUR, DAY], Number.POSITIVE_INFINITY);
   callAll(1_000, 0);
   expect(call(1_000, 2)).toEqual([expect.stringContaining('Others share this limit')]);
 });
 
-it("charges a sidecar's possible spending to all buckets using little memory", () => {
+it('uses little memory to charge every bucket for what a sidecar may have spent', () => {
   const rule = createRate(3, 24 * HOUR_MS, PER_USER);
   const { call, callAll } = createOwner([rule]);
   callAll(15_000, 2_000);

@@ -33,7 +33,7 @@ function useOnce(world: SharedWorld, at: number): void {
   world.run(10_000);
 }
 
-describe('without an owner', () => {
+describe('while the owner is unavailable', () => {
   it.each([
     'Share',
     'Closed',
@@ -86,7 +86,7 @@ describe('without an owner', () => {
     expect(burst(world, 0, 5)).toBe(0);
   });
 
-  it('a call waits up to its maxWait for the allowance to refill', () => {
+  it('a call waits up to its maxWait for the fallback allowance to refill', () => {
     const world = connect(createRate(4, 1_000, { maxWaitMs: 2_500, failureMode: 'Closed' }));
     world.killOwner();
     world.run(MINUTE_MS);
@@ -111,7 +111,7 @@ describe('without an owner', () => {
     expect(burst(world, 0, 500)).toBe(399);
   });
 
-  it('a small allowance does not trigger a warning that the limit is nearly exhausted', () => {
+  it('a small fallback allowance does not trigger a warning that the limit is nearly exhausted', () => {
     const world = connect(createRate(600, MINUTE_MS, { warnAt: [50] }));
     world.killOwner();
     world.run(MINUTE_MS);
@@ -140,14 +140,14 @@ describe('without an owner', () => {
 });
 
 describe('the owner', () => {
-  it("reserves a disconnected sidecar's equal allowance, even for a key that it has never seen", () => {
+  it("sets aside a disconnected sidecar's equal fallback allowance, even for a previously unseen key", () => {
     const world = connect(createRate(400, HOUR_MS, { per: ['user'], failureMode: 'Closed' }));
     world.cutOff(0);
     world.run(2 * HOUR_MS);
     expect([0, 1].map((at) => burst(world, at, 400, { user: 'new' }))).toEqual([100, 300]);
   });
 
-  it("charges a sidecar's spending on more keys than fit in a report, and no other keys", () => {
+  it('charges only the keys that a sidecar used, even if there are more than fit in one report', () => {
     const world = connect(createRate(40, HOUR_MS, { per: ['user'], failureMode: 'Closed' }));
     world.killOwner();
     world.run(2 * HOUR_MS);
@@ -157,7 +157,7 @@ describe('the owner', () => {
     expect(['u0', 'u349', 'other'].map((user) => burst(world, 1, 40, { user }))).toEqual([30, 30, 40]);
   });
 
-  it('reclaims an allowance from a sidecar even if its 101st user always has an open call', () => {
+  it("reclaims a sidecar's fallback allowance even if the sidecar's 101st user always has an open call", () => {
     const world = connect(createRate(400, MINUTE_MS, { per: ['user'] }));
     world.killOwner();
     world.run(2 * MINUTE_MS);
@@ -169,7 +169,7 @@ describe('the owner', () => {
     expect(burst(world, 1, 400, { user: 'other' })).toBeGreaterThanOrEqual(400);
   });
 
-  it('hands over the usage of a rate that has a reserved allowance', () => {
+  it("hands over a rate's usage while a disconnected sidecar's allowance is set aside", () => {
     const rule = createRate(300, MINUTE_MS);
     const world = connect(rule);
     world.cutOff(0);
@@ -189,14 +189,14 @@ describe('the owner', () => {
     expect(allowedOf(world.run(100_000)).length).toBeGreaterThan(70);
   });
 
-  it('sets aside no more of a slow limit than a disconnected sidecar can have refilled', () => {
+  it('sets aside only as much of a slow-refilling limit as a disconnected sidecar can have refilled', () => {
     const world = connect(createRate(300, 30 * DAY_MS));
     world.cutOff(0);
     world.run(MINUTE_MS);
     expect(burst(world, 1, 400)).toBe(300);
   });
 
-  it("redistributes a sidecar's allowance as soon as it is known to be dead", () => {
+  it("redistributes a sidecar's allowance as soon as the sidecar is known to be dead", () => {
     const world = connect(createRate(40, 1_000));
     world.keepCalling(0, 100);
     world.run(10_000);
@@ -210,7 +210,7 @@ describe('the owner', () => {
 });
 
 describe('a new owner', () => {
-  it('reserves the full allowance of a sidecar indefinitely until it reports', () => {
+  it("sets aside a sidecar's full allowance until that sidecar reports, however long that takes", () => {
     const rule = createRate(40, 1_000);
     const world = connect(rule, 5);
     world.keepCalling(0, 60);
@@ -235,7 +235,7 @@ describe('a new owner', () => {
     expect(allowedOf(world.run(5_000)).length).toBeGreaterThan(190);
   });
 
-  it('serves new sidecars under a lightly used slow rate when all earlier ones are missing', () => {
+  it('serves new sidecars under a lightly used hourly rate when all earlier sidecars are missing', () => {
     const world = connect(createRate(10_000, HOUR_MS));
     for (const at of [0, 1]) useOnce(world, at);
     world.killOwner();
@@ -283,7 +283,7 @@ describe('a new owner', () => {
   });
 });
 
-describe('a sidecar that is killed and restarts without an owner', () => {
+describe('a sidecar that is killed and restarts while the owner is down', () => {
   it.each([
     ['a budget', createBudget(1_601), 400],
     ['a slow rate', createRate(1_600, DAY_MS, { failureMode: 'Closed' }), 400],

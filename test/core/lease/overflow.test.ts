@@ -6,7 +6,7 @@ import { SharedWorld } from './shared-world.ts';
 it.each([
   ['budget', createBudget(1_000, { per: ['user'] })],
   ['rate', createRate(1_000, 24 * HOUR_MS, { per: ['user'] })],
-])("keys that share the owner's overflow bucket of a %s affect each other only by actual usage", (_, rule) => {
+])("keys that share the owner's overflow bucket for a %s affect each other only through actual usage", (_, rule) => {
   const saved = Array.from({ length: 2_048 }, (_, at) => ({
     ...({ ruleId: rule.id, kind: 'key', key: ['claimed', '', `early-${at}`], payer: 'other' } as const),
     used: 500,

@@ -72,7 +72,7 @@ describe('a shared budget', () => {
     return world;
   }
 
-  it('gives each key exactly its own amount, even from shares, and denials show it', () => {
+  it('gives each key exactly its own amount, even when spent from shares, and denials show that amount', () => {
     const world = new SharedWorld({ seed: 1, rule: withOverrides(budget, [RESEARCH, 8_000]), sidecars: 3 });
     const calls = press(world, 40_000, 12, 20);
     expect([allowedBy(calls, 'research'), allowedBy(calls, 'sales')]).toEqual([8_000, 2_000]);
@@ -112,7 +112,7 @@ describe('a shared budget', () => {
   it.each([
     ['before', 0, 1_910],
     ['after', 6_000, 1_900],
-  ])("a sidecar that restarts without an owner %s an override's `until` keeps its share only while the override lasts", (_, ms, spent) => {
+  ])("a sidecar that restarts during an owner outage, %s an override's expiry, keeps its share only while the override lasts", (_, ms, spent) => {
     const world = spend(UNTIL_MS);
     world.stopOwner();
     world.run(ms);
@@ -181,7 +181,7 @@ describe.each(Object.entries(FAULTS))('when %s while an override expires', (_, [
   });
 });
 
-it("a disconnected sidecar's share of a much higher override rate does not block others after the override expires", () => {
+it("after an override with a much higher rate expires, a disconnected sidecar's share of that rate does not block other sidecars", () => {
   const rate = createRate(10, 1_000, { per, failureMode: 'Closed' });
   const world = new SharedWorld({
     seed: 1,

@@ -48,7 +48,7 @@ describe.each([
       expect(Math.abs((result.got[at] ?? 0) - WEIGHTS[priority] / 31)).toBeLessThan(0.03);
   });
 
-  it("a user with ten times another's demand gets at most 1.05 times its fair half", () => {
+  it("a user with ten times another user's demand gets at most 52.5 percent of the limit", () => {
     expect(got(100, [{ wants: 6 }, { wants: 0.6 }]).got[0]).toBeLessThanOrEqual(0.525);
   });
 
@@ -72,7 +72,7 @@ it('a thousand agents on 200 sidecars that start in the same second and send a d
   expect(allowedOf(calls)).toHaveLength(1_000);
 });
 
-describe('for fairness, a sidecar is counted', () => {
+describe("when the owner measures fairness, a sidecar's usage is counted", () => {
   /** Each argument gives the units that a sidecar received and the verified users that it served. */
   const countedOf = (...sidecars: readonly (readonly [units: number, ...users: string[]])[]): number[] => {
     const parties = new Parties({
@@ -85,16 +85,16 @@ describe('for fairness, a sidecar is counted', () => {
     return sidecars.map((_, at) => Math.round(parties.countedUnits(`${at}`, 0)));
   };
 
-  it('individually if all sidecars share one party or each has its own', () => {
+  it('individually if the sidecars all serve the same party or all serve different parties', () => {
     expect(countedOf([400, 'a'], [100, 'a'])).toEqual([400, 100]);
     expect(countedOf([400, 'a'], [100, 'b'])).toEqual([400, 100]);
   });
 
-  it("with its party, unless it received far less than the party's busy sidecars", () => {
+  it('together with other sidecars of the same party, unless it received far less than the busy ones', () => {
     expect(countedOf([400, 'a'], [390, 'a'], [10, 'a'], [800, 'b'])).toEqual([800, 800, 0, 800]);
   });
 
-  it('by its agent if it serves several users', () => {
+  it('under its agent if the sidecar serves several users', () => {
     expect(countedOf([400, 'a', 'b'], [400, 'c', 'd'], [800, 'a'])).toEqual([800, 800, 800]);
   });
 });
@@ -111,7 +111,7 @@ describe('shares are recalled', () => {
   });
 });
 
-it("an owner caps a sidecar's priority at the highest that policies grant in its namespace, and accepts any lower one", () => {
+it("an owner caps a sidecar's priority at the highest priority granted in the sidecar's namespace, and accepts any lower priority", () => {
   const believed = new CappedPriority([
     { namespace: 'team', selector: [], namespaceSelector: [], priority: 'High' },
   ]);

@@ -62,7 +62,7 @@ describe('a new sidecar at a new owner, before old sidecars have reported', () =
     expect(Math.max(...waitsOf(calls))).toBeLessThan(2_000);
   });
 
-  it('cannot exceed a saturated limit, is denied by it, and waits at most 15 s', () => {
+  it('cannot exceed a saturated limit, is denied by that limit, and waits at most 15 s', () => {
     const calls = reinstall({ backMs: 20_000, perS: 4 });
     expect(excessOf(RULE, calls)).toBe(0);
     const reasons = calls.filter(({ sidecar }) => sidecar === NEW).map(({ reason }) => reason);

@@ -59,7 +59,7 @@ function excessOf(
 /** Four seeds that `make explore` varies, and three regression seeds. */
 const seeds = [...fc.sample(fc.integer({ min: 100, max: 1e6 }), 4), 15, 21, 27];
 
-describe('a rate that sidecars reserve', () => {
+describe('a shared rate enforced through reserve requests', () => {
   it.each(seeds)('is well utilized and never exceeded under network faults (seed %i)', (seed) => {
     const world = run({ seed }, 30_000);
     expect(excessOf(calls.shape, world.calls)).toBeLessThan(1e-6);
@@ -84,7 +84,7 @@ describe('a rate that sidecars reserve', () => {
   });
 });
 
-describe('slots that sidecars reserve', () => {
+describe('concurrency slots granted through reserve requests', () => {
   it.each(seeds)('never exceed the maximum, even when owners crash (seed %i)', (seed) => {
     const world = run({ seed, rules: [slots], crashEveryMs: 15_000, callsPerS: 60 }, 60_000);
     const changes = world.calls.flatMap(({ atMs, endedMs = Number.POSITIVE_INFINITY }) => [
@@ -115,10 +115,10 @@ describe('a slot', () => {
   });
 });
 
-describe('a budget that sidecars reserve', () => {
+describe('a shared budget enforced through reserve requests', () => {
   it.each(
     seeds,
-  )('is never overspent, and a crash costs one save step plus open reservations (seed %i)', (seed) => {
+  )('is never overspent, and a crash loses at most one save step plus open reservations (seed %i)', (seed) => {
     const world = run({ seed, rules: [budget], crashEveryMs: 12_000, callsPerS: 150 }, 60_000);
     const used = world.calls.reduce((sum, call) => sum + call.used, 0);
     expect(used).toBeLessThanOrEqual(budget.shape.capacity);

@@ -70,7 +70,7 @@ it('a grant is persisted even while a refund is lowering the saved usage', () =>
   expect([...world.used.values()][0]).toBeGreaterThanOrEqual(5_003);
 });
 
-it('refunds stay in a share while its owner is down, so they are not written off', () => {
+it("refunds stay in the sidecar's share while the owner is down, so they are not written off", () => {
   const world = new SharedWorld({
     seed: 1,
     rule: createBudget(20_000e6),
@@ -129,7 +129,7 @@ describe('a call that started before midnight', () => {
   });
 });
 
-describe('a call that spans a restore is refunded only what it was charged', () => {
+describe('a call that is running during a restore is refunded only as much as it was charged', () => {
   it.each([
     ['for a key that is newer than the backup', 5, 1_000],
     ['for a budget that the restore has exhausted', 100, 0],

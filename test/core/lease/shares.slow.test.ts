@@ -35,13 +35,13 @@ describe.each([
   });
 });
 
-it('under a limit of 40 calls a second, a sidecar demanding 180 gets all that three sidecars demanding 7 leave unused', () => {
+it('under a limit of 40 calls a second, a sidecar that demands 180 gets all capacity left by three sidecars that demand 7', () => {
   const { used, unfair } = measureConnected(RATES['40 calls/s'], [4.5, 0.175, 0.175, 0.175], 1);
   expect(used).toBeGreaterThan(0.98);
   expect(unfair).toBeLessThan(0.02);
 });
 
-it('shares a bucket whose fill time is not a whole number of milliseconds', () => {
+it('sidecars can share a bucket whose fill time is not a whole number of milliseconds', () => {
   const rule = createRule({ shape: { capacity: 10, limit: 3, windowMs: 1_000 } });
   const { over, used } = measureConnected({ rule, cost: () => 1 }, evenly(3, 3), 1);
   expect(over).toBe(0);
@@ -56,7 +56,7 @@ it('idle sidecars report every 10 s, even under a per-second limit', () => {
   expect(world.reports - before).toBeLessThanOrEqual(2 * 50);
 });
 
-it('no call is denied under a budget before it is nearly used up', () => {
+it('a budget denies no call until it is nearly exhausted', () => {
   const { over, left, leftAtDenial } = measureBudget(dollars(50), 3, 1);
   expect(over).toBe(0);
   expect(left).toBeLessThan(0.3);

@@ -35,7 +35,11 @@ describe('under a lightly used limit', () => {
     { max: 40, sidecars: 1, perS: 3 },
     { max: 40, sidecars: 4, perS: 1 },
     { max: 400, sidecars: 3, perS: 30 },
-  ])('99 % of the calls pass immediately through an outage and a takeover: %j', ({ max, sidecars, perS }) => {
+  ])('99 % of the calls are allowed immediately during an outage and a takeover: %j', ({
+    max,
+    sidecars,
+    perS,
+  }) => {
     const world = connect(createSlots(max), sidecars);
     world.call(0, LONG);
     for (let at = 0; at < sidecars; at++) world.keepCalling(at, perS, () => ({ lastsMs: 500 }));
@@ -49,7 +53,7 @@ describe('under a lightly used limit', () => {
     expect(atOnce.length / calls.length).toBeGreaterThanOrEqual(0.99);
   });
 
-  it('a sidecar idle for an hour still has slots in an outage, alongside a busy one', () => {
+  it('a sidecar that was idle for an hour still has slots in an outage, even if another sidecar is busy', () => {
     const world = connect(createSlots(40));
     world.keepCalling(1, 0.05);
     world.run(HOUR_MS);
@@ -58,7 +62,7 @@ describe('under a lightly used limit', () => {
     expect(fill(world, 0, 8, { ms: 0 })).toBe(8);
   });
 
-  it('a call waits for a free slot when its share is in use, even in an outage', () => {
+  it("a call waits for a free slot when all of the sidecar's slots are in use, even in an outage", () => {
     const world = connect(createSlots(4));
     world.killOwner();
     world.run(5_000);
@@ -117,7 +121,7 @@ describe('idle slots', () => {
 });
 
 describe('the slots of a partitioned sidecar', () => {
-  it('are the only slots that each new owner reserves, until the sidecar is declared dead', () => {
+  it('are the only slots that each new owner sets aside, and are released when the sidecar is declared dead', () => {
     const world = connect(createSlots(40));
     world.cutOff(0);
     for (let owners = 0; owners < 2; owners++) {
@@ -167,7 +171,7 @@ describe('after a policy edit', () => {
   it.each([
     ['has the new policy', [0, 1]],
     ['does not have the new policy yet', [1]],
-  ])('a lower max blocks new calls until enough running calls end, at a sidecar that %s', (_, followers) => {
+  ])('a lower max blocks new calls at a sidecar that %s until enough running calls end', (_, followers) => {
     const world = connect(createSlots(40));
     for (let call = 0; call < 12; call++) world.call(1, { lastsMs: 10_000 });
     world.run(1_000);
@@ -178,7 +182,7 @@ describe('after a policy edit', () => {
     expect(fill(world, 0, 10)).toBe(6);
   });
 
-  it('a max of 1 still counts the call running on a leased slot', () => {
+  it('a max lowered to 1 still counts a call that is running on a leased slot', () => {
     const world = connect(createSlots(40));
     world.call(0, { lastsMs: 8_000 });
     world.edit(createSlots(1), [0, 1]);
@@ -187,7 +191,7 @@ describe('after a policy edit', () => {
     expect(fill(world, 1, 3)).toBe(1);
   });
 
-  it('failureMode Open lets a sidecar without an owner use the full limit, counting its calls on leased slots', () => {
+  it('failureMode Open lets a sidecar use the full limit during an owner outage, including calls on leased slots', () => {
     const world = connect(createSlots(10));
     fill(world, 0, 2);
     world.edit(createSlots(10, { failureMode: 'Open' }), [0, 1]);
@@ -232,7 +236,7 @@ it('pod churn leaks no slots across owner changes', () => {
   expect(fill(world, 0, 50)).toBe(40);
 });
 
-it('keys that do not fit in a report are reserved at the owner, and get shares once others are idle', () => {
+it('keys that do not fit in a report use reserve requests, and get shares once other keys are idle', () => {
   const world = connect(createSlots(4, { per: ['user'] }), 1);
   for (let user = 0; user < 200; user++) world.call(0, { user: `user-${user}` });
   expect(allowedOf(world.run(3 * MINUTE_MS))).toHaveLength(200);

@@ -39,7 +39,7 @@ it('the limit is enforced through message loss and crashes, and is usable afterw
   expect((world.reports - reports) / 3 / CROWD.length).toBeLessThan(6);
 });
 
-it("many sidecars can use all of a slow rate except one minute's refill", () => {
+it('many sidecars together can use a slow-refilling rate fully, except for one minute of refill', () => {
   const { world } = createCrowd(createRate(2_000, HOUR_MS));
   world.run(1_500);
   expect(allowedOf(world.calls).length).toBeGreaterThan(1_950);

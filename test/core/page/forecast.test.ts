@@ -69,7 +69,7 @@ it('makes no forecast before three full days, excluding the first day of usage',
   expect(forecastRest(daysOf(0, 1, 90, 90, 90), coming)?.mid).toEqual([expect.closeTo(90, -1)]);
 });
 
-it('samples comparable days, prorates today, and is deterministic', () => {
+it('the forecast samples comparable days, prorates the current day, and is deterministic', () => {
   const past = Array.from({ length: 30 }, (_, at) => ({
     isWeekend: at % 7 > 4,
     spent: at % 7 > 4 ? 0 : 1_000,

@@ -192,7 +192,7 @@ describe('no agent is shown as blocked', () => {
     });
   });
 
-  it('by a stop on a tool, which is still listed so that it can be lifted', () => {
+  it('by a stop on a tool, but the stop is still listed so that it can be lifted', () => {
     const { blocked, headline } = look({
       ...denied({ reason: 'STOPPED' }),
       stops: [stopOf({ tool: 'Bash' })],
@@ -201,7 +201,7 @@ describe('no agent is shown as blocked', () => {
   });
 });
 
-it("a denial persists after an insufficient top-up, another agent's top-up, or a forbidden tool call", () => {
+it("an agent is still shown as blocked after an insufficient top-up, another agent's top-up, or a forbidden tool call", () => {
   const decisions = [denialOf({ reason: 'TOOL_RESTRICTED' }), denialOf()];
   const limits = [budgetOf('y', '30.00', { extra: '30.00' }), budgetOf('x', '0.60', { extra: '0.50' })];
   expect(look({ agents: [agentOf('x', { decisions })], limits }).headline.blocked).toBe(1);
@@ -235,7 +235,7 @@ it("shows a policy's stop as one line, however many parts it has", () => {
   ]);
 });
 
-it('agents that share a budget all wait for its approval request', () => {
+it('agents that share a budget all wait for the same approval request', () => {
   const decisions = [
     denialOf({ reason: 'APPROVAL_PENDING', detail: 'the approval request ab12. After a yes' }),
   ];
@@ -271,7 +271,7 @@ describe('the projected exhaustion time', () => {
     expect(look({ limits }).next).toMatchObject({ name: 'x' });
   });
 
-  it("labels a run's budget with the name of the run's agent", () => {
+  it("is labelled with the agent's name for a run's budget", () => {
     const limits = [spending(1, '', { key: { pod: 'vm:pid-7' } })];
     const { next, scene } = look({ limits, pod: 'vm:pid-7', agents: [agentOf('x')] });
     expect([next?.name, scene.limitsOf('a', 'x').length]).toEqual(['x', 1]);
@@ -334,7 +334,7 @@ it('formats amounts and times for humans', () => {
   expect(times).toEqual(['20:00', '20:00 on 15 Dec', '20:00 on 3 Jan 2027']);
 });
 
-it("a denial under a per-team limit shows that team's amount, not that of the team with the highest usage", () => {
+it("a denial under a per-team limit shows the denied team's amount, not the busiest team's amount", () => {
   const ofTeam = (team: string, quota: string, left: string) =>
     budgetOf('', left, { key: { 'label:team': team }, quota, burst: quota });
   const { blocked } = look({

@@ -43,7 +43,7 @@ describe("an agent's built-in tool", () => {
     none({ per: ['tool'] }),
     none({ match: { kinds: ['Tool'] } }),
     none({ match: { tools: ['*'] } }),
-  ])('is governed by an all-tools rule only with governAgentTools: All, and triggers a warning if that is unset: %j', (spec) => {
+  ])('is governed by an all-tools rule only with governAgentTools: All, and triggers a warning if that field is unset: %j', (spec) => {
     expect([holds(spec), holds({ ...spec, governAgentTools: 'All' })]).toEqual([false, true]);
     expect(warnAboutTools(policyWith(spec))).toEqual([
       expect.stringContaining('set governAgentTools: All to'),
@@ -86,7 +86,7 @@ describe("an agent's built-in tool", () => {
     expect(warnAboutTools(policyWith({ ...spec, governAgentTools: 'Named' }))).toEqual([]);
   });
 
-  it('is not matched by * just because another tool is listed or another policy sets All', () => {
+  it('is not matched by *, even if the rule lists another tool or another policy sets governAgentTools: All', () => {
     const allows = allowsUnder(
       { restrictedTools: ['*', 'a'] },
       { restrictedTools: ['b'], governAgentTools: 'All' },

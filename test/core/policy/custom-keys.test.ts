@@ -99,7 +99,7 @@ describe('an override', () => {
     [{ 'claim:team': 'unknown' }, 6, 'claim:team'],
     [{ user: 'ann' }, 5, undefined],
     [{ 'label:team': 'a', 'claim:team': 'b' }, 6, undefined],
-  ])('with key %j and limit %i (base 5), warns about the key part: %s', (key, limit, part) => {
+  ])('with key %j and limit %i (base limit 5) triggers a warning about this key part: %s', (key, limit, part) => {
     const { warnings } = parse(withLimit({ per: Object.keys(key), overrides: [{ key, limit }] }));
     expect(
       warnings.flatMap((each) => /overrides\[0\] raises the limit based on (\S+),/.exec(each)?.[1] ?? []),
@@ -133,7 +133,7 @@ describe('a per-tag limit', () => {
   });
 });
 
-it('only an enforced budget with scope AllClusters spans clusters, and the scope does not change its bucket ids', () => {
+it('only an enforced budget with scope AllClusters spans clusters, and the scope does not change bucket ids', () => {
   const rules = [['AllClusters'], ['AllClusters', 'Shadow'], ['Cluster'], []].map(([scope, mode]) =>
     ruleOf({ rates: undefined, budget: { limit: 5, period: 'Day', scope }, mode }),
   );

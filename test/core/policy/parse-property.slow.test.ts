@@ -45,7 +45,7 @@ describe('parsePolicy', () => {
     );
   });
 
-  it('either accepts a mutated policy or reports one of its own error messages', () => {
+  it('either accepts a mutated policy or explains every error that it reports', () => {
     let invalid = 0;
     fc.assert(
       fc.property(mutants, (document) => {

@@ -360,7 +360,7 @@ describe('parsePolicy warns', () => {
     return parsed.kind === 'valid' ? parsed.warnings : [];
   };
 
-  it('about a burst only if it is less than half a second of the rate', () => {
+  it('about a burst only if the burst is smaller than half a second of refill', () => {
     const rates = [
       { limit: 120, window: '1m', burst: 1 },
       { limit: 1201, window: '10m', burst: 1 },
@@ -370,7 +370,7 @@ describe('parsePolicy warns', () => {
     ]);
   });
 
-  it('about a limit that callers can multiply by inventing keys, unless another limit bounds it', () => {
+  it('about a limit that callers can multiply by inventing keys, unless another limit bounds the total', () => {
     const perUser = writtenLimit({ name: 'users', per: ['user'] });
     expect(warningsOf(withSpec({ limits: [perUser] }))).toEqual([
       expect.stringContaining('spec.limits[0].per counts each user separately'),

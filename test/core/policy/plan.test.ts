@@ -112,7 +112,7 @@ describe('a plan', () => {
     expect(idsOf([POLICY])).toContain(idsOf([{ ...POLICY, limits: [{ ...LIMIT, ...edit }] }])[0]);
   });
 
-  it("lets a limit's mode override the policy's, which still applies to tools", () => {
+  it("lets a limit's mode override the policy's mode, while tool rules keep the policy's mode", () => {
     const shadow: Policy = { ...POLICY, mode: 'Shadow', restrictedTools: ['rm'], allowedTools: ['ls'] };
     const { rules, tools } = planPolicySet([shadow], ANY, 1);
     expect(rules.map((rule) => rule.shadow)).toEqual([false, false]);

@@ -10,7 +10,7 @@ it('an agent has separate weights for namespace limits and cluster limits', () =
   expect(['team', undefined].map((namespace) => weightUnder(priorities, { namespace }))).toEqual([16, 2]);
 });
 
-it("an owner caps a sidecar's priority at what a policy without selectors grants", () => {
+it("an owner caps a sidecar's priority at the priority granted by a policy without selectors", () => {
   const rule: PriorityRule = { namespace: undefined, selector: [], namespaceSelector: [], priority: 'Low' };
   expect(highestIn('team', [rule])).toEqual({ namespace: 'Low', cluster: 'Low' });
 });

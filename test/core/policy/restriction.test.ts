@@ -95,7 +95,7 @@ describe('allowedTools', () => {
   it.each([
     'mcp',
     'mcp__files__*',
-  ])('allows an MCP call listed as %s, but not an HTTP path that imitates its names', (glob) => {
+  ])('allows an MCP call listed as %s, but not an HTTP path that imitates the MCP name', (glob) => {
     const path: Call = { ...arriving('read'), kind: 'HTTP', toolNames: ['read', 'mcp__files__read', 'mcp'] };
     expect([{ ...path, pathTool: 'mcp' }, path].map(allowsUnder({ allowedTools: [glob] }))).toEqual([
       true,
@@ -105,7 +105,7 @@ describe('allowedTools', () => {
 });
 
 describe('policy lookup before a tool is called', () => {
-  it('restricts a tool only if an enforced policy denies all its calls, and hides it only on request', () => {
+  it('restricts a tool only if an enforced policy denies all calls to it, and hides it only with hideRestrictedTools', () => {
     const hiding = { ...LARGE, restrictedActions: ['DeleteFiles'], hideRestrictedTools: true };
     const tools = new ToolPolicies(
       planOf({ restrictedTools: ['delete_*'] }, hiding, { restrictedTools: ['Read'], mode: 'Shadow' }),
@@ -185,7 +185,7 @@ describe.each([
 it.each([
   'docs/guides/tools-and-approvals.md',
   'examples/policies/mail.yaml',
-])('the policy in %s denies an outside address hidden before an allowed one', (file) => {
+])('the policy in %s denies an external address that is hidden before an allowed address', (file) => {
   const text = readFileSync(new URL(`../../../${file}`, import.meta.url), 'utf8');
   const allows = allowsUnder(parse(/```yaml\n(.*?)```/s.exec(text)?.[1] ?? text).spec);
   const sends = (to: string): boolean => allows(fromModel('send_email', { to }));

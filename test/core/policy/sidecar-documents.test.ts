@@ -49,7 +49,7 @@ it.each([
   { per: ['user'], overrides: [{ key: { user: 'ann' }, limit: 1 }] },
   { match: { keys: { 'claim:team': ['a'] } } },
   { match: { when: 'call.keys["\\x74ag:a"] == ""' } },
-])("a policy with %j denies its agents' calls only on sidecars that are too old to read it", (fields) => {
+])("a policy with %j makes only those sidecars that are too old to parse it deny the selected agents' calls", (fields) => {
   const selectors = { selector: { matchLabels: { a: 'b' } }, namespaceSelector: { matchLabels: { c: 'd' } } };
   const [own = '', ...rest] = send({
     ...withSpec({ ...selectors, mode: 'Shadow', limits: [writtenLimit({ ...fields, mode: 'Enforce' })] }),

@@ -26,11 +26,11 @@ describe('audio and image tokens', () => {
     expect(bill('gpt-realtime', spoken)).toBe(100 * 4 + 200 * 32 + 1_000 * 0.4 + 50 * 16 + 100 * 64);
   });
 
-  test('fall back to the text price if they have none', () => {
+  test('fall back to the text price if their modality has no price', () => {
     expect(bill('m', spoken, own({ inputPerMTok: '1', outputPerMTok: '2' }))).toBe(1_300 + 300);
   });
 
-  test('scale with the tier', () => {
+  test('are priced according to the service tier', () => {
     const usage = { outputTokens: 1_000, media: { image: { ...NONE, outputTokens: 1_000 } } };
     expect(bill('gpt-image-1.5', { ...usage, tier: 'batch' })).toBe(16_000);
   });

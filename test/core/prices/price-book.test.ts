@@ -90,7 +90,7 @@ describe('the built-in price list', () => {
     expect(billMicros({ ...NONE, ...usage }, () => priceOf(LIST, model))).toBe(micros);
   });
 
-  test("applies the standard tier's start dates to tiers from the overlay", () => {
+  test("applies the standard tier's effective dates to the tiers that the overlay adds", () => {
     const price = LIST.find('gemini-3.8-flash')?.at(Date.parse('2027-01-01'));
     expect(price?.tiers.get('priority')?.inputMicrosPerMTok).toBe(1.8 * 1_500_000);
   });
@@ -134,7 +134,7 @@ describe('a price file', () => {
     expect(['x', 'house-small', 'house-large-2'].map((name) => dollars(table, name))).toEqual([1, 2, 3]);
   });
 
-  test('falls back to the built-in list, but its prefixes override listed names', () => {
+  test('falls back to the built-in list, but a prefix in the file overrides built-in model names', () => {
     const book = bookOf({ 'gpt-5*': dear, mine: 'gpt-4o' });
     const names = ['gpt-5', 'gpt-5-mini', 'gpt-4o', 'mine', 'x'];
     expect(names.map((name) => dollars(book, name))).toEqual([2, 2, 2.5, 2.5, undefined]);

@@ -72,7 +72,7 @@ describe('a published price file', () => {
     expect(inputDollars(book.find(SONNET)?.at(Date.parse('2027-02-01')))).toBe(6);
   });
 
-  test('cancels an announced price increase if its new models show that the file is more recent', () => {
+  test('cancels an announced price increase if new models in the file show that the file is more recent', () => {
     const file = publishedFile('google', (models) => [
       publishedModel('gemini-3.9-flash', costing(1)),
       ...withoutRise(models),
@@ -153,7 +153,7 @@ describe('a model keeps its price, with a warning,', () => {
     expect(dollars(SONNET)).toBe(3);
   });
 
-  test('if a cheap new entry shadows its name, even after the next update', () => {
+  test("if a new, cheaper entry shadows the model's name, even after the next update", () => {
     const file = fileWith({}, { id: 'house', match: { starts_with: SONNET }, prices: costing(0.01) });
     const first = revise(file);
     expect(first.changes).toContainEqual(
@@ -162,7 +162,7 @@ describe('a model keeps its price, with a warning,', () => {
     expect([first.dollars(SONNET), revise(file, first.data).dollars(SONNET)]).toEqual([3, 3]);
   });
 
-  test("if a seller's new entry would shadow the vendor's", () => {
+  test("if a seller's new entry would shadow the vendor's entry", () => {
     const file = publishedFile('azure', (models) => [publishedModel('gpt-5.4', costing(0.0025)), ...models]);
     const { book, changes } = revise(file);
     expect([changes[0]?.kind, inputDollars(priceOf(book, 'gpt-5.4', 'azure'))]).toEqual(['refused', 2.5]);
@@ -188,7 +188,7 @@ test.each([
   ['claude-opus-9', { input_mtok: 5 }],
   ['claude-nova-1', {}],
   ['claude-opus-9', costing(750_000)],
-])('the new model %s keeps its guessed price when %j is an outlier in its family', (name, prices) => {
+])("the new model %s keeps its guessed price when the published price %j is an outlier in the model's family", (name, prices) => {
   const { changes, dollars } = revise(fileWith({}, publishedModel(name, prices)));
   expect([changes[0]?.kind, dollars(name)]).toEqual(['refused', undefined]);
 });

@@ -12,7 +12,7 @@ const ESTIMATE: TokenEstimate = {
   outputBounded: true,
 };
 
-test('learned and typical spend use the base input price, strict spend the highest, and known spend the lowest', () => {
+test('learned and typical spend use the base input price, strict spend uses the highest price, and known spend uses the lowest', () => {
   expect(spendOf(PLAIN_PRICE, ESTIMATE)).toEqual({
     learned: 100 * 2 + 20 * 10,
     strict: 150 * 3 + 500 * 10,
@@ -22,11 +22,11 @@ test('learned and typical spend use the base input price, strict spend the highe
   });
 });
 
-test('a guessed output cap does not count as known', () => {
+test('a guessed output cap does not count towards the known spend', () => {
   expect(spendOf(PLAIN_PRICE, { ...ESTIMATE, outputBounded: false }).knownStrict).toBe(10);
 });
 
-test('cache prices never put strict spend below the base spend, or known spend above it', () => {
+test('unusual cache prices never make the strict spend lower, or the known spend higher, than at the base price', () => {
   const odd = {
     ...PLAIN_PRICE,
     cachedInputMicrosPerMTok: 5_000_000,

@@ -12,7 +12,7 @@ import { BUILT_IN_PROVIDERS } from '../../../sidecar/protocol/providers.ts';
 const FIXED = new GovernedHosts({});
 const ACCOUNTS = { DATABRICKS_HOST: 'https://dbc-1.cloud.databricks.com/?o=2' };
 
-it('has a unique name for each provider, which cannot be mistaken for a route of the sidecar', () => {
+it('gives each provider a unique name that cannot be mistaken for a sidecar route', () => {
   const names = [...BUILT_IN_NAMES, ...CATALOG.map(({ name }) => name)];
   expect(new Set(names).size).toBe(names.length);
   expect(names.filter((name) => !NAME.test(name) || /^(?:v\d+|run|upstream)$|[.A-Z]/.test(name))).toEqual([]);
@@ -27,7 +27,7 @@ it('lists exactly the providers that have an implementation, with the default ho
   );
 });
 
-it('captures single public hosts, never a whole domain or the host of a built-in provider', () => {
+it("intercepts only individual public hosts, never an entire domain or a built-in provider's host", () => {
   const hosts = GOVERNED_CATALOG.filter(({ hostVariables }) => !hostVariables).flatMap(({ urls }) =>
     urls.map((url) => splitUrl(url).host),
   );
@@ -51,7 +51,7 @@ it('has an entry for every API in genai-prices', async () => {
   expect(missing.map(({ id }) => id)).toEqual([]);
 });
 
-it('captures a workspace host only if the environment configures that account', () => {
+it('intercepts a workspace host only if the environment configures that account', () => {
   const added = (env: Record<string, string>) =>
     [...new Set(new GovernedHosts(env).names)].filter((host) => !FIXED.names.includes(host));
   expect(added(ACCOUNTS)).toEqual(['dbc-1.cloud.databricks.com']);

@@ -86,7 +86,7 @@ describe('a fair queue', () => {
   it.each([
     ['party', 16, 16 / 116],
     ['session', 1, 1 / 101],
-  ] as const)('gives a %s its fair share against a stream of new one-call competitors', (part, weight, share) => {
+  ] as const)('gives a %s its fair share against a stream of new competitors that each make one call', (part, weight, share) => {
     const line = new Line();
     const steady = caller('p', { weight });
     let names = 0;
@@ -124,7 +124,7 @@ describe('a fair queue', () => {
     );
   });
 
-  it("counts a party's other users and sessions, and other parties' turns, ahead of a new call", () => {
+  it("counts calls from the same party's other users and sessions, and from other parties, as ahead of a new call", () => {
     const line = new Line();
     line.join(caller('p'), 3);
     line.join(caller('p', { session: 'other' }), 50);

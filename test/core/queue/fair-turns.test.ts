@@ -76,7 +76,7 @@ describe('in a fair queue', () => {
   });
 });
 
-describe('a new party', () => {
+describe('a party that is new to a fair queue', () => {
   /** A queue with two calls from party `a`, followed by one each from `others` other parties. */
   function crowded(others: number): Line {
     const line = new Line();
@@ -88,7 +88,7 @@ describe('a new party', () => {
   it.each([
     [31, 'na'],
     [32, 'an'],
-  ])("is served before others' second calls only if there are few parties (%i other parties: order %s)", (others, order) => {
+  ])("is served before other parties' second calls only if there are few parties (%i other parties: order %s)", (others, order) => {
     const line = crowded(others);
     line.serve(1 + others);
     line.join('n');

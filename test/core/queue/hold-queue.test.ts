@@ -143,7 +143,7 @@ describe('a queue of held calls', () => {
     expect(() => queue.move(1, old, 5, 1)).toThrow('not held');
   });
 
-  it('lets a second call jump to the front of a queue only after another call has had its turn', () => {
+  it('lets another call jump the queue only after a regularly queued call has been served', () => {
     const queue = new HoldQueue();
     const [first, second, fair] = [createHeld('a'), createHeld('b'), createHeld('c')];
     for (const held of [first, second]) queue.join(1, held, 1, 1);

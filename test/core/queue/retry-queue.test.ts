@@ -27,7 +27,7 @@ describe('the retry queue', () => {
     expect(line.promise(1, want(C, 5, 0), 0)).toBe(5_000);
   });
 
-  it("adds positive per-caller jitter of at most a tenth of the caller's position", () => {
+  it("adds positive per-caller jitter of at most a tenth of the time needed to refill the caller's cost", () => {
     const dues = [0, 2 ** 31, 2 ** 32 - 1].map((hash) => new RetryQueue().promise(0, want(hash, 5, 0), 0));
     expect(dues).toEqual([5_000, 5_250, 5_499]);
     expect(new RetryQueue().promise(0, { ...want(2 ** 32 - 1, 5, 0), msPerUnit: 1e9 }, 0)).toBe(
@@ -80,7 +80,7 @@ describe('the retry queue', () => {
     expect(line.promise(0, want(B, 2, 7_200), 7_200)).toBe(12_200 + 2_200);
   });
 
-  it('delays no caller a second time if calls are served faster than the resolution of retry times', () => {
+  it('delays no caller a second time when the bucket refills faster than the resolution of retry times', () => {
     // The bucket holds one call, and refills it in 1.4 ms.
     const wantOne = (callerHash: number, emptyAtMs: number): RetryRequest => {
       const earliestMs = Math.ceil(emptyAtMs + 1.4);
@@ -124,7 +124,7 @@ describe('the retry queue of a bucket that frees units one at a time', () => {
     return { callerHash, amount: 1, leastMs: earliestMs, earliestMs, room, msPerUnit: 5_000 };
   };
 
-  it('schedules each caller for when its unit is freed, with up to a tenth of jitter', () => {
+  it('schedules each caller for when its unit is freed, with up to 10 percent jitter', () => {
     const line = new RetryQueue();
     expect([A, B, C, D].map((hash) => line.promise(0, wantOne(hash), 5_000))).toEqual([
       10_000, 14_000, 20_500, 24_500,
@@ -162,7 +162,7 @@ describe('a flood of denied callers', () => {
   /** Caller numbers of 0 and below get no jitter. Each number is a distinct caller. */
   const newCall = (n: number, amount: number, emptyAtMs: number) => want(-n * 2 ** 32, amount, emptyAtMs);
 
-  it('is scheduled after all existing retries, however often it retries', () => {
+  it('is scheduled after all existing retries, however often those callers retry', () => {
     // A bucket that refills one unit a millisecond and holds ten: all promises become due during the flood.
     const SMALL_MS = 10;
     const smallWant = (n: number, amount: number, emptyAtMs: number) => {
@@ -202,7 +202,7 @@ describe('a flood of denied callers', () => {
     );
   });
 
-  it('uses bounded memory across buckets and leaves each bucket a few positions', () => {
+  it('uses bounded memory across buckets, and still gets a few queue positions in each bucket', () => {
     const line = new RetryQueue();
     const slots = MAX_ALL_PROMISES / MAX_PROMISES + 10;
     for (let slot = 0; slot < slots; slot++) {

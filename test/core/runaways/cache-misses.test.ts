@@ -55,7 +55,7 @@ const HIT = { read: 100_000 };
 const WRITTEN = { inputTokens: 0, cacheWriteTokens: 100_000 };
 const FOR_AN_HOUR = { ...WRITTEN, hourCacheWriteTokens: 100_000 };
 
-it('the third cache miss reports the loss of all three, and each later miss reports only its own', () => {
+it('the third cache miss reports the extra cost of all three misses, and each later miss reports only its own cost', () => {
   expect(play(times(5, () => ({})))).toEqual([
     undefined,
     undefined,
@@ -65,7 +65,7 @@ it('the third cache miss reports the loss of all three, and each later miss repo
   ]);
 });
 
-it('notifies again whenever the loss grows tenfold', () => {
+it('notifies again whenever the cost of cache misses grows tenfold', () => {
   const news = play(times(400, () => ({}))).filter((loss) => loss?.isNews);
   expect(news.map((loss) => loss?.calls)).toEqual([3, 30, 300]);
 });
@@ -80,7 +80,7 @@ it.each<[string, Turn[], number]>([
   ['that grows, excluding its new tokens', times(4, (at) => ({ tokens: 10_000 * (at + 1) })), 162_000],
   ['that misses on every second call', times(7, (at) => (at % 2 ? {} : HIT)), 810_000],
   ['that is cached for an hour', times(4, () => ({ afterMs: 600_000, usage: FOR_AN_HOUR })), 3 * 570_000],
-])('computes the loss for a prefix %s', (_, turns, micros) => {
+])('computes the cost of cache misses for a prefix %s', (_, turns, micros) => {
   expect(lost(turns)).toBe(micros);
 });
 
@@ -104,7 +104,7 @@ it.each<[string, (at: number) => Turn]>([
   expect(lost(times(20, turn))).toBe(0);
 });
 
-it('the larger of two similar conversations causes no false loss in the smaller one', () => {
+it('the larger of two similar conversations does not cause false cache misses in the smaller one', () => {
   const rule = new CacheMisses();
   const losses = times(9, () => ({})).flatMap((_, at) =>
     [10_000 * (at + 1), 10_000 * (at + 1) + 9_000].map((tokens) => {
@@ -121,7 +121,7 @@ it('the larger of two similar conversations causes no false loss in the smaller 
   expect(losses.filter(Boolean)).toEqual([]);
 });
 
-it('the loss never exceeds the extra cost of the uncached input over the cache read price', () => {
+it('the reported loss never exceeds the price difference between uncached input and cache reads', () => {
   const turn = fc.tuple(fc.nat(200_000), fc.nat(100)).map(([tokens, percent]) => ({
     tokens,
     read: Math.floor((tokens * percent) / 100),

@@ -63,7 +63,7 @@ function toolCall(tool: string, user: string): Call {
   return createCall({ kind: 'Tool', tool, user });
 }
 
-describe('a creep notice is sent', () => {
+describe('a notice about gradually rising usage is sent', () => {
   it.each<[string, number, Crowd[]]>([
     ['200 users who each call 10 % more a day', 11, [growing(200, 1.1)]],
     ['500 new users with two calls a day each', 3, [steady(200, 1_000), later(500, 1_000)]],
@@ -81,7 +81,7 @@ describe('a creep notice is sent', () => {
     }
   });
 
-  it('once for a sustained new level', () => {
+  it('only once when usage stays at the higher level', () => {
     expect(play([steady(200, 1_000), later(500, 2_000)], 1)).toHaveLength(1);
   });
 });
@@ -118,7 +118,7 @@ describe('after four quiet days', () => {
     ['agents and sessions of one user', false, (name) => ({ agent: name, session: name })],
     ['users of another tool', false, (user) => ({ user, tool: 'mail' })],
     ['users of another upstream', false, (user) => ({ user, upstream: 'other' })],
-  ])('decides whether 300 %s count as usage creep: %s', (_, expected, vary) => {
+  ])('decides whether 300 %s count as gradually rising usage: %s', (_, expected, vary) => {
     expect(isNotified(learn(), (name) => ({ ...toolCall('search', 'ann'), ...vary(name) }))).toBe(expected);
   });
 

@@ -19,7 +19,7 @@ it.each([
   expect(Math.max(...wasted(kind, 'stopped'))).toBeLessThanOrEqual(20);
 });
 
-it('a repeated failing edit interleaved with other calls is slowed within a median of 15 calls and stopped within 30', () => {
+it('an agent that repeats a failing edit between other calls is slowed within a median of 15 calls and stopped within 30', () => {
   expect(median(wasted('same failing edit', 'slowed'))).toBeLessThanOrEqual(15);
   expect(percentile(wasted('same failing edit', 'slowed'), 95)).toBeLessThanOrEqual(30);
   expect(median(wasted('same failing edit', 'stopped'))).toBeLessThanOrEqual(30);
@@ -53,7 +53,7 @@ it('allows 10 retries without backoff and denies the 11th', () => {
   expect(new Set(wasted('retries without a wait', 'slowed'))).toEqual(new Set([11]));
 });
 
-it('an agent that spawns hundreds of subagents is stopped at the 40th', () => {
+it('an agent that spawns hundreds of subagents is stopped at the 40th subagent', () => {
   expect(new Set(wasted('one agent begins hundreds', 'stopped', 'agents'))).toEqual(new Set([40]));
 });
 

@@ -16,7 +16,7 @@ function hammer(ladder: Ladder, repeats: number, { nowMs = 0, longestMs = PATIEN
   });
 }
 
-it('early retries are held twice for 5 s, then for 30 s, and never beyond their wait', () => {
+it('early retries are held for 5 s twice, then for 30 s, but never past the announced retry time', () => {
   expect(hammer(new Ladder(), 4)).toEqual(['hold 5000', 'hold 5000', 'hold 30000', 'hold 19000']);
 });
 
@@ -57,7 +57,7 @@ it('does not penalize concurrent identical calls while they are denied', () => {
   expect(met.flat()).toEqual(['hold']);
 });
 
-it('when holds are disabled, ignores retries that a hold would have prevented', () => {
+it('when holds are disabled, does not count early retries that a hold would have prevented', () => {
   const ladder = new Ladder();
   const met = Array.from({ length: 71 }, (_, second) => {
     ladder.denied(CALL, 59_000, second * 1_000);

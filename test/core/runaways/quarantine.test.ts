@@ -36,7 +36,7 @@ describe('the action for runaways', () => {
     expect(planOf(specs)).toEqual({ action, policy: { namespace: 'agents', name, revision: 7 } });
   });
 
-  it('is unset if no policy that selects the agent sets one, even in Shadow mode', () => {
+  it('is unset if no policy that selects the agent configures an action, even in Shadow mode', () => {
     const ofOthers = acting('Quarantine', { selector: { matchLabels: { app: 'other' } } });
     expect(planOf([{}, { mode: 'Shadow' }, ofOthers])).toBeUndefined();
   });

@@ -22,11 +22,11 @@ function acts(
 describe('the no-progress rule', () => {
   const loop = (calls: number): HashedCall[] => range(calls).map((length) => turn(length, 'same'));
 
-  it('adds a note from the 4th call, holds from the 8th, stops at the 16th, then resets', () => {
+  it('warns the agent from the 4th call, holds calls from the 8th, stops the agent at the 16th, then resets', () => {
     expect(acts(loop(21))).toBe('....nnnnhhhhhhhhs...n');
   });
 
-  it('gives half weight to a failure on a different line', () => {
+  it('gives half weight to a repeated failure that is reported on a different line', () => {
     const moving = range(33).map((length) => turn(length, `bash: line ${length}: javac: command not found`));
     expect(acts(moving)).toBe(`${'.'.repeat(8)}${'n'.repeat(8)}${'h'.repeat(16)}s`);
   });
@@ -40,12 +40,12 @@ describe('the no-progress rule', () => {
     expect(acts(loop(19), { mayStop: false })).toBe('....nnnnhhhhhhhhhhh');
   });
 
-  it('only adds a note to every 8th call when results are merely similar', () => {
+  it('adds a note to every 8th call, and does nothing more, when results are similar but not identical', () => {
     const failing = range(25).map((length) => turn(length, `${100 - length} failed`));
     expect(acts(failing)).toBe('........n.......n.......n');
   });
 
-  it('does not tell an agent that it has no new results when they are merely similar', () => {
+  it('does not tell an agent that it has no new results when the results are similar but not identical', () => {
     const rules = new RunawayRules();
     const verdict = range(9)
       .map((length) => rules.judge(turn(length, `${length} failed`), 0, true))
@@ -55,7 +55,7 @@ describe('the no-progress rule', () => {
     );
   });
 
-  it('adds a note for a failure that recurs between new results, unless the call succeeds in between', () => {
+  it('adds a note when a failure recurs between new results, unless the failing call succeeds in between', () => {
     const between = (call: string): HashedCall[] =>
       range(36).map((length) => {
         const news = [fingerprintOf({ call, text: `done ${length}`, isFailure: false })];
@@ -65,7 +65,7 @@ describe('the no-progress rule', () => {
     expect(acts(between('look'))).toBe('.'.repeat(36));
   });
 
-  it('resets its count after a merely similar result', () => {
+  it('resets its count after a result that is similar but not identical', () => {
     const failing = range(24).map((length) => turn(length, `${Math.ceil(length / 6)} failed`));
     expect(acts(failing)).toMatch(/^[.n]+$/);
   });
@@ -102,7 +102,7 @@ describe('the no-progress rule', () => {
     expect(acts(run.flatMap((call) => range(20).map(() => call)))).toMatch(/^\.+$/);
   });
 
-  it('is not reset by other conversations until they evict it', () => {
+  it("keeps a conversation's count until other conversations evict that conversation", () => {
     const actBehind = (others: number): string => {
       const between = range(others).map((at) => ({ ...turn(1, 'title'), conversation: at + 1 }));
       return acts([...loop(8), ...between, turn(9, 'same')]).slice(-1);

@@ -32,7 +32,7 @@ const loop = (calls: number): HashedCall[] => range(calls).map((length) => turn(
 const agents = (count: number): HashedCall[] => range(count).map((agent) => by(agent));
 
 describe('a loop', () => {
-  it('is reported at its first hold and at its stop, and so is the next one', () => {
+  it('is reported when first held and when stopped, and a later loop is reported again', () => {
     expect(acts(new RunawayRules(), loop(26))).toBe('....nnnnHhhhhhhhS...nnnnHh');
   });
 
@@ -48,7 +48,7 @@ describe('a loop', () => {
     expect(verdict && toFinding(verdict, 'a')).toBe('a learned nothing new in 16 calls, which cost $1.50');
   });
 
-  it('is quarantined by conversation', () => {
+  it('is quarantined per conversation', () => {
     expect(new RunawayRules().subjectsOf(CALL)).toEqual([CALL.conversation]);
   });
 
@@ -62,7 +62,7 @@ describe('a loop', () => {
     ['the same failure for other items', () => ({ failure: 9, wording: 1 }), '......'],
     ['different failures', (at) => ({ failure: at, wording: at }), '......'],
     ['no failure', (at) => ({ wording: at }), '......'],
-  ])('is detected among differing calls only if they share a reworded failure: %s', (_, change, letters) => {
+  ])('is detected among different calls only if they fail with the same error in different wording: %s', (_, change, letters) => {
     const calls = range(6).map((at) => turn(at, { same: at, ...change(at) }));
     expect(acts(new RunawayRules(), calls)).toBe(letters);
   });
@@ -108,14 +108,14 @@ describe('a subagent explosion', () => {
     expect(rules.judge(by(40), 1_000, false)).toEqual(verdict);
   });
 
-  it("takes precedence over a loop's note, but not over its hold, when it holds calls", () => {
+  it('that holds calls takes precedence over a loop warning, but not over a loop hold', () => {
     const rules = new RunawayRules();
     acts(rules, agents(40), 0, false);
     const met = loop(9).map((call) => rules.judge(by(40, call), 0, false)?.rule);
     expect(met).toEqual([...Array(8).fill('explosion'), 'nothing_new']);
   });
 
-  it("takes precedence over a loop's hold when it stops the agent", () => {
+  it('that stops the agent takes precedence over a loop hold', () => {
     const rules = new RunawayRules();
     acts(rules, [...agents(39), ...loop(9)]);
     expect(rules.judge(by(40, turn(10)), 0, true)).toMatchObject({ rule: 'explosion', act: 'stop' });
@@ -130,7 +130,7 @@ describe('a retry delay sent to a client', () => {
   };
   const actAt = (ladder: Ladder, nowMs: number) => ladder.judge(1, nowMs, 1, true)?.act;
 
-  it('is tracked until 5 s after its latest end', () => {
+  it('is tracked until 5 s after the latest retry time', () => {
     expect([24_999, 25_000].map((nowMs) => withWaits(20_000, 10_000).isIdle(nowMs))).toEqual([false, true]);
   });
 
@@ -138,7 +138,7 @@ describe('a retry delay sent to a client', () => {
     expect([9_899, 9_900].map((nowMs) => actAt(withWaits(10_000), nowMs))).toEqual(['hold', undefined]);
   });
 
-  it('lets one call through within 5 s after it ends', () => {
+  it('lets one call through within 5 s after the retry time', () => {
     const ladder = withWaits(10_000, 60_000);
     expect([actAt(ladder, 15_000), actAt(ladder, 15_000)]).toEqual([undefined, 'hold']);
     expect(actAt(withWaits(10_000, 60_000), 15_001)).toBe('hold');

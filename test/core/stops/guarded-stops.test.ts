@@ -23,7 +23,7 @@ it.each([
   expect(guarded.stops).toContain(STOP);
 });
 
-it('enforces a stop that was lifted in the file before the process read it', () => {
+it('enforces a new stop even if the stops file already marks it as lifted when first read', () => {
   const guarded = new GuardedStops([]);
   guarded.follow([STOP, RESUME]);
   expect(guarded.stops).toEqual([STOP]);
@@ -40,7 +40,7 @@ it('a lifted stop stays lifted despite stale reads, until it is reissued', () =>
 
 it.each([
   60_000, 60_001,
-])("a new stop replaces its target's existing stop unless the new one ends sooner (ends at %i ms)", (untilMs) => {
+])('a new stop replaces the existing stop on the same target unless the new stop ends sooner (ends at %i ms)', (untilMs) => {
   const [other, again] = [actionOf({ agent: 'other' }), { ...STOP, untilMs, reason: 'again' }];
   const guarded = new GuardedStops([other, STOP]);
   guarded.follow([other, STOP, again]);

@@ -3,7 +3,7 @@ import { denyStopped, findStop } from '../../../core/stops/stop.ts';
 import { createCall } from '../sample-rules.ts';
 import { actionOf } from './actions.ts';
 
-it("a runaway's stop applies only to its own calls", () => {
+it("a stop for a runaway applies only to that runaway's calls", () => {
   const stop = actionOf({ runaway: '0000000a' });
   const belongings = [['0000000b', '0000000a'], ['0000000b'], undefined];
   expect(belongings.map((ids) => findStop([stop], createCall(), 0, ids))).toEqual([
@@ -13,7 +13,7 @@ it("a runaway's stop applies only to its own calls", () => {
   ]);
 });
 
-it('a denial names a policy only if the stop came from one, and never a limit or a wait', () => {
+it('a denial caused by a stop names a policy only if the policy defined the stop, and never includes a limit or a wait', () => {
   const policy = { namespace: 'team', name: 'freeze', revision: 2 };
   const denial = { class: 'FORBIDDEN', reason: 'STOPPED', waitMs: 0, violations: [] };
   expect(['ann', policy].map((by) => denyStopped({ ...actionOf({}), by }, 'STOPPED'))).toStrictEqual([

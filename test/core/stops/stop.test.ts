@@ -50,7 +50,7 @@ describe('a stop', () => {
     expect(calls.map((call) => findStop(stops, call, 0) !== undefined)).toEqual([true, true, false]);
   });
 
-  it('expires at its end time, and the longest of several is reported', () => {
+  it('expires at its end time, and the longest-lasting stop is reported when several apply', () => {
     const stops = [1_000, 3_000, 2_000].map((untilMs) => actionOf({}, { untilMs }));
     expect([0, 2_999, 3_000].map((now) => findStop(stops, CALL, now)?.untilMs)).toEqual([
       3_000,
@@ -95,7 +95,7 @@ describe('stop actions', () => {
     );
   });
 
-  it('do not end other stops early when stored', () => {
+  it('do not end other stops early after a round trip through storage', () => {
     const timed = actionOf({ agent: 'a' }, { untilMs: 5_000 });
     const stored = parseActions([toActionData(actionOf({ agent: 'b' }, { atMs: 4_001 }))]);
     expect(stored.reduce(applyAction, [timed])).toContain(timed);

@@ -32,7 +32,7 @@ describe('a stored action', () => {
     expect(parseAction({ ...DATA, target: { key } })).toBeUndefined();
   });
 
-  it('is parsed only from a list, even if other entries are invalid', () => {
+  it('is parsed from a list even if other entries are invalid, but not from a value outside a list', () => {
     expect([[null, DATA, 'stop'], DATA].map(parseActions)).toEqual([[ACT], []]);
   });
 });

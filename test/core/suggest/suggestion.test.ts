@@ -57,7 +57,7 @@ describe('suggested limits', () => {
     expect(ratesOf(suggest(calls), 'requests-per-agent')[0]?.[0]).toBe(150);
   });
 
-  it('have a burst based on ten-second windows that fits the largest call', () => {
+  it('have a burst that is based on ten-second windows and fits the largest call', () => {
     // Ten calls in each minute, one every six seconds.
     const spread = Array.from({ length: 1_000 }, (_, i) => ({ atMs: i * 6_000 }));
     expect(ratesOf(suggest(spread), 'requests-per-agent')).toEqual([[15, 3]]);
@@ -76,7 +76,7 @@ describe('suggested limits', () => {
     expect(ratesOf(suggest(calls), 'requests-per-agent')).toEqual([[38, 30]]);
   });
 
-  it('use hourly or daily windows only if the log spans at least two, and never allow less than the per-minute limit', () => {
+  it('use hourly or daily windows only if the log spans at least two such windows, and never allow less than the per-minute limit', () => {
     const calls = steady(240, 3);
     expect(ratesOf(suggest(calls, { spanMs: 119 * MINUTE_MS }), 'requests-per-agent')).toHaveLength(1);
     const [minute, hour, ...more] = ratesOf(
@@ -93,7 +93,7 @@ describe('suggested limits', () => {
     expect(rates.map(([limit]) => limit)).toEqual([75, 75]);
   });
 
-  it('split an agent by user, tool or model only if it has several', () => {
+  it('are split by user, tool or model only if the agent has more than one', () => {
     expect(names(suggest(steady(3, 2)))).toEqual([
       'requests-per-agent',
       'total-tokens-per-agent',
@@ -119,7 +119,7 @@ describe('suggested limits', () => {
     expect(limits.find(({ unit }) => unit === 'Concurrency')?.bound).toMatchObject({ kind: 'max', max: 5 });
   });
 
-  it('omit dollars if over 1 percent of calls are unpriced, and tokens too for unreadable routes', () => {
+  it('omit the dollar limit if over 1 percent of calls are unpriced, and also the token limit if those calls are unreadable', () => {
     const unpriced = [...steady(98, 1), ...steady(2, 1, { costMicros: 0 })];
     const unreadable = steady(2, 1, { kind: 'HTTP', model: 'unreadable', inputTokens: 0, costMicros: 0 });
     expect(names(suggest(unpriced))).not.toContain('usd-per-agent');
@@ -137,7 +137,7 @@ describe('suggested limits', () => {
     ]);
   });
 
-  it('track 32 agents separately regardless of usage, and merge later ones', () => {
+  it('track the first 32 agents separately regardless of usage, and merge later agents', () => {
     const agents = (count: number): Given[] => Array.from({ length: count }, (_, i) => ({ agent: `a${i}` }));
     const [apart] = suggest([...agents(31), ...steady(1, 7, { agent: 'late' })]);
     expect(apart?.bound).toMatchObject({ rates: [{ limit: 11, seen: { agent: 'late', windows: 1 } }] });

@@ -45,7 +45,7 @@ describe('sums over windows', () => {
     );
   });
 
-  it('drop keys beyond their bound and report it', () => {
+  it('drop keys beyond the maximum number of keys, and report that keys were dropped', () => {
     const { sums, taken } = createSums(10, 2);
     const added = ['a', 'b', 'c', 'a'].map((key) =>
       sums.add({ group: 'g', key }, 0, amounts({ Requests: 1 })),

@@ -25,7 +25,7 @@ function statusesByKey(rule: LimitRule): KeyStatus[] {
   }));
 }
 
-it("reports each policy's most utilized limit without user names, even if other policies have thousands of fuller keys", () => {
+it("reports each policy's most utilized limit without user names, even if other policies have thousands of keys with higher usage", () => {
   const { limits } = toFullestLimits({ revision: 1, rules: [...USE.keys()], statusesByKey });
   expect(limits.map(({ policy, limit, usedPercent }) => `${policy} ${limit} ${usedPercent}`)).toEqual([
     'agents/crowd calls 99',

@@ -85,7 +85,7 @@ describe('a call under a multi-cluster budget', () => {
     expect(cluster.drain()).toBe(1_000 - cluster.free - 10);
   });
 
-  it("is denied as unavailable once a partitioned cluster's lease is spent, until the hub returns", () => {
+  it("is denied as unavailable once a partitioned cluster's lease is spent, until the hub is reachable again", () => {
     const cluster = new Cluster();
     cluster.isCut = true;
     expect(cluster.call(1)).toMatchObject(UNAVAILABLE);
@@ -137,7 +137,7 @@ describe('a call under a multi-cluster budget', () => {
     expect(cluster.world.pass(200)).toMatchObject([{ kind: 'granted', limits: [{ remaining: 0 }] }]);
   });
 
-  it('does not grow the lease if it can never fit', () => {
+  it('does not grow the lease if the call can never fit', () => {
     const cluster = new Cluster();
     cluster.call(10);
     expect(cluster.call(5_000)).toMatchObject({ kind: 'refused' });
@@ -151,7 +151,7 @@ describe('a call under a multi-cluster budget', () => {
     expect(cluster.call(10)).toMatchObject({ limits: [{ remaining: 690 }] });
   });
 
-  it('gets a lease for a key that another agent used first at the hub', () => {
+  it('gets a lease even if the hub first saw its key from another agent', () => {
     const rule = budgetOf(1_000, { per: ['model'] });
     const cluster = new Cluster([rule]);
     cluster.world.call = createCall({ agent: 'here', model: 'small' });
@@ -159,7 +159,7 @@ describe('a call under a multi-cluster budget', () => {
     expect(cluster.call(10, rule)).toMatchObject({ kind: 'granted' });
   });
 
-  it('requests a new lease if the old one was spent while another limit held the call', () => {
+  it('requests a new lease if the old lease was spent while another limit held the call', () => {
     const shape = { capacity: 1, limit: 0, windowMs: 0 };
     const one = createRule({ limit: 'one', unit: 'Concurrency', shape, maxWaitMs: 9_000 });
     const cluster = new Cluster([budget, one]);
@@ -222,7 +222,7 @@ describe("a cluster's lease", () => {
     expect(cluster.drain()).toBe(held - Math.ceil(held / 128));
   });
 
-  it('is reported by a new holder if the hub recalls it after its record was lost', () => {
+  it('is still reported when the hub recalls it after the cluster has lost its record', () => {
     const restored = new Cluster();
     restored.unasked = [{ ...(begin().answer as ChunkReply), holder: 'lost', share: 0 }];
     restored.world.pass(2_500);
@@ -251,7 +251,7 @@ describe("a cluster's lease", () => {
     expect(cluster.call(1)).toMatchObject(UNAVAILABLE);
   });
 
-  it('ends with its period, and keeps the same holder in the next period', () => {
+  it('ends with its period, and keeps the same holder id in the next period', () => {
     const cluster = begin();
     const { holder } = cluster.reports[0] as ChunkReport;
     cluster.isCut = true;
@@ -263,7 +263,7 @@ describe("a cluster's lease", () => {
     expect(cluster.reports[0]).toMatchObject({ holder, periodEndMs: 2 * HOUR_MS, leasedTotal: 0, debt: 0 });
   });
 
-  it('has a new holder after the clock has jumped ahead and back, so that no lease is spent twice', () => {
+  it('gets a new holder id after the clock has jumped ahead and back, so that no lease is spent twice', () => {
     const cluster = begin();
     const { holder } = cluster.reports[0] as ChunkReport;
     cluster.world.owner.wake(cluster.world.nowMs, 5 * HOUR_MS);
@@ -295,10 +295,10 @@ describe("a cluster's lease", () => {
   });
 });
 
-describe('a change of scope', () => {
+describe("changing a budget's scope", () => {
   const { spansClusters: _, ...local } = budget;
 
-  it('reports what was spent so far as debt', () => {
+  it('to all clusters reports earlier spending to the hub as debt', () => {
     const cluster = new Cluster([local]);
     cluster.call(300);
     cluster.world.change([budget]);
@@ -306,7 +306,7 @@ describe('a change of scope', () => {
     expect(cluster.reports[0]).toMatchObject({ leasedTotal: 0, debt: 300 });
   });
 
-  it("restores the cluster's own limit and returns the unspent lease to the hub", () => {
+  it("back to one cluster restores the cluster's own limit and returns the unspent lease to the hub", () => {
     const cluster = new Cluster();
     cluster.call(10);
     cluster.world.change([local]);

@@ -90,7 +90,7 @@ class Hub {
 
 const lacks = (units: number): Partial<ChunkReport> => ({ wanted: units, lacking: units });
 
-describe('a lease', () => {
+describe('a lease from the hub to a cluster', () => {
   it('is sent only after it is saved, regardless of later leases to other clusters', () => {
     const hub = new Hub([]);
     hub.take('eu', lacks(10));
@@ -110,7 +110,7 @@ describe('a lease', () => {
     expect(hub.draw('us', lacks(700))).toMatchObject({ leasedTotal: 300, elsewhere: 700 });
   });
 
-  it('counts as spent for a new holder', () => {
+  it('counts as spent when the cluster reports with a new holder id', () => {
     const hub = new Hub([]);
     hub.draw('eu', lacks(100));
     expect(hub.draw('eu', { holder: 'new', ...lacks(10) })).toMatchObject({
@@ -120,7 +120,7 @@ describe('a lease', () => {
     expect(hub.ledger.spend(0)).toMatchObject([{ cluster: 'eu', key: ['ann'], spent: 100, held: 10 }]);
   });
 
-  it('reports its spent amount without a write', () => {
+  it('has its spent amount updated without a storage write', () => {
     const hub = new Hub([]);
     hub.draw('eu', lacks(100));
     const { writes } = hub.disk;
@@ -149,7 +149,7 @@ describe('a lease', () => {
     expect(hub.draw('eu', half)).toMatchObject({ leasedTotal: 10 });
   });
 
-  it('is recalled when the amount is lowered below it', () => {
+  it('is recalled when the budget is lowered below the leased amount', () => {
     const hub = new Hub([]);
     hub.draw('eu', lacks(600));
     hub.owner.apply({ revision: 2, rules: [budgetOf(500)], tools: [] }, 0);
@@ -179,10 +179,10 @@ describe('a lease', () => {
   });
 });
 
-describe('a new period', () => {
+describe('the hub in a new budget period', () => {
   const next = { periodEndMs: 2 * HOUR_MS };
 
-  it("reserves an unresponsive cluster's largest lease until it reports its sidecars' shares", () => {
+  it("sets aside an unresponsive cluster's largest lease until the cluster reports its sidecars' shares", () => {
     const hub = new Hub([]);
     hub.draw('eu', lacks(100));
     hub.pass(HOUR_MS);
@@ -191,7 +191,7 @@ describe('a new period', () => {
     expect(hub.draw('us', { ...next, ...lacks(1_000) })).toMatchObject({ leasedTotal: 970 });
   });
 
-  it('recalls the reserved lease when another cluster needs units', () => {
+  it('recalls the set-aside lease when another cluster needs units', () => {
     const hub = new Hub([]);
     hub.draw('eu', lacks(100));
     hub.pass(HOUR_MS);
@@ -199,7 +199,7 @@ describe('a new period', () => {
     expect(hub.draw('eu')).toMatchObject({ name: NAME, share: 0 });
   });
 
-  it('counts the reserved lease as spent if the cluster has lost its record', () => {
+  it('counts the set-aside lease as spent if the cluster has lost its record', () => {
     const hub = new Hub([]);
     hub.draw('eu', lacks(100));
     hub.pass(HOUR_MS);
@@ -233,7 +233,7 @@ it.each([
 describe('a restored hub', () => {
   const held = { leasedTotal: 600, level: 200, most: 200, wanted: 200 };
 
-  it('leases and recalls nothing until every cluster has listed its chunks in its session', () => {
+  it('neither leases nor recalls units until every cluster has listed its leases', () => {
     const hub = new Hub(undefined);
     hub.list('us', lacks(1_000));
     expect(hub.draw('eu', held)).toMatchObject({ share: 200 });
@@ -242,7 +242,7 @@ describe('a restored hub', () => {
     expect(hub.draw('us', lacks(1_000))).toMatchObject({ leasedTotal: 400 });
   });
 
-  it('keeps waiting for a cluster until its totals are saved', () => {
+  it("keeps waiting for a cluster until that cluster's totals are saved", () => {
     const hub = new Hub([['eu', '']]);
     hub.draw('eu');
     hub.take('eu', held);
@@ -253,7 +253,7 @@ describe('a restored hub', () => {
     expect(hub.ledger.awaited).toEqual([]);
   });
 
-  it('waits for the rule of a rejected lease, then requests the lease again', () => {
+  it("keeps waiting after it rejects a cluster's lease report, until the cluster reports that rule again", () => {
     const hub = new Hub([['eu', '']]);
     hub.list('eu', { ...held, periodEndMs: 1 });
     expect(hub.ledger.awaited).toEqual([['eu', RULE.id]]);

@@ -21,7 +21,7 @@ const steps = fc.array(
   { minLength: 1, maxLength: 30 },
 );
 
-it('a refund never leaves more than charging the lower cost up front would have', () => {
+it('a refund never leaves more in the bucket than charging the lower cost up front would have left', () => {
   fc.assert(
     fc.property(steps, (calls) => {
       const [charged, true_] = [new Bucket(), new Bucket()];

@@ -16,7 +16,7 @@ it('a new owner starts with empty buckets and refills them only after earlier gr
   expect(world.pass(50)).toMatchObject([{ kind: 'granted' }]);
 });
 
-it("holds a call for any duration if its client cannot retry, and other calls up to the limit's maximum wait", () => {
+it("holds a call without a time limit if the client cannot retry, and otherwise up to the limit's maximum wait", () => {
   const slow = createRule({
     shape: { capacity: 1, limit: 1, windowMs: 10_000 },
     maxWaitMs: 2_000,
@@ -42,14 +42,14 @@ describe('a sidecar that reserves under a removed limit', () => {
     return world;
   }
 
-  it('gets a reply once it has the latest policies, and decides again', () => {
+  it('gets a reply once it has loaded the latest policies, so that it can decide the call again', () => {
     const world = begin();
     expect(world.pass(1_000)).toEqual([]);
     world.appliesPolicies = true;
     expect(world.pass(300)).toMatchObject([{ kind: 'granted', limits: [] }]);
   });
 
-  it('is not granted calls that were held before the removal', () => {
+  it('gets no grant for calls that were held before the removal', () => {
     const held = createRule({
       unit: 'Concurrency',
       shape: { capacity: 1, limit: 0, windowMs: 0 },
@@ -66,7 +66,7 @@ describe('a sidecar that reserves under a removed limit', () => {
     expect(world.pass(300)).toMatchObject([{ kind: 'refused', reason: 'OWNER_MISSING' }]);
   });
 
-  it('is denied by that limit only if it stays on old policies, and later calls are denied immediately', () => {
+  it('is denied under that limit only if it keeps its old policies, and its later calls are denied immediately', () => {
     const world = begin();
     const refused = { kind: 'refused', class: 'UNAVAILABLE', reason: 'OWNER_MISSING' };
     expect(world.pass(1_600)).toMatchObject([refused]);
@@ -77,7 +77,7 @@ describe('a sidecar that reserves under a removed limit', () => {
   });
 });
 
-it("resumes from the previous owner's handover and refills from that time", () => {
+it('a new owner resumes from the handed-over state and refills from the time of the handover', () => {
   const minute = createRule({ shape: { capacity: 10, limit: 10, windowMs: 60_000 } });
   const world = new OneSidecar([minute]);
   expect(world.moveOwner()).toBeUndefined();
@@ -93,7 +93,7 @@ it("resumes from the previous owner's handover and refills from that time", () =
   expect(world.moveOwner()).toMatchObject([{ used: 10 }]);
 });
 
-describe('handed-over state', () => {
+describe('bucket state handed over between owners', () => {
   const minute = createRule({ shape: { capacity: 10, limit: 10, windowMs: 60_000 } });
   let world: OneSidecar;
   beforeEach(() => {
@@ -111,7 +111,7 @@ describe('handed-over state', () => {
     return granted.length;
   }
 
-  it('is passed on by an owner whose policies lack the limit', () => {
+  it('is passed on even by an owner whose policies do not include the limit', () => {
     world.moveOwner([]);
     world.pass(2_000);
     world.moveOwner([minute]);
@@ -119,7 +119,7 @@ describe('handed-over state', () => {
     expect(grantsOf(10)).toBeLessThan(2);
   });
 
-  it("survives an owner that must save it under the limit's new amounts", () => {
+  it("is preserved when an owner changes the limit's capacity and is then replaced", () => {
     world.moveOwner([{ ...minute, shape: { ...minute.shape, capacity: 20 } }]);
     world.pass(1_000);
     world.replaceOwner();

@@ -92,7 +92,7 @@ describe('a new owner', () => {
     expect(pass(atOwnerMs(GRANT_MS) + 500)).toBe(1);
   });
 
-  it('counts running calls whose slots were reassigned, and grants none until one is free', () => {
+  it('counts running calls even if their slots were reassigned, and grants no slot until one is free', () => {
     const rule = slotsOf(2);
     begin(rule, 1);
     const [first = 0, second = 0] = ask('one', rule, 2);

@@ -36,7 +36,7 @@ it('free-units.ts: what a disconnected sidecar may refill is set aside, and rele
   expect(terms()).toEqual([65, 0, 535]);
 });
 
-it('allowance-table.ts: a reduction frees nothing until acknowledged, and an unresponsive sidecar has its allowance set aside', () => {
+it("allowance-table.ts: reducing an allowance frees nothing until acknowledged, and an unresponsive sidecar's allowance is set aside", () => {
   const table = new AllowanceTable(32);
   const report = (id: string, acked: number, nowMs: number): void =>
     table.report(id, { session: 1, acked, part: 0, isIdle: false }, undefined, nowMs);
@@ -64,7 +64,7 @@ it("inheritance.ts: amounts that sidecars report are charged even beyond the buc
   expect(inheritance).toMatchObject({ brought: 210, refilled: 60, charged: 110 });
 });
 
-it('headroom.ts: a refund is capped by the minimum headroom since its call', () => {
+it('headroom.ts: a refund is capped by the minimum headroom since the call was charged', () => {
   const headroom = new Headroom(60_000, 64, 0);
   for (const [room, atMs] of [
     [50, 1_000],

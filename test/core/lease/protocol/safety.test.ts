@@ -14,12 +14,12 @@ import {
 import { toSharedLimit } from '../../../../core/lease/protocol/shared-limit.ts';
 import { createBudget } from '../figures.ts';
 
-it('an owner detects a disconnection before the shortest reply validity ends, despite clock drift', () => {
+it('an owner detects a disconnection before its shortest-lived reply expires, despite clock drift', () => {
   const noticedMs = DISCONNECTED_AFTER * MIN_VALIDITY_MS + DISCONNECTION_SWEEP_MS + DISCONNECTION_STEP_MS;
   expect(atOwnerMs(noticedMs)).toBeLessThanOrEqual(MIN_VALIDITY_MS);
 });
 
-it("an owner's timeout for a disconnected sidecar's budget ends within the reply validity, despite clock drift", () => {
+it('for a budget, an owner times out a disconnected sidecar before its last reply expires, despite clock drift', () => {
   const { validityMs, isSlow } = toSharedLimit(createBudget(100));
   expect(isSlow).toBe(true);
   expect(atOwnerMs(DISCONNECTED_AFTER * validityMs + BUDGET_MARGIN_MS)).toBeLessThanOrEqual(validityMs);

@@ -22,7 +22,7 @@ describe('the preferred owner of a shard', () => {
     );
   });
 
-  it('changes only to a newly joined member', () => {
+  it('changes only when a newly joined member takes over the shard', () => {
     fc.assert(
       fc.property(names, fc.stringMatching(/^[A-Z]{1,20}$/), (members, newcomer) => {
         const before = ownersOf(members);

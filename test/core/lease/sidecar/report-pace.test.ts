@@ -10,7 +10,7 @@ function createSlowed(): ReportPace {
   return pace;
 }
 
-it('stops backing off once the owner replies in time, even if no report has shares', () => {
+it('a sidecar stops backing off once the owner replies in time, even if its reports contain no shares', () => {
   const pace = createSlowed();
   pace.sent(2, false, 1_000);
   expect(pace.quietUntilMs).toBe(1_800);
@@ -25,7 +25,7 @@ it('a reply to a held call does not mark the owner as late', () => {
   expect(pace.quietUntilMs).toBeLessThan(240);
 });
 
-it('keeps backing off while the owner is late', () => {
+it('a sidecar keeps backing off while the owner replies late', () => {
   const pace = createSlowed();
   pace.sent(2, false, 1_000);
   pace.acknowledged(2, 1_300);

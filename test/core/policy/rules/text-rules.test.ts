@@ -17,7 +17,7 @@ function warningsOf(document: unknown, age: 'new' | 'stored') {
   return parsed.kind === 'valid' ? parsed.warnings : parsed.problems;
 }
 
-describe('a pattern that can never match is an error with a fix in a new policy, and a warning in a stored one', () => {
+describe('a pattern that can never match is rejected with a fix in a new policy, and triggers a warning in a stored policy', () => {
   it.each([
     ['typographic quotes', tool('“delete_*”'), 'use "delete_*"'],
     ['German quotes', tool('„delete_*“'), 'use "delete_*"'],
@@ -80,7 +80,7 @@ it.each([
   [withLimit({ match: { agents: ['“coder”'] } }), 'use "coder"'],
   [when('call.user == “ci”'), 'use call.user == "ci"'],
   [zone('CEST'), 'such as Europe/Berlin'],
-])('a pattern that no version accepted is rejected with a fix, even when stored (case %#)', (document, fix) => {
+])('a pattern that was invalid in every version is rejected with a fix, even in a stored policy (case %#)', (document, fix) => {
   expect(problemsOf(parsePolicy(document, 'stored')).map(describeProblem)).toEqual([
     expect.stringContaining(fix),
   ]);

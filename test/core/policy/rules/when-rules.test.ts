@@ -48,7 +48,7 @@ describe('policy expressions', () => {
   it.each([
     'has(call.args.items[0].id)',
     '(call.user == "" ? 1 : 1.5) > 2.0',
-  ])('match every call if they are stored but only earlier versions accepted them: %s', (when) => {
+  ])('match every call in a stored policy if they were valid only in earlier versions: %s', (when) => {
     const document = withWhens(when);
     expect(placesOf(parsePolicy(document))).toEqual(['spec.limits[0].match.when']);
     expect(parsePolicy(document, 'stored')).toMatchObject({
@@ -58,7 +58,7 @@ describe('policy expressions', () => {
     expect(compileWhen(when)(createCall())).toBe(true);
   });
 
-  it('have a combined complexity limit, and the error names the most complex one', () => {
+  it('have a combined complexity limit, and the error names the most complex expression', () => {
     const walk = 'call.args.to.all(x, x == call.user)';
     expect(parsePolicy(withWhens(walk, 'call.user != "ci"', walk)).kind).toBe('valid');
     const [problem, ...others] = problemsOf(

@@ -44,7 +44,7 @@ describe('parseQuantity', () => {
     expect(parseQuantity(text)).toBeUndefined();
   });
 
-  it('expands suffixes exactly up to 2^53, and keeps larger values above it', () => {
+  it('expands suffixes exactly up to 2^53, and returns at least 2^53 for larger values', () => {
     const digits = fc.bigInt({ min: 0n, max: 999_999_999_999n });
     fc.assert(
       fc.property(digits, fc.constantFrom(...suffixes), (number, suffix) => {

@@ -189,7 +189,7 @@ describe('expression semantics', () => {
   });
 });
 
-describe('an expression is rejected, with its position, when it', () => {
+describe('an expression is rejected with an error position when it', () => {
   it.each([
     [
       'mistypes an attribute',
