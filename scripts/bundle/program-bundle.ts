@@ -6,6 +6,7 @@ import type { BuildOptions, ChunkingContext, CodeSplittingGroup, Plugin, PreRend
 import { WRAPPER } from '../../cli/launcher/bundle-loader.ts';
 import { ETCD_CONTRACTS } from './etcd-contracts.ts';
 import { LOCAL_IMPORTS } from './local-imports.ts';
+import { NO_INDENTATION } from './no-indentation.ts';
 import { LATE_MODULES, ON_FIRST_USE } from './on-first-use.ts';
 import { PLAIN_EXPORTS } from './plain-exports.ts';
 import { LAZY_PRICES } from './price-data.ts';
@@ -36,6 +37,7 @@ export function programBundle(folder: string): BuildOptions {
       PLAIN_EXPORTS,
       sourceLinesFiles(ROOT),
       LOCAL_IMPORTS,
+      NO_INDENTATION,
     ],
     experimental: { attachDebugInfo: 'none' },
     output: {

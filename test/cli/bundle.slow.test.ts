@@ -100,8 +100,8 @@ async function loadedBy(running: Running) {
 const limitOf = (match: string): string =>
   policyOf([`{name: calls, match: {${match}}, unit: Requests, rates: [{limit: 5, window: 1m}]}`]);
 
-// These limits keep memory within 66 MiB. Measure before raising either: see docs/adr/0053-memory-and-start.md.
-const MAX_BYTES_AT_REST = 1_850_000;
+// These limits bound the memory at rest. Measure before raising either: see docs/adr/0053-memory-and-start.md.
+const MAX_BYTES_AT_REST = 1_780_000;
 const OF_NODE_AT_REST =
   `async_hooks buffer child_process cluster dgram diagnostics_channel events fs fs/promises
   http module net os path perf_hooks querystring stream stream/promises string_decoder timers url util util/types v8
@@ -169,7 +169,7 @@ describe('a sidecar whose installation changes while it runs', () => {
     copy.write(join('dist/bundle', BUILD_ID_FILE), 'other');
     expect(await refusalOf({ url })).toMatchObject({
       status: 426,
-      body: expect.stringContaining('restart the process'),
+      body: expect.stringContaining('restart it'),
     });
     expect((await fetch(`${url}/v1/limits`)).status).toBe(200);
   });
