@@ -139,6 +139,6 @@ describe('kubectl flyball', () => {
     for (const tool of ['dirname', 'readlink']) symlinkSync(`/usr/bin/${tool}`, tools.pathOf(tool));
     const { code, err } = await start(['audit', 'list'], tools.path).finished;
     tools.remove();
-    expect([code, err]).toEqual([125, expect.stringContaining('kubectl: not found')]);
+    expect([code, err]).toEqual([125, expect.stringContaining('kubectl: command not found')]);
   });
 });

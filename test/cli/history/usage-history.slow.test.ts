@@ -206,7 +206,7 @@ it('reports an empty history with a hint and creates no file', async () => {
 it.each([
   ['--since lately', 'invalid --since "lately": must be a time such as 24h, 7d'],
   ['--period 2999', '--period 2999 is in the future'],
-  ['--by agent,team', 'is invalid; must be some of namespace, agent'],
+  ['--by agent,team', 'is invalid; must be a comma-separated list of namespace, agent'],
   ['--csv --json', '--json cannot be combined with --csv'],
   ['--since 7d --reset all', '--reset applies to budgets'],
 ])('suggests a fix for %s', async (words, sentence) => {

@@ -142,7 +142,7 @@ it.each([
   [['coder'], 'use --agent coder'],
   [['--agent', 'a', '--reason', 'it', 'loops'], 'Quote values'],
   [['--agent', './bin/coder'], 'cannot match any agent'],
-  [['--tool', '“delete_*”'], 'write "delete_*"'],
+  [['--tool', '“delete_*”'], 'use "delete_*"'],
   [['--runaway', 'coder'], 'must be the 8-character id'],
   [['--agent', 'a', '--agent', 'b'], 'must be a single name or glob'],
   [['--everything', '--agent', 'a'], 'cannot be combined with --agent'],

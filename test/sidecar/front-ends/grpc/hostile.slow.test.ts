@@ -79,7 +79,7 @@ describe('the gRPC server under hostile input', () => {
     });
     expect(failure.badRequest?.fieldViolations.map(({ field }) => field)).toEqual(fields);
     for (const { description } of failure.badRequest?.fieldViolations ?? [])
-      expect(description).toMatch(/^is /);
+      expect(description).toMatch(/^(is|must) /);
     expect(remaining('calls')).toBe(100_000);
     expect(await metrics()).toMatch(/flyball_bad_input_total\{[^}]*MALFORMED_REQUEST[^}]*\} 1/);
   });

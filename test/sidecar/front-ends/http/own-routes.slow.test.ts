@@ -299,7 +299,9 @@ describe('an unknown sidecar route', () => {
     expect(response.headers.get('flyball-reason')).toBe('UNKNOWN_ROUTE');
     expect(response.headers.get('flyball-origin')).toBe('flyball');
     expect(response.headers.get('flyball-decision')).not.toBeNull();
-    expect(await response.text()).toMatch(/openai\/v1.* \/v1\/top\.|--upstream NAME=URL/);
+    expect(await response.text()).toMatch(
+      /openai\/v1.* \/v1\/top \(without an agent in the path\)\.|--upstream NAME=URL/,
+    );
     expect(governed.provider.meter.total().calls).toBe(0);
   });
 });

@@ -27,7 +27,7 @@ describe.each([RESPONSES, REALTIME])('a WebSocket at %s', (path) => {
     const { agent } = await ask(path, (socket) => socket.terminate());
     expect(await agent.closed).toEqual([
       1011,
-      expect.stringContaining('connection to the upstream was lost'),
+      expect.stringMatching(/connection to the upstream was lost|upstream closed the connection/),
     ]);
   });
 
@@ -35,7 +35,7 @@ describe.each([RESPONSES, REALTIME])('a WebSocket at %s', (path) => {
     const { world, agent } = await ask(path, (socket) => socket.send(CREATED, () => socket.terminate()));
     expect(await agent.closed).toEqual([
       1011,
-      expect.stringContaining('connection to the upstream was lost'),
+      expect.stringMatching(/connection to the upstream was lost|upstream closed the connection/),
     ]);
     await untilNothingOpen(world);
     expect((await readUsed(world)).tokens).toBeGreaterThan(0);

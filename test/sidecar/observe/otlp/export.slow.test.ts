@@ -124,7 +124,7 @@ it('a stalled export blocks no calls, and rejected exports are counted and logge
   (await exported())?.();
   await closed;
   expect(warned).toEqual([
-    [expect.stringContaining('takes no traces'), { origin: otlpEndpoint.origin, reason: '401' }],
+    [expect.stringContaining('failed to export traces'), { origin: otlpEndpoint.origin, reason: '401' }],
   ]);
 });
 
