@@ -27,7 +27,7 @@ describe('a failure to get an upstream response', () => {
       'HTTP/1.1',
     ],
     ['a proxy that fails', { message: 'Proxy response (502) !== 200' }, 'UPSTREAM_UNREACHABLE', 'NO_PROXY'],
-    ['any other connection error', { code: 'EMFILE' }, 'UPSTREAM_UNREACHABLE', 'Failed to connect'],
+    ['any other connection error', { code: 'EMFILE' }, 'UPSTREAM_UNREACHABLE', 'No connection'],
     ['silence', { code: 'UND_ERR_HEADERS_TIMEOUT' }, 'UPSTREAM_TIMEOUT', 'in time'],
     ['another protocol', { code: 'HPE_INVALID_CONSTANT' }, 'UPSTREAM_BROKEN', 'not valid HTTP/1.1'],
     ['a slow handshake', { code: 'CONNECT_TIMEOUT' }, 'UPSTREAM_UNREACHABLE', '--connect-timeout'],
