@@ -47,11 +47,8 @@ export async function openCapture(
   const options = { ...table.options, proxy: table.options.proxy ?? findAllProxy(process.env) };
   // In forward proxy mode, do not capture catalog hosts. The proxy's rules decide which hosts an agent may reach, and
   // captured hosts would bypass them.
-  const hosts = new CapturedHosts(
-    { ...table, options },
-    process.env,
-    ownProxy === undefined ? undefined : [],
-  );
+  const catalog = ownProxy === undefined ? undefined : [];
+  const hosts = new CapturedHosts({ ...table, options }, process.env, catalog);
   const wanted = hosts.names;
   const certificates = await certify(wanted);
   // A pod keeps its certificates when its sidecar is upgraded, because a new CA would make every captured call of its
