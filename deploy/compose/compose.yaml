@@ -1,7 +1,7 @@
 # Runs an agent container alongside Flyball: docs/guides/recipes.md#docker-compose.
 services:
   flyball:
-    image: flyball.dev/flyball:0.4.0
+    image: flyball.dev/flyball:0.5.0
     command: [serve, --shared-state, --policies, /etc/flyball/policies]
     environment:
       XDG_STATE_HOME: /var/lib
