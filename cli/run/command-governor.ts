@@ -13,6 +13,8 @@ import { publishRunAddress } from '../serve/run-address.ts';
 import { SavedDecisions } from '../serve/saved-decisions.ts';
 import type { CommandGovernor, GovernorOptions } from './governor-types.ts';
 import { runStateOf } from './run-state.ts';
+import { toRemedy } from './top-ups/remedy.ts';
+import { TopUpHints } from './top-ups/top-up-hints.ts';
 
 /**
  * Joins the sidecar specified in the settings, or starts a new one. A descendant `flyball mcp` process can find the
@@ -48,31 +50,30 @@ async function joinOrStart(options: GovernorOptions, agent: string): Promise<Com
 }
 
 async function startOwn(options: GovernorOptions, agent: string): Promise<CommandGovernor> {
-  const { settings, terminal, version, savesRecords, flagPolicy, capture, heldKeys, matches } = options;
+  const { settings, terminal, flagPolicy } = options;
   const state = runStateOf(settings, terminal);
   const folder = settings.state === NO_STATE ? undefined : userStateFolder(terminal.env);
   let sidecar: Sidecar | undefined;
   const saved = new SavedDecisions(folder, (id) => sidecar?.decision(id));
   // Print no notes with a JSON summary, because a program parses standard error.
   const say = settings.summary === 'text' ? terminal.err : () => undefined;
-  const notes = new LimitNotes(say, saved, state.topUps);
+  const notes = new LimitNotes(say, saved);
+  const hints = new TopUpHints(say, state.topUps);
   const workload = workloadOf(settings, agent);
   const started = await startStandalone({
+    ...options,
     name: `flyball run of ${agent}`,
-    settings,
-    version,
-    terminal,
-    savesRecords,
-    flagPolicy,
-    capture,
-    heldKeys,
-    matches,
     workload,
     ports: portChoices(settings),
     logForm: settings.summary === 'json' ? 'json' : 'text',
     budgets: state.budgets,
     measuresCacheLoss: true,
-    callLimited: (decision) => notes.limited(decision),
+    remedyOf: (denial, call) =>
+      toRemedy(denial, call, { route: state.topUps, hasFlags: flagPolicy !== undefined }),
+    callLimited: (call) => {
+      notes.limited(call);
+      hints.limited(call);
+    },
   });
   if (started.kind === 'failed') return { kind: 'none', problems: started.problems };
   const own = started.sidecar;

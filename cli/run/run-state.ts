@@ -8,9 +8,9 @@ import { NO_STATE } from '../command/state-folder.ts';
 import { findLocalSidecars } from '../confirm/local-sidecars.ts';
 import { canConfirm } from '../confirm/shown-code.ts';
 import type { StandaloneOptions } from '../serve/in-process-sidecar.ts';
-import type { TopUpRoute } from '../serve/limit-notes.ts';
 import { hasBudget } from '../serve/policy-notes.ts';
 import { SERVE_NAME, sharedBudgetFolder } from '../serve/shared-state.ts';
+import type { TopUpRoute } from './top-ups/top-up-route.ts';
 
 type RunState = {
   /**

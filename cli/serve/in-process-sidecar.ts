@@ -73,6 +73,8 @@ export type StandaloneOptions = {
   readonly capture?: SidecarParts['capture'];
   /** Passed to the sidecar: see `SidecarParts`. */
   readonly heldKeys?: SidecarParts['heldKeys'];
+  /** Passed to the sidecar: see `SidecarParts`. */
+  readonly remedyOf?: SidecarParts['remedyOf'];
   /** Receives the active policies and every decided call. */
   readonly matches?: PolicyMatches | undefined;
   /** Handles the `call-limited` event. */
@@ -208,6 +210,7 @@ function toParts(standalone: StandaloneOptions, routes: Routes, onEvent: OnEvent
     onDecided: matches && ((result) => matches.decided(result)),
     budgets,
     measuresCacheLoss: standalone.measuresCacheLoss,
+    remedyOf: standalone.remedyOf,
     team,
     capture,
     heldKeys,

@@ -1,9 +1,7 @@
 // Terminal messages about held and denied calls. Each limit and each restricted tool is reported at most once a minute.
 
-import { toKeyFlags } from '../../core/budgets/budget-search.ts';
 import { UNKNOWN } from '../../core/call/call.ts';
 import { limitName } from '../../core/denial/violation.ts';
-import { toPrintable } from '../../lib/runtime/printable.ts';
 import type { LimitedCall } from '../../sidecar/call/host-program.ts';
 import { toPlainName } from '../../sidecar/protocol/tool-calls/notice.ts';
 import { describeBudgetNote } from '../terminal/budget-note-words.ts';
@@ -22,21 +20,10 @@ const MAX_RETRY_WAIT_MS = 60_000;
 /** Shorter holds are not reported. */
 const MIN_HOLD_MS = 1_000;
 
-const MAX_COMMAND = 1_024;
-
-/** The information that `flyball budget` needs to top up a run's budgets. */
-export type TopUpRoute = {
-  /** The flags that `flyball budget` needs to find the budgets. */
-  readonly flags: string;
-  /** Whether the run accepts a confirmation code. If not, a top-up must wait until the run ends. */
-  readonly canConfirm: boolean;
-};
-
 /** Reports the held and denied calls of one run, and saves their decisions for `flyball explain`. */
 export class LimitNotes {
   readonly #say: (text: string) => void;
   readonly #saved: SavedDecisions;
-  readonly #topUps: TopUpRoute | undefined;
   /** When each limit was last reported. */
   readonly #namedAtMs = new Map<string, number>();
   /** When each restricted tool was last reported. Entries expire after a minute. */
@@ -45,9 +32,7 @@ export class LimitNotes {
   readonly #namedModels = new Set<string>();
   readonly #namedNotes = new Set<string>();
 
-  /** Without `topUps`, no top-up is suggested. */
-  constructor(say: (text: string) => void, saved: SavedDecisions, topUps?: TopUpRoute) {
-    this.#topUps = topUps;
+  constructor(say: (text: string) => void, saved: SavedDecisions) {
     this.#say = say;
     this.#saved = saved;
   }
@@ -62,16 +47,6 @@ export class LimitNotes {
         : this.#nameLimit(call);
     for (const each of [this.#nameModel(call), this.#nameNote(call), what])
       if (each !== undefined) this.#say(`flyball: ${call.agent} ${each}; flyball explain ${call.id}\n`);
-    if (what !== undefined) this.#suggestTopUp(call);
-  }
-
-  #suggestTopUp(call: LimitedCall): void {
-    if (call.budgetKey === undefined || this.#topUps === undefined) return;
-    const endsWithRun = 'pod' in call.budgetKey;
-    if (endsWithRun && !this.#topUps.canConfirm) return;
-    const command = `flyball budget add ${causeOf(call)} AMOUNT${toKeyFlags(call.budgetKey)}${this.#topUps.flags}`;
-    const when = endsWithRun ? ' during this run' : '';
-    this.#say(`flyball: to allow more${when}: ${toPrintable(command, MAX_COMMAND)}\n`);
   }
 
   #nameModel({ modelChange: change, outcome }: LimitedCall): string | undefined {

@@ -152,4 +152,9 @@ export type Denial = {
   readonly policy?: PolicyName;
   /** Additional explanation for the caller: one plain sentence, with no caller-supplied text. */
   readonly detail: string;
+  /**
+   * How the person who set the rule can allow the call: plain sentences, with no caller-supplied text. If set, the
+   * message ends with it instead of referring the caller to the owner of the policy.
+   */
+  readonly remedy?: string | undefined;
 };

@@ -9,7 +9,7 @@ type DenialShape = { readonly violations: number; readonly nameLength: number };
 /** Maximum number of violations listed in any rendering of a denial. */
 export const MAX_VIOLATIONS = 8;
 
-/** Maximum length of a denial's `detail`. A longer one is truncated. */
+/** Maximum length of a denial's `detail`, and of its `remedy`. A longer one is truncated. */
 export const MAX_DETAIL_LENGTH = 200;
 
 /** Ordered from most to least detailed: violations are dropped first, then names are shortened. */
@@ -44,6 +44,7 @@ function shapeDenial(denial: Denial, shape: DenialShape): Denial {
     ...denial,
     ...(policy === undefined ? {} : { policy: shapePolicy(policy, shape.nameLength) }),
     detail: toPlain(denial.detail, MAX_DETAIL_LENGTH),
+    remedy: denial.remedy && toPlain(denial.remedy, MAX_DETAIL_LENGTH),
     violations: denial.violations
       .slice(0, shape.violations)
       .map((violation) => shapeViolation(violation, shape.nameLength)),

@@ -42,11 +42,15 @@ const STOP_WORDS = /billing|quota|credit|reset at/i;
  * second, so a client that follows the text waits long enough. No other class uses the words "try again".
  */
 export function toMessage(denial: Denial): string {
-  return [
-    toCause(denial),
-    executedOf(denial.reason) === false ? NOT_EXECUTED : MAY_BE_EXECUTED,
-    adviceOf(denial),
-  ].join(' ');
+  const executed = executedOf(denial.reason) === false ? NOT_EXECUTED : MAY_BE_EXECUTED;
+  return withRemedy(`${toCause(denial)} ${executed} ${adviceOf(denial)}`, denial);
+}
+
+/** Appends the denial's remedy, if it has one. A retryable denial gets none, because it must end with its wait. */
+export function withRemedy(text: string, { class: denyClass, remedy }: Denial): string {
+  return remedy === undefined || denyClass === 'THROTTLED' || denyClass === 'UNAVAILABLE'
+    ? text
+    : `${text} ${remedy}`;
 }
 
 /**
@@ -197,13 +201,17 @@ function adviceOf(denial: Denial): string {
     case 'DEFERRED':
       return `It fits again in ${toLongWait(announcedWait(denial)?.seconds ?? 1)}: do not repeat it before that; do other work, or stop and report when it can go on.`;
     case 'EXHAUSTED':
-      return `Waiting does not bring it back: stop, report it, and ask ${ownerOf(denial)} to raise the limit.`;
+      return denial.remedy === undefined
+        ? `Waiting does not bring it back: stop, report it, and ask ${ownerOf(denial)} to raise the limit.`
+        : 'Waiting does not bring it back.';
     case 'TOO_LARGE':
       return toReduceAdvice(countedViolations(denial)[0]);
     case 'FORBIDDEN':
-      return denial.reason === 'STOPPED' || denial.reason === 'INTERRUPTED'
-        ? 'Do not repeat it while the stop lasts: report it.'
-        : `Do not repeat it: do without it, or ask ${ownerOf(denial)} to allow it.`;
+      if (denial.reason === 'STOPPED' || denial.reason === 'INTERRUPTED')
+        return 'Do not repeat it while the stop lasts: report it.';
+      return denial.remedy === undefined
+        ? `Do not repeat it: do without it, or ask ${ownerOf(denial)} to allow it.`
+        : 'Do not repeat it.';
     case 'INVALID':
       return 'Correct the request before sending it again.';
     case 'UNAUTHENTICATED':

@@ -6,6 +6,7 @@ import type { ToolMeter } from '../protocol/meter/tool-meter.ts';
 import type { CallObserver } from './call-observer.ts';
 import type { CallTracing } from './call-tracing.ts';
 import type { Governor } from './governor.ts';
+import type { HostProgram } from './host-program.ts';
 
 export type CallContext = {
   readonly governor: Governor;
@@ -15,5 +16,6 @@ export type CallContext = {
   readonly clock: Clock;
   readonly workload: Workload;
   readonly tools: ToolMeter;
+  readonly remedyOf?: HostProgram['remedyOf'];
   nextDecisionId(): string;
 };

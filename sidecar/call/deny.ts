@@ -23,17 +23,21 @@ export type DenialToRecord = {
 /** The denial and decision id returned to the caller. */
 export type RecordedDenial = { readonly denial: Denial; readonly decisionId: string };
 
+type DenyContext = Pick<CallContext, 'governor' | 'observer' | 'nextDecisionId' | 'remedyOf'>;
+
 const UNCHARGED = { charged: undefined, shadow: undefined };
 
 /** Reports a denial to the observer. The call was not charged. */
 export function deny(
-  { governor, observer, nextDecisionId }: Pick<CallContext, 'governor' | 'observer' | 'nextDecisionId'>,
+  { governor, observer, nextDecisionId, remedyOf }: DenyContext,
   { call, denial, waited = NO_WAIT, decidingMs = 0, modelChange, budgetNote }: DenialToRecord,
 ): RecordedDenial {
   const id = nextDecisionId();
   const { revision } = governor.active.policies;
   observer.decided({ id, call, revision, denial, waited, decidingMs, modelChange, budgetNote, ...UNCHARGED });
-  return { denial: withGuessedPriceNote(denial, call), decisionId: id };
+  const remedy = remedyOf?.(denial, call);
+  const noted = withGuessedPriceNote(denial, call);
+  return { denial: remedy === undefined ? noted : { ...noted, remedy }, decisionId: id };
 }
 
 /** Adds a note to the denial if the requested dollar amount is based on a guessed price. */

@@ -5,7 +5,7 @@ import type { BudgetNote } from '../../core/budget-notes/budget-note.ts';
 import type { BudgetAction, BudgetDone } from '../../core/budgets/budget-action.ts';
 import type { Call } from '../../core/call/call.ts';
 import type { ModelChange } from '../../core/decide/cheaper-models.ts';
-import type { PolicyName, Reason } from '../../core/denial/denial.ts';
+import type { Denial, PolicyName, Reason } from '../../core/denial/denial.ts';
 import type { OpenJob } from '../../core/late/open-job.ts';
 import type { Selectable } from '../../core/policy/plan.ts';
 import type { PolicyLoad } from '../../core/policy/policy-source.ts';
@@ -35,6 +35,8 @@ export type HostProgram = {
    * undefined, those routes are not served.
    */
   readonly confirmation?: Confirmation | undefined;
+  /** Returns the `remedy` of a denial, if the host has one. Called on the request path, so it must not throw. */
+  readonly remedyOf?: ((denial: Denial, call: Call) => string | undefined) | undefined;
   readonly onEvent: OnEvent;
 };
 

@@ -1,7 +1,7 @@
 // Adapts a denial for clients that do not display the message of a standard error response.
 
 import type { Denial } from '../../core/denial/denial.ts';
-import { toCause, toShortMessage } from '../../core/denial/message.ts';
+import { toCause, toShortMessage, withRemedy } from '../../core/denial/message.ts';
 import { announcedWait } from '../../core/denial/retry-after.ts';
 import type { DenialForm } from '../../lib/agent-env/clients.ts';
 import type { HttpResponse } from './protocol.ts';
@@ -44,7 +44,7 @@ export function applyForm(
     headers: [
       ...dialect.headers,
       ...Object.entries(headers),
-      ...(textHeader === undefined ? [] : [[textHeader, toCause(denial).replace(/\.$/, '')] as const]),
+      ...(textHeader === undefined ? [] : [[textHeader, toHeaderText(denial)] as const]),
     ],
     toBody: (fitted) => {
       const body = withText(dialect.toBody(fitted), form, fitted);
@@ -53,6 +53,11 @@ export function applyForm(
       return { ...body, error: { ...body.error, code, ...(type !== undefined && { type }), ...reset } };
     },
   };
+}
+
+/** The client inserts this text into a sentence of its own, so it has no final period. */
+function toHeaderText(denial: Denial): string {
+  return withRemedy(toCause(denial), denial).replace(/\.$/, '');
 }
 
 function codeOf(usual: unknown, { code, hasNumericCode }: DenialForm, status: number): unknown {

@@ -263,7 +263,15 @@ function recordsFolder(settings: SidecarSettings, parts: SidecarParts, name: str
 /** The dependencies that the HTTP proxy and the gRPC API share. */
 type SharedForCalls = Pick<
   GrpcContext,
-  'governor' | 'clock' | 'observer' | 'workload' | 'tools' | 'roster' | 'nextDecisionId' | 'steps'
+  | 'governor'
+  | 'clock'
+  | 'observer'
+  | 'workload'
+  | 'tools'
+  | 'roster'
+  | 'remedyOf'
+  | 'nextDecisionId'
+  | 'steps'
 > &
   CallObservation;
 
@@ -283,6 +291,7 @@ async function shareForCalls(
     workload,
     tools: new ToolMeter(),
     roster: parts.team?.roster ?? new AgentRoster(workload.agents),
+    remedyOf: parts.remedyOf,
     nextDecisionId: () => ids.next(),
   };
 }
