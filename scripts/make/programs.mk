@@ -7,7 +7,7 @@ export PATH := $(CURDIR)/$(dir $(KIND)):$(PATH)
 
 # Prerequisites of the `system` test tier, other than system packages.
 SYSTEM_PROGRAMS := etcd kube-programs cosign docker-engine .cache/actionlint/actionlint $(KIND) .venv/.installed .cache/proof/envoy/.installed \
-  .cache/toolchains/.installed
+  .cache/toolchains/.installed .cache/ci-clients/.installed
 
 # Installs everything that the `system` and `cluster` tiers need. It does not need Node, so CI runs it in parallel with
 # `make test`.
@@ -84,6 +84,14 @@ KREW := v0.4.3
 	.cache/clients/.venv/bin/pip install --quiet --disable-pip-version-check --requirement test/real-agents/requirements.txt --constraint test/real-agents/constraints.txt
 	for name in aider hermes litellm; do python3 -m venv .cache/clients/.$$name && \
 	  .cache/clients/.$$name/bin/pip install --quiet --disable-pip-version-check --requirement test/real-agents/capture/$$name.txt || exit 1; done
+	@touch $@
+
+# Only Claude Code and Codex, for the `system` tier: 700 MB. npm drops the other packages from its copy of the lock file.
+.cache/ci-clients/.installed: test/real-agents/package-lock.json
+	mkdir -p $(@D)
+	cp test/real-agents/package-lock.json .npmrc $(@D)
+	echo "{\"dependencies\": {$$(grep -E '"@(anthropic-ai/claude-code|openai/codex)"' test/real-agents/package.json | tr -d '\n' | sed 's/,$$//')}}" >$(@D)/package.json
+	cd $(@D) && npm install --ignore-scripts --prefer-offline --loglevel=error
 	@touch $@
 
 .cache/clients/go-agent: $(wildcard test/real-agents/agents/go/*)

@@ -43,6 +43,17 @@ const CAPTURE_SITUATIONS = {
 
 export type CaptureSituation = keyof typeof CAPTURE_SITUATIONS;
 
+/** The situations that an agent's terminal UI is tested in, one after the other in one home, by column name. */
+const TERMINAL_SITUATIONS = {
+  runFirst: 'a run, and the agent alone beside it',
+  before: 'alone, which leaves its server',
+  run: 'a run',
+  after: 'alone again',
+  twoRuns: 'two runs at once',
+} as const;
+
+export type TerminalSituation = keyof typeof TERMINAL_SITUATIONS;
+
 /** The columns of the differential test's report. */
 const DIFFERENCES = { compared: 'compared', differences: 'differences' } as const;
 

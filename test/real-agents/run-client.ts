@@ -90,7 +90,7 @@ function environmentOf(
 }
 
 /** The mocks' CA stands in for a public one, so every runtime trusts it. */
-function trusting(caFile: string): NodeJS.ProcessEnv {
+export function trusting(caFile: string): NodeJS.ProcessEnv {
   const names = ['NODE_EXTRA_CA_CERTS', 'SSL_CERT_FILE', 'AWS_CA_BUNDLE', 'REQUESTS_CA_BUNDLE', 'DENO_CERT'];
   const store = `${caFile}.jks`;
   writeFileSync(store, toKeyStore(readCertificates(caFile)));

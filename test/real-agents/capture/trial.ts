@@ -184,15 +184,9 @@ export async function startWorld(calls: readonly ToolCall[], path: string) {
     bedrock.script.push(
       calls.map(({ name, args }, at) => ({ tool: name, id: `t${at}`, input: Object(args) })),
     );
-  const served = (): Counts => {
-    const { inputTokens, cacheReadTokens, cacheWriteTokens, outputTokens } = provider.meter.total();
-    const embeddings = internet.seen.filter((line) => line.endsWith('/embeddings')).length;
-    return sum([
-      {
-        calls: provider.exchanges.length + embeddings,
-        input: inputTokens + cacheReadTokens + cacheWriteTokens,
-        output: outputTokens,
-      },
+  const served = (): Counts =>
+    sum([
+      servedBy(internet),
       ...ollama.calls.map((tokens) => ({ calls: 1, ...tokens })),
       ...bedrock.calls.map(({ tokens: { input, cacheRead, cacheWrite, output } }) => ({
         calls: 1,
@@ -200,7 +194,6 @@ export async function startWorld(calls: readonly ToolCall[], path: string) {
         output,
       })),
     ]);
-  };
   return {
     surroundings: { provider, path, caFile } satisfies Surroundings,
     internet,
@@ -217,7 +210,18 @@ export async function startWorld(calls: readonly ToolCall[], path: string) {
 /** Model calls, and their tokens. */
 type Counts = { readonly calls: number; readonly input: number; readonly output: number };
 
-function countedIn(usage: readonly UsageRow[]): Counts {
+/** What the mock provider has metered so far. */
+export function servedBy({ provider, seen }: Awaited<ReturnType<typeof startInternet>>): Counts {
+  const { inputTokens, cacheReadTokens, cacheWriteTokens, outputTokens } = provider.meter.total();
+  return {
+    calls: provider.exchanges.length + seen.filter((line) => line.endsWith('/embeddings')).length,
+    input: inputTokens + cacheReadTokens + cacheWriteTokens,
+    output: outputTokens,
+  };
+}
+
+/** What a run's summary reports. */
+export function countedIn(usage: readonly UsageRow[]): Counts {
   const models = usage.filter(({ fromModel, subject }) => !fromModel && subject !== 'unknown');
   return sum(
     models.map((row) => ({ calls: row.admitted, input: row.inputTokens, output: row.outputTokens })),
