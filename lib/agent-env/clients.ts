@@ -103,9 +103,9 @@ const STOPS: DenialForm = { status: 403, type: 'insufficient_quota' };
 
 /**
  * opencode retries five times if the body contains digits such as 429 or 500, and amounts and IDs can contain them.
- * This header keeps it from sleeping between those retries.
+ * This header keeps it from sleeping between those retries, so every class that must not be retried needs it.
  */
-const STOPS_SOON: DenialForm = { ...STOPS, headers: { 'retry-after-ms': '1' } };
+const NO_SLEEP: DenialForm = { headers: { 'retry-after-ms': '1' } };
 
 /**
  * After a 429, OpenClaw sleeps for the full wait unless the message contains "usage limit", and shows the message if it
@@ -232,6 +232,16 @@ export const CLIENTS: readonly Client[] = [
     envFiles: ['.env', '~/.hermes/.env'],
     denials: { DEFERRED: NOT_RETRIED, EXHAUSTED: NOT_RETRIED, FORBIDDEN: NOT_RETRIED },
   },
+  {
+    name: "smolagents' agents",
+    commands: [],
+    instructions: {
+      userAgent: /^OpenAI\/Python/,
+      text: Buffer.from('You are an expert assistant who can solve any task using'),
+    },
+    // The client silently sleeps for minutes if the text of an error contains "429" or "rate_limit".
+    denials: { DEFERRED: NOT_RETRIED, EXHAUSTED: NOT_RETRIED },
+  },
   { name: 'pi', commands: ['pi', '@mariozechner/pi-coding-agent'] },
   {
     name: 'opencode',
@@ -240,7 +250,14 @@ export const CLIENTS: readonly Client[] = [
     holdMs: LONG_HOLD_MS,
     prefersHold: true,
     // After a 429, the client silently sleeps for the full wait, however long.
-    denials: { DEFERRED: STOPS_SOON, EXHAUSTED: STOPS },
+    denials: {
+      DEFERRED: { ...STOPS, ...NO_SLEEP },
+      EXHAUSTED: { ...STOPS, ...NO_SLEEP },
+      TOO_LARGE: NO_SLEEP,
+      FORBIDDEN: NO_SLEEP,
+      INVALID: NO_SLEEP,
+      UNAUTHENTICATED: NO_SLEEP,
+    },
   },
   {
     name: 'Qwen Code',

@@ -31,13 +31,17 @@ export const LIMITS: Readonly<Record<ClientSituation, string>> = {
   forbidden: `{name: calls, unit: Requests, ${MODELS}, rates: [{limit: 0, window: 1h}]}`,
 };
 
+/** A second exhausted budget. Its name puts digits into the denial that some clients mistake for a server error. */
+const WITH_DIGITS = LIMITS.budget.replace('name: calls', 'name: top-500');
+
 /** Describes the observed behaviour, or returns undefined if the client did not encounter the situation. */
 export async function tryClient(
   command: readonly string[],
   situation: ClientSituation,
   surroundings: Surroundings,
 ): Promise<string | undefined> {
-  const home = createHome(policyOf([LIMITS[situation]]), surroundings.provider);
+  const limits = situation === 'budget' ? [LIMITS.budget, WITH_DIGITS] : [LIMITS[situation]];
+  const home = createHome(policyOf(limits), surroundings.provider);
   return describe(situation, await runClient(primed(command), home, surroundings).finally(home.remove));
 }
 

@@ -1,4 +1,6 @@
-from smolagents import OpenAIModel
+from smolagents import CodeAgent, OpenAIModel
 
-model = OpenAIModel(model_id="gpt-5-mini")
-print(model.generate([{"role": "user", "content": [{"type": "text", "text": "hello"}]}]).content)
+agent = CodeAgent(tools=[], model=OpenAIModel(model_id="gpt-5-mini"), verbosity_level=-1)
+# The mock writes no code, so stop at its first response.
+steps = agent.run("hello", stream=True)
+print(next(step.model_output for step in steps if getattr(step, "model_output", None)))

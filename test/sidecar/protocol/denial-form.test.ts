@@ -5,6 +5,7 @@ const CODEX = 'codex_exec/0.177.3 (Debian 12.0.0; x86_64) xterm (codex_exec; 0.1
 const CLAUDE_CODE = 'claude-cli/2.1.357 (external, sdk-cli)';
 
 const HOURLY = '{name: hourly, unit: Requests, rates: [{limit: 1, window: 1h}], onLimit: {action: Deny}}';
+const TOTAL = '{name: total, unit: Requests, budget: {limit: 1, period: Total}}';
 const SMALL = '{name: small, unit: TotalTokens, reserve: Strict, rates: [{limit: 10, window: 1h}]}';
 
 type Denial = { readonly status: number; readonly headers: Headers; readonly error: Record<string, unknown> };
@@ -68,6 +69,27 @@ describe('a client-specific denial response', () => {
   it('uses a non-retryable status for opencode, which would otherwise sleep until the limit resets', async () => {
     const { status, error } = await denied(HOURLY, '/openai/v1/responses', 'opencode/1.19.5 (linux; x64)');
     expect([status, error.type]).toEqual([403, 'insufficient_quota']);
+  });
+
+  it.each([
+    ['DEFERRED', HOURLY],
+    ['EXHAUSTED', TOTAL],
+    ['TOO_LARGE', SMALL],
+    ['FORBIDDEN', '{name: top-500, unit: Requests, rates: [{limit: 0, window: 1h}]}'],
+  ])('keeps opencode from sleeping if it retries a %s denial for its digits', async (denyClass, limit) => {
+    const { headers, error } = await denied(limit, '/openai/v1/responses', 'opencode/1.19.5 (linux; x64)');
+    expect(error.flyball).toMatchObject({ class: denyClass });
+    expect(headers.get('retry-after-ms')).toBe('1');
+  });
+
+  it.each([
+    HOURLY,
+    TOTAL,
+  ])('gives a smolagents agent none of the words at which it sleeps: %s', async (limit) => {
+    const prompt = 'You are an expert assistant who can solve any task using code blobs.';
+    const { status, error } = await denied(limit, '/openai/v1/chat/completions', 'OpenAI/Python 3.0', prompt);
+    expect(status).toBe(422);
+    expect(JSON.stringify(error)).not.toMatch(/rate[ _]limit|too many requests/i);
   });
 
   it("repeats the status in the body for Google's format", async () => {
