@@ -7,7 +7,7 @@ export PATH := $(CURDIR)/$(dir $(KIND)):$(PATH)
 
 # Prerequisites of the `system` test tier, other than system packages.
 SYSTEM_PROGRAMS := etcd kube-programs cosign docker-engine .cache/actionlint/actionlint $(KIND) .venv/.installed .cache/proof/envoy/.installed \
-  .cache/toolchains/.installed .cache/ci-clients/.installed
+  .cache/toolchains/.installed .cache/ci-clients/.installed .cache/npm/.installed
 
 # Installs everything that the `system` and `cluster` tiers need. It does not need Node, so CI runs it in parallel with
 # `make test`.
@@ -51,6 +51,14 @@ ACTIONLINT := v1.7.12
 .cache/actionlint/actionlint:
 	@command -v go >/dev/null || { echo "Go is needed to build actionlint, on Debian: apt-get install golang-go"; exit 1; }
 	GOBIN=$(CURDIR)/$(@D) go install github.com/rhysd/actionlint/cmd/actionlint@$(ACTIONLINT)
+
+# The installation is tested with each major version of npm that the manual supports.
+NPM_VERSIONS := 10.9.11 11.21.3 12.2.3
+
+.cache/npm/.installed: scripts/make/programs.mk
+	for version in $(NPM_VERSIONS); do \
+	  npm install --prefix $(@D)/$${version%%.*} --prefer-offline --no-audit --loglevel=error npm@$$version || exit 1; done
+	@touch $@
 
 KEYCLOAK_VERSION := 26.7.3
 KEYCLOAK := .cache/keycloak-$(KEYCLOAK_VERSION)

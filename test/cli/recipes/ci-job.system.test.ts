@@ -9,7 +9,8 @@ const [WORKFLOW = ''] = readCommands('docs/guides/recipes.md', 'yaml').get('a-ci
 const [, install, agent] = parse(WORKFLOW).jobs.agent.steps;
 
 it('the CI job, the quick start and the README use the same install command', () => {
-  const [command] = install.run.split('\n');
+  const [command] = install.run.split(/ &&\necho /);
+  expect(command).toContain('npm install');
   expect(scriptOf('docs/start/quick-start.md#install')).toContain(`${command}\n`);
   expect(scriptOf('README.md#flyball')).toContain(`${command}\n`);
 });

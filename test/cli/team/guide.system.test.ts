@@ -37,14 +37,15 @@ ln -sf "$(command -v python3)" /usr/local/bin/python
 echo '127.0.0.1 localhost team.example.com provider.example.com' > /etc/hosts
 ${process.execPath} ${ROOT}/examples/provider/main.ts --port 9000 >/dev/null &
 export OPENAI_BASE_URL=http://provider.example.com:9000/v1
-export npm_config_ignore_scripts=true npm_config_offline=true npm_config_audit=false npm_config_cache=$PWD/npm
+export npm_config_offline=true npm_config_audit=false npm_config_cache=$PWD/npm
 trap 'cat /run/journal >&2' ERR
 more_calls() { local from=$(wc -l < ids); until [ $(wc -l < ids) -gt $((from + 20)) ]; do kill -0 $load; sleep 0.02; done; }
 `;
 
-/** The package's install script would download this Node. */
-const NODE = `touch ${APP}/dist/node && mount --bind ${process.execPath} ${APP}/dist/node
-echo OPENAI_BASE_URL=$OPENAI_BASE_URL >> /etc/flyball/flyball.env
+/** The first start would download this Node. */
+const NODE = `touch ${APP}/dist/node && mount --bind ${process.execPath} ${APP}/dist/node`;
+
+const MOCK_PROVIDER = `echo OPENAI_BASE_URL=$OPENAI_BASE_URL >> /etc/flyball/flyball.env
 until curl -so /dev/null $OPENAI_BASE_URL/models; do sleep 0.05; done
 `;
 
@@ -87,8 +88,12 @@ it('a server set up by following the guide loses no calls or log lines, as a ser
   onTestFinished(folder.remove);
   const script = [
     MACHINE,
-    scriptOf('docs/guides/team-server.md#install', { PACKAGE: './flyball.tgz' }),
-    NODE,
+    scriptOf('docs/guides/team-server.md#install', {
+      '$(npm pack --loglevel=error --allow-git=all git+REPOSITORY)': 'flyball.tgz',
+      'flyball --version': `${NODE}; flyball --version`,
+    }),
+    scriptOf('docs/guides/team-server.md#set-up-the-service'),
+    MOCK_PROVIDER,
     scriptOf('docs/guides/team-server.md#make-the-certificate'),
     scriptOf('docs/guides/team-server.md#give-tokens'),
     scriptOf('docs/guides/team-server.md#start'),

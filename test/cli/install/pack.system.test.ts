@@ -6,12 +6,13 @@ import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { scriptOf } from '../../e2e/manual.ts';
-import { createFolder, type Folder } from '../folder.ts';
-import { policyOf } from '../sidecar/governed.ts';
-import { flyball, nodeCommand, runWords, startFlyball } from './flyball.ts';
+import { scriptOf } from '../../../e2e/manual.ts';
+import { createFolder, type Folder } from '../../folder.ts';
+import { policyOf } from '../../sidecar/governed.ts';
+import { flyball, nodeCommand, runWords, startFlyball } from '../flyball.ts';
+import { pathWithNpm } from './npm.ts';
 
-const ROOT = join(import.meta.dirname, '../..');
+const ROOT = join(import.meta.dirname, '../../..');
 const INSTALL_TIMEOUT_MS = 480_000;
 
 async function npm(cwd: string, ...words: readonly string[]): Promise<string> {
@@ -19,8 +20,8 @@ async function npm(cwd: string, ...words: readonly string[]): Promise<string> {
   return (await promisify(execFile)('npm', ['--loglevel=error', ...words], options)).stdout.trim();
 }
 
-/** Installs from a clone of the last commit, in which nothing is built yet. */
-function fromGit(home: string): Promise<unknown> {
+/** Installs with the newest npm, from a clone of the last commit, in which nothing is built yet. */
+async function fromGit(home: string): Promise<void> {
   const script = scriptOf('docs/start/quick-start.md#install', { REPOSITORY: `file://${ROOT}` });
   // The checkout's own install has filled npm's cache.
   const npmConfig = {
@@ -28,17 +29,16 @@ function fromGit(home: string): Promise<unknown> {
     npm_config_cache: join(homedir(), '.npm'),
     npm_config_prefer_offline: 'true',
   };
-  const env = { ...npmConfig, ...process.env, HOME: home, TMPDIR: home };
-  return promisify(execFile)('sh', ['-ec', script], { cwd: home, env, timeout: INSTALL_TIMEOUT_MS });
+  const env = { ...npmConfig, ...process.env, PATH: pathWithNpm(12), HOME: home, TMPDIR: home };
+  const options = { cwd: home, env, timeout: INSTALL_TIMEOUT_MS };
+  const { stderr } = await promisify(execFile)('sh', ['-ec', script], options);
+  expect(stderr).not.toContain('npm warn');
 }
 
-/**
- * Installs without scripts, as pnpm and bun do. Packing also skips scripts, to avoid rebuilding the checkout while
- * other tests use it.
- */
+/** Packing skips scripts, to avoid rebuilding the checkout while other tests use it. */
 async function fromFile(project: string): Promise<string> {
   const file = await npm(ROOT, 'pack', '--ignore-scripts', '--pack-destination', project);
-  return npm(project, 'install', '--ignore-scripts', `./${file}`);
+  return npm(project, 'install', `./${file}`);
 }
 
 const CALL_TWICE = `for (const _ of [1, 2]) {
@@ -49,7 +49,7 @@ const CALL_TWICE = `for (const _ of [1, 2]) {
 
 describe.each([
   ['a git URL, as a user-level install', fromGit, '.local/bin', '.local/lib/node_modules'],
-  ['a packed file, without install scripts', fromFile, 'node_modules/.bin', 'node_modules'],
+  ['a packed file, into a project', fromFile, 'node_modules/.bin', 'node_modules'],
 ])('the package, installed from %s', (_, install, programs, packages) => {
   let project: Folder;
   beforeAll(async () => {
