@@ -118,8 +118,10 @@ async function runServer(invocation: McpInvocation): Promise<number> {
   const sidecars = found.bases.map((base) => new SidecarClient(base, settings.name));
   const client = { from: process.stdin, to: process.stdout };
   let relayed: Promise<void> | undefined;
-  const end = await runChild(rest, withoutNoticeSecrets(terminal.env), (to, from) => {
-    relayed = new Relay({ client, server: { from, to }, sidecars, warn }).run();
+  const end = await runChild(rest, withoutNoticeSecrets(terminal.env), {
+    attach: (to, from) => {
+      relayed = new Relay({ client, server: { from, to }, sidecars, warn }).run();
+    },
   });
   if (end.kind === 'not-started') warn(end.problem);
   await relayed;

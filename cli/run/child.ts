@@ -23,13 +23,17 @@ const FROM_TERMINAL: ReadonlySet<NodeJS.Signals> = new Set(['SIGINT', 'SIGQUIT']
 /** Time allowed for draining the command's output after it exits. */
 const LAST_OUTPUT_MS = 1_000;
 
-/**
- * Starts the command and waits for it to exit. It shares the terminal, unless `attach` takes over its input and output.
- */
+type ChildOptions = {
+  /** Takes over the command's input and output. Without it, the command shares the terminal. */
+  readonly attach?: (input: Writable, output: Readable) => void;
+  readonly onStart?: (pid: number) => void;
+};
+
+/** Starts the command and waits for it to exit. */
 export async function runChild(
   command: readonly string[],
   env: NodeJS.ProcessEnv,
-  attach?: (input: Writable, output: Readable) => void,
+  { attach, onStart }: ChildOptions = {},
 ): Promise<ChildEnd> {
   const [file = '', ...args] = command;
   let child: ChildProcess | undefined;
@@ -42,7 +46,8 @@ export async function runChild(
   try {
     // spawn() throws some errors synchronously and emits others.
     child = spawn(file, args, { env, stdio: attach ? ['pipe', 'pipe', 'inherit'] : 'inherit' });
-    const { stdin, stdout } = child;
+    const { pid, stdin, stdout } = child;
+    if (pid !== undefined) onStart?.(pid);
     if (stdin && stdout) {
       attach?.(stdin, stdout);
       child.once('exit', () => closeWhenRead(stdout));

@@ -25,6 +25,7 @@ import { givenLimitFlags, LIMIT_FLAGS, limitFlagsProblem, PRINT_POLICY } from '.
 import type { CommandGovernor } from './governor-types.ts';
 import type { KeyHolding } from './hold-keys.ts';
 import { describeIdleToolRules } from './idle-tool-rules.ts';
+import { isJobStep, runInJobStep, STEP_GRACE_MS } from './job-step/job-step.ts';
 import { joinUrl } from './join-url.ts';
 import { reportEnd } from './run-end.ts';
 import { ContactedHosts } from './summary/contacted-hosts.ts';
@@ -204,9 +205,11 @@ async function govern(
   const { mode } = setup.plan;
   const [hosts, matches] = [new ContactedHosts(invocation.settings.upstreams), new PolicyMatches()];
   const capture = mode === 'off' ? undefined : { mode, observer: hosts, ...startCertifier() };
+  const isStep = isJobStep(invocation.settings.summary, terminal.env);
   const settings = {
     ...invocation.settings,
     ...setup.settings,
+    ...(isStep && !invocation.given.has('grace') && { grace: STEP_GRACE_MS }),
     summary: toSummaryForm(invocation.settings.summary),
   };
   const screen = new DrawnTerminal(terminal.err);
@@ -232,7 +235,9 @@ async function govern(
   terminal.err(describeStart({ ...invocation, settings }, governor, captured.mode, remarks));
   if (captured.reportFolder !== undefined)
     hosts.startReading(captured.reportFolder, new URL(governor.origin));
-  const end = await runChild(command.words, command.env);
+  const end = await (isStep
+    ? runInJobStep(command, terminal, () => void governor.sidecar?.close())
+    : runChild(command.words, command.env));
   hosts.stopReading();
   captured.remove();
   const usage = await governor.leave();

@@ -6,6 +6,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { openOwnFolder, ownFolders } from '../command/own-temp-folder.ts';
+import { readProcStat } from '../command/proc-stat.ts';
 
 /** `started` is the process start time. It guards against pid reuse, because a killed run leaves its file behind. */
 type ProcessFacts = { readonly parent: number; readonly started: string };
@@ -47,10 +48,8 @@ function nameOf(pid: number, { started }: ProcessFacts): string {
 
 function readProcess(pid: number): ProcessFacts {
   if (process.platform === 'linux') {
-    // Fields 4 and 22 of proc_pid_stat(5). The preceding process name may contain any character.
-    const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');
-    const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-    return { parent: Number(fields[1]), started: fields[19] ?? '' };
+    const { parent, startTicks } = readProcStat(pid);
+    return { parent, started: String(startTicks) };
   }
   const line = execFileSync('/bin/ps', ['-o', 'ppid=', '-o', 'lstart=', '-p', String(pid)], {
     encoding: 'utf8',

@@ -1,0 +1,26 @@
+// Reads the status of a process on Linux: see proc_pid_stat(5).
+
+import { readFileSync } from 'node:fs';
+
+export type ProcStat = {
+  /** Whether the process has exited, and its parent has not collected its exit status yet. */
+  readonly isZombie: boolean;
+  readonly parent: number;
+  /** The pid of the session leader. */
+  readonly session: number;
+  /** The start time, in clock ticks since boot. */
+  readonly startTicks: number;
+};
+
+/** @throws A system error if the process does not exist. */
+export function readProcStat(pid: number): ProcStat {
+  const text = readFileSync(`/proc/${pid}/stat`, 'latin1');
+  // These begin with field 3. The preceding process name may contain any character.
+  const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
+  return {
+    isZombie: fields[0] === 'Z',
+    parent: Number(fields[1]),
+    session: Number(fields[3]),
+    startTicks: Number(fields[19]),
+  };
+}
