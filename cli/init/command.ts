@@ -10,8 +10,9 @@ import { string } from '../../lib/runtime/setting-parsers.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
 import { reportingProblems } from '../command/problem-command.ts';
 import { toShellWord } from '../command/shell-word.ts';
+import { parseDeniedTools } from '../policy/denied-tools.ts';
 import { type DraftRule, findRuleProblem, renderComments, renderPolicies } from '../policy/policy-draft.ts';
-import { callRateRule, deniedToolRules, localTimeZone } from '../policy/starter-rules.ts';
+import { callRateRule, localTimeZone } from '../policy/starter-rules.ts';
 
 const NO_TOOLS = 'none';
 const MAX_LINE = 1_024;
@@ -33,20 +34,21 @@ const TABLE = {
     flag: '--deny-tools',
     parser: string('GLOB,...'),
     default: NO_TOOLS,
-    doc: 'Tools that no agent may call.',
+    doc: 'Tools that no agent may call, as globs, or actions such as action:DeleteFiles.',
   },
 } as const;
 
 type Question = {
   readonly setting: keyof typeof TABLE;
   readonly text: string;
-  rulesOf(input: string): DraftRule[];
+  /** Returns the rules, or an error message. The rules are validated afterwards. */
+  rulesOf(input: string): DraftRule[] | string;
 };
 
 const QUESTIONS: readonly Question[] = [
   { setting: 'dailyUsd', text: 'Dollars per day, shared by all agents', rulesOf: budgetRules },
   { setting: 'callsPerMinute', text: 'Model calls per minute, for each agent', rulesOf: rateRules },
-  { setting: 'denyTools', text: 'Tools to deny, such as send_email, delete_*', rulesOf: toolRules },
+  { setting: 'denyTools', text: 'Tools to deny, such as send_email, action:DeleteFiles', rulesOf: toolRules },
 ];
 
 const HEAD = ['Edit this file at any time: a running flyball reloads it. Run flyball check to validate it.'];
@@ -99,12 +101,16 @@ async function promptUntilValid(
   const isAsked = !given.has(setting) && process.stdin.isTTY && terminal.isErrOnScreen();
   for (;;) {
     const typed = isAsked ? await terminal.readLine(`${text} [${settings[setting]}]: `) : '';
-    const rules = rulesOf(typed.trim() || settings[setting]);
-    const problem = rules.map(findRuleProblem).find((each) => each !== undefined);
-    if (problem === undefined) return rules;
-    if (!isAsked) throw new Problem('INVALID', toPrintable(`${TABLE[setting].flag}: ${problem}`, MAX_LINE));
-    terminal.err(`${toPrintable(problem, MAX_LINE)}\n`);
+    const result = validate(rulesOf(typed.trim() || settings[setting]));
+    if (typeof result !== 'string') return result;
+    if (!isAsked) throw new Problem('INVALID', toPrintable(`${TABLE[setting].flag}: ${result}`, MAX_LINE));
+    terminal.err(`${toPrintable(result, MAX_LINE)}\n`);
   }
+}
+
+/** Returns the rules if they are valid, and otherwise the first error message. */
+function validate(rules: DraftRule[] | string): DraftRule[] | string {
+  return typeof rules === 'string' ? rules : (rules.map(findRuleProblem).find(Boolean) ?? rules);
 }
 
 function budgetRules(input: string): DraftRule[] {
@@ -125,8 +131,9 @@ function rateRules(input: string): DraftRule[] {
   return [callRateRule(input)];
 }
 
-function toolRules(input: string): DraftRule[] {
-  return input === NO_TOOLS ? [] : deniedToolRules(input);
+function toolRules(input: string): DraftRule[] | string {
+  const tools = parseDeniedTools(input === NO_TOOLS ? '' : input);
+  return tools.kind === 'valid' ? tools.rules : tools.problem;
 }
 
 /** Whether the path exists, including as a dangling symlink. */

@@ -1,6 +1,7 @@
 // Generates human-editable policy YAML. Values and comments are escaped so that they cannot change its structure.
 
 import { stringify } from 'yaml';
+import type { RestrictedAction } from '../../core/action/actions.ts';
 import type { KeyPart } from '../../core/call/call.ts';
 import type { Unit } from '../../core/call/unit.ts';
 import type { PeriodName } from '../../core/common/calendar.ts';
@@ -39,6 +40,7 @@ export type DraftLimit = {
 export type DraftRule = { readonly comments: readonly string[] } & (
   | { readonly list: 'limits'; readonly entry: DraftLimit }
   | { readonly list: 'restrictedTools'; readonly entry: string }
+  | { readonly list: 'restrictedActions'; readonly entry: RestrictedAction }
   | {
       readonly list: 'restrictedCalls';
       readonly entry: { readonly tools: readonly string[]; readonly when: string };
@@ -69,7 +71,10 @@ export function renderPolicies(name: string, rules: readonly DraftRule[]): strin
 export function findRuleProblem(rule: DraftRule): string | undefined {
   const load = parseRule(rule);
   const [problem] = load.kind === 'broken' ? load.problems : [];
-  return problem && describeProblem({ ...problem, path: problem.path.replace(/^spec\.\w+\[0\]\.?/, '') });
+  if (problem === undefined) return undefined;
+  const path = problem.path.replace(/^spec\.\w+\[0\]\.?/, '');
+  // An entry that is a plain string has no field to name.
+  return describeProblem(path === '' ? { ...problem, path: problem.value, value: '' } : { ...problem, path });
 }
 
 /**
@@ -146,7 +151,7 @@ function renderPolicy(name: string, rules: readonly DraftRule[]): string {
 
 function isForAllTools({ list, entry }: DraftRule): boolean {
   if (list === 'limits') return entry.unit === 'ToolCalls';
-  return list === 'restrictedTools' ? entry === '*' : entry.tools.includes('*');
+  return list === 'restrictedCalls' ? entry.tools.includes('*') : entry === '*';
 }
 
 function renderRule({ comments, entry }: DraftRule): string {

@@ -18,9 +18,3 @@ export function callRateRule(count: string): DraftRule {
     comments: ['Slows down a looping agent. A call that exceeds the limit is held briefly or denied.'],
   });
 }
-
-/** Returns one deny rule per glob. The globs are separated by commas or spaces, and are not validated. */
-export function deniedToolRules(globs: string): DraftRule[] {
-  const tools = globs.split(/[\s,]+/).filter((tool) => tool !== '');
-  return [...new Set(tools)].map((entry) => ({ list: 'restrictedTools', entry, comments: [] }));
-}

@@ -128,8 +128,8 @@ export const run: Command<typeof TABLE> = {
   examples: [
     ['flyball run --budget 2 -- claude', 'at most about $2 for this run'],
     [
-      "flyball run --budget 5/day --deny-tools 'delete_*' -- python agent.py",
-      '$5 a day, and deny delete tools',
+      'flyball run --budget 5/day --deny-tools action:DeleteFiles -- codex',
+      '$5 a day, and deny deleting files',
     ],
     ['flyball run -- python agent.py', 'measure what this agent spends'],
     [

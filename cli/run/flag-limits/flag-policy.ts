@@ -3,9 +3,10 @@
 import { toPrintable } from '../../../lib/runtime/printable.ts';
 import type { SettingsOf } from '../../../lib/runtime/settings.ts';
 import { createUniquePodName } from '../../budgets/run-budgets.ts';
+import { parseDeniedTools } from '../../policy/denied-tools.ts';
 import { type DraftRule, findRuleProblem, renderPolicies } from '../../policy/policy-draft.ts';
 import type { PolicyFile } from '../../policy/policy-yaml.ts';
-import { callRateRule, deniedToolRules, localTimeZone } from '../../policy/starter-rules.ts';
+import { callRateRule, localTimeZone } from '../../policy/starter-rules.ts';
 import { LIMIT_FLAGS } from './flags.ts';
 
 /**
@@ -28,28 +29,29 @@ export function toFlagPolicy({
 }: LimitFlags):
   | { readonly kind: 'valid'; readonly file: PolicyFile; readonly pod: string | undefined }
   | { readonly kind: 'invalid'; readonly problem: string } {
-  const tools = deniedToolRules(denyTools ?? '');
-  if (denyTools !== undefined && tools.length === 0)
-    return {
-      kind: 'invalid',
-      problem: `${LIMIT_FLAGS.denyTools.flag}: specify a tool name, such as send_email`,
-    };
+  const tools = parseDeniedTools(denyTools ?? '');
+  if (tools.kind === 'invalid') return invalid(LIMIT_FLAGS.denyTools.flag, tools.problem);
+  if (denyTools !== undefined && tools.rules.length === 0)
+    return invalid(LIMIT_FLAGS.denyTools.flag, 'specify a tool name, such as send_email');
   const groups = [
     { flag: LIMIT_FLAGS.budget.flag, rules: budgetRules(budget) },
     {
       flag: LIMIT_FLAGS.callsPerMinute.flag,
       rules: callsPerMinute === undefined ? [] : [callRateRule(String(callsPerMinute))],
     },
-    { flag: LIMIT_FLAGS.denyTools.flag, rules: tools },
+    { flag: LIMIT_FLAGS.denyTools.flag, rules: tools.rules },
   ];
   for (const { flag, rules } of groups) {
     const problem = rules.map(findRuleProblem).find((each) => each !== undefined);
-    if (problem !== undefined)
-      return { kind: 'invalid', problem: toPrintable(`${flag}: ${problem}`, MAX_PROBLEM) };
+    if (problem !== undefined) return invalid(flag, problem);
   }
   const rules = groups.flatMap((group) => group.rules);
   const file = { name: '<command line>', text: renderPolicies(POLICY_NAME, rules) };
   return { kind: 'valid', file, pod: budget.run === undefined ? undefined : createUniquePodName() };
+}
+
+function invalid(flag: string, problem: string): { readonly kind: 'invalid'; readonly problem: string } {
+  return { kind: 'invalid', problem: toPrintable(`${flag}: ${problem}`, MAX_PROBLEM) };
 }
 
 function budgetRules({ run, day }: NonNullable<LimitFlags['budget']>): DraftRule[] {

@@ -47,8 +47,8 @@ export const LIMIT_FLAGS = {
   },
   denyTools: {
     flag: '--deny-tools',
-    parser: { ...string('GLOB,...'), hint: 'comma-separated tool names, such as send_email,delete_*' },
-    doc: 'Tools that the agent may not call.',
+    parser: { ...string('GLOB,...'), hint: 'comma-separated tool names or actions, such as send_*,action:DeleteFiles' },
+    doc: 'Tools that the agent may not call, as globs. action:DeleteFiles denies deleting files with any tool, including a shell. The other actions are SendMail, MakePayments and ForcePush: docs/reference/policy.md#actions.',
   },
 } as const;
 

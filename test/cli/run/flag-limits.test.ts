@@ -32,6 +32,22 @@ it('prints a valid policy with every limit', async () => {
   });
 });
 
+it('denies actions that have the prefix, and reads any other entry as a tool name', async () => {
+  expect(await specOf('--deny-tools', 'action:DeleteFiles,SendMail ACTION:forcepush,action:ForcePush')).toEqual({
+    restrictedActions: ['DeleteFiles', 'ForcePush'],
+    restrictedTools: ['SendMail'],
+  });
+});
+
+it.each([
+  ['Bash(rm:*)', /: "Bash\(rm:\*\)" is Claude Code's .* Use Bash to .*, or action:DeleteFiles to deny deleting/],
+  ['Edit,Bash(git push --force *)', /: "Bash\(git push --force \*\)" is .*, or action:ForcePush to deny/],
+  ['Read(./.env) Edit', /: "Read\(\.\/\.env\)" is .* Use Read to .*, or restrictedCalls in a policy/],
+])("rejects Claude Code's rule %s, and names the alternative", async (rule, problem) => {
+  const { code, err } = await invoke(run, ['--deny-tools', rule, '--', 'true']);
+  expect([code, err]).toEqual([2, expect.stringMatching(problem)]);
+});
+
 it('accepts a dollar sign, and /day in any letter case', async () => {
   expect((await specOf('--budget', '$5/Day')).limits).toMatchObject([{ budget: { limit: '5' } }]);
 });
@@ -48,6 +64,9 @@ it.each([
   ['--budget 2/day --budget 3/day', /has two budgets for the day; specify only one/],
   ['--calls-per-minute 1 --calls-per-minute 100', /--calls-per-minute: .* must be an integer/],
   ['--deny-tools ,', /--deny-tools: specify a tool name/],
+  ['--deny-tools Edit|Write', /--deny-tools: "Edit\|Write": must be a glob/],
+  ['--deny-tools action:delete-file', /unknown action "delete-file": did you mean action:DeleteFiles\?/],
+  ['--deny-tools action:*', /unknown action "\*": must be one of DeleteFiles, SendMail/],
   ['--print-policy', /--print-policy requires --budget, --calls-per-minute or --deny-tools/],
   ['--budget 2 --join http://127.0.0.1:1', /--budget cannot be combined with --join.*--print-policy/],
   ['--deny-tools a --control http://127.0.0.1:1', /--deny-tools cannot be combined with --control/],
