@@ -56,9 +56,14 @@ export function withoutWrappers(words: readonly string[]): readonly string[] {
 
 /** Returns the known agent that the command starts, if any, looking through wrappers, runners and `python -m`. */
 export function findAgent(given: readonly string[]): Client | undefined {
+  return clientOfWord(fromProgram(given)[0] ?? '');
+}
+
+/** Returns the program that the command starts and its arguments, without wrappers, runners and `python -m`. */
+export function fromProgram(given: readonly string[]): readonly string[] {
   const words = withoutWrappers(given);
   const isModule = /^python[\d.]*$/.test(basename(words[0] ?? '')) && words[1] === '-m';
-  return clientOfWord(words[isModule ? 2 : (programAt(words) ?? -1)] ?? '');
+  return words.slice(isModule ? 2 : (programAt(words) ?? words.length));
 }
 
 /**

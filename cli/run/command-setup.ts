@@ -13,6 +13,7 @@ import {
   ownUpstreams,
   withForwardProxy,
 } from '../serve/environment.ts';
+import { describeServers, withoutServers } from './clients/background-servers.ts';
 import { claudeCode } from './clients/claude-code.ts';
 import type { ClientSetup, RunningSidecar, StartedCommand } from './clients/client-setup.ts';
 import { codex } from './clients/codex.ts';
@@ -23,7 +24,7 @@ import type { CommandGovernor } from './governor-types.ts';
 import { describeUncaptured, findOwnAddresses, type OwnAddress, withOwnAddresses } from './own-addresses.ts';
 
 /** Order matters: Gemini CLI removes a variable that LiteLLM's setup reads. */
-const CLIENT_SETUPS: readonly ClientSetup[] = [codex, liteLlm, geminiCli, claudeCode];
+const CLIENT_SETUPS: readonly ClientSetup[] = [codex, liteLlm, geminiCli, claudeCode, withoutServers];
 
 /** Under `--capture off` these providers keep their base URLs, unless the user names them. */
 const ONLY_WITH_CAPTURE: ReadonlySet<string> = new Set(['aws-anthropic', 'azure-anthropic']);
@@ -48,7 +49,7 @@ export type CommandSetup = {
    * additional hosts and CAs.
    */
   readonly settings: Pick<SetupSettings, 'upstreams' | 'podCas'>;
-  /** Returns the final command, with notes and warnings about its base URLs. */
+  /** Returns the final command, with notes and warnings about its background server and base URLs. */
   finish(governor: Governor, capture: CommandCapture): StartedCommand & Remarks;
 };
 
@@ -99,7 +100,10 @@ export function setUpCommand(
       const command = apply({ words, env: governed }, { url: governor.url, capture: capture.mode, keeps });
       // Ignore an address if Flyball has set its variable, because the variable takes precedence over a file.
       const inUse = addresses.filter(({ variable }) => command.env[variable] === env[variable]);
-      return { ...command, ...describeAddresses(inUse, pipe, capture, isJoined) };
+      return {
+        ...command,
+        ...joinRemarks(describeServers(words, env), describeAddresses(inUse, pipe, capture, isJoined)),
+      };
     },
   };
 }
@@ -169,6 +173,10 @@ function keepsBaseUrl(
   const own = ownUpstreams(env);
   const url = own.kind === 'found' ? own.urls.get(name) : undefined;
   return url !== undefined && !isCapturedAsOther && keeps(url);
+}
+
+function joinRemarks(...all: readonly Remarks[]): Remarks {
+  return { notes: all.flatMap(({ notes }) => notes), warnings: all.flatMap(({ warnings }) => warnings) };
 }
 
 function describeAddresses(

@@ -15,6 +15,7 @@ import {
   describeCoverage,
   findCoverageFailure,
 } from './summary/coverage.ts';
+import { describeLeftoverProcesses, type LeftoverProcess } from './summary/leftover-processes.ts';
 import { describeUngoverned } from './ungoverned.ts';
 
 type RunRequest = {
@@ -37,6 +38,7 @@ type EndedRun = Pick<Coverage, 'unmatchedPolicies'> & {
   /** The usage of the run, or undefined if the joined sidecar is no longer reachable. */
   readonly usage: readonly UsageRow[] | undefined;
   readonly hosts: ContactedHosts;
+  readonly leftoverProcesses: readonly LeftoverProcess[];
 };
 
 const SIDECAR_GONE =
@@ -45,7 +47,7 @@ const SIDECAR_GONE =
 /** Prints the summary, and returns the exit code. A failure of the command takes precedence over `--require-governed`. */
 export async function reportEnd(request: RunRequest, run: EndedRun): Promise<number> {
   const { settings, terminal } = request;
-  const { end, heading, usage } = run;
+  const { end, heading, usage, leftoverProcesses } = run;
   if (end.kind === 'not-started') {
     terminal.err(`flyball run: ${end.problem}\n`);
     return end.code;
@@ -54,9 +56,9 @@ export async function reportEnd(request: RunRequest, run: EndedRun): Promise<num
   const coverage = toCoverage(run, settings.forwardProxy);
   const failure = settings.requireGoverned ? findRequireFailure(coverage, usage) : undefined;
   const exitCode = exitCodeOf(end) || (failure === undefined ? EXIT.ok : EXIT.problems);
-  const ending = { heading, exitCode, more: coverage };
+  const ending = { heading, exitCode, more: { ...coverage, leftoverProcesses } };
   const summary = usage === undefined ? SIDECAR_GONE : renderSummary(form, usage, ending, errStyle(terminal));
-  const remarks = describeGaps(request, run, coverage);
+  const remarks = describeGaps(request, run, coverage) + describeLeftoverProcesses(leftoverProcesses);
   const verdict = failure === undefined ? '' : `flyball run: --require-governed: ${failure}\n`;
   terminal.err(form === 'text' ? summary + remarks : summary);
   if (form !== 'json') terminal.err(verdict);

@@ -18,6 +18,7 @@ import { settingsProblem } from '../serve/settings-problem.ts';
 import { RUN_SUMMARY, toSummaryForm } from '../serve/summary.ts';
 import { DrawnTerminal } from '../terminal/drawn-terminal.ts';
 import { runChild } from './child.ts';
+import { findServerProblem } from './clients/background-servers.ts';
 import { clientLimitsProblem } from './clients/claude-code.ts';
 import { findGovernorOf } from './command-governor.ts';
 import { type Remarks, setUpCommand } from './command-setup.ts';
@@ -29,6 +30,7 @@ import { isJobStep, runInJobStep, STEP_GRACE_MS } from './job-step/job-step.ts';
 import { joinUrl } from './join-url.ts';
 import { reportEnd } from './run-end.ts';
 import { ContactedHosts } from './summary/contacted-hosts.ts';
+import { findLeftoverProcesses } from './summary/leftover-processes.ts';
 
 const OPTIONAL_NAMES = PROVIDERS.filter(
   ({ usedIfSet, baseUrlVariables }) => usedIfSet && baseUrlVariables.length > 0,
@@ -186,7 +188,8 @@ async function start(invocation: RunInvocation, flagPolicy: PolicyFile | undefin
     holdKeysProblem(invocation) ??
     usageProblem(invocation) ??
     keepBaseUrlsProblem(invocation) ??
-    limitsProblem(invocation);
+    limitsProblem(invocation) ??
+    serverProblem(invocation);
   if (problem !== undefined) return fail(problem, EXIT.usage);
   if (!settings.holdKeys) return govern(invocation, flagPolicy, undefined);
   const held = (await import('./hold-keys.ts')).holdKeys(rest, terminal.env, settings.upstreams);
@@ -250,6 +253,7 @@ async function govern(
     capture: mode,
     hosts,
     unmatchedPolicies,
+    leftoverProcesses: await findLeftoverProcesses(command.env, terminal.env, process.platform),
   });
 }
 
@@ -268,6 +272,13 @@ function keepBaseUrlsProblem({ settings, given }: RunInvocation): string | undef
 
 function limitsProblem({ settings, terminal }: RunInvocation): string | undefined {
   return settings.clientLimits ? clientLimitsProblem(terminal.env) : undefined;
+}
+
+/** A script gets only a warning. In a terminal, the agent's UI would hide that. */
+function serverProblem({ settings, rest, terminal }: RunInvocation): string | undefined {
+  return settings.requireGoverned || terminal.isErrOnScreen()
+    ? findServerProblem(rest, terminal.env)
+    : undefined;
 }
 
 function usageProblem({ settings, given, rest, terminal }: RunInvocation): string | undefined {

@@ -1,5 +1,5 @@
 // Redirects Codex to the sidecar. Codex takes its base URL from its own configuration, so variables are not enough. No
-// user files are changed, and the calls still go to the same upstream.
+// user files are changed, and the calls still go to the same upstream. The shim also turns off its background server.
 
 import { spawnSync } from 'node:child_process';
 import { homedir } from 'node:os';
@@ -14,10 +14,7 @@ import { findExecutable, readText } from '../../command/local-files.ts';
 import { ownUpstreams } from '../../serve/environment.ts';
 import type { ClientSetup, StartedCommand } from './client-setup.ts';
 
-/**
- * The folder that contains the `codex` shim. The shim points Codex at the sidecar when a shell or another program
- * starts it.
- */
+/** The folder that contains the `codex` shim, which adds arguments whenever Codex is started by name. */
 // The path is relative to the bundle, dist/bundle/.
 const SHIMS = fileURLToPath(new URL('../../bin/clients', import.meta.url));
 
@@ -31,9 +28,13 @@ const OWN_ADDRESS = addressOf(OPENAI, 1);
 /** Points Codex at the sidecar, unless the run leaves Codex's base URL unchanged. */
 export const codex: ClientSetup = ({ words, terminal, upstreams, isJoined }) => {
   const { env } = terminal;
-  const none: ReturnType<ClientSetup> = { apply: (command) => command };
   const at = codexWordOf(words);
   const isInstalled = findExecutable('codex', env.PATH) !== undefined;
+  const withShim = (command: StartedCommand, variables: NodeJS.ProcessEnv = {}): StartedCommand =>
+    isInstalled
+      ? { ...command, env: { ...command.env, ...variables, PATH: `${SHIMS}${delimiter}${command.env.PATH}` } }
+      : command;
+  const none: ReturnType<ClientSetup> = { apply: (command) => withShim(command) };
   const own = at === undefined && !isInstalled ? undefined : codexUrl(env);
   const usual = upstreams?.get(OPENAI) ?? usualUrl(env);
   if (own === undefined || usual === undefined) return none;
@@ -44,19 +45,14 @@ export const codex: ClientSetup = ({ words, terminal, upstreams, isJoined }) => 
   return {
     upstreams: isUsual ? upstreams : new Map([...(upstreams ?? []), [OWN_ADDRESS, own]]),
     apply: (command, { url: base, capture, keeps }) => {
-      if (!isNamed && keeps(own)) return command;
+      if (!isNamed && keeps(own)) return withShim(command);
       const { OPENAI_BASE_URL: url = '' } = baseUrls(PROVIDERS, base, { [OPENAI]: address });
       const warning = capture === 'all' ? '' : CHATGPT;
-      const ofShim = {
-        FLYBALL_CODEX_URL: url,
-        FLYBALL_CODEX_WARNING: warning,
-        PATH: `${SHIMS}${delimiter}${command.env.PATH}`,
-      };
-      return {
-        words:
-          at === undefined ? words : withAddress(command, { at, url, warn: () => terminal.err(warning) }),
-        env: isInstalled ? { ...command.env, ...ofShim } : command.env,
-      };
+      const warn = () => terminal.err(warning);
+      return withShim(
+        { ...command, words: at === undefined ? words : withAddress(command, { at, url, warn }) },
+        { FLYBALL_CODEX_URL: url, FLYBALL_CODEX_WARNING: warning },
+      );
     },
   };
 };

@@ -1,0 +1,94 @@
+// Finds the processes that outlive a run and still have its proxy or base URLs, such as tmux or a build daemon. Their
+// calls fail once the sidecar has closed. A daemon detaches from its parent, so only its environment identifies it.
+
+import { spawnSync } from 'node:child_process';
+import { readdirSync, readFileSync } from 'node:fs';
+import { setTimeout as delay } from 'node:timers/promises';
+import { attempt } from '../../../core/common/attempt.ts';
+import { toPrintable } from '../../../lib/runtime/printable.ts';
+
+/** An entry of `leftoverProcesses` in the JSON summary. It has no arguments, because they may contain secrets. */
+export type LeftoverProcess = { readonly pid: number; readonly name: string };
+
+/** Lists the processes whose environment has one of these `NAME=VALUE` entries. */
+type ProcessScan = (entries: readonly string[], env: NodeJS.ProcessEnv) => readonly LeftoverProcess[];
+
+const SCANS: Partial<Record<NodeJS.Platform, ProcessScan>> = { linux: scanProc, darwin: scanWithPs };
+
+/** A command's helpers, such as MCP servers, exit shortly after it. Only a run that has left a process waits. */
+const GRACE = { rounds: 5, intervalMs: 60 } as const;
+
+const PS_TIMEOUT_MS = 2_000;
+const MAX_PS_BYTES = 64 * 2 ** 20;
+const MAX_NAME_LENGTH = 32;
+const MAX_SHOWN = 5;
+
+/**
+ * Returns the processes that still have a URL from `commandEnv` that is not in `ownEnv`, ordered by pid. Call it after
+ * the command has ended. Never throws, and finds nothing on a platform other than Linux and macOS.
+ */
+export async function findLeftoverProcesses(
+  commandEnv: NodeJS.ProcessEnv,
+  ownEnv: NodeJS.ProcessEnv,
+  platform: NodeJS.Platform,
+): Promise<readonly LeftoverProcess[]> {
+  const entries = Object.entries(commandEnv)
+    .filter(([name, value]) => value?.startsWith('http://') && value !== ownEnv[name])
+    .map(([name, value]) => `${name}=${value}`);
+  const scan = (): readonly LeftoverProcess[] => attempt(() => SCANS[platform]?.(entries, ownEnv)) ?? [];
+  let found = scan();
+  for (let round = 0; round < GRACE.rounds && found.length > 0; round++)
+    found = await delay(GRACE.intervalMs).then(scan);
+  return found.map(({ pid, name }) => ({ pid, name: toProgramName(name) })).toSorted((a, b) => a.pid - b.pid);
+}
+
+/** The lines of the text summary; '' if there is no such process. */
+export function describeLeftoverProcesses(processes: readonly LeftoverProcess[]): string {
+  if (processes.length === 0) return '';
+  const more = processes.length - MAX_SHOWN;
+  return [
+    "flyball: warning: still running with this run's proxy or base URLs:",
+    ...processes.slice(0, MAX_SHOWN).map(({ pid, name }) => `  ${name} (pid ${pid})`),
+    ...(more > 0 ? [`  and ${more} more: --summary json lists all`] : []),
+    `  Network calls may fail until you stop or restart ${processes.length === 1 ? 'it' : 'them'}.\n`,
+  ].join('\n');
+}
+
+/** A process can put arguments into its name, as npm does. Node names its process after a thread. */
+function toProgramName(name: string): string {
+  return toPrintable(name.replace(/:?\s.*/s, '').replace(/^(?:node-)?MainThread$/, 'node'), MAX_NAME_LENGTH);
+}
+
+/** Reads the environment only of processes that started after this one. */
+function scanProc(entries: readonly string[]): readonly LeftoverProcess[] {
+  const ownStart = readStat('self')?.startTicks ?? 0;
+  return readdirSync('/proc').flatMap((pid) => {
+    const stat = /^\d+$/.test(pid) ? readStat(pid) : undefined;
+    if (stat === undefined || stat.startTicks < ownStart) return [];
+    const environment = attempt(() => readFileSync(`/proc/${pid}/environ`, 'utf8'))?.split('\0') ?? [];
+    return environment.some((entry) => entries.includes(entry))
+      ? [{ pid: Number(pid), name: stat.name }]
+      : [];
+  });
+}
+
+/** Reads fields 2 and 22 of proc_pid_stat(5); undefined if the process has exited. */
+function readStat(pid: string): { readonly name: string; readonly startTicks: number } | undefined {
+  const text = attempt(() => readFileSync(`/proc/${pid}/stat`, 'utf8')) ?? '';
+  const [, name, rest] = /^\d+ \((.*)\) (.*)/s.exec(text) ?? [];
+  return name === undefined ? undefined : { name, startTicks: Number(rest?.split(' ')[19]) };
+}
+
+/** With `-E`, the `ps` of macOS prints the environment of the user's processes after their arguments. */
+function scanWithPs(entries: readonly string[], env: NodeJS.ProcessEnv): readonly LeftoverProcess[] {
+  const ps = (...options: readonly string[]): readonly (readonly [pid: number, text: string])[] => {
+    const limits = { timeout: PS_TIMEOUT_MS, maxBuffer: MAX_PS_BYTES };
+    const { stdout } = spawnSync('ps', options, { env, encoding: 'utf8', ...limits });
+    return [...stdout.matchAll(/^ *(\d+) (.*)$/gm)].map(([, pid, text = '']) => [Number(pid), text.trim()]);
+  };
+  const pids = ps('-xEww', '-o', 'pid=', '-o', 'command=')
+    .filter(([, text]) => entries.some((entry) => `${text} `.includes(` ${entry} `)))
+    .map(([pid]) => pid);
+  if (pids.length === 0) return [];
+  return ps('-o', 'pid=', '-o', 'ucomm=', '-p', pids.join(',')).map(([pid, name]) => ({ pid, name }));
+}

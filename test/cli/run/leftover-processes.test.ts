@@ -1,0 +1,83 @@
+import { spawn } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { chmodSync } from 'node:fs';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import {
+  describeLeftoverProcesses,
+  findLeftoverProcesses,
+} from '../../../cli/run/summary/leftover-processes.ts';
+import { folderOf } from '../../temporary-folder.ts';
+
+/** A URL that no other process has. */
+const newUrl = (): string => `http://127.0.0.1:1/${randomUUID()}`;
+
+/** Starts a detached Node process that runs `script` and stays until the test ends. Resolves to its pid. */
+async function startWith(env: NodeJS.ProcessEnv, script = ''): Promise<number | undefined> {
+  const words = ['-e', `${script}; console.log(); process.stdin.resume()`, 'secret'];
+  const child = spawn(process.execPath, words, { env, detached: true });
+  onTestFinished(() => void child.kill());
+  await once(child.stdout, 'data');
+  return child.pid;
+}
+
+describe('on this platform', () => {
+  it("finds a process that has kept one of the run's URLs, and no other", async () => {
+    const [own, run] = [{ HTTP_PROXY: newUrl() }, { HTTPS_PROXY: newUrl(), FLYBALL_URL: newUrl() }];
+    const [pid] = await Promise.all([
+      startWith({ HTTPS_PROXY: run.HTTPS_PROXY }),
+      startWith({ HTTPS_PROXY: `${run.HTTPS_PROXY}0` }),
+      startWith(own),
+    ]);
+    const found = await findLeftoverProcesses(
+      { ...own, ...run },
+      { ...process.env, ...own },
+      process.platform,
+    );
+    expect(found).toEqual([{ pid, name: 'node' }]);
+  });
+
+  it('omits arguments that a process has put into its name', async () => {
+    const run = { FLYBALL_URL: newUrl() };
+    await startWith(run, 'process.title = "npm exec secret"');
+    const found = await findLeftoverProcesses(run, process.env, process.platform);
+    expect(found.map(({ name }) => name)).toEqual([expect.stringMatching(/^(?:npm|node)$/)]);
+  });
+});
+
+describe('on macOS', () => {
+  const run = { HTTPS_PROXY: 'http://127.0.0.1:5000' };
+  const withPs = (script: string): NodeJS.ProcessEnv => {
+    const folder = folderOf({ ps: `#!/bin/sh\n${script}` });
+    chmodSync(folder.pathOf('ps'), 0o755);
+    return { PATH: folder.path };
+  };
+
+  it('reads the environments that ps prints, and then asks only for the names', async () => {
+    const env = withPs(`case "$*" in
+      -xEww*) echo '  7 zsh HOME=/Users/me'
+        echo '812 tmux new secret HOME=/Users/me HTTPS_PROXY=http://127.0.0.1:5000'
+        echo '813 other HTTPS_PROXY=http://127.0.0.1:50001 HOME=/Users/me' ;;
+      *'ucomm= -p 812') echo '812 tmux            ' ;;
+    esac`);
+    expect(await findLeftoverProcesses(run, env, 'darwin')).toEqual([{ pid: 812, name: 'tmux' }]);
+  });
+
+  it('omits a process that exits just after the command', async () => {
+    const env = withPs(`case "$*" in
+      -xEww*) [ -e "$0.seen" ] || echo '812 mcp HTTPS_PROXY=http://127.0.0.1:5000' ;;
+      *) : >"$0.seen"; echo '812 mcp' ;;
+    esac`);
+    expect(await findLeftoverProcesses(run, env, 'darwin')).toEqual([]);
+  });
+
+  it('finds nothing if ps is missing', async () => {
+    expect(await findLeftoverProcesses(run, { PATH: folderOf().path }, 'darwin')).toEqual([]);
+  });
+});
+
+it('the text names the first processes, and counts the others', () => {
+  const text = describeLeftoverProcesses([1, 2, 3, 4, 5, 6, 7].map((pid) => ({ pid, name: 'java' })));
+  expect(text).toMatch(/java \(pid 5\)\n {2}and 2 more/);
+  expect(describeLeftoverProcesses([])).toBe('');
+});
