@@ -48,10 +48,25 @@ faults: build etcd ## stall, kill and partition real sidecars, replicas and etcd
 soak: build ## check a sidecar for leaks and miscounts over a day's traffic (5 million calls; CALLS=300000 for fewer) with aborts and errors; needs Linux
 	@$(NODE) bench/soak/main.ts
 
-# CLIENT='Codex' runs only that client. TABLE=limits, tools, capture, offers or differences runs only that table.
-.PHONY: clients
-clients: build $(addprefix .cache/,clients/.installed clients/go-agent clients/java/Agent.class toolchains/.installed) ## run real agents (Claude Code, Codex, OpenClaw, ...) alone and under limits and tool rules, on loopback only; 6 GB, needs Linux, Go and Maven
+# CLIENT='Codex' runs only that client. TABLE=limits, tools, capture, offers, notes, differences or terminal runs only that
+# table. TABLE=terminal LATEST=1 uses the newest published agents instead of the pinned ones, and saves no results.
+ifneq ($(TABLE),terminal)
+CLIENTS_NEED := client-scripts $(addprefix .cache/,clients/go-agent clients/java/Agent.class toolchains/.installed)
+else
+CLIENTS_NEED := $(if $(LATEST),latest-clients,.cache/clients/.installed)
+endif
+
+.PHONY: client-scripts
+client-scripts: .cache/clients/.installed
 	rm -rf .cache/clients/agents && cp -r test/real-agents/agents .cache/clients
+
+.PHONY: latest-clients
+latest-clients: node_modules/.installed
+	$(NODE) test/real-agents/terminal/latest/main.ts
+
+.PHONY: clients
+clients: build $(CLIENTS_NEED) ## run real agents (Claude Code, Codex, OpenClaw, ...) alone and under limits and tool rules, on loopback only; 6 GB, needs Linux, tmux, Go and Maven; TABLE=terminal LATEST=1 tries the newest agents
+	$(if $(LATEST),$(if $(filter terminal,$(TABLE)),,$(error LATEST requires TABLE=terminal)))
 	$(NODE) test/cli/capture/namespace.ts $(NODE) test/real-agents/main.ts
 	$(NODE) scripts/generate-reference.ts
 

@@ -48,6 +48,8 @@ const TERMINAL_SITUATIONS = {
   runFirst: 'a run, and the agent alone beside it',
   before: 'alone, which leaves its server',
   run: 'a run',
+  otherStarts: 'started in other ways',
+  needServer: 'commands that need the server',
   after: 'alone again',
   twoRuns: 'two runs at once',
 } as const;
@@ -69,6 +71,7 @@ export const CLIENT_SECTIONS: Sections = {
   'seen-clients': renderSeen(CLIENT_SITUATIONS, 'real-agents'),
   'seen-tools': renderSeen(TOOL_SITUATIONS, 'real-agents/tools'),
   'seen-captured': renderSeen(CAPTURE_SITUATIONS, 'real-agents/capture'),
+  'seen-terminal': renderSeen(TERMINAL_SITUATIONS, 'real-agents/terminal'),
   'seen-differences': renderSeen(DIFFERENCES, 'real-agents/differential'),
   'allowed-differences': table(
     ['difference', 'reason'],

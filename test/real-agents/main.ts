@@ -1,6 +1,6 @@
-// `make clients`: runs real packages under `flyball run` and writes the four results.json files for
-// docs/reference/errors.md. CLIENT selects packages by name prefix, and TABLE selects one table (limits, tools,
-// capture, offers, notes, differences). Other results are kept. Exits with 1 if a trial fails.
+// `make clients`: runs real packages under `flyball run` and writes the results.json files for
+// docs/reference/errors.md. CLIENT selects packages by name prefix, and TABLE selects one of `TABLES`. Other results
+// are kept. With LATEST, the terminal table uses the newest agents, and saves nothing. Exits with 1 if a trial fails.
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
@@ -18,7 +18,16 @@ import { type Outcome, tryCaptured } from './capture/trial.ts';
 import { compareRuns } from './differential/compare-runs.ts';
 import { COMPARED_PROGRAMS } from './differential/programs.ts';
 import { NOTED_AGENTS, tryNotes } from './notes/trial.ts';
-import { CAPTURED_PACKAGES, type ClientPackage, PACKAGES, PROGRAMS, TOOL_PACKAGES } from './packages.ts';
+import {
+  CAPTURED_PACKAGES,
+  type ClientPackage,
+  FOLDER,
+  PACKAGES,
+  PROGRAMS,
+  TOOL_PACKAGES,
+} from './packages.ts';
+import { LATEST_FOLDER, TERMINAL_AGENTS, type TerminalAgent } from './terminal/agents.ts';
+import { tryTerminal } from './terminal/trial.ts';
 import { recordOffers } from './tools/offers.ts';
 import { tryTools } from './tools/trial.ts';
 import { tryClient } from './trial.ts';
@@ -47,7 +56,9 @@ const CAPTURE_STEPS: readonly CaptureSituation[][] = [
 ];
 const GUIDE = 'OpenClaw (guide)';
 
-const { CLIENT = '', TABLE = '' } = process.env;
+const TABLES = ['limits', 'tools', 'capture', 'offers', 'notes', 'differences', 'terminal'];
+
+const { CLIENT = '', TABLE = '', LATEST } = process.env;
 
 if (Object.keys(networkInterfaces()).some((name) => name !== 'lo')) {
   console.error(
@@ -55,15 +66,12 @@ if (Object.keys(networkInterfaces()).some((name) => name !== 'lo')) {
   );
   process.exit(2);
 }
-const names = [...PACKAGES, ...TOOL_PACKAGES, ...NOTED_AGENTS, ...COMPARED_PROGRAMS]
+const names = [...PACKAGES, ...TOOL_PACKAGES, ...NOTED_AGENTS, ...COMPARED_PROGRAMS, ...TERMINAL_AGENTS]
   .map(({ name }) => name)
   .concat(GUIDE);
-if (
-  !['', 'limits', 'tools', 'capture', 'offers', 'notes', 'differences'].includes(TABLE) ||
-  !names.some((name) => name.startsWith(CLIENT))
-) {
+if (!['', ...TABLES].includes(TABLE) || !names.some((name) => name.startsWith(CLIENT))) {
   console.error(
-    `TABLE takes limits, tools, capture, offers, notes or differences, and CLIENT the start of one of these:\n${names.join('\n')}`,
+    `TABLE takes one of ${TABLES.join(', ')}, and CLIENT the start of one of these:\n${names.join('\n')}`,
   );
   process.exit(2);
 }
@@ -112,6 +120,19 @@ if ('differences'.startsWith(TABLE)) {
     report({ cell: differences, failures: unexplained, text: unexplained.join('\n') });
     return { compared, differences };
   });
+}
+if ('terminal'.startsWith(TABLE)) {
+  const tryRow = async (agent: TerminalAgent) => {
+    const { cells, failures, hosts } = await tryTerminal(agent, LATEST ? LATEST_FOLDER : FOLDER);
+    console.log(
+      `${agent.name}, terminal: ${Object.values(cells).join('; ')}\n  other hosts: ${hosts.join(' ')}`,
+    );
+    report({ cell: undefined, failures, text: failures.join('\n') });
+    return cells;
+  };
+  if (LATEST)
+    for (const agent of TERMINAL_AGENTS.filter(({ name }) => name.startsWith(CLIENT))) await tryRow(agent);
+  else await fillRows('terminal/results.json', TERMINAL_AGENTS, tryRow);
 }
 
 function report({ cell, failures, text }: Outcome): string | undefined {

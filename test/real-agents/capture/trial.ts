@@ -208,7 +208,7 @@ export async function startWorld(calls: readonly ToolCall[], path: string) {
 }
 
 /** Model calls, and their tokens. */
-type Counts = { readonly calls: number; readonly input: number; readonly output: number };
+export type Counts = { readonly calls: number; readonly input: number; readonly output: number };
 
 /** What the mock provider has metered so far. */
 export function servedBy({ provider, seen }: Awaited<ReturnType<typeof startInternet>>): Counts {

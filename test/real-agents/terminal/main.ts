@@ -1,5 +1,5 @@
 // Runs the terminal trial for one agent of the system tier, in a namespace of test/cli/capture/namespace.ts. Prints the
-// failures as JSON.
+// outcome as JSON.
 
 import { CI_FOLDER, TERMINAL_AGENTS } from './agents.ts';
 import { tryTerminal } from './trial.ts';

@@ -1,15 +1,19 @@
 // One use of an agent's terminal UI, with or without `flyball run`.
 
 import type { Coverage } from '../../../cli/run/summary/coverage.ts';
+import type { LeftoverProcess } from '../../../cli/run/summary/leftover-processes.ts';
 import type { UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
-import { type TerminalWindow, toShellLine, waitUntil } from './tmux.ts';
+import { type Condition, type TerminalWindow, toShellLine, waitUntil } from './tmux.ts';
 import { lastQuestionOf, type Workstation } from './workstation.ts';
 
 /** The output of `--summary json`. */
-export type RunSummary = Coverage & { readonly exitCode: number; readonly usage: readonly UsageRow[] };
+export type RunSummary = Coverage & {
+  readonly exitCode: number;
+  readonly usage: readonly UsageRow[];
+  readonly leftoverProcesses: readonly LeftoverProcess[];
+};
 
 export type Session = {
-  readonly name: string;
   readonly window: TerminalWindow;
   /** Submits the next question, and waits until the screen shows the model's reply. */
   ask(): Promise<void>;
@@ -20,25 +24,27 @@ export type Session = {
 /** What the terminal shows after the command has ended. */
 const ENDED = 'the command has ended';
 
-/** How long to wait for the effect of Enter before pressing it again. */
-const ENTER_AGAIN_MS = 2_000;
+/** How long to wait for the effect of keys before pressing them again. */
+const REPEAT_MS = 2_000;
 
 /** Runs a shell line in a new terminal, and resolves to the screen once it has ended. */
 export async function runLine({ open }: Workstation, line: string): Promise<string> {
   return (await open(`${line}; echo ${ENDED}`)).waitFor(ENDED);
 }
 
-/** Starts `command` in a new terminal, and waits for the agent's prompt. `name`, in lower-case letters, marks its questions. */
+/**
+ * Starts `command`, as words or as a shell line, in a new terminal, and waits for the agent's prompt. `name`, in
+ * lower-case letters, marks its questions.
+ */
 export async function startSession(
   { agent, internet: { provider }, open }: Workstation,
   name: string,
-  command: readonly string[],
+  command: readonly string[] | string,
 ): Promise<Session> {
-  const window = await open(`${toShellLine(command)}; echo ${ENDED}`);
+  const window = await open(`${typeof command === 'string' ? command : toShellLine(command)}; echo ${ENDED}`);
   await window.waitFor(agent.ready);
   let questions = 0;
   return {
-    name,
     window,
     ask: async () => {
       const id = `${name}-${++questions}`;
@@ -57,26 +63,29 @@ export async function startSession(
 }
 
 /**
- * Types a line into an agent's prompt, and presses Enter until `hasEffect`. One press may not be enough, because agents
- * treat an Enter that closely follows other keys as part of a paste.
+ * Types a line into an agent's prompt, and presses Enter until `hasEffect`. Like a person, it repeats either if nothing
+ * happens: agents drop keys while they start, and treat an Enter that closely follows other keys as part of a paste.
  */
-export async function submit(
-  window: TerminalWindow,
-  line: string,
-  hasEffect: () => boolean | Promise<boolean>,
+export async function submit(window: TerminalWindow, line: string, hasEffect: Condition): Promise<void> {
+  const describe = async () =>
+    `the effect of "${line}" on this screen:\n${(await window.screen()).trimEnd()}`;
+  const retype = () => window.press('C-u').then(() => window.type(line));
+  await repeatUntil(retype, async () => (await window.screen()).includes(line), describe);
+  await repeatUntil(() => window.press('Enter'), hasEffect, describe);
+}
+
+async function repeatUntil(
+  act: () => Promise<void>,
+  isMet: Condition,
+  describe: () => Promise<string>,
 ): Promise<void> {
-  await window.type(line);
-  await window.waitFor(line);
-  let pressedMs = Number.NEGATIVE_INFINITY;
-  const pressUntilEffect = async (): Promise<boolean> => {
-    if (await hasEffect()) return true;
-    if (performance.now() - pressedMs < ENTER_AGAIN_MS) return false;
-    pressedMs = performance.now();
-    await window.press('Enter');
+  await act();
+  let actedMs = performance.now();
+  await waitUntil(async () => {
+    if (await isMet()) return true;
+    if (performance.now() - actedMs < REPEAT_MS) return false;
+    await act();
+    actedMs = performance.now();
     return false;
-  };
-  await waitUntil(
-    pressUntilEffect,
-    async () => `the effect of "${line}" on this screen:\n${(await window.screen()).trimEnd()}`,
-  );
+  }, describe);
 }

@@ -28,11 +28,10 @@ export type Tmux = {
   close(): Promise<void>;
 };
 
+export type Condition = () => boolean | Promise<boolean>;
+
 /** Polls until `isMet`. After a timeout, rejects with the result of `describe`. */
-export async function waitUntil(
-  isMet: () => boolean | Promise<boolean>,
-  describe: () => string | Promise<string>,
-): Promise<void> {
+export async function waitUntil(isMet: Condition, describe: () => string | Promise<string>): Promise<void> {
   const deadline = performance.now() + TIMEOUT_MS;
   while (!(await isMet())) {
     if (performance.now() > deadline) throw new Error(`timed out waiting for ${await describe()}`);
@@ -68,7 +67,16 @@ export async function startTmux(socket: string, cwd: string, env: NodeJS.Process
   return {
     open: async (line, columns = 160) => {
       const size = ['-x', String(columns), '-y', '50'];
-      return toWindow((await send('new-session', '-dP', '-F', '#{pane_id}', ...size, line)).trim(), send);
+      // Keep a process in the terminal, because the notice that tmux prints after the last one scrolls the screen.
+      const pane = await send(
+        'new-session',
+        '-dP',
+        '-F',
+        '#{pane_id}',
+        ...size,
+        `${line}\nexec sleep infinity`,
+      );
+      return toWindow(pane.trim(), send);
     },
     close: async () => {
       server.stdin.end();

@@ -1,72 +1,146 @@
 // Uses an agent's terminal UI with and without `flyball run` in one home, and compares each run with the mock's meter.
 
+import { isDeepStrictEqual } from 'node:util';
 import type { TerminalSituation } from '../../../scripts/reference/clients.ts';
-import { countedIn, servedBy } from '../capture/trial.ts';
+import type { UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
+import { type Counts, countedIn, servedBy } from '../capture/trial.ts';
 import type { TerminalAgent } from './agents.ts';
 import { type RunSummary, runLine, type Session, startSession } from './session.ts';
+import { toShellLine } from './tmux.ts';
 import { lastQuestionOf, startWorkstation, type Workstation } from './workstation.ts';
 
-/** The failures in each situation. A list is empty on success. */
-export type TerminalFailures = Readonly<Record<TerminalSituation, readonly string[]>>;
-
-/** Plays one situation, and resolves to the summary of each run, by the name of its session. */
-type Step = (workstation: Workstation) => Promise<Runs>;
-type Runs = Readonly<Record<string, RunSummary | undefined>>;
-
-const RUN = ['flyball', 'run', '--budget', '100', '--require-governed', '--summary', 'json', '--'];
-
-/** They share one home, in this order. The first starts without a background server, and the second leaves one. */
-const STEPS: Readonly<Record<TerminalSituation, Step>> = {
-  runFirst: async (workstation) => {
-    const run = await startRun(workstation, 'first');
-    await run.ask();
-    const beside = await startSession(workstation, 'beside', workstation.agent.command);
-    await beside.ask();
-    const first = await run.quit();
-    await beside.ask();
-    await beside.quit();
-    return { first };
-  },
-  before: async (workstation) => {
-    const { startServer } = workstation.agent;
-    if (startServer !== undefined) await runLine(workstation, startServer);
-    return usePlain(workstation, 'before');
-  },
-  run: async (workstation) => {
-    const run = await startRun(workstation, 'run');
-    await run.ask();
-    await run.ask();
-    return { run: await run.quit() };
-  },
-  after: (workstation) => usePlain(workstation, 'after'),
-  twoRuns: async (workstation) => {
-    const [left, right] = [await startRun(workstation, 'left'), await startRun(workstation, 'right')];
-    await Promise.all([left.ask(), right.ask()]);
-    const ofLeft = await left.quit();
-    await right.ask();
-    return { left: ofLeft, right: await right.quit() };
-  },
+/** `failures` is empty on success. `hosts` are those that the runs listed as not governed. */
+export type TerminalOutcome = {
+  readonly cells: Readonly<Partial<Record<TerminalSituation, string>>>;
+  readonly failures: readonly string[];
+  readonly hosts: readonly string[];
 };
 
-/** Must run in the namespace of test/cli/capture/namespace.ts, one agent at a time. */
-export async function tryTerminal(agent: TerminalAgent, installed: string): Promise<TerminalFailures> {
+/** The summary of each run, by the name of its session. */
+type Runs = Readonly<Record<string, RunSummary | undefined>>;
+
+type Step = {
+  readonly situation: TerminalSituation;
+  /** The cell of the table if the step succeeds. */
+  readonly success: string;
+  /** Whether the agent has what the step needs. By default, it has. */
+  readonly applies?: (agent: TerminalAgent) => boolean;
+  /** Rejects if the agent does not respond, or does something that it must not. */
+  play(workstation: Workstation): Promise<Runs>;
+};
+
+const RUN = 'flyball run --budget 100 --summary json';
+
+/** They share one home, in this order. The first starts without a background server, and the second leaves one. */
+const STEPS: readonly Step[] = [
+  {
+    situation: 'runFirst',
+    success: 'only the run is counted',
+    play: async (workstation) => {
+      const run = await startRun(workstation, 'first');
+      await run.ask();
+      const beside = await startSession(workstation, 'beside', workstation.agent.command);
+      await beside.ask();
+      const first = await run.quit();
+      await beside.ask();
+      await beside.quit();
+      return { first };
+    },
+  },
+  {
+    situation: 'before',
+    success: 'works',
+    play: async (workstation) => {
+      const { startServer } = workstation.agent;
+      if (startServer !== undefined) await expectExit(workstation, startServer, 'success');
+      return usePlain(workstation, 'before');
+    },
+  },
+  {
+    situation: 'run',
+    success: 'counted',
+    play: async (workstation) => {
+      const run = await startRun(workstation, 'run');
+      await run.ask();
+      for (const key of workstation.agent.toServer ?? []) await run.window.press(key);
+      await run.ask();
+      return { run: await run.quit() };
+    },
+  },
+  {
+    situation: 'otherStarts',
+    success: 'counted',
+    applies: ({ otherStarts }) => otherStarts !== undefined,
+    play: async (workstation) => {
+      const runs: Record<string, RunSummary | undefined> = {};
+      for (const [at, line] of (workstation.agent.otherStarts ?? []).entries()) {
+        const name = `other${'abcdefgh'[at]}`;
+        // A shell hides the agent from the run, which then would not choose this mode.
+        const run = await startSession(workstation, name, `${RUN} --capture all -- ${line}`);
+        await run.ask();
+        runs[name] = await run.quit();
+      }
+      return runs;
+    },
+  },
+  {
+    situation: 'needServer',
+    success: 'refused',
+    applies: ({ needServer }) => needServer !== undefined,
+    play: async (workstation) => {
+      for (const line of workstation.agent.needServer ?? [])
+        await expectExit(workstation, `${RUN} -- ${line}`, 'failure');
+      return {};
+    },
+  },
+  { situation: 'after', success: 'works', play: (workstation) => usePlain(workstation, 'after') },
+  {
+    situation: 'twoRuns',
+    success: 'each counts its own',
+    play: async (workstation) => {
+      const [left, right] = [await startRun(workstation, 'left'), await startRun(workstation, 'right')];
+      await Promise.all([left.ask(), right.ask()]);
+      const ofLeft = await left.quit();
+      await right.ask();
+      return { left: ofLeft, right: await right.quit() };
+    },
+  },
+];
+
+/**
+ * Stops at the first situation that fails, because that may leave the home broken. Must run in the namespace of
+ * test/cli/capture/namespace.ts, one agent at a time.
+ */
+export async function tryTerminal(agent: TerminalAgent, installed: string): Promise<TerminalOutcome> {
   const workstation = await startWorkstation(agent, installed);
-  const play = (step: Step) => judge(workstation, step).catch((error: Error) => [error.message]);
-  try {
-    return {
-      runFirst: await play(STEPS.runFirst),
-      before: await play(STEPS.before),
-      run: await play(STEPS.run),
-      after: await play(STEPS.after),
-      twoRuns: await play(STEPS.twoRuns),
-    };
-  } finally {
-    await workstation.close();
+  const cells: Partial<Record<TerminalSituation, string>> = {};
+  const hosts = new Set<string>();
+  let failures: readonly string[] = [];
+  for (const { situation, success, applies, play } of STEPS) {
+    const skipped = agent.impossible?.[situation] ?? (applies?.(agent) === false ? '-' : undefined);
+    if (skipped === undefined) {
+      const before = servedBy(workstation.internet);
+      failures = await play(workstation).then(
+        (runs) => {
+          for (const { host } of Object.values(runs).flatMap((run) => run?.otherHosts ?? [])) hosts.add(host);
+          return judge(workstation, runs, before);
+        },
+        (error: Error) => [error.message],
+      );
+    }
+    cells[situation] = skipped ?? (failures.length > 0 ? 'FAILED' : success);
+    if (failures.length > 0) break;
   }
+  await workstation.close();
+  return { cells, failures, hosts: [...hosts].sort() };
 }
 
 function startRun(workstation: Workstation, name: string): Promise<Session> {
-  return startSession(workstation, name, [...RUN, ...workstation.agent.command]);
+  return startSession(
+    workstation,
+    name,
+    `${RUN} --require-governed -- ${toShellLine(workstation.agent.command)}`,
+  );
 }
 
 async function usePlain(workstation: Workstation, name: string): Promise<Runs> {
@@ -76,36 +150,65 @@ async function usePlain(workstation: Workstation, name: string): Promise<Runs> {
   return {};
 }
 
+async function expectExit(
+  workstation: Workstation,
+  line: string,
+  expected: 'success' | 'failure',
+): Promise<void> {
+  const screen = await runLine(workstation, `${line} && echo exit: success || echo exit: failure`);
+  if (!screen.includes(`exit: ${expected}`))
+    throw new Error(`expected ${expected} of ${line}:\n${screen.trimEnd()}`);
+}
+
 /**
  * A call belongs to the session whose question it contains. Some calls contain none, such as those that warm up a
- * connection, so a run may count those too. Without any other session, the runs must count exactly what the meter did.
+ * connection, so a run may count those too. Without any other session, the runs must count what the meter did.
  */
-async function judge(workstation: Workstation, step: Step): Promise<readonly string[]> {
-  const { provider } = workstation.internet;
-  const before = servedBy(workstation.internet);
-  const runs = await step(workstation);
-  const after = servedBy(workstation.internet);
-  const owners = provider.exchanges
+function judge({ internet }: Workstation, runs: Runs, before: Counts): readonly string[] {
+  const owners = internet.provider.exchanges
     .slice(before.calls)
     .map(({ conversation }) => lastQuestionOf(conversation)?.split('-')[0]);
   const callsOf = (name: string | undefined): number => owners.filter((owner) => owner === name).length;
-  const failures = Object.entries(runs).flatMap(([name, summary]) => {
-    if (summary === undefined) return [`run "${name}" printed no summary`];
-    const { calls } = countedIn(summary.usage);
-    const isCounted = calls >= callsOf(name) && calls <= callsOf(name) + callsOf(undefined);
-    return [
-      ...(isCounted
-        ? []
-        : [`run "${name}" counted ${calls} calls, and its conversation made ${callsOf(name)}`]),
-      ...(summary.exitCode === 0 ? [] : [`run "${name}" exited with ${summary.exitCode}`]),
-    ];
-  });
-  if (!owners.every((owner) => owner === undefined || owner in runs)) return failures;
-  const counted = JSON.stringify(countedIn(Object.values(runs).flatMap((summary) => summary?.usage ?? [])));
-  const served = JSON.stringify({
-    calls: after.calls - before.calls,
-    input: after.input - before.input,
-    output: after.output - before.output,
-  });
-  return counted === served ? failures : [...failures, `counted ${counted}, served ${served}`];
+  const failures = Object.entries(runs).flatMap(([name, run]) =>
+    judgeRun(run, callsOf(name), callsOf(undefined)).map((failure) => `run "${name}" ${failure}`),
+  );
+  if (Object.keys(runs).length === 0 || !owners.every((owner) => owner === undefined || owner in runs))
+    return failures;
+  const { calls, input, output } = servedBy(internet);
+  const served = { calls: calls - before.calls, input: input - before.input, output: output - before.output };
+  return [
+    ...failures,
+    ...judgeTotals(
+      Object.values(runs).flatMap((run) => run?.usage ?? []),
+      served,
+    ),
+  ];
+}
+
+function judgeRun(run: RunSummary | undefined, ownCalls: number, unmarkedCalls: number): readonly string[] {
+  if (run === undefined) return ['printed no summary'];
+  const { calls } = countedIn(run.usage);
+  const isCounted = calls >= ownCalls && calls <= ownCalls + unmarkedCalls + cutCallsIn(run.usage);
+  return [
+    ...(isCounted ? [] : [`counted ${calls} calls, and its conversation made ${ownCalls}`]),
+    ...(run.exitCode === 0 ? [] : [`exited with ${run.exitCode}`]),
+    ...run.leftoverProcesses.map(({ name }) => `left ${name} running`),
+  ];
+}
+
+function judgeTotals(usage: readonly UsageRow[], served: Counts): readonly string[] {
+  const [counted, cutCalls] = [countedIn(usage), cutCallsIn(usage)];
+  const isRight =
+    cutCalls === 0
+      ? isDeepStrictEqual(counted, served)
+      : counted.calls >= served.calls && counted.calls <= served.calls + cutCalls;
+  return isRight ? [] : [`counted ${JSON.stringify(counted)}, served ${JSON.stringify(served)}`];
+}
+
+/**
+ * An agent that quits abandons its side calls, such as the one for a title. Such a call may not have reached the mock,
+ * and its tokens are estimated.
+ */
+function cutCallsIn(usage: readonly UsageRow[]): number {
+  return usage.reduce((sum, { estimatedCalls = 0 }) => sum + estimatedCalls, 0);
 }

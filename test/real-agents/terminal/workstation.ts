@@ -47,6 +47,7 @@ export async function startWorkstation(
     HOME: home,
     // Codex starts no background server if its home is inside the temporary folder.
     TMPDIR: folder.pathOf('tmp'),
+    INSTALLED: installed,
     LANG: 'C.UTF-8',
     ...trusting(internet.caFile),
     ...agent.env,

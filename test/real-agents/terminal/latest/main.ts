@@ -1,0 +1,28 @@
+// Installs the newest published version of each agent of the terminal table, and prints the versions. CLIENT selects
+// agents by name prefix. No install script of an npm package is run.
+
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { LATEST_FOLDER, TERMINAL_AGENTS } from '../agents.ts';
+
+const run = (program: string, ...words: readonly string[]): void =>
+  void execFileSync(program, words, { cwd: LATEST_FOLDER, stdio: 'inherit' });
+
+const agents = TERMINAL_AGENTS.filter(({ name }) => name.startsWith(process.env.CLIENT ?? ''));
+const ofNpm = agents.filter(({ program }) => program.startsWith('node_modules/'));
+
+rmSync(LATEST_FOLDER, { recursive: true, force: true });
+mkdirSync(LATEST_FOLDER, { recursive: true });
+if (ofNpm.length > 0) {
+  const options = ['--prefix=.', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'];
+  run('npm', 'install', ...options, ...ofNpm.map(({ id }) => `${id}@latest`));
+  run('npm', 'ls', '--prefix=.');
+}
+for (const { id, program } of agents.filter((agent) => !ofNpm.includes(agent))) {
+  const environment = join(LATEST_FOLDER, program, '../..');
+  const python = join(environment, 'bin/python3');
+  run('python3', '-m', 'venv', environment);
+  run(python, '-m', 'pip', 'install', '--quiet', '--disable-pip-version-check', id);
+  run(python, '-c', `from importlib.metadata import version; print('${id}', version('${id}'))`);
+}
