@@ -194,8 +194,10 @@ async function listHistory({ admin, terminal, toCommand }: BudgetActor, { json }
 /**
  * Selects the single bucket that matches the search. If a verified and an unverified key have the same values, the
  * verified one is preferred.
+ *
+ * @throws Problem (INVALID) unless exactly one bucket matches.
  */
-function chooseBucket(
+export function chooseBucket(
   { rules, buckets, place = 'in the control plane' }: FoundBudgets & { readonly place?: string },
   { limit }: BudgetSearch,
 ): BucketName {
@@ -239,9 +241,20 @@ function valuesText({ ruleId, key }: BucketName): string {
   return JSON.stringify([ruleId, key.slice(2)]);
 }
 
-function toChange({ verb, value }: BudgetArguments, { ruleId }: BucketName): BudgetChange {
+/**
+ * Converts the arguments to a change of this bucket.
+ *
+ * @throws Problem (INVALID) if the amount is invalid.
+ */
+export function toChange({ verb, value }: BudgetArguments, { ruleId }: BucketName): BudgetChange {
   if (verb !== 'add') return verb === 'undo' ? { kind: 'undo', of: value } : { kind: 'reset' };
-  const amount = parseAmount(partsOfRule(ruleId).unit ?? 'Requests', value);
+  const { unit = 'Requests' } = partsOfRule(ruleId);
+  const amount = parseAmount(unit, unit === 'USD' ? value.replace(/^\$/, '') : value);
+  if (amount.kind === 'invalid' && unit === 'USD')
+    throw new Problem(
+      'INVALID',
+      'the amount must be in dollars with at most six decimal places, such as 2.50',
+    );
   if (amount.kind === 'invalid') throw new Problem('INVALID', `the amount ${amount.message}`);
   if (amount.steps === 0) throw new Problem('INVALID', 'the amount must be greater than 0');
   return { kind: 'add', units: amount.steps };

@@ -41,11 +41,6 @@ export type CommandCapture = {
   remove(): void;
 };
 
-const NOTES = {
-  hooks: 'Node and Python calls to model hosts and named upstreams are captured (disable with --capture off)',
-  all: 'calls to model hosts and named upstreams are captured; other HTTPS traffic is tunneled',
-} as const;
-
 const UNHOOKED_REASONS: Partial<Record<Runtime, string>> = {
   'unhooked-python': 'Python is started with -E or -I (as pipx does) or with a different PYTHONPATH',
   'unhooked-node': 'Node is started with --permission or with different NODE_OPTIONS',
@@ -96,7 +91,7 @@ export function captureCommand(
         ...toHookVariables(plan, env, path),
         ...(mode === 'all' && toProxyVariables(plan, env, path, captured.port)),
       },
-      notes: [NOTES[mode], ...describePlan(plan, mode)],
+      notes: describeUnhooked(plan, mode),
       warnings: mode === 'all' ? findProxyGaps(plan, env, captured) : findHookGaps(plan, env),
       reportFolder: join(path, REPORT_FOLDER),
       reaches: (url) => isReached(url, plan, env, captured),
@@ -107,21 +102,11 @@ export function captureCommand(
   }
 }
 
-function describePlan(
-  { runtime, agent, keepsBaseUrls }: CommandPlan,
-  mode: Captured['mode'],
-): readonly string[] {
+function describeUnhooked({ runtime }: CommandPlan, mode: Captured['mode']): readonly string[] {
   const cause = mode === 'all' ? UNHOOKED_REASONS[runtime] : undefined;
-  return [
-    ...(agent && keepsBaseUrls
-      ? [
-          `${agent.commands[0]} is a known agent, so its base URLs are left unchanged (disable with --base-urls override)`,
-        ]
-      : []),
-    ...(cause === undefined
-      ? []
-      : [`${cause}, so the hooks may not load, and only its HTTPS traffic is captured`]),
-  ];
+  return cause === undefined
+    ? []
+    : [`${cause}, so the hooks may not load, and only its HTTPS traffic is captured`];
 }
 
 function describeUnwritable(error: unknown): string {

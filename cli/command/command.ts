@@ -27,6 +27,8 @@ export type Terminal = {
    * messages.
    */
   alert?(text: string, level?: LogLevel): void;
+  /** Like `alert`, but for a message that must be shown now or not at all. */
+  flash?(text: string, level?: LogLevel): void;
   /** Whether standard error is a terminal, and not a file or a pipe. */
   isErrOnScreen(): boolean;
   /**

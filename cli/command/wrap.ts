@@ -26,3 +26,15 @@ export function wrapLine(text: string, columns: number, indent = ''): string[] {
   const piece = new RegExp(`\\S{1,${columns - indent.length}}`, 'gu');
   return fillLines(text.match(piece) ?? [], columns, indent);
 }
+
+/**
+ * Wraps each line of `messages` that is too long, and indents its continuation. A flag stays on one line with its value,
+ * so that it can be copied.
+ */
+export function wrapMessages(messages: string, columns: number): string {
+  return messages.replaceAll(/.+/g, (line) =>
+    line.length <= columns && (!citesPage(line) || columns === Number.POSITIVE_INFINITY)
+      ? line
+      : fillLines(line.match(/--[a-z-]+ \S+|\S+/g) ?? [], columns, '', '  ').join('\n'),
+  );
+}

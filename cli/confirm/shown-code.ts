@@ -16,6 +16,9 @@ const HINT = 'code, none, or sha256: followed by the hash of your own code (64 h
  */
 const EMPTY_CODES = ['', '\n'];
 
+/** Any local program can cause the code to be displayed, so this bounds how often it disturbs the screen. */
+const SHOW_EVERY_MS = 5_000;
+
 const parse: SettingParser<ConfirmationSetting>['parse'] = (text) => {
   if (text === 'code' || text === 'none') return { kind: 'valid', value: text };
   const sha256 = /^sha256:([\da-f]{64})$/i.exec(text)?.[1]?.toLowerCase();
@@ -35,15 +38,23 @@ export const CONFIRMATION = {
 
 /**
  * Chooses how this process confirms actions. A confirmation code is generated only if there is a terminal to display
- * it.
+ * it. It is displayed again when a command asks for it, because the screen may have been cleared.
  */
 export function chooseConfirmation(
   setting: ConfirmationSetting,
-  terminal: Pick<Terminal, 'isErrOnScreen'>,
+  terminal: Pick<Terminal, 'isErrOnScreen' | 'err' | 'flash'>,
 ): Confirmation {
   if (setting === 'none') return { kind: 'none' };
   if (setting !== 'code') return { kind: 'hash', sha256: setting.slice(HASH_PREFIX.length) };
-  return canConfirm(setting, terminal) ? { kind: 'code', code: createCode() } : { kind: 'unseen' };
+  if (!canConfirm(setting, terminal)) return { kind: 'unseen' };
+  const code = createCode();
+  let shownAtMs = Number.NEGATIVE_INFINITY;
+  const onMismatch = (): void => {
+    if (performance.now() - shownAtMs < SHOW_EVERY_MS) return;
+    shownAtMs = performance.now();
+    (terminal.flash ?? terminal.err)(`flyball: if you are asked for a confirmation code, it is ${code}\n`);
+  };
+  return { kind: 'code', code, onMismatch };
 }
 
 /** Whether actions can be confirmed. False if the process would generate a code but has no terminal to display it. */
@@ -57,6 +68,6 @@ export function canConfirm(
 /** The line that shows the code; '' if there is no code. */
 export function describeCode(confirmation: Confirmation): string {
   return confirmation.kind === 'code'
-    ? `flyball: to resume agents or allow more usage, you will need the code ${confirmation.code}\n`
+    ? `flyball: to resume agents or allow more usage, use the code ${confirmation.code}\n`
     : '';
 }

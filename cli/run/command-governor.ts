@@ -11,10 +11,10 @@ import { podName, type StandaloneOptions, startStandalone } from '../serve/in-pr
 import { LimitNotes } from '../serve/limit-notes.ts';
 import { publishRunAddress } from '../serve/run-address.ts';
 import { SavedDecisions } from '../serve/saved-decisions.ts';
+import { toFlagRemedy } from './flag-limits/flag-remedy.ts';
 import type { CommandGovernor, GovernorOptions } from './governor-types.ts';
 import { runStateOf } from './run-state.ts';
-import { toRemedy } from './top-ups/remedy.ts';
-import { TopUpHints } from './top-ups/top-up-hints.ts';
+import { openTopUps } from './top-ups/run-top-ups.ts';
 
 /**
  * Joins the sidecar specified in the settings, or starts a new one. A descendant `flyball mcp` process can find the
@@ -46,7 +46,9 @@ export async function findGovernorOf(
 async function joinOrStart(options: GovernorOptions, agent: string): Promise<CommandGovernor> {
   const { join: url } = options.settings;
   if (url === undefined) return startOwn(options, agent);
-  return (await import('./joined-governor.ts')).joinGovernor(url, options, agent);
+  const governor = await (await import('./joined-governor.ts')).joinGovernor(url, options, agent);
+  if (governor.kind === 'found') options.onStarted?.(governor.policies);
+  return governor;
 }
 
 async function startOwn(options: GovernorOptions, agent: string): Promise<CommandGovernor> {
@@ -58,7 +60,7 @@ async function startOwn(options: GovernorOptions, agent: string): Promise<Comman
   // Print no notes with a JSON summary, because a program parses standard error.
   const say = settings.summary === 'text' ? terminal.err : () => undefined;
   const notes = new LimitNotes(say, saved);
-  const hints = new TopUpHints(say, state.topUps);
+  const topUps = openTopUps(options, () => sidecar?.budgets);
   const workload = workloadOf(settings, agent);
   const started = await startStandalone({
     ...options,
@@ -68,18 +70,18 @@ async function startOwn(options: GovernorOptions, agent: string): Promise<Comman
     logForm: settings.summary === 'json' ? 'json' : 'text',
     budgets: state.budgets,
     measuresCacheLoss: true,
-    remedyOf: (denial, call) =>
-      toRemedy(denial, call, { route: state.topUps, hasFlags: flagPolicy !== undefined }),
+    topUps: topUps?.guide,
+    remedyOf: (denial, call) => topUps?.guide.remedyOf(denial, call) ?? (flagPolicy && toFlagRemedy(denial)),
     callLimited: (call) => {
       notes.limited(call);
-      hints.limited(call);
+      topUps?.guide.limited(call);
     },
   });
   if (started.kind === 'failed') return { kind: 'none', problems: started.problems };
   const own = started.sidecar;
   sidecar = own;
   const origin = `http://127.0.0.1:${own.port}`;
-  for (const note of [...startNotes(options, own.port), ...state.describeSeparate(started.policies)])
+  for (const note of [...describeMovedPort(settings, own.port), ...state.describeSeparate(started.policies)])
     say(`flyball: ${note}\n`);
   return {
     kind: 'found',
@@ -95,6 +97,7 @@ async function startOwn(options: GovernorOptions, agent: string): Promise<Comman
     captured: own.captured,
     policies: started.policies,
     leave: async () => {
+      topUps?.close();
       await own.close();
       saved.end();
       await state.forgetBudgets();
@@ -113,24 +116,11 @@ function workloadOf(settings: SidecarSettings, agent: string): StandaloneOptions
   };
 }
 
-/**
- * Returns startup notes for situations that may surprise the user, such as a run without limits or on a non-default
- * port.
- */
-function startNotes({ settings, flagPolicy }: GovernorOptions, actualPort: number): string[] {
-  const { policies, control, port } = settings;
-  const isUnlimited = (policies ?? control ?? flagPolicy) === undefined;
-  const isMoved = port !== 0 && port !== actualPort;
-  return [
-    ...(isUnlimited
-      ? ['no policies, so calls are only measured; set limits with --budget DOLLARS or --policies PATH']
-      : []),
-    ...(isMoved
-      ? [
-          `the default ports are in use, so this run uses port ${actualPort}: flyball top --url http://127.0.0.1:${actualPort}`,
-        ]
-      : []),
-  ];
+/** Returns a note if the run does not use the requested port. */
+function describeMovedPort({ port }: SidecarSettings, actualPort: number): string[] {
+  return port === 0 || port === actualPort
+    ? []
+    : [`the default port is in use; to watch this run: flyball top --url http://127.0.0.1:${actualPort}`];
 }
 
 /**

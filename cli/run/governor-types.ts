@@ -62,4 +62,6 @@ export type GovernorOptions = {
   readonly heldKeys?: StandaloneOptions['heldKeys'];
   /** Passed to `startStandalone`: see `StandaloneOptions`. */
   readonly matches?: StandaloneOptions['matches'];
+  /** Called once the sidecar has started or was joined, with its `policies`. */
+  readonly onStarted?: StandaloneOptions['onStarted'];
 };

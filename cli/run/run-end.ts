@@ -2,10 +2,12 @@
 
 import { providerAtHost } from '../../core/providers/hosts.ts';
 import type { NamedUpstreams } from '../../lib/agent-env/base-urls.ts';
+import type { Client } from '../../lib/agent-env/clients.ts';
 import type { UsageRow } from '../../sidecar/observe/records/usage-totals.ts';
 import type { CaptureMode } from '../capture/capture-setting.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
 import { errStyle } from '../command/output-style.ts';
+import { wrapMessages } from '../command/wrap.ts';
 import { renderSummary, type SummaryForm, toSummaryForm } from '../serve/summary.ts';
 import { type ChildEnd, exitCodeOf } from './child.ts';
 import type { ContactedHosts } from './summary/contacted-hosts.ts';
@@ -35,6 +37,8 @@ type EndedRun = Pick<Coverage, 'unmatchedPolicies'> & {
   readonly end: ChildEnd;
   readonly heading: string;
   readonly capture: CaptureMode;
+  /** The known agent that the command starts, if any. */
+  readonly agent: Client | undefined;
   /** The usage of the run, or undefined if the joined sidecar is no longer reachable. */
   readonly usage: readonly UsageRow[] | undefined;
   readonly hosts: ContactedHosts;
@@ -57,11 +61,13 @@ export async function reportEnd(request: RunRequest, run: EndedRun): Promise<num
   const failure = settings.requireGoverned ? findRequireFailure(coverage, usage) : undefined;
   const exitCode = exitCodeOf(end) || (failure === undefined ? EXIT.ok : EXIT.problems);
   const ending = { heading, exitCode, more: { ...coverage, leftoverProcesses } };
-  const summary = usage === undefined ? SIDECAR_GONE : renderSummary(form, usage, ending, errStyle(terminal));
+  const style = errStyle(terminal);
+  const wrap = (messages: string): string => wrapMessages(messages, style.columns);
+  const summary = usage === undefined ? wrap(SIDECAR_GONE) : renderSummary(form, usage, ending, style);
   const remarks = describeGaps(request, run, coverage) + describeLeftoverProcesses(leftoverProcesses);
   const verdict = failure === undefined ? '' : `flyball run: --require-governed: ${failure}\n`;
-  terminal.err(form === 'text' ? summary + remarks : summary);
-  if (form !== 'json') terminal.err(verdict);
+  terminal.err(form === 'text' ? summary + wrap(remarks) : summary);
+  if (form !== 'json') terminal.err(wrap(verdict));
   if (settings.summary === 'github')
     (await import('./summary/job-summary.ts')).appendJobSummary(
       { usage, remarks: remarks + verdict },
@@ -73,14 +79,14 @@ export async function reportEnd(request: RunRequest, run: EndedRun): Promise<num
 /** Describes ungoverned traffic, for display below the usage table. */
 function describeGaps(
   { settings, rest, terminal }: RunRequest,
-  { usage, capture }: EndedRun,
+  { usage, capture, agent }: EndedRun,
   coverage: Coverage,
 ): string {
   const { upstreams, join } = settings;
   const command = { words: rest, env: terminal.env, upstreams, isJoined: join !== undefined, capture };
   // A bypass has its own, more specific hint.
   const hint = usage === undefined || coverage.bypasses.length > 0 ? '' : describeUngoverned(command, usage);
-  return hint + describeCoverage(coverage);
+  return hint + describeCoverage(coverage, agent?.ownHosts);
 }
 
 function findRequireFailure(coverage: Coverage, usage: EndedRun['usage']): string | undefined {

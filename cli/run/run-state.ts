@@ -3,14 +3,11 @@
 import type { Policy } from '../../core/policy/policy.ts';
 import type { BudgetFolder } from '../../sidecar/state/persistent-usage.ts';
 import type { Terminal } from '../command/command.ts';
-import { toShellWord } from '../command/shell-word.ts';
 import { NO_STATE } from '../command/state-folder.ts';
 import { findLocalSidecars } from '../confirm/local-sidecars.ts';
-import { canConfirm } from '../confirm/shown-code.ts';
 import type { StandaloneOptions } from '../serve/in-process-sidecar.ts';
 import { hasBudget } from '../serve/policy-notes.ts';
 import { SERVE_NAME, sharedBudgetFolder } from '../serve/shared-state.ts';
-import type { TopUpRoute } from './top-ups/top-up-route.ts';
 
 type RunState = {
   /**
@@ -18,8 +15,6 @@ type RunState = {
    * stored.
    */
   readonly budgets: BudgetFolder | undefined;
-  /** The information needed to top up this run's budgets, or undefined if a control plane manages them. */
-  readonly topUps: TopUpRoute | undefined;
   /** Deletes the budgets that end with this run. Call it after the sidecar has closed. */
   forgetBudgets(): Promise<void>;
   /**
@@ -31,15 +26,13 @@ type RunState = {
 
 /** Chooses where a run's budgets are stored, without accessing the file system. */
 export function runStateOf(
-  { state, control, pod, confirmation }: StandaloneOptions['settings'],
+  { state, control, pod }: StandaloneOptions['settings'],
   terminal: Terminal,
 ): RunState {
   const budgets = (state ?? control) === undefined ? sharedBudgetFolder(terminal, 'run') : undefined;
   const folder = state === NO_STATE ? undefined : (state ?? budgets?.path);
-  const topUps = { flags: toBudgetFlags(state), canConfirm: canConfirm(confirmation, terminal) };
   return {
     budgets,
-    topUps: control === undefined ? topUps : undefined,
     forgetBudgets: async () => {
       if (folder !== undefined && pod !== undefined)
         (await import('../budgets/run-budgets.ts')).forgetRunBudgets(folder, pod, Date.now());
@@ -47,13 +40,6 @@ export function runStateOf(
     describeSeparate: (policies) =>
       budgets !== undefined && policies.some(hasBudget) ? describeSeparateServes(terminal.env) : [],
   };
-}
-
-function toBudgetFlags(state: string | undefined): string {
-  if (state === undefined) return '';
-  // Include the pid. Without it, `flyball budget` would change a saved budget of the same name after this run has
-  // ended.
-  return state === NO_STATE ? ` --pid ${process.pid}` : ` --state ${toShellWord(state)}`;
 }
 
 function describeSeparateServes(env: NodeJS.ProcessEnv): string[] {

@@ -28,6 +28,7 @@ import type { KeyHolding } from './hold-keys.ts';
 import { describeIdleToolRules } from './idle-tool-rules.ts';
 import { isJobStep, runInJobStep, STEP_GRACE_MS } from './job-step/job-step.ts';
 import { joinUrl } from './join-url.ts';
+import { announceLimits } from './limits-line.ts';
 import { reportEnd } from './run-end.ts';
 import { ContactedHosts } from './summary/contacted-hosts.ts';
 import { findLeftoverProcesses } from './summary/leftover-processes.ts';
@@ -215,14 +216,20 @@ async function govern(
     ...(isStep && !invocation.given.has('grace') && { grace: STEP_GRACE_MS }),
     summary: toSummaryForm(invocation.settings.summary),
   };
-  const screen = new DrawnTerminal(terminal.err);
-  const beside = {
-    ...terminal,
-    err: (text: string) => screen.say(text),
-    alert: (text: string) => screen.alert(text),
-  };
+  const screen = new DrawnTerminal(terminal);
+  const beside = screen.wrap(terminal);
+  const onStarted = announceLimits(settings, beside);
   const governor = await findGovernorOf(
-    { ...invocation, settings, terminal: beside, flagPolicy, capture, heldKeys: held?.keys, matches },
+    {
+      ...invocation,
+      settings,
+      terminal: beside,
+      flagPolicy,
+      capture,
+      heldKeys: held?.keys,
+      matches,
+      onStarted,
+    },
     invocation.rest,
   );
   if (governor.kind === 'none') {
@@ -231,6 +238,7 @@ async function govern(
     for (const each of governor.problems) terminal.err(`flyball run: ${each}\n`);
     return EXIT.failed;
   }
+  screen.isIdle = () => !governor.sidecar?.openCalls;
   if (settings.open && governor.sidecar) await openPage(governor.sidecar, beside);
   const captured = captureCommand(setup.plan, governor.captured, beside);
   const command = setup.finish(governor, captured);
@@ -251,6 +259,7 @@ async function govern(
     heading: governor.heading,
     usage,
     capture: mode,
+    agent: setup.plan.agent,
     hosts,
     unmatchedPolicies,
     leftoverProcesses: await findLeftoverProcesses(command.env, terminal.env, process.platform),

@@ -2,15 +2,10 @@
 
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
-import { type Call, MAX_ID_LENGTH } from '../../core/call/call.ts';
-import { keyValueOf } from '../../core/key/member-rules.ts';
 import { namesAgent } from '../../core/policy/named-agent.ts';
-import { ruleLabel } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import type { PolicySource } from '../../core/policy/policy-source.ts';
-import type { LimitStatus } from '../../core/view/limit-status.ts';
 import { createLog, type LogLevel } from '../../lib/runtime/log.ts';
-import { toPrintable } from '../../lib/runtime/printable.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import type { LimitedCall, OnEvent, SidecarEvent } from '../../sidecar/call/host-program.ts';
 import type { Confirmation } from '../../sidecar/identity/confirmation.ts';
@@ -39,6 +34,7 @@ import { describeOuter, findOuterSidecars } from './outer-sidecars.ts';
 import type { PolicyMatches } from './policy-matches.ts';
 import { announcePolicies } from './policy-notes.ts';
 import { probeStateFolder } from './state-probe.ts';
+import { type TopUpAdviser, warnOfUsage } from './usage-warning.ts';
 
 /** The options of `startStandalone`. */
 export type StandaloneOptions = {
@@ -79,6 +75,10 @@ export type StandaloneOptions = {
   readonly matches?: PolicyMatches | undefined;
   /** Handles the `call-limited` event. */
   callLimited?(call: LimitedCall): void;
+  /** Says how to top up a budget that runs low. */
+  readonly topUps?: TopUpAdviser | undefined;
+  /** Called with the loaded policies once the sidecar has started, before the confirmation code is shown. */
+  readonly onStarted?: ((policies: readonly Policy[]) => void) | undefined;
 };
 
 export type StandaloneStart =
@@ -146,6 +146,7 @@ async function startOnFreePorts(
           : (agent) => policies.some((policy) => namesAgent(policy, agent)),
       };
       const sidecar = await startSidecar({ ...standalone.settings, ...ports, state }, parts);
+      standalone.onStarted?.(policies);
       const offered = confirmation ? offer(sidecar, confirmation, standalone) : sidecar;
       return { kind: 'started', sidecar: offered, policies };
     } catch (error) {
@@ -217,17 +218,10 @@ function toParts(standalone: StandaloneOptions, routes: Routes, onEvent: OnEvent
   };
 }
 
-/** Formats a usage warning, such as `80 % of the limit groups/teams is used for claim:groups team-a`. */
-function describeUsage({ rule, usedPercent }: LimitStatus, call: Call): string {
-  const key = rule.per.map((part) => `${part} ${toPrintable(keyValueOf(rule, call, part), MAX_ID_LENGTH)}`);
-  const usage = `${usedPercent} % of the limit ${ruleLabel(rule)} is used`;
-  return key.length === 0 ? usage : `${usage} for ${key.join(', ')}`;
-}
-
 /** Reports a sidecar event on the terminal. */
 function report(
   event: Exclude<SidecarEvent, { kind: 'policies-changed' }>,
-  { terminal, settings, callLimited }: StandaloneOptions,
+  { terminal, settings, callLimited, topUps }: StandaloneOptions,
   confirmation: Confirmation | undefined,
 ): void {
   const say = (text: string, level?: LogLevel): void => terminal.err(`flyball: ${text}\n`, level);
@@ -236,7 +230,11 @@ function report(
       callLimited?.(event.call);
       return;
     case 'limit-warning':
-      if (!event.warning.status.rule.shadow) say(describeUsage(event.warning.status, event.call), 'warn');
+      warnOfUsage(event.warning.status, event.call, {
+        terminal,
+        topUps,
+        isInPod: settings.podState !== undefined,
+      });
       return;
     case 'stop-changed': {
       const { stop, isLifted } = event;
@@ -250,11 +248,16 @@ function report(
       );
       return;
     case 'approval-answered':
-      say(describeVerdict(event.approval));
+      // This replaces the banner that announced the request.
+      (terminal.alert ?? terminal.err)(`flyball: ${describeVerdict(event.approval)}\n`);
       return;
-    case 'budget-changed':
-      say(describeChange(event.act, event.done));
+    case 'budget-changed': {
+      const { act, done } = event;
+      (terminal.flash ?? terminal.err)(
+        `flyball: ${topUps?.changed(act, done) ?? describeChange(act, done)}\n`,
+      );
       return;
+    }
     case 'jobs-left-open':
       say(describeLeftOpen(event.jobs));
       return;

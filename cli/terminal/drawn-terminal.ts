@@ -1,7 +1,12 @@
-// A terminal that is shared with a child command. Messages are buffered while the command shows a full-screen UI,
-// because printing them would corrupt the display.
+// A terminal that is shared with a child command. Printing a line would corrupt a full-screen UI, so while the command
+// shows one, messages are buffered, and only urgent ones are drawn over its top rows.
 
 import { spawnSync } from 'node:child_process';
+import type { LogLevel } from '../../lib/runtime/log.ts';
+import { toPrintable } from '../../lib/runtime/printable.ts';
+import type { Terminal } from '../command/command.ts';
+import { errStyle } from '../command/output-style.ts';
+import { wrapLine } from '../command/wrap.ts';
 
 /**
  * The maximum number of messages to buffer while the command shows a full-screen UI. Further messages are dropped and
@@ -15,60 +20,125 @@ const MAX_BUFFERED = 100;
  */
 const REUSE_MS = 200;
 
-/** A desktop notification (OSC 9) and the bell. Terminals without OSC 9 ignore it. Neither changes the screen. */
-const RING =
-  '\x1b]9;flyball: a call is waiting for your approval. In another terminal, run: flyball approvals\x07\x07';
+const MAX_BANNER_LENGTH = 1_024;
+const MAX_BANNER_ROWS = 4;
+
+/** A command has paused once it is idle at this many consecutive checks. */
+const PAUSE_CHECKS = 4;
+const CHECK_EVERY_MS = 250;
+
+/** The number of pauses at which a warning is drawn. It is small, because each banner covers a row of the history. */
+const WARNING_PAUSES = 5;
+
+type Screen = Pick<Terminal, 'env' | 'err' | 'errColumns'>;
 
 /** Writes messages immediately, or buffers them while the command shows a full-screen UI. */
 export class DrawnTerminal {
-  readonly #write: (text: string) => void;
+  /** Whether the command has no call in progress. */
+  isIdle: () => boolean = () => true;
+  readonly #screen: Screen;
   readonly #isDrawnNow: () => boolean;
   #isDrawn = false;
   #checkedAtMs = Number.NEGATIVE_INFINITY;
   #buffered: string[] = [];
   #dropped = 0;
+  #redraw: NodeJS.Timeout | undefined;
 
-  constructor(write: (text: string) => void, isDrawnNow = readsSingleKeys) {
-    this.#write = write;
+  constructor(screen: Screen, isDrawnNow = readsSingleKeys) {
+    this.#screen = screen;
     this.#isDrawnNow = isDrawnNow;
+  }
+
+  /** Returns `terminal` with its messages routed through this object. */
+  wrap(terminal: Terminal): Terminal {
+    return {
+      ...terminal,
+      err: (text) => this.say(text),
+      alert: (text, level) => this.alert(text, level),
+      flash: (text, level) => this.flash(text, level),
+    };
   }
 
   /** Writes one or more complete lines. */
   say(text: string): void {
-    if (!this.#isDrawn || performance.now() - this.#checkedAtMs > REUSE_MS) {
-      this.#isDrawn = this.#isDrawnNow();
-      this.#checkedAtMs = performance.now();
-    }
-    if (!this.#isDrawn) {
-      this.end();
-      this.#write(text);
-    } else if (this.#buffered.length < MAX_BUFFERED) this.#buffered.push(text);
+    if (!this.#checkDrawn()) this.#print(text);
+    else if (this.#buffered.length < MAX_BUFFERED) this.#buffered.push(text);
     else this.#dropped += 1;
   }
 
-  /**
-   * Like `say`, but for a message about a call that is waiting for the user. If the message has to be buffered, rings
-   * the terminal bell.
-   */
-  alert(text: string): void {
+  /** Like `say`, but a message that has to be buffered is also shown now, as a banner. */
+  alert(text: string, level?: LogLevel): void {
     this.say(text);
-    if (this.#isDrawn) this.#write(RING);
+    this.#announce(text, level === 'warn');
+  }
+
+  /** Like `alert`, but for a message that is useless after the command has ended, so it is never buffered. */
+  flash(text: string, level?: LogLevel): void {
+    this.#isDrawn = this.#isDrawnNow();
+    if (!this.#isDrawn) this.#print(text);
+    this.#announce(text, level === 'warn');
   }
 
   /** Flushes the buffered messages. Call it when the command has ended. */
   end(): void {
-    for (const text of this.#buffered) this.#write(text);
-    if (this.#dropped > 0) this.#write(`flyball: ${this.#dropped} more messages were dropped\n`);
+    clearInterval(this.#redraw);
+    for (const text of this.#buffered) this.#screen.err(text);
+    if (this.#dropped > 0) this.#screen.err(`flyball: ${this.#dropped} more messages were dropped\n`);
     this.#buffered = [];
     this.#dropped = 0;
   }
+
+  #checkDrawn(): boolean {
+    if (!this.#isDrawn || performance.now() - this.#checkedAtMs > REUSE_MS) {
+      this.#isDrawn = this.#isDrawnNow();
+      this.#checkedAtMs = performance.now();
+    }
+    return this.#isDrawn;
+  }
+
+  #print(text: string): void {
+    this.end();
+    this.#screen.err(text);
+  }
+
+  /**
+   * Draws the banner over a full-screen UI. A warning also rings the bell and becomes a desktop notification (OSC 9).
+   * Other messages do not, because they may contain a code, and other programs can read notifications.
+   */
+  #announce(text: string, isWarning: boolean): void {
+    const line = toPrintable(text.trim().replaceAll(/\s+/g, ' '), MAX_BANNER_LENGTH);
+    const toBanner = (): string => bannerOf(line, errStyle(this.#screen).columns);
+    if (this.#isDrawn) this.#screen.err(toBanner() + (isWarning ? `\x1b]9;${line}\x07\x07` : ''));
+    // The UI may soon replace the banner, or open just after the message was printed.
+    this.#atPauses(isWarning ? WARNING_PAUSES : 1, () => {
+      if (this.#isDrawnNow()) this.#screen.err(toBanner());
+    });
+  }
+
+  /** Calls `draw` at the command's next pauses, when a person reads the screen. Replaces the previous callback. */
+  #atPauses(pauses: number, draw: () => void): void {
+    clearInterval(this.#redraw);
+    let [idleChecks, left] = [0, pauses];
+    this.#redraw = setInterval(() => {
+      idleChecks = this.isIdle() ? idleChecks + 1 : 0;
+      if (idleChecks !== PAUSE_CHECKS) return;
+      if (--left === 0) clearInterval(this.#redraw);
+      draw();
+    }, CHECK_EVERY_MS).unref();
+  }
+}
+
+/** Fills the top rows with the line in reverse video. The cursor and its attributes are saved and restored. */
+function bannerOf(line: string, columns: number): string {
+  const rows = wrapLine(line, columns).slice(0, MAX_BANNER_ROWS);
+  return `\x1b7\x1b[0;7m${rows.map((row, at) => `\x1b[${at + 1};1H${row.padEnd(columns)}`).join('')}\x1b8`;
 }
 
 /**
  * Whether standard error is a terminal in non-canonical mode. Full-screen programs enable that mode, whereas shells and
  * line-oriented programs do not. Returns true if the mode cannot be read.
  */
-function readsSingleKeys(): boolean {
+export function readsSingleKeys(): boolean {
   if (!process.stderr.isTTY) return false;
   const { stdout, status } = spawnSync('stty', ['-a'], { stdio: [2, 'pipe', 'ignore'], encoding: 'utf8' });
   return status !== 0 || /(^|\s)-icanon\b/.test(stdout);

@@ -43,6 +43,11 @@ export type Client = {
   readonly prefersHold?: true;
   /** A provider that the client also contacts directly for non-model traffic, regardless of its base URL. */
   readonly alsoConnectsTo?: string;
+  /**
+   * The hosts that the agent contacts for its own updates, plugins and telemetry. The text summary of a run does not
+   * advise governing them.
+   */
+  readonly ownHosts?: readonly string[];
   /** Overrides the format of denials where the client would otherwise hide the message. */
   readonly denials?: Readonly<Partial<Record<DenyClass, DenialForm>>>;
 };
@@ -154,6 +159,7 @@ export const CODEX = {
   commands: ['codex', '@openai/codex'],
   userAgent: /^codex/i,
   envFiles: ['~/.codex/.env', '$CODEX_HOME/.env'],
+  ownHosts: ['ab.chatgpt.com', 'api.github.com', 'github.com', 'raw.githubusercontent.com'],
   key: 'openai_base_url',
   lead: 'Codex reads its base URL from its own configuration: start it with -c openai_base_url=$OPENAI_BASE_URL',
   holdMs: LONG_HOLD_MS,
@@ -191,6 +197,7 @@ export const CLAUDE_CODE: Client = {
   // Claude Code connects directly for feature flags, telemetry and WebFetch checks: see "Enterprise network
   // configuration" in its manual.
   alsoConnectsTo: 'anthropic',
+  ownHosts: ['downloads.claude.ai', 'raw.githubusercontent.com', 'registry.npmjs.org'],
   // Claude Code replaces the message of a 413 with one about images.
   denials: {
     TOO_LARGE: { type: 'billing_error', ...OWN_LIMIT },

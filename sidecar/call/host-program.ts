@@ -3,6 +3,7 @@
 import type { Approval, Question } from '../../core/approvals/approval.ts';
 import type { BudgetNote } from '../../core/budget-notes/budget-note.ts';
 import type { BudgetAction, BudgetDone } from '../../core/budgets/budget-action.ts';
+import type { BudgetSearch } from '../../core/budgets/budget-search.ts';
 import type { Call } from '../../core/call/call.ts';
 import type { ModelChange } from '../../core/decide/cheaper-models.ts';
 import type { Denial, PolicyName, Reason } from '../../core/denial/denial.ts';
@@ -63,8 +64,8 @@ export type LimitedCall = {
   readonly heldMs: number;
   readonly modelChange?: ModelChange | undefined;
   readonly budgetNote?: BudgetNote | undefined;
-  /** The call's key values in the budget that caused the denial. Set only if a top-up would help. */
-  readonly budgetKey?: Readonly<Record<string, string>> | undefined;
+  /** The budget and key that caused the denial. Set only if a top-up would help. */
+  readonly shortBudget?: BudgetSearch | undefined;
 };
 
 export type SidecarEvent =

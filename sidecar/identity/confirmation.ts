@@ -15,13 +15,13 @@ const CODE_LENGTH = 10;
 
 /**
  * How the confirmation code is checked.
- * - `code`: this process generated the code.
+ * - `code`: this process generated the code. `onMismatch` is called for each other code that is entered.
  * - `hash`: the user chose the code. `sha256` is its hash, in lower-case hexadecimal.
  * - `unseen`: there was no terminal to display a code on, so every code is rejected.
  * - `none`: no code is required.
  */
 export type Confirmation =
-  | { readonly kind: 'code'; readonly code: string }
+  | { readonly kind: 'code'; readonly code: string; readonly onMismatch?: () => void }
   | { readonly kind: 'hash'; readonly sha256: string }
   | { readonly kind: 'unseen' | 'none' };
 
@@ -45,7 +45,9 @@ export function isConfirmed(confirmation: Confirmation, typed: string): boolean 
     );
   if (confirmation.kind !== 'code') return confirmation.kind === 'none';
   const [right, given] = [toPlain(confirmation.code), toPlain(typed)];
-  return right.length === given.length && timingSafeEqual(right, given);
+  const isRight = right.length === given.length && timingSafeEqual(right, given);
+  if (!isRight) confirmation.onMismatch?.();
+  return isRight;
 }
 
 function toPlain(code: string): Buffer {

@@ -32,6 +32,7 @@ import { createModelMeter } from '../protocol/meter/model-meter.ts';
 import { ToolMeter } from '../protocol/meter/tool-meter.ts';
 import { openSettings } from '../settings/open-settings.ts';
 import type { SidecarSettings } from '../settings/settings.ts';
+import type { OwnBudgets } from '../state/own-budgets.ts';
 import { openPersistentUsage } from '../state/persistent-usage.ts';
 import { RecordStore } from '../steps/model-tools/record-store.ts';
 import { openUpstreams, toEgress, withStoredKeys } from '../upstream/upstream-table.ts';
@@ -51,6 +52,8 @@ export type Sidecar = {
   readonly captured: Captured | undefined;
   /** Calls in progress: being read, held, or waiting for the end of their response. */
   readonly openCalls: number;
+  /** Finds and changes the budgets that this process manages. Needs no confirmation code. */
+  readonly budgets: Pick<OwnBudgets, 'find' | 'act'>;
   /** The usage so far, by agent, upstream and model or tool. */
   usage(): readonly UsageRow[];
   limits(query: ViewQuery): LimitsView;
@@ -191,6 +194,7 @@ async function start(
     get openCalls() {
       return proxy.openCalls + (grpc?.openCalls() ?? 0);
     },
+    budgets: governorParts.budgets,
     usage: records.usage,
     limits: own.limits,
     decision: records.decision,

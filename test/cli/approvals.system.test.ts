@@ -41,7 +41,7 @@ it('flyball run prints how to approve a request, and requires its confirmation c
   expect(out + history.out).not.toContain('secret');
 });
 
-it('an approval request rings the terminal bell but prints nothing while a full-screen command is running', async () => {
+it('an approval request rings the terminal bell and is drawn as a banner while a full-screen command is running', async () => {
   const folder = createFolder({ 'p.yaml': payments() });
   onTestFinished(folder.remove);
   const bank = await startRecorder((response) => response.end());
@@ -56,9 +56,9 @@ it('an approval request rings the terminal bell but prints nothing while a full-
   );
   onTestFinished(() => void running.process.kill());
   const screen = await running.printed('\x07\x07');
-  expect(screen.split('drawing')[1]?.trim()).toBe(
-    '\x1b]9;flyball: a call is waiting for your approval. In another terminal, run: flyball approvals\x07\x07',
-  );
+  const [banner, notification] = screen.split('drawing')[1]?.trim().split('\x1b]9;') ?? [];
+  expect([banner?.slice(0, 2), banner?.slice(-2), banner?.includes('\n')]).toEqual(['\x1b7', '\x1b8', false]);
+  expect(notification).toMatch(/^flyball: node is waiting for approval of .* flyball approve \w+/);
 });
 
 it('flyball --control and kubectl flyball can decide approval requests on a control plane', async () => {

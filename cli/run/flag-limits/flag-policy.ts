@@ -7,12 +7,7 @@ import { parseDeniedTools } from '../../policy/denied-tools.ts';
 import { type DraftRule, findRuleProblem, renderPolicies } from '../../policy/policy-draft.ts';
 import type { PolicyFile } from '../../policy/policy-yaml.ts';
 import { callRateRule, localTimeZone } from '../../policy/starter-rules.ts';
-import { LIMIT_FLAGS } from './flags.ts';
-
-/**
- * The name of the generated policy. Saved usage is keyed by policy and limit names, so these names must never change.
- */
-const POLICY_NAME = 'command-line';
+import { FLAG_POLICY, LIMIT_FLAGS } from './flags.ts';
 
 const MAX_PROBLEM = 1_024;
 
@@ -46,7 +41,7 @@ export function toFlagPolicy({
     if (problem !== undefined) return invalid(flag, problem);
   }
   const rules = groups.flatMap((group) => group.rules);
-  const file = { name: '<command line>', text: renderPolicies(POLICY_NAME, rules) };
+  const file = { name: '<command line>', text: renderPolicies(FLAG_POLICY, rules) };
   return { kind: 'valid', file, pod: budget.run === undefined ? undefined : createUniquePodName() };
 }
 

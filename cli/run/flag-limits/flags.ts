@@ -3,6 +3,11 @@
 import { parseAmount } from '../../../core/policy/value/amount.ts';
 import { boolean, count, type SettingParser, string } from '../../../lib/runtime/setting-parsers.ts';
 
+/**
+ * The name of the generated policy. Saved usage is keyed by policy and limit names, so these names must never change.
+ */
+export const FLAG_POLICY = 'command-line';
+
 /** Per-run and daily dollar amounts, in policy syntax. */
 type Budgets = { readonly run?: string; readonly day?: string };
 
@@ -47,7 +52,10 @@ export const LIMIT_FLAGS = {
   },
   denyTools: {
     flag: '--deny-tools',
-    parser: { ...string('GLOB,...'), hint: 'comma-separated tool names or actions, such as send_*,action:DeleteFiles' },
+    parser: {
+      ...string('GLOB,...'),
+      hint: 'comma-separated tool names or actions, such as send_*,action:DeleteFiles',
+    },
     doc: 'Tools that the agent may not call, as globs. action:DeleteFiles denies deleting files with any tool, including a shell. The other actions are SendMail, MakePayments and ForcePush: docs/reference/policy.md#actions.',
   },
 } as const;

@@ -27,9 +27,10 @@ export function countGovernedCalls(usage: readonly UsageRow[]): number {
   return admitted + refused;
 }
 
-/** The lines below the usage table; '' if everything was governed. */
-export function describeCoverage(coverage: Coverage): string {
-  const { bypasses, otherHosts, hostsTruncated, unmatchedPolicies = [] } = coverage;
+/** The lines below the usage table; '' if everything was governed. They omit the agent's `ownHosts`. */
+export function describeCoverage(coverage: Coverage, ownHosts: readonly string[] = []): string {
+  const { bypasses, hostsTruncated, unmatchedPolicies = [] } = coverage;
+  const otherHosts = coverage.otherHosts.filter(({ host }) => !ownHosts.includes(host));
   const example = otherHosts.find(({ port, program }) => port === 443 && !program) ?? otherHosts[0];
   const policies = unmatchedPolicies.length === 1 ? 'policy' : 'policies';
   return [

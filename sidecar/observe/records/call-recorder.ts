@@ -1,6 +1,7 @@
 // Records call events in the decision log, the metrics and the usage totals. Events are batched and recorded at the end
 // of each event loop turn, so no call waits for this.
 
+import { findShortBudget } from '../../../core/budgets/short-budget.ts';
 import type { Call } from '../../../core/call/call.ts';
 import type { Usage } from '../../../core/call/usage.ts';
 import type { Chain } from '../../../core/chain/chain.ts';
@@ -9,7 +10,6 @@ import type { ModelChange } from '../../../core/decide/cheaper-models.ts';
 import { toViolation } from '../../../core/decide/deny.ts';
 import { type Denial, policyLabel, type Reason, type Violation } from '../../../core/denial/denial.ts';
 import { modelName } from '../../../core/estimate/model-family.ts';
-import { keyValueOf } from '../../../core/key/member-rules.ts';
 import { policyOf } from '../../../core/policy/plan.ts';
 import type { Priorities } from '../../../core/policy/priority.ts';
 import type { LimitStatus, Warning } from '../../../core/view/limit-status.ts';
@@ -179,15 +179,8 @@ function recordDecision(
     heldMs: waited.heldMs,
     modelChange,
     budgetNote,
-    budgetKey: budgetKeyOf(decided),
+    shortBudget: decided.denial && findShortBudget(decided.denial, call),
   });
-}
-
-function budgetKeyOf({ call, denial }: DecidedCall): LimitedCall['budgetKey'] {
-  const [budget] = denial?.reason === 'BUDGET_EXHAUSTED' ? denial.violations : [];
-  // A limit of 0 cannot be topped up.
-  if (budget === undefined || budget.quota === 0) return undefined;
-  return Object.fromEntries(budget.per.map((part) => [part, keyValueOf(budget, call, part)]));
 }
 
 function recordAbandoned(records: RecorderContext, abandoned: AbandonedCall, wallMs: number): void {

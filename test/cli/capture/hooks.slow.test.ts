@@ -156,7 +156,6 @@ it("preserves the user's variables, removes the hooks on exit, and adds nothing 
     false,
     '--no-warnings /app https://a.test \n',
   ]);
-  expect([hooked.err.includes('are captured'), off.err.includes('captured')]).toEqual([true, false]);
 });
 
 it('stores the hooks in a private subfolder of a shared temporary folder', async () => {

@@ -15,7 +15,7 @@ const parse = (text: string) => CONFIRMATION.parser.parse(text);
 function confirmationOf(text: string) {
   const parsed = parse(text);
   if (parsed.kind !== 'valid') throw new Error(parsed.problem);
-  return chooseConfirmation(parsed.value, { isErrOnScreen: () => false });
+  return chooseConfirmation(parsed.value, { isErrOnScreen: () => false, err: () => undefined });
 }
 
 it('accepts only the exact code, and not its hash', () => {

@@ -3,6 +3,7 @@ import { expect, it } from 'vitest';
 import { ContactedHosts } from '../../../cli/run/summary/contacted-hosts.ts';
 import { describeCoverage } from '../../../cli/run/summary/coverage.ts';
 import { CATALOG } from '../../../core/providers/catalog.ts';
+import { CLAUDE_CODE } from '../../../lib/agent-env/clients.ts';
 import { folderOf } from '../../temporary-folder.ts';
 
 /** Returns the lists after the hooks have made these reports. */
@@ -91,4 +92,19 @@ it('treats a direct connection to a named upstream as a bypass', () => {
     bypasses: [{ upstream: 'gw', port: 8443 }],
     otherHosts: [{ port: 22 }],
   });
+});
+
+it("the text summary gives no advice about an agent's own hosts, and still lists any other", () => {
+  const describe = (...names: readonly string[]) => {
+    const hosts = new ContactedHosts();
+    for (const host of names) hosts.seen({ host, port: 443 });
+    return describeCoverage(
+      { ...hosts.lists(), governedCalls: 1, unmatchedPolicies: [] },
+      CLAUDE_CODE.ownHosts,
+    );
+  };
+  expect(describe('downloads.claude.ai')).toBe('');
+  expect(describe('downloads.claude.ai', 'pypi.org')).toMatch(
+    /not governed: pypi\.org\n.*=https:\/\/pypi\.org/,
+  );
 });

@@ -148,9 +148,7 @@ it('a run without policies reports that it only measures, and fits its summary i
   }).finished;
   const { calls, inputTokens, outputTokens } = provider.meter.total();
   expect([code, calls]).toEqual([0, 1]);
-  expect(out).toContain(
-    'flyball: no policies, so calls are only measured; set limits with --budget DOLLARS or --policies PATH',
-  );
+  expect(out).toContain('flyball: no limits, so calls are only measured; set one with --budget DOLLARS');
   const summary = out.slice(out.indexOf('flyball: usage summary'));
   expect(summary).toMatch(
     new RegExp(`an-agent +1 +0 +0 +${inputTokens} +${outputTokens} .*openai .*gpt-5-mini`, 's'),

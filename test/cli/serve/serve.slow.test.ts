@@ -245,7 +245,7 @@ describe('flyball run --join', () => {
     await stop();
     run.process.kill('SIGTERM');
     const { code, err } = await run.finished;
-    expect([code, err.replace(/^.* are captured .*\n/, '')]).toEqual([
+    expect([code, err.replace(/^flyball: limits: the policies of the flyball serve at .*\n/, '')]).toEqual([
       4,
       "flyball run: the sidecar is no longer responding; see the sidecar's own summary for usage\n",
     ]);

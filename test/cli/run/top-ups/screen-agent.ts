@@ -1,0 +1,52 @@
+// A full-screen agent that is driven by single keys, and suspends itself as Claude Code and Codex do.
+
+import { spawnSync } from 'node:child_process';
+
+let calls = 0;
+
+const show = (line: string): boolean => process.stdout.write(`${line}\n`);
+
+async function call(): Promise<void> {
+  const response = await fetch(`${process.env.OPENAI_BASE_URL}/chat/completions`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json', authorization: 'Bearer key' },
+    body: JSON.stringify({
+      model: 'gpt-5',
+      max_completion_tokens: 25_000,
+      messages: [{ role: 'user', content: 'hello '.repeat(20) }],
+    }),
+  });
+  const { error } = (await response.json()) as { error?: { message: string } };
+  show(`call ${++calls}: ${response.status} ${error?.message ?? ''}`);
+}
+
+/** Clears the screen and its history, and leaves room for a banner. */
+function redraw(text: string): void {
+  process.stdout.write(`\x1b[H\x1b[2J\x1b[3J\n\n\n${text}\n`);
+}
+
+const KEYS: Readonly<Record<string, () => unknown>> = {
+  c: call,
+  l: () => redraw('cleared'),
+  q: () => process.exit(),
+  r: () => {
+    const words = ['budget', 'add', 'run-budget', '2'];
+    show(`own top-up: ${spawnSync('flyball', words, { input: '00000-00000\n' }).status}`);
+  },
+  '\x1a': () => {
+    process.stdin.setRawMode(false).pause();
+    process.kill(0, 'SIGTSTP');
+  },
+};
+
+process.on('SIGCONT', () => {
+  process.stdin.setRawMode(true).resume();
+  redraw('agent resumed');
+});
+// Paused input does not keep the process alive.
+setInterval(() => undefined, 60_000);
+process.stdin.setRawMode(true).setEncoding('utf8');
+process.stdin.on('data', (keys: string) => {
+  for (const key of keys) KEYS[key]?.();
+});
+show(`agent ready under ${process.ppid}.`);

@@ -1,0 +1,149 @@
+// The end of a budget, for a person who sees only a full-screen agent in a terminal with job control.
+
+import { dirname, join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { createProvider } from '../../../../examples/provider/provider.ts';
+import { createFolder } from '../../../folder.ts';
+import { startTmux, type TerminalWindow } from '../../../real-agents/terminal/tmux.ts';
+import { FLYBALL } from '../../flyball.ts';
+
+const AGENT = `node ${join(import.meta.dirname, 'screen-agent.ts')}`;
+const PROMPT_CODE = /such as: 2 (\w{5})/;
+
+async function enter(window: TerminalWindow, line: string): Promise<void> {
+  await window.type(line);
+  await window.press('Enter');
+}
+
+/** Starts a run in an interactive shell. Each call costs just over $0.25. */
+async function startRun(flags: string, toLine = (run: string) => run) {
+  const provider = await createProvider({ behaviour: { outputTokens: 25_000 } });
+  const folder = createFolder();
+  const tmux = await startTmux(folder.pathOf('tmux'), folder.path, {
+    PATH: [dirname(FLYBALL), dirname(process.execPath), process.env.PATH].join(':'),
+    HOME: folder.path,
+    OPENAI_BASE_URL: provider.openaiBaseUrl,
+  });
+  onTestFinished(async () => {
+    await Promise.all([tmux.close(), provider.close()]);
+    folder.remove();
+  });
+  const openShell = () => tmux.open('exec bash --norc', 240);
+  const window = await openShell();
+  await enter(window, toLine(`flyball run --port 0 --health-port 0 --agent coder ${flags} -- ${AGENT}`));
+  const start = await window.waitFor(/agent ready under \d+\./);
+  let calls = 0;
+  /** Resolves to the status and message that the agent shows. */
+  const call = async () => {
+    const shown = new RegExp(`call ${++calls}: (\\d.*)\\n`);
+    await window.type('c');
+    return shown.exec(await window.waitFor(shown))?.[1]?.trim() ?? '';
+  };
+  /** Calls until the budget ends, and resolves to the denial. */
+  const spend = async () => {
+    let shown = '200';
+    while (shown === '200' && calls < 5) shown = await call();
+    return shown;
+  };
+  const openPrompt = async () => {
+    await window.press('C-z');
+    return PROMPT_CODE.exec(await window.waitFor(/^> *$/m))?.[1];
+  };
+  const pid = /ready under (\d+)/.exec(start)?.[1];
+  return { window, start, pid, call, spend, openPrompt, openShell };
+}
+
+it.each([
+  ['a budget for the run', '0.3'],
+  ['a daily budget', '0.3/day'],
+  ['a budget that is smaller than one call', '0.000001'],
+])('Ctrl-Z and one line top up %s, even after the screen was cleared', async (_, budget) => {
+  const { window, call, spend, openPrompt } = await startRun(`--budget ${budget}`);
+  await window.type('l');
+  const denial = await spend();
+  expect(denial).toMatch(
+    /^4\d\d .* To continue, add to the budget: press Ctrl-Z, or run "flyball budget add /,
+  );
+  expect(denial).not.toMatch(/owner|pod/);
+  await enter(window, `$2 ${(await openPrompt())?.toLowerCase()}`);
+  await window.waitFor(/added \$2\.00 to command-line.*agent resumed/s);
+  expect(await call()).toBe('200');
+});
+
+it('the warning at 80 % is drawn over the running agent, and is not repeated after the run', async () => {
+  const { window, call } = await startRun('--budget 0.3');
+  await window.type('l');
+  await call();
+  await window.waitFor(/^flyball: 83 % of the limit command-line\/run-budget is used; Ctrl-Z to top up *\n/);
+  await window.type('l');
+  await window.waitFor(/^\n+cleared/);
+  await window.type('q');
+  expect(await window.waitFor('usage summary')).not.toMatch(/cleared.*83 %/s);
+});
+
+it('the command in the denial works in another terminal, and makes the run show its code again', async () => {
+  // A script cannot lend its terminal, so the denial does not offer Ctrl-Z.
+  const { window, call, spend, openShell } = await startRun('--budget 0.3', (run) => `sh -c '${run}; exit'`);
+  await window.type('l');
+  const [, command = ''] = /add to the budget: run "(.*)" in another terminal/.exec(await spend()) ?? [];
+  const other = await openShell();
+  await enter(other, command.replace('AMOUNT', '2'));
+  await other.waitFor('Enter the confirmation code');
+  const shown = /confirmation code, it is (\S+)/;
+  await enter(other, shown.exec(await window.waitFor(shown))?.[1] ?? '');
+  await other.waitFor('was increased by 2.00');
+  expect(await call()).toBe('200');
+});
+
+it("an agent cannot top up by command, nor by typing an earlier prompt's code or the run's code", async () => {
+  const { window, start, call, spend, openPrompt } = await startRun('--budget 0.3');
+  await spend();
+  await window.type('r');
+  await window.waitFor('own top-up: 125');
+  const earlier = await openPrompt();
+  await window.press('Enter');
+  await window.waitFor('agent resumed');
+  await openPrompt();
+  for (const [at, code] of ['', earlier].entries()) {
+    await enter(window, `2 ${code}`);
+    await window.waitFor(new RegExp(`(nothing was added.*){${at + 1}}\n> *$`, 'ms'));
+  }
+  await enter(window, `2 ${/use the code (\S+)/.exec(start)?.[1]}`);
+  await window.waitFor(/^(?!.*nothing was added).*agent resumed/s);
+  expect(await call()).toMatch(/^429 /);
+});
+
+it('Ctrl-C in the prompt returns to the agent, and a second Ctrl-Z suspends the run', async () => {
+  const { window, call, openPrompt } = await startRun('--budget 0.3');
+  await call();
+  await window.waitFor('Ctrl-Z to top up');
+  await openPrompt();
+  await window.press('C-c');
+  await window.waitFor('agent resumed');
+  await openPrompt();
+  await window.press('C-z');
+  await window.waitFor('Stopped');
+  await enter(window, 'fg');
+  await window.waitFor(/^(?!.*Stopped).*agent resumed/s);
+  await enter(window, `2 ${await openPrompt()}`);
+  await window.waitFor('added $2.00');
+});
+
+it('Ctrl-Z suspends the run at once while no budget is low', async () => {
+  const { window, call } = await startRun('--budget 2');
+  await call();
+  await window.press('C-z');
+  expect(await window.waitFor('Stopped')).not.toContain('add to the budget');
+});
+
+it('SIGTERM during the prompt ends the suspended agent, and the run prints its summary', async () => {
+  const { window, pid, call, openPrompt, openShell } = await startRun(
+    '--budget 0.3',
+    (run) => `${run}; echo "exit $?"`,
+  );
+  await call();
+  await window.waitFor('Ctrl-Z to top up');
+  await openPrompt();
+  await enter(await openShell(), `kill ${pid}`);
+  expect(await window.waitFor(/exit \d+/)).toMatch(/usage summary.*exit 143/s);
+});
