@@ -17,11 +17,11 @@ import { PolicyMatches } from '../serve/policy-matches.ts';
 import { settingsProblem } from '../serve/settings-problem.ts';
 import { RUN_SUMMARY, toSummaryForm } from '../serve/summary.ts';
 import { DrawnTerminal } from '../terminal/drawn-terminal.ts';
-import { runChild } from './child.ts';
+import { type ChildEnd, runChild } from './child.ts';
 import { findServerProblem } from './clients/background-servers.ts';
 import { clientLimitsProblem } from './clients/claude-code.ts';
 import { findGovernorOf } from './command-governor.ts';
-import { type Remarks, setUpCommand } from './command-setup.ts';
+import { type CommandSetup, type Remarks, setUpCommand } from './command-setup.ts';
 import { givenLimitFlags, LIMIT_FLAGS, limitFlagsProblem, PRINT_POLICY } from './flag-limits/flags.ts';
 import type { CommandGovernor } from './governor-types.ts';
 import type { KeyHolding } from './hold-keys.ts';
@@ -79,6 +79,7 @@ const TABLE = {
 } as const;
 
 type RunInvocation = Invocation<typeof TABLE>;
+type HeldKeys = Extract<KeyHolding, { kind: 'held' }>;
 
 /** The settings that are allowed with --join. All others belong to the joined sidecar. */
 const JOIN_SETTINGS: ReadonlySet<keyof SettingsOf<typeof TABLE>> = new Set([
@@ -202,7 +203,7 @@ async function start(invocation: RunInvocation, flagPolicy: PolicyFile | undefin
 async function govern(
   invocation: RunInvocation,
   flagPolicy: PolicyFile | undefined,
-  held: Extract<KeyHolding, { kind: 'held' }> | undefined,
+  held: HeldKeys | undefined,
 ): Promise<number> {
   const { terminal } = invocation;
   const setup = setUpCommand(invocation.rest, invocation.settings, terminal);
@@ -239,18 +240,8 @@ async function govern(
     return EXIT.failed;
   }
   screen.isIdle = () => !governor.sidecar?.openCalls;
-  if (settings.open && governor.sidecar) await openPage(governor.sidecar, beside);
-  const captured = captureCommand(setup.plan, governor.captured, beside);
-  const command = setup.finish(governor, captured);
-  const remarks = [captured, command, held?.describe(captured.mode) ?? []].flat();
-  terminal.err(describeStart({ ...invocation, settings }, governor, captured.mode, remarks));
-  if (captured.reportFolder !== undefined)
-    hosts.startReading(captured.reportFolder, new URL(governor.origin));
-  const end = await (isStep
-    ? runInJobStep(command, terminal, () => void governor.sidecar?.close())
-    : runChild(command.words, command.env));
-  hosts.stopReading();
-  captured.remove();
+  const started = { setup, governor, held, hosts, isStep };
+  const { end, env } = await runCommand({ ...invocation, settings, terminal: beside }, started);
   const usage = await governor.leave();
   screen.end();
   const unmatchedPolicies = governor.sidecar && matches.unmatched();
@@ -262,8 +253,38 @@ async function govern(
     agent: setup.plan.agent,
     hosts,
     unmatchedPolicies,
-    leftoverProcesses: await findLeftoverProcesses(command.env, terminal.env, process.platform),
+    leftoverProcesses: await findLeftoverProcesses(env, terminal.env, process.platform),
   });
+}
+
+type StartedRun = {
+  readonly setup: CommandSetup;
+  readonly governor: Extract<CommandGovernor, { kind: 'found' }>;
+  readonly held: HeldKeys | undefined;
+  readonly hosts: ContactedHosts;
+  /** Whether the run is a step of a CI job. */
+  readonly isStep: boolean;
+};
+
+/** Runs the command under a started sidecar. Resolves to how it ended, and to the environment that it had. */
+async function runCommand(
+  invocation: RunInvocation,
+  { setup, governor, held, hosts, isStep }: StartedRun,
+): Promise<{ readonly end: ChildEnd; readonly env: NodeJS.ProcessEnv }> {
+  const { settings, terminal } = invocation;
+  if (settings.open && governor.sidecar) await openPage(governor.sidecar, terminal);
+  const captured = captureCommand(setup.plan, governor.captured, terminal);
+  const command = setup.finish(governor, captured);
+  const remarks = [captured, command, held?.describe(captured.mode) ?? []].flat();
+  terminal.err(describeStart(invocation, governor, captured.mode, remarks));
+  if (captured.reportFolder !== undefined)
+    hosts.startReading(captured.reportFolder, new URL(governor.origin));
+  const end = await (isStep
+    ? runInJobStep(command, terminal, () => void governor.sidecar?.close())
+    : runChild(command.words, command.env));
+  hosts.stopReading();
+  captured.remove();
+  return { end, env: command.env };
 }
 
 function holdKeysProblem({ settings, given }: RunInvocation): string | undefined {
