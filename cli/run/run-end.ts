@@ -8,6 +8,7 @@ import type { CaptureMode } from '../capture/capture-setting.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
 import { errStyle } from '../command/output-style.ts';
 import { wrapMessages } from '../command/wrap.ts';
+import type { PolicyMatches } from '../serve/policy-matches.ts';
 import { renderSummary, type SummaryForm, toSummaryForm } from '../serve/summary.ts';
 import { type ChildEnd, exitCodeOf } from './child.ts';
 import type { ContactedHosts } from './summary/contacted-hosts.ts';
@@ -33,7 +34,7 @@ type RunRequest = {
   readonly terminal: Terminal;
 };
 
-type EndedRun = Pick<Coverage, 'unmatchedPolicies'> & {
+type EndedRun = {
   readonly end: ChildEnd;
   readonly heading: string;
   readonly capture: CaptureMode;
@@ -42,6 +43,8 @@ type EndedRun = Pick<Coverage, 'unmatchedPolicies'> & {
   /** The usage of the run, or undefined if the joined sidecar is no longer reachable. */
   readonly usage: readonly UsageRow[] | undefined;
   readonly hosts: ContactedHosts;
+  /** Undefined for a joined sidecar. */
+  readonly matches: PolicyMatches | undefined;
   readonly leftoverProcesses: readonly LeftoverProcess[];
 };
 
@@ -60,7 +63,8 @@ export async function reportEnd(request: RunRequest, run: EndedRun): Promise<num
   const coverage = toCoverage(run, settings.forwardProxy);
   const failure = settings.requireGoverned ? findRequireFailure(coverage, usage) : undefined;
   const exitCode = exitCodeOf(end) || (failure === undefined ? EXIT.ok : EXIT.problems);
-  const ending = { heading, exitCode, more: { ...coverage, leftoverProcesses } };
+  const unmatchedToolPatterns = run.matches?.toolPatterns.unmatched();
+  const ending = { heading, exitCode, more: { ...coverage, unmatchedToolPatterns, leftoverProcesses } };
   const style = errStyle(terminal);
   const wrap = (messages: string): string => wrapMessages(messages, style.columns);
   const summary = usage === undefined ? wrap(SIDECAR_GONE) : renderSummary(form, usage, ending, style);
@@ -76,26 +80,30 @@ export async function reportEnd(request: RunRequest, run: EndedRun): Promise<num
   return exitCode;
 }
 
-/** Describes ungoverned traffic, for display below the usage table. */
+/** Describes ungoverned traffic and rules without effect, for display below the usage table. */
 function describeGaps(
   { settings, rest, terminal }: RunRequest,
-  { usage, capture, agent }: EndedRun,
+  { usage, capture, agent, matches }: EndedRun,
   coverage: Coverage,
 ): string {
   const { upstreams, join } = settings;
   const command = { words: rest, env: terminal.env, upstreams, isJoined: join !== undefined, capture };
   // A bypass has its own, more specific hint.
   const hint = usage === undefined || coverage.bypasses.length > 0 ? '' : describeUngoverned(command, usage);
-  return hint + describeCoverage(coverage, agent?.ownHosts);
+  return hint + describeCoverage(coverage, agent?.ownHosts) + (matches?.toolPatterns.describe() ?? '');
 }
 
 function findRequireFailure(coverage: Coverage, usage: EndedRun['usage']): string | undefined {
   return usage === undefined ? 'failed to read the calls from the sidecar' : findCoverageFailure(coverage);
 }
 
-function toCoverage({ usage = [], hosts, unmatchedPolicies }: EndedRun, hasTunnels: boolean): Coverage {
+function toCoverage({ usage = [], hosts, matches }: EndedRun, hasTunnels: boolean): Coverage {
   // The forward proxy counts a tunnel under its host name, but cannot see the model calls inside the tunnel.
   for (const { upstream, admitted } of hasTunnels ? usage : [])
     if (admitted > 0 && providerAtHost(upstream) !== undefined) hosts.seen({ host: upstream, port: 443 });
-  return { governedCalls: countGovernedCalls(usage), ...hosts.lists(), unmatchedPolicies };
+  return {
+    governedCalls: countGovernedCalls(usage),
+    ...hosts.lists(),
+    unmatchedPolicies: matches?.unmatched(),
+  };
 }

@@ -13,7 +13,6 @@ import { CONFIRMATION } from '../confirm/shown-code.ts';
 import type { PolicyFile } from '../policy/policy-yaml.ts';
 import { describeUnclearProviders } from '../serve/environment.ts';
 import { OPEN, openPage, pageProblem } from '../serve/local-page.ts';
-import { PolicyMatches } from '../serve/policy-matches.ts';
 import { settingsProblem } from '../serve/settings-problem.ts';
 import { RUN_SUMMARY, toSummaryForm } from '../serve/summary.ts';
 import { DrawnTerminal } from '../terminal/drawn-terminal.ts';
@@ -30,6 +29,7 @@ import { isJobStep, runInJobStep, STEP_GRACE_MS } from './job-step/job-step.ts';
 import { joinUrl } from './join-url.ts';
 import { announceLimits } from './limits-line.ts';
 import { reportEnd } from './run-end.ts';
+import { trackMatches } from './run-matches.ts';
 import { ContactedHosts } from './summary/contacted-hosts.ts';
 import { findLeftoverProcesses } from './summary/leftover-processes.ts';
 
@@ -208,7 +208,7 @@ async function govern(
   const { terminal } = invocation;
   const setup = setUpCommand(invocation.rest, invocation.settings, terminal);
   const { mode } = setup.plan;
-  const [hosts, matches] = [new ContactedHosts(invocation.settings.upstreams), new PolicyMatches()];
+  const hosts = new ContactedHosts(invocation.settings.upstreams);
   const capture = mode === 'off' ? undefined : { mode, observer: hosts, ...startCertifier() };
   const isStep = isJobStep(invocation.settings.summary, terminal.env);
   const settings = {
@@ -220,6 +220,7 @@ async function govern(
   const screen = new DrawnTerminal(terminal);
   const beside = screen.wrap(terminal);
   const onStarted = announceLimits(settings, beside);
+  const matches = trackMatches(settings, beside);
   const governor = await findGovernorOf(
     {
       ...invocation,
@@ -244,7 +245,6 @@ async function govern(
   const { end, env } = await runCommand({ ...invocation, settings, terminal: beside }, started);
   const usage = await governor.leave();
   screen.end();
-  const unmatchedPolicies = governor.sidecar && matches.unmatched();
   return reportEnd(invocation, {
     end,
     heading: governor.heading,
@@ -252,7 +252,7 @@ async function govern(
     capture: mode,
     agent: setup.plan.agent,
     hosts,
-    unmatchedPolicies,
+    matches: governor.sidecar && matches,
     leftoverProcesses: await findLeftoverProcesses(env, terminal.env, process.platform),
   });
 }

@@ -209,6 +209,7 @@ function toParts(standalone: StandaloneOptions, routes: Routes, onEvent: OnEvent
     recordFolder: savesRecords(standalone) ? stopFolder : undefined,
     onEvent,
     onDecided: matches && ((result) => matches.decided(result)),
+    onToolsOffered: matches && ((offers, body) => matches.toolPatterns.offered(offers, body)),
     budgets,
     measuresCacheLoss: standalone.measuresCacheLoss,
     remedyOf: standalone.remedyOf,

@@ -14,6 +14,7 @@ import {
 import type { Policy } from '../../core/policy/policy.ts';
 import { compileWhen } from '../../core/policy/when/when.ts';
 import type { ConcludedCall } from '../../sidecar/call/call-observer.ts';
+import type { ToolPatternMatches } from './tool-patterns/pattern-matches.ts';
 
 type Matcher = (call: Call) => boolean;
 
@@ -26,12 +27,19 @@ type Matcher = (call: Call) => boolean;
  * - It has neither limits nor tool rules.
  */
 export class PolicyMatches {
+  /** Receives the same policies and calls, to do the same for each tool pattern. */
+  readonly toolPatterns: ToolPatternMatches;
   readonly #matched = new Set<string>();
   /** Unmatched policies, by label. A policy is removed on its first match, so it adds no overhead to later calls. */
   #unmatched = new Map<string, Matcher>();
 
+  constructor(toolPatterns: ToolPatternMatches) {
+    this.toolPatterns = toolPatterns;
+  }
+
   /** Sets the active policies. Control plane policies that select other agents are ignored. */
   loaded(policies: readonly Policy[], agent: Selectable, reach: LimitScope): void {
+    this.toolPatterns.loaded(policies.filter((policy) => selects(policy, agent, reach)));
     this.#unmatched = new Map(
       policies
         .filter((policy) => reach === 'process' || selects(policy, agent, reach))
@@ -49,6 +57,7 @@ export class PolicyMatches {
 
   /** Records a decision. Call it for every call, whether allowed, denied or abandoned. */
   decided(result: ConcludedCall): void {
+    if (isTool(result.call)) this.toolPatterns.called(result.call.toolNames);
     if (this.#unmatched.size === 0) return;
     const involved = involvedPolicies(result);
     for (const [label, isMatch] of this.#unmatched) {

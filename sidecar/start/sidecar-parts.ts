@@ -7,6 +7,7 @@ import type { CaptureOptions } from '../front-ends/capture/captured.ts';
 import type { AgentRoster } from '../identity/agent-roster.ts';
 import type { UserTokens } from '../identity/user-tokens.ts';
 import type { UsageTotals } from '../observe/records/usage-totals.ts';
+import type { OnToolsOffered } from '../protocol/tool-calls/tool-dialect.ts';
 import type { BudgetFolder } from '../state/persistent-usage.ts';
 import type { StoredKey } from '../upstream/stored-keys.ts';
 
@@ -37,6 +38,8 @@ export type SidecarParts = HostProgram & {
   readonly heldKeys?: readonly StoredKey[] | undefined;
   /** Called for each allowed, denied or abandoned call, off the request path. Must not throw. */
   readonly onDecided?: ((result: ConcludedCall) => void) | undefined;
+  /** Called for each model request while a rule applies to the tools that a model calls. */
+  readonly onToolsOffered?: OnToolsOffered | undefined;
   /**
    * Set when running as a team server. The team server's gate authenticates users itself, and tracks totals and agent
    * names per user.

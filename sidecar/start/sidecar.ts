@@ -164,6 +164,7 @@ async function start(
     userTokens: parts.team?.extendTokens(userTokens) ?? userTokens,
     maxBodyBytes: settings.maxBody,
     measuresCacheLoss: parts.measuresCacheLoss,
+    onToolsOffered: parts.onToolsOffered,
     memoryLimitBytes: parts.memoryLimitBytes ?? process.constrainedMemory(),
     signing: settings,
     clientSeen: bypass?.clientSeen,

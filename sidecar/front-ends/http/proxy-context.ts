@@ -6,6 +6,7 @@ import type { LateSettlements } from '../../late/late-settlements.ts';
 import type { KnownRuns } from '../../protocol/json/known-runs.ts';
 import type { Meter } from '../../protocol/meter/meter.ts';
 import type { Prices } from '../../protocol/meter/prices.ts';
+import type { OnToolsOffered } from '../../protocol/tool-calls/tool-dialect.ts';
 import type { OfferCache } from '../../steps/model-tools/offer-cache.ts';
 import type { RecordStore } from '../../steps/model-tools/record-store.ts';
 import type { ToolCatalog } from '../../steps/model-tools/tool-catalog.ts';
@@ -29,6 +30,7 @@ export type ProxyContext = AdmissionContext & {
   readonly withheld: RecordStore;
   readonly toolCatalog: ToolCatalog;
   readonly offerCache: OfferCache;
+  readonly onToolsOffered?: OnToolsOffered | undefined;
   readonly callers: CallerSources;
   readonly toolServers: ToolServers;
   readonly late: LateSettlements;

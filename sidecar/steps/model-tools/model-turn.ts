@@ -10,7 +10,13 @@ import type { CallFacts } from '../../protocol/protocol.ts';
 import type { ResponseMemory } from '../../protocol/response/response-memory.ts';
 import { createNotice, NOTICE_MARKER, toErrorText, toPlainName } from '../../protocol/tool-calls/notice.ts';
 import { RequestDocument } from '../../protocol/tool-calls/request-document.ts';
-import type { ModelResponse, Offer, ToolCall, ToolDialect } from '../../protocol/tool-calls/tool-dialect.ts';
+import type {
+  ModelResponse,
+  Offer,
+  OnToolsOffered,
+  ToolCall,
+  ToolDialect,
+} from '../../protocol/tool-calls/tool-dialect.ts';
 import { NO_BYTES } from '../../transport/http1/body-piece.ts';
 import { type Fields, NO_FIELDS } from '../../transport/http1/fields.ts';
 import type { ResponseWriter } from '../../transport/http1/request-handler.ts';
@@ -33,6 +39,7 @@ export type TurnContext = AdmissionContext & {
   readonly withheld: RecordStore;
   readonly toolCatalog: ToolCatalog;
   readonly offerCache: OfferCache;
+  readonly onToolsOffered?: OnToolsOffered | undefined;
   readonly maxBodyBytes: number;
 };
 
@@ -263,6 +270,7 @@ export class ModelTurn implements ResponseGuard {
   }
 
   #learn({ offers, toolSet }: RequestOffers): void {
+    if (this.#body !== undefined) this.#context.onToolsOffered?.(offers, this.#body);
     this.#alwaysRun = [];
     for (const { names, isAlwaysRun, unknownType } of offers) {
       if (isAlwaysRun) this.#alwaysRun.push(names);

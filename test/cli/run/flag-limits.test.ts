@@ -33,14 +33,19 @@ it('prints a valid policy with every limit', async () => {
 });
 
 it('denies actions that have the prefix, and reads any other entry as a tool name', async () => {
-  expect(await specOf('--deny-tools', 'action:DeleteFiles,SendMail ACTION:forcepush,action:ForcePush')).toEqual({
+  expect(
+    await specOf('--deny-tools', 'action:DeleteFiles,SendMail ACTION:forcepush,action:ForcePush'),
+  ).toEqual({
     restrictedActions: ['DeleteFiles', 'ForcePush'],
     restrictedTools: ['SendMail'],
   });
 });
 
 it.each([
-  ['Bash(rm:*)', /: "Bash\(rm:\*\)" is Claude Code's .* Use Bash to .*, or action:DeleteFiles to deny deleting/],
+  [
+    'Bash(rm:*)',
+    /: "Bash\(rm:\*\)" is Claude Code's .* Use Bash to .*, or action:DeleteFiles to deny deleting/,
+  ],
   ['Edit,Bash(git push --force *)', /: "Bash\(git push --force \*\)" is .*, or action:ForcePush to deny/],
   ['Read(./.env) Edit', /: "Read\(\.\/\.env\)" is .* Use Read to .*, or restrictedCalls in a policy/],
 ])("rejects Claude Code's rule %s, and names the alternative", async (rule, problem) => {
