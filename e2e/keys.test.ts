@@ -160,7 +160,7 @@ describe('protocols in pods', { timeout: STEP_MS }, () => {
     await callOnce('planner', 'openai');
     await expect
       .poll(() => run('planner', 'ask'), PATIENCE)
-      .toMatch(/Budget used up .*each-session.*an agent that called this one/);
+      .toMatch(/Budget used up .*each-session.*an agent that delegated the work to this one/);
     await callUntilDenied('planner', 'openai', 'each-session');
     expect([await callsOf('key-of-planner'), await callsOf('key-of-researcher')]).toEqual([1, 4]);
     await callOnce('researcher', 'openai');

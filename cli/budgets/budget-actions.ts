@@ -23,12 +23,13 @@ import { EXIT, type Terminal } from '../command/command.ts';
 import { outStyle } from '../command/output-style.ts';
 import { tableLines } from '../terminal/table.ts';
 import {
-  describeBucket,
   describeDone,
   describeFailure,
   HISTORY_HEAD,
+  toBucketArguments,
   toGiveBacks,
   toHistoryRow,
+  withoutProcess,
 } from './budget-words.ts';
 import type { BudgetAdmin } from './machine-budgets.ts';
 
@@ -60,7 +61,7 @@ export const BUDGET_FLAGS = {
   tool: keyFlag('tool'),
   model: keyFlag('model'),
   upstream: keyFlag('upstream'),
-  pod: keyFlag('pod'),
+  pod: { ...keyFlag('pod'), doc: 'The pod or, outside a cluster, the run that the budget belongs to.' },
   tenant: keyFlag('tenant'),
   key: {
     flag: '--key',
@@ -81,6 +82,8 @@ export const BUDGET_FLAGS = {
 } as const;
 
 type Flags = SettingsOf<typeof BUDGET_FLAGS>;
+
+const CONTROL_PLANE = 'in the control plane';
 
 const FORMS = { add: 'add LIMIT AMOUNT', reset: 'reset LIMIT', undo: 'undo LIMIT ID', history: 'history' };
 
@@ -161,10 +164,9 @@ export async function runBudgetCommand(
     terminal.err(`${describeFailure(action, result.outcome)}\n`);
     return result.outcome === 'pending' ? EXIT.failed : EXIT.problems;
   }
+  const words = flags.pod === undefined ? withoutProcess(bucket).words : toBucketArguments(bucket);
   const undo =
-    action.kind === 'undo'
-      ? ''
-      : `To revert the unspent amount: ${toCommand(`undo ${describeBucket(bucket)} ${id}`)}\n`;
+    action.kind === 'undo' ? '' : `To revert the unspent amount: ${toCommand(`undo ${words} ${id}`)}\n`;
   if (!flags.json) terminal.out(`${describeDone(action, result)}\n${undo}`);
   return EXIT.ok;
 }
@@ -198,7 +200,7 @@ async function listHistory({ admin, terminal, toCommand }: BudgetActor, { json }
  * @throws Problem (INVALID) unless exactly one bucket matches.
  */
 export function chooseBucket(
-  { rules, buckets, place = 'in the control plane' }: FoundBudgets & { readonly place?: string },
+  { rules, buckets, place = CONTROL_PLANE }: FoundBudgets & { readonly place?: string },
   { limit }: BudgetSearch,
 ): BucketName {
   const ambiguity = describeAmbiguity(rules, limit);
@@ -213,16 +215,17 @@ export function chooseBucket(
   if (first !== undefined)
     throw new Problem(
       'INVALID',
-      `multiple keys match; specify one, such as:\n  ${[first, ...others].map((bucket) => describeBucket(bucket, form)).join('\n  ')}`,
+      `multiple keys match; specify one, such as:\n  ${[first, ...others].map((bucket) => toBucketArguments(bucket, form)).join('\n  ')}`,
     );
   const rule = rules.find((id) => isNamed(id, limit));
   const names = [...new Set(rules.map((id) => partsOfRule(id).label))].slice(0, 20).join(', ') || 'none';
   const [, namespace, bare] = /^([^/]+)\/\/(.+)$/.exec(limit) ?? [];
   const named = bare === undefined ? `"${limit}"` : `"${bare}" in namespace ${namespace}`;
+  const toName = (part: string): string => (part === 'pod' && place !== CONTROL_PLANE ? 'run' : part);
   const message =
     rule === undefined
       ? `budget ${named} not found ${place}; available budgets: ${names}`
-      : `no usage found for this key of ${bare ?? limit} ${place}; the budget is per [${partsOfRule(rule).per.join(', ')}]`;
+      : `no usage found for this key of ${bare ?? limit} ${place}; the budget is per [${partsOfRule(rule).per.map(toName).join(', ')}]`;
   throw new Problem('INVALID', toPrintable(message, 2_048));
 }
 

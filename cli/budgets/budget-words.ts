@@ -7,12 +7,14 @@ import {
   isDone,
 } from '../../core/budgets/budget-action.ts';
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
-import { toSearchWords } from '../../core/budgets/budget-search.ts';
+import { toKeyFlags, toSearchWords, valuesOf } from '../../core/budgets/budget-search.ts';
 import { giveBackId, type HistoryRecord, isWriteOff, toGiveBackWords } from '../../core/budgets/write-off.ts';
+import { toPartName } from '../../core/call/part-name.ts';
 import { toTimestamp } from '../../core/common/timestamp.ts';
 import type { BucketName } from '../../core/key/durable-usage.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
+import { toShownAmount } from '../terminal/shown-amount.ts';
 
 const MAX_LINE = 2_048;
 
@@ -38,9 +40,10 @@ export function describeFailure({ bucket, id }: BudgetAction, failure: BudgetFai
 
 /** Formats a successful change as two lines: the change itself and the resulting budget status. */
 export function describeDone({ bucket, kind, id }: BudgetAction, done: BudgetDone): string {
-  const [units, spent, limit, extra, left] = [done.units, done.spent, done.limit, done.extra, done.left].map(
-    (steps) => amountOf(bucket, steps),
-  );
+  const { unit = 'Requests' } = partsOfRule(bucket.ruleId);
+  // Amounts that a person has chosen are shown exactly.
+  const [units, limit, extra] = [done.units, done.limit, done.extra].map((steps) => amountOf(bucket, steps));
+  const [spent, left] = [done.spent, done.left].map((steps) => toShownAmount(unit, steps));
   const what = { add: `was increased by ${units}`, reset: 'was reset', undo: `was reduced by ${units}` }[
     kind
   ];
@@ -48,7 +51,7 @@ export function describeDone({ bucket, kind, id }: BudgetAction, done: BudgetDon
     done.outcome === 'repeated'
       ? `${id} was already applied; nothing was changed`
       : `${describeBucket(bucket)} ${what}`;
-  return `${first}\n${partsOfRule(bucket.ruleId).unit}: limit ${limit}, extra ${extra}, spent ${spent}, left ${left}`;
+  return `${first}\n${unit}: limit ${limit}, extra ${extra}, spent ${spent}, left ${left}`;
 }
 
 /** Like `describeDone`, but returns a single line that also names the user who made the change. */
@@ -57,8 +60,25 @@ export function describeChange(action: BudgetAction, done: BudgetDone): string {
 }
 
 /** Formats a bucket as shell-quoted arguments, such as `team/day --agent coder`. See `toSearchWords`. */
-export function describeBucket(bucket: BucketName, form: 'label' | 'name' = 'label'): string {
+export function toBucketArguments(bucket: BucketName, form: 'label' | 'name' = 'label'): string {
   return toPrintable(toSearchWords(bucket, form), MAX_LINE);
+}
+
+/** Like `toBucketArguments`, but omits the flag that names a local process. Also returns the words for that process. */
+export function withoutProcess(bucket: BucketName): { readonly words: string; readonly process: string } {
+  const { label, per } = partsOfRule(bucket.ruleId);
+  const { pod = '', ...others } = valuesOf(per, bucket.key);
+  const name = toPartName('pod', pod);
+  if (bucket.kind !== 'key' || name === 'pod') return { words: toBucketArguments(bucket), process: '' };
+  return {
+    words: toPrintable(label + toKeyFlags(others), MAX_LINE),
+    process: toPrintable(` of ${name} ${pod}`, MAX_LINE),
+  };
+}
+
+function describeBucket(bucket: BucketName): string {
+  const { words, process } = withoutProcess(bucket);
+  return words + process;
 }
 
 export const HISTORY_HEAD = ['at', 'by', 'act', 'budget', 'amount', 'id', 'reason'];

@@ -2,14 +2,17 @@
 
 import { existsSync } from 'node:fs';
 import { isAdded } from '../../core/adaptive/added-rules.ts';
-import { UNKNOWN } from '../../core/call/call.ts';
+import { UNKNOWN, UNREADABLE_MODEL } from '../../core/call/call.ts';
 import { totalInputTokens } from '../../core/call/counted-tokens.ts';
+import { toRoundedUsd } from '../../core/call/dollars.ts';
+import { toPartName } from '../../core/call/part-name.ts';
 import { UNITS } from '../../core/call/unit.ts';
-import { toUsd } from '../../core/call/usd.ts';
 import { PERIODS, periodWords } from '../../core/common/calendar.ts';
-import { limitLabel, policyLabel } from '../../core/denial/denial.ts';
+import { isUpstreamFailure, limitLabel, policyLabel } from '../../core/denial/denial.ts';
+import { executedOf } from '../../core/denial/deny-class.ts';
 import { explainNumbers } from '../../core/denial/message.ts';
 import { PAUSED } from '../../core/denial/violation.ts';
+import { describeCause } from '../../core/page/denial-cause.ts';
 import { WEIGHTS } from '../../core/policy/priority.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { GUESS_FIX } from '../../core/prices/guess-words.ts';
@@ -27,10 +30,13 @@ import { reportingProblems } from '../command/problem-command.ts';
 import { userStateFolder } from '../command/state-folder.ts';
 import { findSavedDecision } from '../serve/saved-decisions.ts';
 import { describeBudgetNote } from '../terminal/budget-note-words.ts';
+import { CHECK_CONNECTION } from '../terminal/check-connection.ts';
 import { toDuration } from '../terminal/duration.ts';
 import { toJsonText } from '../terminal/json.ts';
 import { describeModelChange } from '../terminal/model-change-words.ts';
+import { toShownAmount } from '../terminal/shown-amount.ts';
 import { lastDenialHere, lastDenialIn } from './last-denial.ts';
+import { toCauseFacts } from './logged-cause.ts';
 
 /** The setting that `flyball explain` and `kubectl flyball explain` have in common. */
 export const EXPLAIN_JSON = {
@@ -184,7 +190,10 @@ export function printDecision(entry: LogEntry, asJson: boolean, terminal: Termin
 /** Renders a decision as lines of text. */
 export function describeDecision(entry: LogEntry, { paint } = PLAIN): string {
   const { decision } = entry;
-  const verb = paint(VERB_COLORS[decision.outcome], VERBS[decision.outcome]);
+  const verb = paint(
+    VERB_COLORS[decision.outcome],
+    isUpstreamFailure(decision) ? 'failed at the upstream' : VERBS[decision.outcome],
+  );
   const lines = [
     `${decision.id}  ${new Date(decision.ts).toISOString()}`,
     `${describeCall(decision)}: ${verb}${decision.class === '' ? '' : ` (${decision.class}, ${decision.reason})`}`,
@@ -200,21 +209,33 @@ export function describeDecision(entry: LogEntry, { paint } = PLAIN): string {
       `output was capped at ${decision.outputCap} tokens, the amount remaining under a limit with reserve: Strict`,
     );
   if (decision.waitMs > 0) lines.push(`retry after ${toDuration(decision.waitMs)}`);
-  if (decision.reason === 'STOPPED')
-    lines.push(
-      decision.policy === ''
-        ? 'stopped by a command or a quarantine: run flyball stops --history to see who stopped it and why'
-        : `stopped by the stops field of policy ${decision.policy}`,
-    );
-  else if (decision.policy !== '')
-    lines.push(
-      decision.detail ??
-        `policy ${decision.policy} does not allow this call: it restricts the tool, or certain calls to it`,
-    );
+  lines.push(...describeWhy(decision));
   for (const limit of decision.limits)
     lines.push(describeLimit(limit, decision), ...describeCauses(limit, decision));
   lines.push(...describeUnhealthyUpstream(decision), describeEnd(entry), ...describeGuess(entry));
+  lines.push(...describeFailure(entry));
   return `${lines.join('\n')}\n`;
+}
+
+function describeWhy(decision: DecisionLine): string[] {
+  const { reason, policy, detail } = decision;
+  // A call that a runaway rule held has a detail, but no reason.
+  if (reason === '') return detail === undefined ? [] : [detail];
+  if (isUpstreamFailure(decision)) return [];
+  const cause = describeCause(toCauseFacts(decision, reason));
+  if (reason !== 'STOPPED') return [cause];
+  const stop =
+    policy === ''
+      ? 'run flyball stops --history to see who stopped it and why'
+      : `stopped by the stops field of policy ${policy}`;
+  return [cause, stop];
+}
+
+function describeFailure({ decision, settle }: LogEntry): string[] {
+  const { reason, host } = settle ?? decision;
+  if (reason === '' || (host === undefined && !isUpstreamFailure(decision))) return [];
+  const cause = describeCause({ reason, host });
+  return toPartName('pod', decision.pod) === 'pod' ? [cause] : [cause, CHECK_CONNECTION];
 }
 
 function describeKeys({ keys }: DecisionLine): string[] {
@@ -243,10 +264,11 @@ function describePriorities({ priorities }: DecisionLine): string[] {
   ];
 }
 
-function describeCall({ kind, upstream, model, tool, fromModel }: DecisionLine): string {
+function describeCall({ kind, upstream, model, tool, fromModel, host }: DecisionLine): string {
   if (fromModel) return `call to tool ${tool}, requested by ${upstream} ${model}`;
-  const target = [upstream, model, tool].filter((part) => part !== '' && part !== UNKNOWN);
-  return `${kind} call to ${target.join(' ')}`;
+  const known = [upstream, model, tool].filter((part) => !['', UNKNOWN, UNREADABLE_MODEL].includes(part));
+  const target = known.join(' ') || host;
+  return target === undefined ? `${kind} call` : `${kind} call to ${target}`;
 }
 
 function describeUnhealthyUpstream({ limits, upstream }: DecisionLine): string[] {
@@ -260,18 +282,20 @@ function describeGuess({ decision, settle }: LogEntry): string[] {
 }
 
 function describeEnd({ decision, settle }: LogEntry): string {
-  if (settle === undefined) return notSettled(decision.outcome);
+  if (settle === undefined) return notSettled(decision);
   return decision.fromModel ? 'passed to the agent or the provider for execution' : describeSettle(settle);
 }
 
-function describeLimit(limit: LimitLine, { priceGuessed }: DecisionLine): string {
+function describeLimit(limit: LimitLine, { priceGuessed, pod }: DecisionLine): string {
   const unit = UNITS.find((known) => known === limit.unit);
   const amount = (steps: number): string =>
-    `${unit === undefined ? steps : toAmountOf(unit, steps)} ${limit.unit}`;
-  const key = limit.per === '' ? 'one bucket for all calls' : `per ${limit.per}`;
+    `${unit === undefined ? steps : toShownAmount(unit, steps, [limit.remaining, limit.requested])} ${limit.unit}`;
+  const parts = limit.per.split(',').map((part) => toPartName(part, pod));
+  const key = limit.per === '' ? 'one bucket for all calls' : `per ${parts.join()}`;
+  const quota = `${unit === undefined ? limit.quota : toAmountOf(unit, limit.quota)} ${limit.unit}`;
   const name = limitLabel(policyLabel({ namespace: limit.namespace, name: limit.policy }), limit.limit);
   if (limit.limit.endsWith(PAUSED)) return `limit ${name}: calls to the upstream are paused`;
-  const bound = `limit ${name}: ${amount(limit.quota)} ${windowWords(limit)} (${key})`;
+  const bound = `limit ${name}: ${quota} ${windowWords(limit)} (${key})`;
   if (unit === 'ArgumentSum') return `${bound}; arguments and their sums are not recorded`;
   // Omit the amounts if both are 0. In that case the call's cost in this unit was unknown, so the remaining amount was
   // not read.
@@ -303,10 +327,12 @@ function describeSettle(settle: SettleLine): string {
   const source = settle.estimated ? ` (estimated: ${cause})` : '';
   const reason = settle.reason === '' ? '' : ` (${settle.reason})`;
   const cut = settle.cut ? '; the response was truncated at that cap' : '';
-  return `ended ${settle.outcome} with status ${settle.status}${reason} after ${settle.durationMs} ms: ${tokens}, ${settle.priceGuessed ? '~' : ''}${toUsd(settle.costMicros)} USD${source}${cut}`;
+  return `ended ${settle.outcome} with status ${settle.status}${reason} after ${settle.durationMs} ms: ${tokens}, ${settle.priceGuessed ? '~' : ''}${toRoundedUsd(settle.costMicros)} USD${source}${cut}`;
 }
 
-function notSettled(outcome: keyof typeof VERBS): string {
+function notSettled({ outcome, reason }: DecisionLine): string {
+  if (outcome === 'deny' && reason !== '' && executedOf(reason) === null)
+    return 'may have been executed, and was not charged to any limit';
   return outcome === 'deny' || outcome === 'aborted'
     ? 'not executed, and not charged to any limit'
     : 'not finished yet';

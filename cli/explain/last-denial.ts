@@ -3,6 +3,7 @@
 import { getView } from '../../lib/admin/view-client.ts';
 import { LAST_DENIAL, type LogEntry } from '../../sidecar/observe/records/decision-log.ts';
 import { readLogLines } from '../../sidecar/observe/records/log-file.ts';
+import { isDenialLine } from '../../sidecar/observe/records/log-line.ts';
 import { userStateFolder } from '../command/state-folder.ts';
 import { checkResponded, findLocalSidecars } from '../confirm/local-sidecars.ts';
 import { savedDecisionFiles } from '../serve/saved-decisions.ts';
@@ -16,7 +17,7 @@ export async function lastDenialIn(files: readonly string[]): Promise<LogEntry |
   let last: LogEntry | undefined;
   for (const file of files)
     for await (const line of readLogLines(file))
-      if (line.event === 'decision' && line.outcome === 'deny')
+      if (line.event === 'decision' && isDenialLine(line))
         last = later(last, { decision: line, settle: undefined });
   return last;
 }

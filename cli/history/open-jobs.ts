@@ -2,13 +2,13 @@
 
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import type { Correction } from '../../core/budgets/correction.ts';
-import { toUsd } from '../../core/call/usd.ts';
+import { toDollars, toRoundedUsd } from '../../core/call/dollars.ts';
 import { toTimestamp } from '../../core/common/timestamp.ts';
 import type { OpenJob } from '../../core/late/open-job.ts';
-import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import type { OutputStyle } from '../command/output-style.ts';
 import { wrapLine } from '../command/wrap.ts';
+import { toShownAmount } from '../terminal/shown-amount.ts';
 import { tableLines } from '../terminal/table.ts';
 
 const MAX_ROWS = 20;
@@ -17,7 +17,7 @@ const MAX_NAME = 512;
 /** The section that follows a table of usage. It is empty if there are no jobs. */
 export function describeOpenJobs(jobs: readonly OpenJob[], style: OutputStyle): string {
   if (jobs.length === 0) return '';
-  const intro = `Open jobs: these are charged an estimate of $${totalOf(jobs)} until their results are fetched through Flyball. The usage history does not include their tokens or cost yet.`;
+  const intro = `Open jobs: these are charged an estimate of ${totalOf(jobs)} until their results are fetched through Flyball. The usage history does not include their tokens or cost yet.`;
   const hasNamespaces = new Set(jobs.map(({ namespace }) => namespace)).size > 1;
   const rows = jobs
     .slice(0, MAX_ROWS)
@@ -26,7 +26,7 @@ export function describeOpenJobs(jobs: readonly OpenJob[], style: OutputStyle): 
       hasNamespaces ? `${namespace}/${agent}` : agent,
       model,
       toTimestamp(startedMs),
-      toUsd(spendMicros),
+      toRoundedUsd(spendMicros),
     ]);
   const table = tableLines(
     { head: ['job', 'agent', 'model', 'started', 'estimated USD'], words: 4 },
@@ -45,7 +45,7 @@ export function describeOpenJobs(jobs: readonly OpenJob[], style: OutputStyle): 
 export function describeLeftOpen(jobs: readonly OpenJob[]): string {
   const count = new Set(jobs.map(({ id }) => id)).size;
   const subject = count === 1 ? '1 new job is' : `${count} new jobs are`;
-  return `${subject} still open at the provider. The estimate is $${totalOf(jobs)}; the actual cost is recorded when a later run fetches the results. See flyball usage`;
+  return `${subject} still open at the provider. The estimate is ${totalOf(jobs)}; the actual cost is recorded when a later run fetches the results. See flyball usage`;
 }
 
 /**
@@ -56,12 +56,12 @@ export function describeCorrections(corrections: readonly Correction[]): string 
   const lines = [...Map.groupBy(corrections, ({ bucket }) => bucket.ruleId)].map(([ruleId, own]) => {
     const { label, unit = 'USD' } = partsOfRule(ruleId);
     const units = own.reduce((sum, each) => sum + each.units, 0);
-    const change = `${units < 0 ? 'a refund' : 'an additional charge'} of ${toAmountOf(unit, Math.abs(units))} ${unit}`;
+    const change = `${units < 0 ? 'a refund' : 'an additional charge'} of ${toShownAmount(unit, Math.abs(units))} ${unit}`;
     return `${toPrintable(label, MAX_NAME)}: ${change} for finished jobs is pending. The next run with this policy applies it.\n`;
   });
   return lines.join('');
 }
 
 function totalOf(jobs: readonly OpenJob[]): string {
-  return toUsd(jobs.reduce((sum, { spendMicros }) => sum + spendMicros, 0));
+  return toDollars(jobs.reduce((sum, { spendMicros }) => sum + spendMicros, 0));
 }

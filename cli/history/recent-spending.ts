@@ -1,5 +1,6 @@
 // Recent spending per agent, shown by `flyball usage` without flags.
 
+import { toDollars } from '../../core/call/dollars.ts';
 import { toCachedShare } from '../../core/history/cache-usage.ts';
 import type { UsageAmounts } from '../../core/history/hour-sum.ts';
 import { type Now, parseSpan } from '../../core/history/time-span.ts';
@@ -8,7 +9,6 @@ import { toReport } from '../../core/history/usage-report.ts';
 import { markGuess, toGuessNote } from '../../core/prices/guess-words.ts';
 import type { OutputStyle } from '../command/output-style.ts';
 import { wrapLine } from '../command/wrap.ts';
-import { toDollars } from '../terminal/dollars.ts';
 import { tableLines } from '../terminal/table.ts';
 import { describeCacheLoss, describeSubscriptions } from '../terminal/usage-table.ts';
 import type { HistorySource } from './history-source.ts';

@@ -1,5 +1,6 @@
 // Prints usage history as a table, JSON or CSV.
 
+import { toDollars, toRoundedUsd } from '../../core/call/dollars.ts';
 import { toUsd } from '../../core/call/usd.ts';
 import { isTimeZone } from '../../core/common/calendar.ts';
 import { toTimestamp } from '../../core/common/timestamp.ts';
@@ -121,13 +122,13 @@ function toCsvCells({ values, amounts }: ReportRow): string[] {
 }
 
 function toTableCells({ values, amounts }: ReportRow): string[] {
-  const { outputTokens, usd, ...counts } = toFigures(amounts);
+  const { outputTokens, usd: _, ...counts } = toFigures(amounts);
   return [
     ...values,
     ...Object.values(counts).map(String),
     toCachedShare(amounts),
     String(outputTokens),
-    markGuess(usd, amounts.guessedMicros),
+    markGuess(toRoundedUsd(amounts.spendMicros), amounts.guessedMicros),
   ];
 }
 
@@ -209,7 +210,7 @@ function toTable(
   const { guessedMicros } = total.amounts;
   const guess =
     guessedMicros > 0
-      ? wrapLine(toGuessNote(`$${toUsd(guessedMicros)}`, modelsOf(rows, groups)), style.columns)
+      ? wrapLine(toGuessNote(toDollars(guessedMicros), modelsOf(rows, groups)), style.columns)
       : [];
   return `${[`Usage ${time}`, '', ...lines, ...note, ...guess].join('\n')}\n`;
 }

@@ -1,6 +1,6 @@
 // Today's spend for `top`. It comes from the usage history, so it includes calls from before a restart.
 
-import { toUsd } from '../../core/call/usd.ts';
+import { toDollars } from '../../core/call/dollars.ts';
 import { sumAmounts } from '../../core/history/hour-sum.ts';
 import { spanAt } from '../../core/history/time-span.ts';
 import { toReport } from '../../core/history/usage-report.ts';
@@ -46,12 +46,12 @@ export async function fetchSpentToday(source: HistorySource): Promise<SpentToday
 /** Adds a line with today's spend to the header of the `top` screen, unless nothing was spent. */
 export function withSpentToday(lines: readonly string[], today: SpentToday | undefined): readonly string[] {
   if (today === undefined || today.spendMicros === 0) return lines;
-  const most = today.agents.map((each) => `${nameOf(each)} ${toDollars(each)}`);
+  const most = today.agents.map((each) => `${nameOf(each)} ${toSpend(each)}`);
   return lines.toSpliced(
     lines.indexOf(''),
     0,
-    `Spent today: ${toDollars(today)}; top spenders: ${most.join(', ')}`,
-    ...(today.guessedMicros > 0 ? [toGuessNote(`$${toUsd(today.guessedMicros)}`)] : []),
+    `Spent today: ${toSpend(today)}; top spenders: ${most.join(', ')}`,
+    ...(today.guessedMicros > 0 ? [toGuessNote(toDollars(today.guessedMicros))] : []),
   );
 }
 
@@ -64,9 +64,6 @@ function nameOf({ namespace, agent }: SpentToday['agents'][number]): string {
   return namespace === 'default' ? name : `${toPrintable(namespace, MAX_NAME)}/${name}`;
 }
 
-function toDollars({
-  spendMicros,
-  guessedMicros,
-}: Pick<SpentToday, 'spendMicros' | 'guessedMicros'>): string {
-  return markGuess(`$${toUsd(spendMicros)}`, guessedMicros);
+function toSpend({ spendMicros, guessedMicros }: Pick<SpentToday, 'spendMicros' | 'guessedMicros'>): string {
+  return markGuess(toDollars(spendMicros), guessedMicros);
 }

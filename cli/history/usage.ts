@@ -3,6 +3,7 @@
 import { isDone } from '../../core/budgets/budget-action.ts';
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { isNamed } from '../../core/budgets/budget-search.ts';
+import { toDollars } from '../../core/call/dollars.ts';
 import type { UsageRecord } from '../../core/key/durable-usage.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
@@ -20,7 +21,6 @@ import { type OutputStyle, outStyle } from '../command/output-style.ts';
 import { checkSavedFolder, SAVED_STATE, userStateFolder } from '../command/state-folder.ts';
 import { systemUser } from '../command/system-user.ts';
 import { findLocalSidecars } from '../confirm/local-sidecars.ts';
-import { toDollars } from '../terminal/dollars.ts';
 import { tableLines } from '../terminal/table.ts';
 import { HISTORY_FLAGS, readHistoryFlags, type UsageRequest } from './history-flags.ts';
 import { controlHistory, folderHistory, type HistorySource, sidecarHistory } from './history-source.ts';

@@ -1,13 +1,13 @@
 // The denied and held calls that runs have saved, by agent.
 
 import { statSync } from 'node:fs';
-import { UNITS } from '../../core/call/unit.ts';
-import { policyLabel, type Violation } from '../../core/denial/denial.ts';
+import { policyLabel } from '../../core/denial/denial.ts';
 import type { AgentActivity, LimitedDecision } from '../../core/page/agent-activity.ts';
 import { isTime, toNameKey } from '../../core/page/viewer-context.ts';
 import { MAX_DECISIONS } from '../../lib/wire/activity-message.ts';
 import { readLogLines } from '../../sidecar/observe/records/log-file.ts';
-import type { DecisionLine, LimitLine } from '../../sidecar/observe/records/log-line.ts';
+import { type DecisionLine, isDenialLine } from '../../sidecar/observe/records/log-line.ts';
+import { subjectOf, toCauseFacts } from '../explain/logged-cause.ts';
 import { savedDecisionFiles } from '../serve/saved-decisions.ts';
 
 /** Caches the parsed files until they change. File sizes are bounded, so memory use is too. */
@@ -38,7 +38,7 @@ async function readAgents(files: readonly string[]): Promise<AgentActivity[]> {
   const lines: DecisionLine[] = [];
   for (const file of files)
     for await (const line of readLogLines(file))
-      if (line.event === 'decision' && isTime(line.ts) && (line.outcome === 'deny' || line.heldMs > 0))
+      if (line.event === 'decision' && isTime(line.ts) && (isDenialLine(line) || line.heldMs > 0))
         lines.push(line);
   lines.sort((a, b) => b.ts - a.ts);
   return [...Map.groupBy(lines, ({ tenant, agent }) => toNameKey(tenant, agent)).values()].map((own) => ({
@@ -54,7 +54,7 @@ async function readAgents(files: readonly string[]): Promise<AgentActivity[]> {
 function toDecision(line: DecisionLine): LimitedDecision {
   const { id, user, session, keys } = line;
   const isDenied = line.outcome === 'deny';
-  const violation = isDenied && line.limits[0] ? toViolation(line.limits[0]) : undefined;
+  const violation = isDenied && line.reason ? toCauseFacts(line, line.reason).violation : undefined;
   return {
     id,
     atMs: line.ts,
@@ -62,45 +62,13 @@ function toDecision(line: DecisionLine): LimitedDecision {
     user,
     session,
     keys,
-    subject: line.kind === 'LLM' ? line.model : line.tool,
+    subject: subjectOf(line),
     reason: line.reason || undefined,
     waitMs: isDenied ? line.waitMs : line.heldMs,
     policy: violation ? policyLabel(violation.policy) : line.policy,
     limit: violation?.limit ?? '',
     violation,
     detail: line.detail ?? '',
+    route: line.route,
   };
-}
-
-/**
- * Converts a logged limit to a violation, or returns undefined for an unknown unit. Key parts are not needed to
- * describe a single call.
- */
-function toViolation(line: LimitLine): Violation | undefined {
-  const {
-    namespace,
-    policy: name,
-    revision,
-    limit,
-    quota,
-    windowSeconds,
-    period,
-    remaining,
-    requested,
-  } = line;
-  const unit = UNITS.find((known) => known === line.unit);
-  const policy = { namespace: namespace || undefined, name, revision };
-  return (
-    unit && {
-      policy,
-      limit,
-      unit,
-      per: [],
-      quota,
-      windowSeconds,
-      remaining,
-      requested,
-      ...(period && { period }),
-    }
-  );
 }

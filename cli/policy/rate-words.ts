@@ -2,7 +2,7 @@
 
 import { METERED_UNITS, type Unit } from '../../core/call/unit.ts';
 import { toDurationText } from '../../core/common/spelling.ts';
-import { describeAmount } from '../../core/page/sentences.ts';
+import { describeAmount } from '../../core/page/amount-words.ts';
 import type { Limit, Rate } from '../../core/policy/policy.ts';
 import { isLogged } from '../../core/policy/strict.ts';
 

@@ -195,6 +195,7 @@ function subtract(rows: readonly UsageRow[], earlier: readonly UsageRow[]): Usag
           return more > 0 ? [[name, more]] : [];
         }),
       ),
+      upstreamFailures: growthOf(row.upstreamFailures, previous.upstreamFailures),
       wouldRefuse: row.wouldRefuse - previous.wouldRefuse,
       ...(row.lastRefusal?.id === previous.lastRefusal?.id && { lastRefusal: undefined }),
       inputTokens: row.inputTokens - previous.inputTokens,

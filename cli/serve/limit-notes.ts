@@ -1,18 +1,24 @@
-// Terminal messages about held and denied calls. Each limit and each restricted tool is reported at most once a minute.
+// Terminal messages about held, denied and failed calls. Each limit, tool, route and host is reported at most once a
+// minute.
 
 import { UNKNOWN } from '../../core/call/call.ts';
 import { limitName } from '../../core/denial/violation.ts';
+import { type CauseFacts, describeCause } from '../../core/page/denial-cause.ts';
+import { toPrintable } from '../../lib/runtime/printable.ts';
 import type { LimitedCall } from '../../sidecar/call/host-program.ts';
 import { toPlainName } from '../../sidecar/protocol/tool-calls/notice.ts';
 import { describeBudgetNote } from '../terminal/budget-note-words.ts';
+import { CHECK_CONNECTION } from '../terminal/check-connection.ts';
 import { toDuration } from '../terminal/duration.ts';
 import { describeModelChange } from '../terminal/model-change-words.ts';
 import type { SavedDecisions } from './saved-decisions.ts';
 
 const EVERY_MS = 60_000;
 
-/** Maximum tools that are reported in one minute. Tool names are client-supplied. */
-const MAX_TOOLS = 10;
+/** Maximum tools, routes or hosts that are reported in one minute. Clients choose these names. */
+const MAX_NAMES = 10;
+
+const MAX_CAUSE = 1_024;
 
 /** Clients are instructed not to retry if the wait is this long or longer. */
 const MAX_RETRY_WAIT_MS = 60_000;
@@ -20,14 +26,14 @@ const MAX_RETRY_WAIT_MS = 60_000;
 /** Shorter holds are not reported. */
 const MIN_HOLD_MS = 1_000;
 
-/** Reports the held and denied calls of one run, and saves their decisions for `flyball explain`. */
+/** Reports the held, denied and failed calls of one run, and saves their decisions for `flyball explain`. */
 export class LimitNotes {
   readonly #say: (text: string) => void;
   readonly #saved: SavedDecisions;
-  /** When each limit was last reported. */
-  readonly #namedAtMs = new Map<string, number>();
-  /** When each restricted tool was last reported. Entries expire after a minute. */
-  readonly #toolNamedAtMs = new Map<string, number>();
+  readonly #limits = new RecentNames();
+  readonly #tools = new RecentNames(MAX_NAMES);
+  readonly #routes = new RecentNames(MAX_NAMES);
+  readonly #hosts = new RecentNames(MAX_NAMES);
   /** The fallback models that have been reported. Each is reported once per budget. */
   readonly #namedModels = new Set<string>();
   readonly #namedNotes = new Set<string>();
@@ -39,14 +45,17 @@ export class LimitNotes {
 
   limited(call: LimitedCall): void {
     this.#saved.keep(call.id);
+    const { cause } = call;
     // The approval request was already announced when it was opened.
-    if (call.reason === 'APPROVAL_PENDING' && call.outcome === 'deny') return;
-    const what =
-      call.reason === 'TOOL_RESTRICTED' && call.tool !== UNKNOWN
-        ? this.#nameTool(call)
-        : this.#nameLimit(call);
-    for (const each of [this.#nameModel(call), this.#nameNote(call), what])
-      if (each !== undefined) this.#say(`flyball: ${call.agent} ${each}; flyball explain ${call.id}\n`);
+    if (cause?.reason === 'APPROVAL_PENDING') return;
+    const explain = `flyball explain ${call.id}`;
+    for (const each of [this.#nameModel(call), this.#nameNote(call), this.#nameHold(call)])
+      if (each !== undefined) this.#say(`flyball: ${call.agent} ${each}; ${explain}\n`);
+    if (cause === undefined || !this.#isNews(call, cause)) return;
+    const why = toPrintable(describeCause(cause), MAX_CAUSE);
+    if (cause.host === undefined)
+      this.#say(`flyball: ${call.agent} ${describeDenial(call, cause)}. ${why} See ${explain}\n`);
+    else this.#say(`flyball: a call of ${call.agent} failed. ${why} ${CHECK_CONNECTION}\n`);
   }
 
   #nameModel({ modelChange: change, outcome }: LimitedCall): string | undefined {
@@ -71,38 +80,50 @@ export class LimitNotes {
     return describeBudgetNote(note);
   }
 
-  #nameLimit(call: LimitedCall): string | undefined {
-    const cause = causeOf(call);
-    if (call.wallMs - (this.#namedAtMs.get(cause) ?? 0) < EVERY_MS) return undefined;
-    const what = describe(call, cause);
-    if (what !== undefined) this.#namedAtMs.set(cause, call.wallMs);
-    return what;
+  #nameHold({ outcome, heldMs, binding, wallMs }: LimitedCall): string | undefined {
+    if (outcome !== 'hold' || heldMs < MIN_HOLD_MS) return undefined;
+    const name = nameOf(binding);
+    return this.#limits.add(name, wallMs) ? `waited ${toDuration(heldMs)} for ${name}` : undefined;
   }
 
-  #nameTool(call: LimitedCall): string | undefined {
-    const named = this.#toolNamedAtMs;
-    for (const [tool, atMs] of named) if (call.wallMs - atMs >= EVERY_MS) named.delete(tool);
-    if (named.has(call.tool) || named.size >= MAX_TOOLS) return undefined;
-    named.set(call.tool, call.wallMs);
-    return `was denied the tool ${toPlainName(call.tool)} by ${causeOf(call)} (${call.reason})`;
+  #isNews({ tool, binding, wallMs, waitMs }: LimitedCall, { reason, host, route }: CauseFacts): boolean {
+    if (host !== undefined) return this.#hosts.add(host, wallMs);
+    if (route !== undefined) return this.#routes.add(route, wallMs);
+    if (reason === 'TOOL_RESTRICTED' && tool !== UNKNOWN) return this.#tools.add(tool, wallMs);
+    // A short wait and a hold are the same news, but a limit's other denials are not.
+    const isWait = waitMs > 0 && waitMs < MAX_RETRY_WAIT_MS;
+    return this.#limits.add(isWait ? nameOf(binding) : `${nameOf(binding)} ${reason}`, wallMs);
   }
 }
 
-/** Describes a held or denied call, or returns undefined if it is not worth reporting. */
-function describe({ outcome, waitMs, heldMs, reason }: LimitedCall, cause: string): string | undefined {
-  if (outcome === 'deny') {
-    if (waitMs === 0) return `was denied by ${cause} (${reason})`;
-    return waitMs < MAX_RETRY_WAIT_MS
-      ? `must wait ${toDuration(waitMs)} for ${cause}`
-      : `was denied by ${cause} for ${toDuration(waitMs)}`;
+/** The names that were reported in the last minute. */
+class RecentNames {
+  readonly #atMs = new Map<string, number>();
+  readonly #maxNames: number;
+
+  constructor(maxNames = Number.POSITIVE_INFINITY) {
+    this.#maxNames = maxNames;
   }
-  return outcome === 'hold' && heldMs >= MIN_HOLD_MS
-    ? `waited ${toDuration(heldMs)} for ${cause}`
-    : undefined;
+
+  /** Adds the name and returns true, unless it is already there or there is no room. */
+  add(name: string, wallMs: number): boolean {
+    for (const [each, atMs] of this.#atMs) if (wallMs - atMs >= EVERY_MS) this.#atMs.delete(each);
+    if (this.#atMs.has(name) || this.#atMs.size >= this.#maxNames) return false;
+    this.#atMs.set(name, wallMs);
+    return true;
+  }
 }
 
-/** Returns the name of whatever held or denied the call: a limit, a policy that forbids the tool, or Flyball itself. */
-function causeOf({ binding }: LimitedCall): string {
+/** Says what happened to a denied call, but not why. */
+function describeDenial({ waitMs, tool }: LimitedCall, { reason }: CauseFacts): string {
+  if (reason === 'TOOL_RESTRICTED' && tool !== UNKNOWN)
+    return `was denied the tool ${toPlainName(tool)} (${reason})`;
+  if (waitMs === 0) return `was denied (${reason})`;
+  return `${waitMs < MAX_RETRY_WAIT_MS ? 'must wait' : 'was denied for'} ${toDuration(waitMs)}`;
+}
+
+/** Returns the name of the limit or policy that decided a call, or of Flyball itself. */
+function nameOf(binding: LimitedCall['binding']): string {
   if (binding === undefined) return 'flyball';
   const { policy, limit } = binding;
   return limit === undefined ? policy.name : limitName(policy.name, limit);

@@ -1,5 +1,6 @@
 // Converts the result of a replay to a report and to JSON.
 
+import { toDollars } from '../../core/call/dollars.ts';
 import { METERED_UNITS } from '../../core/call/unit.ts';
 import { ToolPolicies } from '../../core/decide/tool-policies.ts';
 import { policyLabel } from '../../core/denial/denial.ts';
@@ -9,7 +10,6 @@ import { GUESS_FIX } from '../../core/prices/guess-words.ts';
 import { byHarm, type Figures, type SimulatedAgent } from '../../core/simulate/outcome-sums.ts';
 import { appliesIn, NO_LABELS, toJudged } from '../../core/simulate/simulation-plan.ts';
 import { unjudgedRules } from '../../core/simulate/unjudged-rules.ts';
-import { toDollars } from '../terminal/dollars.ts';
 import { toDuration } from '../terminal/duration.ts';
 import { counted, type PrintedReport, quoted, type ReportBlock, toCount } from '../terminal/report.ts';
 import type { Replay, ReplayOptions } from './log-replay.ts';

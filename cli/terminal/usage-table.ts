@@ -1,7 +1,7 @@
 // Renders the usage summary (who spent what) as a table.
 
 import { MAX_ID_LENGTH } from '../../core/call/call.ts';
-import { toUsd } from '../../core/call/usd.ts';
+import { toDollars, toRoundedUsd } from '../../core/call/dollars.ts';
 import { type CacheAmounts, toCachedShare } from '../../core/history/cache-usage.ts';
 import { markGuess, toGuessNote } from '../../core/prices/guess-words.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
@@ -9,7 +9,6 @@ import { sumUsage, type UsageRow, type UsageSum } from '../../sidecar/observe/re
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { PLAIN } from '../command/output-style.ts';
 import { wrapLine } from '../command/wrap.ts';
-import { toDollars } from './dollars.ts';
 import { type TableShape, tableLines } from './table.ts';
 
 type Column = { readonly title: string; textOf(row: UsageSum): string; isShown?(total: UsageSum): boolean };
@@ -52,7 +51,7 @@ function markEstimate({ estimatedCalls }: UsageSum, amount: string): string {
  * always exact.
  */
 export function spendText(sum: UsageSum): string {
-  const usd = toUsd(sum.spendMicros);
+  const usd = toRoundedUsd(sum.spendMicros);
   return sum.estimatedCalls && sum.spendMicros > 0
     ? markEstimate(sum, usd)
     : markGuess(usd, sum.guessedMicros);
@@ -61,7 +60,7 @@ export function spendText(sum: UsageSum): string {
 function describeGuesses(rows: readonly UsageRow[], { guessedMicros }: UsageSum): string[] {
   if (!guessedMicros) return [];
   const models = rows.filter((row) => row.guessedMicros).map(({ subject }) => subject);
-  return [toGuessNote(`$${toUsd(guessedMicros)}`, nameModels(models))];
+  return [toGuessNote(toDollars(guessedMicros), nameModels(models))];
 }
 
 /** Returns the footnote for spend covered by a subscription, if any. */
@@ -71,7 +70,7 @@ export function describeSubscriptions(
   return PROVIDERS.filter(({ isSubscription }) => isSubscription).flatMap(({ name }) => {
     const micros = rows.reduce((sum, row) => sum + (row.upstream === name ? row.spendMicros : 0), 0);
     return micros > 0
-      ? `$${toUsd(micros)} at ${name} is a list-price equivalent: a subscription pays for those calls.`
+      ? `${toDollars(micros)} at ${name} is a list-price equivalent: a subscription pays for those calls.`
       : [];
   });
 }
@@ -100,9 +99,17 @@ function describeEstimates({ estimatedCalls }: UsageSum): string[] {
   ];
 }
 
+/** Removes upstream failures from the denials, and drops the rows that count nothing else. */
+function withoutFailures(rows: readonly UsageRow[]): UsageRow[] {
+  return rows.flatMap(({ upstreamFailures = 0, ...row }) => {
+    const refused = row.refused - upstreamFailures;
+    return upstreamFailures > 0 && row.admitted + refused === 0 ? [] : [{ ...row, refused }];
+  });
+}
+
 /** Renders the table and its footnotes. Ends with a line break. */
 export function renderUsageTable(rows: readonly UsageRow[], style = PLAIN): string {
-  if (rows.length === 0) return 'No calls were made through flyball.\n';
+  if (withoutFailures(rows).length === 0) return 'No calls were made through flyball.\n';
   const { shape, cells, notes } = toUsageTable(rows);
   const lines = [
     ...tableLines(shape, cells, style),
@@ -115,11 +122,12 @@ export function renderUsageTable(rows: readonly UsageRow[], style = PLAIN): stri
  * Builds the table's cells and footnotes. A totals row is added if there is more than one row. The columns for Shadow
  * denials, cached input and the last denial are omitted if they are empty.
  */
-export function toUsageTable(rows: readonly UsageRow[]): {
+export function toUsageTable(usage: readonly UsageRow[]): {
   readonly shape: TableShape;
   readonly cells: readonly (readonly string[])[];
   readonly notes: readonly string[];
 } {
+  const rows = withoutFailures(usage);
   const total = sumUsage(rows);
   const hasDenial = rows.some(({ lastRefusal }) => lastRefusal !== undefined);
   const numbers = NUMBERS.filter(({ isShown }) => isShown?.(total) ?? true);

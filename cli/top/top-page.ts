@@ -1,7 +1,9 @@
 // Renders the agents and limits of one sidecar for `top`.
 
-import { toUsd } from '../../core/call/usd.ts';
+import { toDollars, toRoundedUsd } from '../../core/call/dollars.ts';
+import { toPartName } from '../../core/call/part-name.ts';
 import { limitLabel } from '../../core/denial/denial.ts';
+import { toSteps } from '../../core/page/shown-limits.ts';
 import { toGuessNote } from '../../core/prices/guess-words.ts';
 import type { KeyView, LimitView } from '../../core/view/limit-view.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
@@ -46,7 +48,7 @@ export function topPage(view: TopView, rateOf: (agent: string) => AgentRate, sty
 
 function describeGuesses(agents: readonly AgentView[]): string[] {
   const micros = agents.reduce((sum, { guessedMicros = 0 }) => sum + guessedMicros, 0);
-  return micros === 0 ? [] : [toGuessNote(`$${toUsd(micros)}`)];
+  return micros === 0 ? [] : [toGuessNote(toDollars(micros))];
 }
 
 /**
@@ -72,21 +74,25 @@ function agentCells(agent: AgentView, rate: AgentRate): string[] {
 
 /** The cells of one row in the table of limits. */
 export function limitCells(limit: KeyView): string[] {
+  const shown = (amount: number | string = 0): string =>
+    limit.unit === 'USD' ? toRoundedUsd(toSteps('USD', amount)) : String(amount);
   return [
     limitLabel(limit.policy, limit.limit) + (limit.mode === 'Shadow' ? ' (Shadow)' : ''),
     boundOf(limit),
     keyOf(limit),
     `${limit.usedPercent} %`,
     limit.extra === undefined
-      ? String(limit.remaining)
-      : `${limit.remaining} (${limit.used} used, ${limit.extra} extra)`,
+      ? shown(limit.remaining)
+      : `${shown(limit.remaining)} (${shown(limit.used)} used, ${limit.extra} extra)`,
     resetOf(limit),
   ];
 }
 
 /** Formats a key as `part=value` pairs. */
 export function keyOf({ key, verifiedUser }: Pick<KeyView, 'key' | 'verifiedUser'>): string {
-  const values = Object.entries(key).map(([part, value]) => `${part}=${toPrintable(value, MAX_VALUE)}`);
+  const values = Object.entries(key).map(
+    ([part, value]) => `${toPartName(part, value)}=${toPrintable(value, MAX_VALUE)}`,
+  );
   if (verifiedUser !== undefined) values.push(`(verified: ${toPrintable(verifiedUser, MAX_VALUE)})`);
   return values.length === 0 ? '-' : values.join(' ');
 }

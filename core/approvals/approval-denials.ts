@@ -31,18 +31,18 @@ export type ApprovalRequirement = Pick<Denial, 'violations'> & { readonly policy
 export function denyWaiting(requirement: ApprovalRequirement, verdict: ApprovalVerdict | undefined): Denial {
   if (verdict === undefined || verdict.kind === 'full') {
     const cause =
-      verdict === undefined ? 'the control plane does not take the request' : 'too many requests are open';
-    const detail = `A person must allow this call, and cannot be asked at the moment: ${cause}.`;
+      verdict === undefined ? 'the control plane did not accept the request' : 'too many requests are open';
+    const detail = `This call requires approval, but approvals are currently unavailable: ${cause}.`;
     return { ...requirement, class: 'UNAVAILABLE', reason: 'APPROVAL_UNAVAILABLE', waitMs: FULL_MS, detail };
   }
   const what = requirement.violations.length > 0 ? 'A budget is used up, and this call' : 'This call';
-  const detail = `${what} ${WAITS} ${verdict.id}. After a yes the same call passes.`;
+  const detail = `${what} ${WAITS} ${verdict.id}. Once it is approved, the same call will be allowed.`;
   return { ...requirement, class: 'THROTTLED', reason: 'APPROVAL_PENDING', waitMs: REPEAT_MS, detail };
 }
 
 /** Builds the denial that is recorded in Shadow mode when a call would have needed approval. */
 export function denyUnasked(policy: PolicyName): Denial {
-  const detail = 'A person would have been asked to allow this call.';
+  const detail = 'This call would have required approval.';
   return {
     class: 'THROTTLED',
     reason: 'APPROVAL_PENDING',
@@ -59,8 +59,8 @@ export function denyUnasked(policy: PolicyName): Denial {
  */
 export function denyRejected(policy: PolicyName, id: string, budgetDenial: Denial | undefined): Denial {
   if (budgetDenial === undefined)
-    return forbid(policy, `A person has denied this call (approval request ${id}).`);
-  return { ...budgetDenial, policy, detail: `A person has denied more (approval request ${id}).` };
+    return forbid(policy, `An approver denied this call (approval request ${id}).`);
+  return { ...budgetDenial, policy, detail: `An approver denied a top-up (approval request ${id}).` };
 }
 
 /**
@@ -70,7 +70,7 @@ export function denyRejected(policy: PolicyName, id: string, budgetDenial: Denia
 export function denyUnseen(policy: PolicyName): Denial {
   return forbid(
     policy,
-    'A person must allow this call, and its arguments cannot be shown: they must be a JSON object, known before the tool runs.',
+    'This call requires approval, but its arguments cannot be shown: they must be a JSON object that is known before the tool runs.',
   );
 }
 

@@ -79,7 +79,7 @@ export function denyUnsummed(
       readSummand(call.args, argument) === undefined,
   );
   if (rule === undefined) return undefined;
-  const detail = `A limit sums the argument ${rule.argument}: it must be there once, as a number that is not negative.`;
+  const detail = `A limit sums the argument ${rule.argument}: it must appear exactly once, as a non-negative number.`;
   return {
     class: 'FORBIDDEN',
     reason: 'ARGUMENT_NOT_SUMMED',

@@ -34,7 +34,7 @@ const RATE_REASONS: Readonly<Record<Unit, Reason>> = {
 
 /** The `detail` text for denials caused by an overflow bucket. */
 export const OVERFLOW_DETAIL =
-  'Others share this limit: more users, sessions, tools or models use it than are counted apart.';
+  'This limit has too many users, sessions, tools or models to track, so some share one bucket.';
 
 /**
  * Denies a call for lack of capacity. `waitMs` is the retry time, or Infinity if waiting does not help. `shortages`
@@ -105,8 +105,8 @@ export function denyUnkeyed(chain: Chain, cost: CallCost, mode: Mode): Denial | 
     if (isFree || rule.shadow !== (mode === 'Shadow')) continue;
     const detail =
       rule.keyProblem === 'omitted'
-        ? 'The limit is per a claim that the identity provider left out of the user token: have it issue fewer groups.'
-        : `The user token has more than ${MAX_COMBINATIONS} values for the limit's per: select fewer with match.keys.`;
+        ? 'The limit needs a claim that the identity provider left out of the user token: configure the provider to issue fewer groups.'
+        : `The user token has more than ${MAX_COMBINATIONS} values for the limit's key: select fewer with match.keys.`;
     const violations = [toViolation(rule, 0, 0)];
     return { class: 'UNAUTHENTICATED', reason: 'IDENTITY_INVALID', waitMs: 0, violations, detail };
   }
@@ -131,19 +131,19 @@ export function denyUnmetered(
         violations,
         why !== undefined
           ? `The limit counts ${rule.unit}. ${why}`
-          : `The limit counts ${rule.unit}, which cannot be read from this route: use one that is metered (chat completions, responses, embeddings, messages).`,
+          : `The limit counts ${rule.unit}, which Flyball cannot meter on this route: use a metered route (chat completions, responses, embeddings, messages).`,
       )
     : forbidden(
         'MODEL_WITHOUT_PRICE',
         violations,
         ownServerFlag === undefined
           ? describeMissingPrice(call.model)
-          : `In USD, no price is known for the model ${quoteModel(call.model)}. If it is local, use ${ownServerFlag}; else --prices.`,
+          : `No price is known for the model ${quoteModel(call.model)}. Add one with --prices or, if it is local, use ${ownServerFlag}.`,
       );
 }
 
 function describeMissingPrice(model: string): string {
-  const detail = `The limit counts USD, and no price is known for the model ${quoteModel(model)}: add it to the price table (--prices).`;
+  const detail = `The limit counts USD, but no price is known for the model ${quoteModel(model)}: add it to the price table (--prices).`;
   const withLink = `${detail} See docs/reference/files.md#price-table.`;
   return withLink.length <= MAX_DETAIL_LENGTH ? withLink : detail;
 }
@@ -155,7 +155,7 @@ export function denyWithoutTokens(chain: Chain, mode: Mode): Denial | undefined 
   if (rules.some(({ unit, shadow }) => unit === 'USD' && (isShadow || !shadow))) return undefined;
   const rule = rules.find(({ unit, shadow }) => shadow === isShadow && METERED_UNITS.has(unit));
   if (rule === undefined) return undefined;
-  const detail = `The limit counts ${rule.unit}, and this model is billed by the image, second or character: add a limit in USD that matches the call.`;
+  const detail = `The limit counts ${rule.unit}, but this model is billed by the image, second or character: add a limit in USD that matches the call.`;
   return forbidden('ROUTE_NOT_METERED', [toViolation(rule, 0, 0)], detail);
 }
 
@@ -167,8 +167,8 @@ export function denyUnbounded(chain: Chain, mode: Mode, why?: string): Denial | 
   );
   if (rule === undefined) return undefined;
   const detail =
-    'The provider does more within the call than its cap bounds (tools such as web search, compaction, `fallbacks`), and the limit is strict: ' +
-    'leave that out, or give the limit `reserve: Learned`.';
+    'The limit is strict, but the output cap does not bound the cost of provider tools such as web search, compaction or `fallbacks`: ' +
+    'remove that, or set `reserve: Learned` on the limit.';
   return forbidden('COST_NOT_BOUNDED', [toViolation(rule, 0, 0)], why ?? detail);
 }
 
@@ -189,13 +189,14 @@ export function denyMissingPolicies(callerHash: number): Denial {
 
 /** Denies a call because the usage of one of its budgets cannot be saved. */
 export function denyUnsaved(callerHash: number): Denial {
-  const detail = 'What a budget spends cannot be saved, so nothing may be spent: a disk may be full.';
+  const detail =
+    'Budget usage cannot be saved, so calls that spend from a budget are denied: check for a full disk.';
   return unavailable('STATE_NOT_SAVED', callerHash, detail);
 }
 
 /** Denies a call because the owner of these shared limits is unavailable. */
 export function denyOwnerless(rules: readonly LimitRule[], callerHash: number): Denial {
-  const detail = 'The control plane keeps a limit of this call, and does not answer at the moment.';
+  const detail = 'A shared limit cannot be checked, because the control plane is not responding.';
   const violations = rules.map((rule) => toViolation(rule, 0, 0));
   return { ...unavailable('OWNER_MISSING', callerHash, detail), violations };
 }

@@ -8,7 +8,7 @@ import { keyOf, keyText } from '../key/key.ts';
 import { memberIdOf, memberRulesOf } from '../key/member-rules.ts';
 import { type LimitRule, policyOf } from '../policy/plan.ts';
 
-const PAYER_DETAIL = 'The limit is that of an agent that called this one.';
+const PAYER_DETAIL = 'This limit belongs to an agent that delegated the work to this one.';
 
 /** Identifies the bucket of this call under this rule. */
 export function bucketIdOf(rule: LimitRule, call: Call): string {

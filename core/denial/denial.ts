@@ -157,4 +157,11 @@ export type Denial = {
    * message ends with it instead of referring the caller to the owner of the policy.
    */
   readonly remedy?: string | undefined;
+  /** The upstream's host, if its connection failed. It is recorded, but not sent to the caller. */
+  readonly host?: string | undefined;
 };
+
+/** Whether this reports a failed upstream. That has the format of a denial, but Flyball did not deny the call. */
+export function isUpstreamFailure(denial: { readonly class: string } & Pick<Denial, 'host'>): boolean {
+  return denial.class === 'UPSTREAM_FAILED' || denial.host !== undefined;
+}

@@ -141,48 +141,48 @@ export const REASON_RULES: Readonly<Record<Reason, ReasonRule>> = {
   REQUEST_RATE_EXCEEDED: {
     classes: BY_WAIT,
     byNumbers: true,
-    meaning: 'Too many calls in the window of a limit.',
+    meaning: 'The rate limit on requests was reached.',
   },
   TOOL_RATE_EXCEEDED: {
     classes: BY_WAIT,
     byNumbers: true,
-    meaning: 'Too many tool calls in the window of a limit.',
+    meaning: 'The rate limit on tool calls was reached.',
   },
   TOKEN_RATE_EXCEEDED: {
     classes: BY_WAIT,
     byNumbers: true,
-    meaning: 'Too many tokens in the window of a limit.',
+    meaning: 'The rate limit on tokens was reached.',
   },
   SPEND_RATE_EXCEEDED: {
     classes: BY_WAIT,
     byNumbers: true,
-    meaning: 'Too many dollars in the window of a limit.',
+    meaning: 'The rate limit on spending was reached.',
   },
   COMPUTE_RATE_EXCEEDED: {
     classes: BY_WAIT,
     byNumbers: true,
-    meaning: 'Tools, or models on your own machines, have run too long in the window of a limit.',
+    meaning: 'The rate limit on the running time of tools or local models was reached.',
   },
   CONCURRENCY_EXCEEDED: { classes: BY_WAIT, byNumbers: true, meaning: 'Too many calls are running at once.' },
   SESSIONS_EXCEEDED: {
     classes: BY_WAIT,
     byNumbers: true,
-    meaning: 'Too many sessions are active in the window of a limit; those that are may go on.',
+    meaning: 'The limit on active sessions was reached. Sessions that are already active may continue.',
   },
   SUM_RATE_EXCEEDED: {
     classes: BY_WAIT,
     byNumbers: true,
-    meaning: 'The sum of an argument is too large in the window of a limit.',
+    meaning: 'The rate limit on the sum of a tool argument was reached.',
   },
   PROVIDER_REFUSES: {
     classes: BY_WAIT,
     byNumbers: false,
-    meaning: 'The provider has refused one repeat after the other, and is not asked for a while.',
+    meaning: 'The provider rejected many calls in a row, so calls to it are paused.',
   },
   LOOPING: {
     classes: BY_WAIT,
     byNumbers: false,
-    meaning: 'The call was repeated again and again before its wait was over, and is denied for a while.',
+    meaning: 'The call was repeated many times without waiting, so it is denied for a while.',
   },
   BUDGET_EXHAUSTED: {
     classes: ['THROTTLED', 'DEFERRED', 'EXHAUSTED'],
@@ -192,32 +192,32 @@ export const REASON_RULES: Readonly<Record<Reason, ReasonRule>> = {
   PACE_EXCEEDED: {
     classes: BY_WAIT,
     byNumbers: true,
-    meaning: 'A budget is spread over its period, and what is due so far is spent.',
+    meaning: 'A paced budget has used all that it has released so far.',
   },
   APPROVAL_PENDING: {
     classes: BY_WAIT,
     byNumbers: false,
-    meaning: 'A person was asked to allow the call, and has not answered yet.',
+    meaning: 'The call requires approval, which is still pending.',
   },
   APPROVAL_DENIED: {
     classes: ['FORBIDDEN'],
     byNumbers: false,
-    meaning: 'A person has denied the tool call, or its arguments cannot be shown to one.',
+    meaning: 'An approver denied the tool call, or its arguments cannot be shown for approval.',
   },
   APPROVAL_UNAVAILABLE: {
     classes: ['UNAVAILABLE'],
     byNumbers: false,
-    meaning: 'A person must allow the call, and cannot be asked at the moment.',
+    meaning: 'The call requires approval, but approvals are currently unavailable.',
   },
   REQUEST_EXCEEDS_LIMIT: {
     classes: ['TOO_LARGE'],
     byNumbers: true,
-    meaning: 'The call costs more than a limit lets any single call cost.',
+    meaning: 'The call is larger than a limit allows for a single call.',
   },
   BODY_TOO_LARGE: {
     classes: ['TOO_LARGE'],
     byNumbers: false,
-    meaning: 'The request body is larger than may be sent.',
+    meaning: 'The request body is too large.',
   },
   LIMIT_IS_ZERO: {
     classes: ['FORBIDDEN'],
@@ -227,7 +227,7 @@ export const REASON_RULES: Readonly<Record<Reason, ReasonRule>> = {
   TOOL_RESTRICTED: {
     classes: ['FORBIDDEN'],
     byNumbers: false,
-    meaning: 'A policy does not let this agent call the tool.',
+    meaning: 'A policy does not allow this tool call.',
   },
   STOPPED: {
     classes: ['FORBIDDEN'],
@@ -237,51 +237,51 @@ export const REASON_RULES: Readonly<Record<Reason, ReasonRule>> = {
   INTERRUPTED: {
     classes: ['FORBIDDEN'],
     byNumbers: false,
-    meaning: 'A stop has ended the call while it was on its way.',
+    meaning: 'A stop interrupted the call while it was in progress.',
   },
   ROUTE_NOT_METERED: {
     classes: ['FORBIDDEN'],
     byNumbers: false,
-    meaning: 'The route may cost tokens or dollars that cannot be read, and a limit counts them.',
+    meaning: 'A limit counts tokens or dollars, which Flyball cannot meter on this route.',
   },
   MODEL_WITHOUT_PRICE: {
     classes: ['FORBIDDEN'],
     byNumbers: false,
-    meaning: 'The model is not in the price table, and a limit counts dollars.',
+    meaning: 'A limit counts dollars, but the model is not in the price table.',
   },
   COST_NOT_BOUNDED: {
     classes: ['FORBIDDEN'],
     byNumbers: false,
     meaning:
-      'The provider does more within the call than its cap bounds, such as a web search, and a limit is strict.',
+      'A limit is strict, but the cost of the call has no upper bound, for example because of a web search.',
   },
   ARGUMENT_NOT_SUMMED: {
     classes: ['FORBIDDEN'],
     byNumbers: false,
-    meaning: 'A limit sums an argument that is missing, negative or no number.',
+    meaning: 'A limit sums an argument that is missing, negative or not a number.',
   },
   SUBAGENT_TOO_DEEP: {
     classes: ['FORBIDDEN'],
     byNumbers: false,
-    meaning: 'The caller is a subagent at a greater depth than a policy allows.',
+    meaning: 'The subagent is nested more deeply than a policy allows.',
   },
   SESSION_TOO_OLD: {
     classes: ['FORBIDDEN'],
     byNumbers: false,
-    meaning: 'The session began longer ago than a policy allows.',
+    meaning: 'The session is older than a policy allows.',
   },
-  MALFORMED_REQUEST: { classes: ['INVALID'], byNumbers: false, meaning: 'The request cannot be read.' },
+  MALFORMED_REQUEST: { classes: ['INVALID'], byNumbers: false, meaning: 'The request is malformed.' },
   UPGRADE_NOT_FORWARDED: {
     classes: ['INVALID'],
     byNumbers: false,
     meaning:
-      'The WebSocket, other upgrade or CONNECT is not forwarded: it cannot be governed, or the upstream declines it.',
+      'The WebSocket, upgrade or CONNECT request was not forwarded: it cannot be governed, or the upstream rejected it.',
   },
-  UNKNOWN_ROUTE: { classes: ['INVALID'], byNumbers: false, meaning: 'The path names no upstream.' },
+  UNKNOWN_ROUTE: { classes: ['INVALID'], byNumbers: false, meaning: 'The path does not match any upstream.' },
   IDENTITY_INVALID: {
     classes: ['UNAUTHENTICATED'],
     byNumbers: false,
-    meaning: 'The identity is missing or contradicts itself.',
+    meaning: 'The identity of the caller is missing or inconsistent.',
   },
   UPSTREAM_UNREACHABLE: {
     classes: ['UPSTREAM_FAILED'],
@@ -291,33 +291,33 @@ export const REASON_RULES: Readonly<Record<Reason, ReasonRule>> = {
   UPSTREAM_TIMEOUT: {
     classes: ['UPSTREAM_FAILED'],
     byNumbers: false,
-    meaning: 'The upstream did not answer in time.',
+    meaning: 'The upstream did not respond in time.',
   },
   UPSTREAM_BROKEN: {
     classes: ['UPSTREAM_FAILED'],
     byNumbers: false,
-    meaning: 'The upstream closed the connection before its answer began, or answered nonsense.',
+    meaning: 'The upstream closed the connection before responding, or sent an invalid response.',
   },
   POLICIES_MISSING: {
     classes: ['UNAVAILABLE'],
     byNumbers: false,
-    meaning: 'No policies have been received yet, so nothing may be admitted.',
+    meaning: 'No policies have been received yet, so no call can be allowed.',
   },
   STATE_NOT_SAVED: {
     classes: ['UNAVAILABLE'],
     byNumbers: false,
-    meaning: 'What a budget spends cannot be saved at the moment, so nothing may be spent from it.',
+    meaning: 'Budget usage cannot be saved at the moment, so calls that spend from a budget are denied.',
   },
   OWNER_MISSING: {
     classes: ['UNAVAILABLE'],
     byNumbers: false,
-    meaning: 'The control plane keeps a limit of the call, and does not answer at the moment.',
+    meaning: 'A shared limit cannot be checked, because the control plane is not responding.',
   },
   SHUTTING_DOWN: { classes: ['UNAVAILABLE'], byNumbers: false, meaning: 'This process is shutting down.' },
   TOO_MUCH_HELD: {
     classes: ['UNAVAILABLE'],
     byNumbers: false,
-    meaning: 'Other requests take all the memory that the sidecar has for request bodies.',
+    meaning: 'Other requests are using all of the memory that the sidecar has for request bodies.',
   },
 };
 

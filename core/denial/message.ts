@@ -3,8 +3,10 @@
 // signed.
 //
 // Frameworks act on this text. LangChain.js waits when it sees "Please try again in 3.2s", and gives up when it sees
-// "billing" or "quota exhausted". LangGraph appends "Please fix your mistakes.".
+// "billing" or "quota exhausted". LangGraph appends "Please fix your mistakes.". Others react to "retry" or "timed out".
+// docs/reference/compatibility.md lists the parts that never change.
 
+import { toDollars } from '../call/dollars.ts';
 import type { Unit } from '../call/unit.ts';
 import { periodWords } from '../common/calendar.ts';
 import { toBoundedInteger, toTenths, toWords } from './amount.ts';
@@ -25,9 +27,11 @@ import {
 
 const NOT_EXECUTED = 'The call was not executed.';
 const MAY_BE_EXECUTED = 'The upstream may have executed the call.';
-const PACE = 'That is the pace of the limit: it is spread over its period, and more is left for later.';
+const PACE =
+  'This budget is paced: it is released gradually over its period, so more will be available later.';
 const PAUSE = 'the upstream is failing or has asked for a pause, so calls to it are paused';
-const LOWERED = 'The upstream is slow, failing or near its own limit, so this limit is lowered for now.';
+const LOWERED =
+  'This limit is currently lowered, because the upstream is slow, failing or near its own limit.';
 
 /** Maximum number of limits listed in a message. */
 const MAX_NAMED = 3;
@@ -77,7 +81,7 @@ export function toCause(denial: Denial): string {
   if (binding === undefined) return toPlainCause(denial);
   const sentences = [toLimitCause(denial.class, binding)];
   const members = toMemberWords(denial.class, binding);
-  if (members !== '') sentences.push(`That is the limit${members}.`);
+  if (members !== '') sentences.push(`This is the limit${members}.`);
   if (denial.reason === 'PACE_EXCEEDED') sentences.push(PACE);
   if (denial.class !== 'TOO_LARGE' && denial.class !== 'FORBIDDEN')
     sentences.push(...explainNumbers({ ...binding, burst: burstOf(binding) }));
@@ -98,14 +102,16 @@ export function explainNumbers(short: ShortLimit): string[] {
   const { limit, unit, remaining, requested, burst, ahead = 0, debt = 0, reserved = 0 } = short;
   if (limit.endsWith(PAUSED)) return [];
   const isShort = remaining < requested;
+  const amount = (steps: number): string =>
+    unit === 'USD' ? toDollars(toBoundedInteger(steps)) : toWords(unit, steps);
   const sentences: readonly (readonly [applies: boolean, text: string])[] = [
     [limit.endsWith(SHRUNK), LOWERED],
-    [burst !== undefined, `Its burst allows at most ${toWords(unit, burst ?? 0)} at once.`],
-    [debt > 0, `Earlier calls used ${toWords(unit, debt)} more than was left, and that debt is paid first.`],
-    [isShort && reserved > 0, `Running calls have reserved ${toWords(unit, reserved)}, and may use less.`],
+    [burst !== undefined, `Its burst allows at most ${amount(burst ?? 0)} at once.`],
+    [debt > 0, `Earlier calls went ${amount(debt)} over the limit, which is deducted first.`],
+    [isShort && reserved > 0, `Running calls have reserved ${amount(reserved)}, and may use less.`],
     [
       isShort && remaining > 0 && ESTIMATED_UNITS.has(unit),
-      'The requested amount is a reservation: the real use may be less.',
+      'The requested amount is an estimate; actual usage may be lower.',
     ],
     [ahead > 0, `${toAheadWords(ahead)}.`],
   ];
@@ -119,8 +125,8 @@ function toOtherCause(denyClass: DenyClass, violation: Violation): string {
   const named = denyClass === 'THROTTLED' && STOP_WORDS.test(name) ? 'another limit' : name;
   if (limit.endsWith(PAUSED)) return `Under ${named}, ${PAUSE}.`;
   const subject = `${named} (${toRateWords(violation)})${toMemberWords(denyClass, violation)}`;
-  if (ahead === 0) return `Too little is also left of ${subject}.`;
-  return `${toAheadWords(ahead)} under ${subject}${remaining < requested ? ', where too little is left too' : ''}.`;
+  if (ahead === 0) return `The call would also exceed ${subject}.`;
+  return `${toAheadWords(ahead)} under ${subject}${remaining < requested ? ', which the call would also exceed' : ''}.`;
 }
 
 /**
@@ -199,23 +205,23 @@ function adviceOf(denial: Denial): string {
     case 'UNAVAILABLE':
       return `Please try again in ${toTenths(announcedWait(denial)?.ms ?? 1)}s.`;
     case 'DEFERRED':
-      return `It fits again in ${toLongWait(announcedWait(denial)?.seconds ?? 1)}: do not repeat it before that; do other work, or stop and report when it can go on.`;
+      return `It fits again in ${toLongWait(announcedWait(denial)?.seconds ?? 1)}: do not repeat the call before then. Continue with other work, or stop and report the delay.`;
     case 'EXHAUSTED':
       return denial.remedy === undefined
-        ? `Waiting does not bring it back: stop, report it, and ask ${ownerOf(denial)} to raise the limit.`
-        : 'Waiting does not bring it back.';
+        ? `Waiting does not help: stop, report the problem, and ask ${ownerOf(denial)} to raise the limit.`
+        : 'Waiting does not help.';
     case 'TOO_LARGE':
       return toReduceAdvice(countedViolations(denial)[0]);
     case 'FORBIDDEN':
       if (denial.reason === 'STOPPED' || denial.reason === 'INTERRUPTED')
-        return 'Do not repeat it while the stop lasts: report it.';
+        return 'Do not repeat it while the stop is active: report the stop.';
       return denial.remedy === undefined
-        ? `Do not repeat it: do without it, or ask ${ownerOf(denial)} to allow it.`
+        ? `Do not repeat it: continue without it, or ask ${ownerOf(denial)} to allow it.`
         : 'Do not repeat it.';
     case 'INVALID':
       return 'Correct the request before sending it again.';
     case 'UNAUTHENTICATED':
-      return 'Repeating it unchanged does not help: correct the identity, or ask a person to.';
+      return "Repeating it does not help: correct the caller's identity first.";
     case 'UPSTREAM_FAILED':
       return upstreamAdvice(denial.reason);
   }
@@ -223,26 +229,26 @@ function adviceOf(denial: Denial): string {
 
 function upstreamAdvice(reason: Reason): string {
   return executedOf(reason) === false
-    ? 'It may be repeated unchanged.'
-    : 'Repeat it only if running it twice does no harm.';
+    ? 'It is safe to repeat the call.'
+    : 'Repeat the call only if it is safe to run twice.';
 }
 
 function toReduceAdvice(binding: Violation | undefined): string {
-  if (binding === undefined) return 'Waiting does not help: send less.';
+  if (binding === undefined) return 'Waiting does not help: send a smaller request.';
   const { unit } = binding;
   const most = maxPerCallOf(binding);
   if (unit === 'ArgumentSum')
-    return `Waiting does not help: its argument may be at most ${toWords(unit, most)}.`;
+    return `Waiting does not help: the argument must be at most ${toWords(unit, most)}.`;
   const hint = REDUCE_HINTS[unit]?.(String(most)) ?? '';
-  return `Waiting does not help: shrink it to at most ${toWords(unit, most)} ${UNIT_LABELS[unit].words}${hint}.`;
+  return `Waiting does not help: reduce the call to at most ${toWords(unit, most)} ${UNIT_LABELS[unit].words}${hint}.`;
 }
 
 /** Hints for making a call smaller, by unit. Units that the caller cannot reduce have no entry. */
 const REDUCE_HINTS: Readonly<Partial<Record<Unit, (most: string) => string>>> = {
   InputTokens: () => ' by shortening the input',
-  OutputTokens: (most) => `, for example with max_tokens ${most} or less`,
+  OutputTokens: (most) => `, for example by setting max_tokens to ${most} or less`,
   TotalTokens: () => ' by shortening the input or lowering max_tokens',
-  USD: () => ' by shortening the input, lowering max_tokens or taking a cheaper model',
+  USD: () => ' by shortening the input, lowering max_tokens or using a cheaper model',
 };
 
 function ownerOf({ violations: [violation], policy = violation?.policy }: Denial): string {
@@ -256,6 +262,7 @@ function toLongWait(seconds: number): string {
   return `${seconds} s (${Math.ceil((seconds / size) * 10) / 10} ${name})`;
 }
 
-function toSentence(text: string): string {
+/** Ends the text with a period, unless it already ends like a sentence. */
+export function toSentence(text: string): string {
   return /[.!?]$/.test(text) ? text : `${text}.`;
 }

@@ -18,7 +18,7 @@ export function toToolResultText(denial: Denial): string {
   return (
     `[${label} wait_ms=${wait.ms} ${facts}]\n` +
     `The arguments are correct; do not change them. The tool was NOT run. ${toCause(denial)} ` +
-    `Do other work or finish without it; call it again unchanged after ${wait.seconds} seconds. ` +
-    'If this happens 3 times, stop and report it.'
+    `Continue with other work, or finish without this tool. If you still need it, call it again unchanged after ${wait.seconds} seconds. ` +
+    'If it is denied 3 times, stop and report the problem.'
   );
 }

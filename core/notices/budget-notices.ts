@@ -2,8 +2,9 @@
 // threshold that it has reached.
 
 import { toTimestamp } from '../common/timestamp.ts';
+import { withCommas } from '../common/with-commas.ts';
 import { policyLabel } from '../denial/denial.ts';
-import { describeAllowance, describeAmount, withCommas } from '../page/sentences.ts';
+import { describeAllowance, describeAmount } from '../page/amount-words.ts';
 import { type LimitRule, policyOf, ruleLabel } from '../policy/plan.ts';
 import { type KeyStatus, toKeyByPart } from '../view/limit-status.ts';
 import type { LimitsSource } from '../view/limit-view.ts';

@@ -4,7 +4,7 @@
 import { partsOfRule } from '../budgets/budget-name.ts';
 import { toGiveBackWords, type WriteOff } from '../budgets/write-off.ts';
 import { policyLabel } from '../denial/denial.ts';
-import { describeAmount } from '../page/sentences.ts';
+import { describeAmount } from '../page/amount-words.ts';
 import type { Notice, ToCommand } from './notice.ts';
 import { summarizeByNamespace } from './storm.ts';
 

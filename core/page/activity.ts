@@ -5,12 +5,14 @@ import { isDone } from '../budgets/budget-action.ts';
 import { partsOfRule } from '../budgets/budget-name.ts';
 import { namespaceOfBucket, valuesOf } from '../budgets/budget-search.ts';
 import type { HistoryRecord } from '../budgets/write-off.ts';
+import { toPartName } from '../call/part-name.ts';
 import { matchesGlob } from '../policy/value/glob.ts';
 import { isQuarantine, type StopAction } from '../stops/stop-action.ts';
+import { describeAmount } from './amount-words.ts';
 import { type NamedAgent, namespaceOfStop } from './causes.ts';
 import type { ActionRow } from './page-api.ts';
 import type { ActionHistory, PolicyEdit } from './page-source.ts';
-import { describeAmount, describeTarget, describeTime, fromAuthor } from './sentences.ts';
+import { describeTarget, describeTime, fromAuthor } from './sentences.ts';
 import { isTime, namespaceOfPolicy, sees, toTime, type ViewerContext } from './viewer-context.ts';
 
 /** An action in the Activity view. Its text is built lazily, only if the row is shown. */
@@ -120,7 +122,7 @@ function toPolicyEntry({ atMs, by, policy, change, revision }: PolicyEdit): Acti
 /** Formats a key, such as `coder`, `user ann` or `all agents`. */
 export function describeKey(values: Readonly<Record<string, string>>): string {
   const parts = Object.entries(values).map(([part, value]) =>
-    part === 'agent' ? value : `${part} ${value}`,
+    part === 'agent' ? value : `${toPartName(part, value)} ${value}`,
   );
   return parts.join(', ') || 'all agents';
 }

@@ -4,7 +4,7 @@
 import type { CustomValues } from '../call/call.ts';
 import type { Reason, Violation } from '../denial/denial.ts';
 
-/** A call that was denied or held. It has no prompt, argument or path. Timestamps are wall-clock times. */
+/** A call that was denied or held. It has no prompt or argument. Timestamps are wall-clock times. */
 export type LimitedDecision = {
   readonly id: string;
   readonly atMs: number;
@@ -29,6 +29,8 @@ export type LimitedDecision = {
   readonly violation?: Violation | undefined;
   /** A one-sentence explanation of the denial, or '' if there is none. */
   readonly detail: string;
+  /** See `deniedRouteOf`. */
+  readonly route?: string | undefined;
 };
 
 export type AgentActivity = {

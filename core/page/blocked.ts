@@ -3,6 +3,7 @@
 import type { Approval } from '../approvals/approval.ts';
 import { toVisible } from '../approvals/shown-call.ts';
 import { partsOfRule } from '../budgets/budget-name.ts';
+import { toPartName } from '../call/part-name.ts';
 import { needsClusterRights } from '../stops/stop-action.ts';
 import {
   type BlockCause,
@@ -12,6 +13,7 @@ import {
   namespaceOfStop,
   stopsAllCalls,
 } from './causes.ts';
+import { describeCause } from './denial-cause.ts';
 import type { Blocked } from './page-api.ts';
 import {
   describeTarget,
@@ -129,7 +131,7 @@ function toApprovalLine(
     since: toIso(fromMs),
     answerBy: toIso(untilMs),
     id: requests.length === 1 ? first.id : [context.toId(scope), fromMs, toMs].join('.'),
-    sentence: toApprovalSentence(first, limit && { ...limit.row, per }, context),
+    sentence: toApprovalSentence(first, limit && { ...limit.row, per: toPartNames(per, limit) }, context),
     limit: limit?.row ?? null,
     asks: budget === undefined ? null : { unit: budget.unit, amount },
     // The sidecar has already escaped the arguments, but a replica cannot rely on that.
@@ -145,6 +147,7 @@ function toDenied(
   const { violation, reason = 'BUDGET_EXHAUSTED' } = denial;
   const allowance = violation && {
     ...violation,
+    per: toPartNames(violation.per, limit),
     quota: limit?.row.quota ?? violation.quota,
     used: limit?.row.used,
   };
@@ -154,9 +157,17 @@ function toDenied(
     since: toIso(denial.atMs),
     until: toIso(untilMs),
     id: context.toId([reason, denial.policy, denial.limit].join('\n')),
-    sentence: toDeniedSentence({ ...denial, untilMs }, allowance, context),
+    sentence: toDeniedSentence(
+      { reason, cause: describeCause({ ...denial, reason }), untilMs },
+      allowance,
+      context,
+    ),
     limit: limit?.row ?? null,
     // A top-up applies to a single key. If there are several, the button appears in each agent's own view instead.
     mayAct: hasOneKey && limit?.row.mayAdd === true,
   };
+}
+
+function toPartNames(per: readonly string[], limit: CauseInState<'denied'>['limit']): string[] {
+  return per.map((part) => toPartName(part, limit?.row.key[part] ?? ''));
 }

@@ -28,7 +28,7 @@ export class Scene {
     const agents = state.agents.filter(({ namespace }) => reaches(context.shown, namespace));
     this.context = context;
     this.state = state;
-    this.limits = new ShownLimits(state.limits, context);
+    this.limits = new ShownLimits(state.limits, context, state.pod);
     // Saved denials may be stale, because the calls allowed after them are not saved.
     const current =
       state.savedNote === undefined ? agents : agents.map((each) => ({ ...each, decisions: [] }));

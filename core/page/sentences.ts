@@ -4,44 +4,26 @@
 import type { Approval } from '../approvals/approval.ts';
 import { toVisible } from '../approvals/shown-call.ts';
 import { UNKNOWN } from '../call/call.ts';
-import type { Unit } from '../call/unit.ts';
-import type { PeriodName } from '../common/calendar.ts';
-import { toWords } from '../denial/amount.ts';
-import { limitLabel, type Reason, type Violation } from '../denial/denial.ts';
-import { UNIT_LABELS } from '../denial/unit-label.ts';
+import type { Reason } from '../denial/denial.ts';
 import { type Stop, type StopTarget, TARGET_PARTS } from '../policy/stop-rule.ts';
-import type { LimitedDecision } from './agent-activity.ts';
+import { type Allowance, describeAllowance, describeAmount } from './amount-words.ts';
 import type { ZonedMoment } from './viewer-context.ts';
-
-/** The parts of a limit that sentences mention. */
-export type Allowance = Pick<Violation, 'unit' | 'quota' | 'windowSeconds'> & {
-  readonly period?: PeriodName | null;
-  readonly per: readonly string[];
-  /** The current usage, or undefined if it is unknown. */
-  readonly used?: number | undefined;
-};
 
 /** The context for building a sentence. `isMany` is true if it is about several agents. */
 export type SentenceContext = ZonedMoment & { readonly isMany?: boolean };
 
 const ON_PAGE = ' (page)';
 const MONTHS = 'Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec'.split(' ');
-const PERIOD_WORDS: Readonly<Partial<Record<PeriodName, string>>> = { Day: 'for today', Total: 'in total' };
-const WINDOWS = [
-  ['day', 86_400],
-  ['hour', 3_600],
-  ['minute', 60],
-  ['second', 1],
-] as const;
 
 /** How long a client waits for an approval. The OpenAI and Anthropic SDKs time out slightly later than this. */
 const PATIENCE_MS = 10 * 60_000;
 
-const FAILURES: Readonly<Partial<Record<Reason, string>>> = {
-  OWNER_MISSING: 'cannot be checked right now',
-  POLICIES_MISSING: 'has not been received yet',
-  STATE_NOT_SAVED: 'usage cannot be saved right now',
-};
+/** The reasons for which a call is denied although its limit may have room. They end without anybody's help. */
+const OUTAGES: ReadonlySet<Reason> = new Set<Reason>([
+  'OWNER_MISSING',
+  'POLICIES_MISSING',
+  'STATE_NOT_SAVED',
+]);
 
 /** Builds the `by` value that attributes a web UI action to this user. */
 export function toPageAuthor(name: string): string {
@@ -52,19 +34,6 @@ export function toPageAuthor(name: string): string {
 export function fromAuthor(by: string): { readonly who: string; readonly isPage: boolean } {
   const isPage = by.endsWith(ON_PAGE);
   return { who: isPage ? by.slice(0, -ON_PAGE.length) : by, isPage };
-}
-
-/**
- * Formats an amount, such as `$25.00` or `2M tokens`. Dollars are rounded to cents, unless they are less than a cent.
- */
-export function describeAmount(unit: Unit, steps: number): string {
-  if (unit === 'USD')
-    return `$${withCommas(toWords(unit, steps < 10_000 ? steps : Math.round(steps / 10_000) * 10_000))}`;
-  const amount = toWords(unit, steps);
-  if (unit === 'ArgumentSum') return withCommas(amount);
-  const short = /^\d+000000$/.test(amount) ? `${amount.slice(0, -6)}M` : withCommas(amount);
-  const words = unit === 'TotalTokens' ? 'tokens' : UNIT_LABELS[unit].words;
-  return `${short} ${amount === '1' ? words.slice(0, -1) : words}`;
 }
 
 /** Formats a time as `14:50` up to the next midnight, and otherwise as `14:50 on 3 Jan`. */
@@ -86,29 +55,27 @@ export function describeTarget(target: StopTarget): string {
   return named.map((part) => `${part} ${target[part]}`).join(', ') || 'everything';
 }
 
-/** The sentence for a denial that blocks an agent. `untilMs` is Infinity if waiting does not help. */
+/**
+ * The sentence for a denial that blocks an agent. `cause` comes from `describeCause`, and `untilMs` is Infinity if
+ * waiting does not help.
+ */
 export function toDeniedSentence(
-  denial: Pick<LimitedDecision, 'reason' | 'detail'> & { readonly untilMs: number },
+  denial: { readonly reason: Reason; readonly cause: string; readonly untilMs: number },
   limit: Allowance | undefined,
   context: SentenceContext,
 ): string {
-  const { reason, untilMs, detail } = denial;
-  const { it, its, verb } = wordsFor(context);
-  const failure = reason && FAILURES[reason];
-  if (failure)
-    return `${capital(its)} limit ${failure}, so ${its} calls are denied. Flyball retries automatically.`;
-  if (reason === 'APPROVAL_UNAVAILABLE')
-    return `${capital(its)} calls require approval, but approvals are currently unavailable. ${capital(its)} next call will request approval again.`;
+  const { reason, untilMs, cause } = denial;
+  if (OUTAGES.has(reason)) return `${cause} Flyball retries automatically.`;
+  if (reason === 'APPROVAL_UNAVAILABLE') return `${cause} The next call will request approval again.`;
   const at = Number.isFinite(untilMs) ? describeTime(untilMs, context) : undefined;
-  if (reason === 'LIMIT_IS_ZERO')
-    return `${capital(its)} limit is 0. ${it} ${verb} only if the policy changes.`;
+  if (reason === 'LIMIT_IS_ZERO') return `${cause} That lasts until the policy changes.`;
   if (limit === undefined)
-    return at === undefined ? detail : `${detail} The next call can be allowed at ${at}.`;
+    return at === undefined ? cause : `${cause} The next call can be allowed at ${at}.`;
   return toLimitSentence(reason, limit, at, context);
 }
 
 function toLimitSentence(
-  reason: Reason | undefined,
+  reason: Reason,
   limit: Allowance,
   at: string | undefined,
   context: SentenceContext,
@@ -167,18 +134,6 @@ export function toStoppedSentence(
   return `${fromAuthor(by).who} stopped ${them}${when}${at ? '' : ' with no end time'}${why}. ${it} ${verb} ${end}.`;
 }
 
-/** Why one call was denied or held. */
-export function toDecisionSentence(decision: LimitedDecision): string {
-  const { outcome, reason, violation, detail, waitMs, policy } = decision;
-  const limit = decision.limit && limitLabel(policy, decision.limit);
-  if (outcome === 'hold')
-    return `The call was held for ${(waitMs / 1_000).toFixed(1)} s${limit === '' ? '' : ` by the limit ${limit}`}.`;
-  if (violation === undefined || (reason && FAILURES[reason])) return detail || `Denied: ${reason}.`;
-  const named = `the limit ${limit} (${describeAllowance(violation)})`;
-  if (reason === 'REQUEST_EXCEEDS_LIMIT') return `The call is too large to ever fit within ${named}.`;
-  return `The call would have exceeded ${named}. ${detail}`.trim();
-}
-
 function toUsedUp(limit: Allowance, context: SentenceContext): string {
   const parts = limit.per.filter((part) => part !== 'tenant');
   const isOwn = parts.join() === 'agent';
@@ -202,15 +157,6 @@ function describeRest(
   return differs ? 'the remainder' : `the remaining ${describeAmount(unit, quota - used)}`;
 }
 
-/** Formats a limit, such as `$25.00 for today` or `2M tokens per hour`. */
-export function describeAllowance({ unit, quota, period, windowSeconds }: Allowance): string {
-  const amount = describeAmount(unit, quota);
-  if (period) return `${amount} ${PERIOD_WORDS[period] ?? `for this ${period.toLowerCase()}`}`;
-  if (windowSeconds === 0) return amount;
-  const [name, seconds] = WINDOWS.find(([, each]) => windowSeconds % each === 0) ?? ['second', 1];
-  return `${amount} per ${windowSeconds === seconds ? name : `${windowSeconds / seconds} ${name}s`}`;
-}
-
 function wordsFor({ isMany }: Pick<SentenceContext, 'isMany'>) {
   return isMany
     ? { it: 'They', its: 'their', them: 'them', verb: 'continue' }
@@ -219,9 +165,4 @@ function wordsFor({ isMany }: Pick<SentenceContext, 'isMany'>) {
 
 function capital(word: string): string {
   return word.charAt(0).toUpperCase() + word.slice(1);
-}
-
-/** Inserts thousands separators: `10000` -> `10,000`. */
-export function withCommas(decimal: string): string {
-  return decimal.replace(/^\d+/, (whole) => whole.replace(/\B(?=(\d{3})+$)/g, ','));
 }

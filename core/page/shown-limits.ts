@@ -1,6 +1,7 @@
 // The limits that a viewer sees, and which of them belong to a row or to a call.
 
 import { isCustomPart } from '../call/custom-parts.ts';
+import { toPartName } from '../call/part-name.ts';
 import { UNITS, type Unit } from '../call/unit.ts';
 import { PERIODS, periodAt } from '../common/calendar.ts';
 import { toAmountOf } from '../policy/value/amount.ts';
@@ -27,12 +28,13 @@ export class ShownLimits {
   readonly #byName = new Map<string, { readonly parts: string[]; readonly keys: Map<string, ShownLimit> }>();
   readonly #byValue = new Map<string, ShownLimit[]>();
 
-  constructor(views: readonly PageLimit[], context: ViewerContext) {
+  /** `pod` is the pod name of a standalone sidecar. */
+  constructor(views: readonly PageLimit[], context: ViewerContext, pod = '') {
     const endOf = createPeriodEnds(context.wallMs);
     this.all = views
       .map((view) => ({ view, namespace: namespaceOfPolicy(view.policy) ?? view.key.tenant }))
       .filter(({ namespace }) => sees(context, namespace))
-      .map((found) => ({ ...found, row: toRow(found.view, context) }))
+      .map((found) => ({ ...found, row: toRow(found.view, context, pod) }))
       .map((found) => ({ ...found, endMs: endOf(found.row, found.view) }))
       .sort((a, b) => shareOf(b.row) - shareOf(a.row));
     for (const limit of this.all) this.#index(limit);
@@ -92,7 +94,7 @@ export function countsAll({ match }: PageLimit): boolean {
   return Object.values(match).every((value) => value === undefined);
 }
 
-function toRow(view: PageLimit, { acts, toId }: ViewerContext): LimitRow {
+function toRow(view: PageLimit, { acts, toId }: ViewerContext, pod: string): LimitRow {
   const { policy, limit: name, key, windowSeconds } = view;
   const unit = UNITS.find((known) => known === view.unit) ?? 'Requests';
   const period = PERIODS.find((known) => known === view.period) ?? null;
@@ -106,7 +108,7 @@ function toRow(view: PageLimit, { acts, toId }: ViewerContext): LimitRow {
     policy,
     name,
     key,
-    per: view.per ?? Object.keys(key),
+    per: (view.per ?? Object.keys(key)).map((part) => toPartName(part, pod)),
     unit,
     period,
     windowSeconds,

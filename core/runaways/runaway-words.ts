@@ -17,9 +17,9 @@ export function toNote(
   tool: string | undefined,
 ): string {
   if (!isCertain)
-    return `${calls} calls have had a result much like an earlier one. If you expect that, go on; if not, do something else.`;
-  const which = tool === undefined ? '' : ` (\`${tool}\`: always the same)`;
-  return `The last ${calls} calls brought nothing new${which}. Do something else, or wait longer between looks.`;
+    return `${calls} calls returned results very similar to earlier ones. If that is expected, continue. Otherwise, try a different approach.`;
+  const which = tool === undefined ? '' : ` (\`${tool}\` keeps returning the same result)`;
+  return `The last ${calls} calls returned nothing new${which}. Try a different approach or, if you are polling, wait longer between checks.`;
 }
 
 /** Describes what was detected, in one sentence without a final period. */
@@ -28,14 +28,14 @@ export function toFinding(verdict: RunawayVerdict, agent: string): string {
     case 'nothing_new': {
       const dollars = (verdict.spentMicros / 1_000_000).toFixed(2);
       const cost = verdict.act === 'stop' && dollars !== '0.00' ? `, which cost $${dollars}` : '';
-      return `${agent} learned nothing new in ${verdict.calls} calls${cost}`;
+      return `${agent} made no progress in ${verdict.calls} calls${cost}`;
     }
     case 'hammering':
-      return `The model provider refused ${HAMMERING_CALLS} calls within ${HAMMERING_WINDOW_MS / 1_000} s`;
+      return `The model provider rejected ${HAMMERING_CALLS} calls within ${HAMMERING_WINDOW_MS / 1_000} s`;
     case 'ignored_wait':
       return `${agent} repeated a denied call ${verdict.calls === 1 ? '' : `${verdict.calls} times `}before its wait was over`;
     case 'explosion':
-      return `${verdict.isNested ? 'Subagents of ' : ''}${agent} began ${verdict.agents} agents in ${EXPLOSION_WINDOW_MS / 60_000} minutes`;
+      return `${verdict.isNested ? 'Subagents of ' : ''}${agent} started ${verdict.agents} agents in ${EXPLOSION_WINDOW_MS / 60_000} minutes`;
   }
 }
 
@@ -73,17 +73,19 @@ function toConsequence(verdict: RunawayVerdict, { wallMs, isEnforced, resume }: 
   const waits = (what: string): string =>
     isEnforced ? `Each ${what} waits a minute` : `With Throttle each ${what} would wait a minute`;
   if (verdict.rule === 'nothing_new')
-    return verdict.act === 'stop' ? `It was stopped; \`${resume}\` lets it go on` : waits('further one');
+    return verdict.act === 'stop' ? `It was stopped: to resume it, run \`${resume}\`` : waits('further call');
   const end = toTimestamp(wallMs + verdict.forMs);
   if (verdict.rule === 'ignored_wait') return `${toStep(verdict.act, isEnforced)} until ${end}`;
   if (verdict.rule === 'hammering')
-    return isEnforced ? `Flyball asks again at ${end}` : `With Throttle, Flyball would ask again at ${end}`;
+    return isEnforced
+      ? `Calls to it are paused, and Flyball asks again at ${end}`
+      : `With Throttle, calls to it would be paused until ${end}`;
   const [stopped, whose] = verdict.isNested
-    ? ['They were stopped; no', 'theirs and of new ones']
-    : ['No', 'new ones'];
+    ? ['They were stopped, and new agents', 'these agents and new ones']
+    : ['New agents', 'new agents'];
   return verdict.act === 'stop'
-    ? `${stopped} new ones until ${end}; \`${resume}\` lets them go on`
-    : `${waits(`call of ${whose}`)} until ${end}`;
+    ? `${stopped} are denied until ${end}: to resume, run \`${resume}\``
+    : `${waits(`call from ${whose}`)} until ${end}`;
 }
 
 function toStep(act: 'hold' | 'deny', isEnforced: boolean): string {

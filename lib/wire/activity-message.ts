@@ -85,6 +85,7 @@ const DECISION = z.object({
   limit: NAME,
   violation: z.optional(VIOLATION),
   detail: printable(2 * MAX_ID_LENGTH),
+  route: z.optional(printable(2 * MAX_ID_LENGTH)),
 });
 
 const AGENT = z.object({

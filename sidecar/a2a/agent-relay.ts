@@ -25,7 +25,7 @@ import { type A2aRequest, ENDPOINTS, toEndpoint } from './request.ts';
 import { type A2aUpdate, isActive, isTerminal, UpdateReader } from './response.ts';
 
 const NOT_STORED =
-  'The control plane cannot store who pays for this message, and the called agent must not spend without that.';
+  'The message was not forwarded, because the control plane could not record which agent pays for it.';
 
 export type RelayContext = {
   readonly governor: Governor;

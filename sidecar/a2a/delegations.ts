@@ -51,8 +51,9 @@ const REMEMBERED = 2_000;
  */
 const MAX_RETAINED = 500;
 
-const UNKNOWN_PAYERS = 'The call is made for another agent, and the control plane cannot say for which.';
-const TOO_DEEP = `At most ${MAX_DELEGATION_DEPTH} agents in a row may call each other.`;
+const UNKNOWN_PAYERS =
+  'The call is made on behalf of another agent, but the control plane could not identify that agent.';
+const TOO_DEEP = `At most ${MAX_DELEGATION_DEPTH} agents may call each other in a chain.`;
 
 export class Delegations {
   readonly #shared: TaskStorage | undefined;

@@ -68,6 +68,8 @@ export type SettledCall = {
   readonly status: number;
   /** Why the upstream failed, if it did. */
   readonly failure: Reason | undefined;
+  /** The upstream's host and what went wrong there, if it failed before its response began. */
+  readonly failedAt?: { readonly host: string; readonly detail: string } | undefined;
   /** Tokens charged; undefined for calls that were charged none. */
   readonly usage: Usage | undefined;
   /** The cost in millionths of a dollar; undefined if the model has no price. */

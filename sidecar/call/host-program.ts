@@ -6,8 +6,9 @@ import type { BudgetAction, BudgetDone } from '../../core/budgets/budget-action.
 import type { BudgetSearch } from '../../core/budgets/budget-search.ts';
 import type { Call } from '../../core/call/call.ts';
 import type { ModelChange } from '../../core/decide/cheaper-models.ts';
-import type { Denial, PolicyName, Reason } from '../../core/denial/denial.ts';
+import type { Denial, PolicyName } from '../../core/denial/denial.ts';
 import type { OpenJob } from '../../core/late/open-job.ts';
+import type { CauseFacts } from '../../core/page/denial-cause.ts';
 import type { Selectable } from '../../core/policy/plan.ts';
 import type { PolicyLoad } from '../../core/policy/policy-source.ts';
 import type { StopAction } from '../../core/stops/stop-action.ts';
@@ -46,7 +47,7 @@ export type Binding = { readonly policy: PolicyName; readonly limit?: string };
 
 /**
  * A call that a policy affected. It was held, denied, switched to another model, or given a budget note. This includes
- * calls that a Shadow policy would have affected.
+ * calls that a Shadow policy would have affected. A call whose provider failed is reported in the same way.
  */
 export type LimitedCall = {
   /** The id of the decision. */
@@ -55,8 +56,8 @@ export type LimitedCall = {
   readonly agent: string;
   readonly tool: string;
   readonly outcome: DecisionOutcome;
-  /** The denial reason; undefined if the call was allowed. */
-  readonly reason: Reason | undefined;
+  /** Why the call was denied or, if it has a `host`, why its upstream failed. Undefined if neither happened. */
+  readonly cause: CauseFacts | undefined;
   /** The limit or policy that decided. Undefined if no policy did. */
   readonly binding: Binding | undefined;
   /** The denial's retry delay, or 0 if it has none. */

@@ -33,7 +33,7 @@ export const MCP_UNRUN_CODES = [...RPC_UNRUN_CODES, HEADER_MISMATCH, -32_021, -3
 const JSON_TYPE = ['content-type', 'application/json'] as const;
 
 const IN_BATCH =
-  'This call was sent in a batch that failed as a whole, so the reason may be that of another call. Send them one at a time.';
+  'This call was sent in a batch that failed as a whole, so this reason may apply to another call. Send the calls one at a time.';
 
 export const HEADERS_DIFFER = malformed(
   'The Mcp-Method and Mcp-Name headers must match the method in the body and its tool, task, prompt or resource.',

@@ -70,7 +70,7 @@ const WORD = /(?<![a-z])mcp(?![a-z])/i;
 const USUAL_PATH = /^(?:\/api)?(?:\/v\d+)?\/mcp\/?$/;
 
 const RECONNECT_HINT =
-  'Until the server has answered in MCP, a call also counts as one of its path: connect again, or put "mcp" into the name of the upstream.';
+  'Until the server is recognized as an MCP server, rules on its URL path also apply: reconnect, or include "mcp" in the name of the upstream.';
 
 /** An empty body. It is used for a GET that opens or resumes a stream, and for a DELETE that ends a session. */
 const NO_MESSAGES: McpBody = { isBatch: false, messages: [] };

@@ -1,6 +1,6 @@
 // Why the cost of a paid route cannot be counted, and what to do instead. Denials and docs/reference/routes.md quote these.
 
-const BY_REQUESTS = 'limit this agent only in Requests';
+const BY_REQUESTS = 'use only Requests limits for this agent';
 
 /** A kind of route, and one sentence with the cause and the fix. */
 export type UnmeteredRoute = { readonly name: string; readonly path: RegExp; readonly why: string };
@@ -25,42 +25,42 @@ export const UNMETERED_ROUTES: readonly UnmeteredRoute[] = [
   {
     name: 'storage',
     path: /\/(?:cachedContents(?:\/[^/]+)?|vector_stores(?:\/[^/]+\/(?:files|file_batches))?)$/,
-    why: `Storage is billed by time, until it expires or is deleted: ${BY_REQUESTS}; calls that read from it are metered.`,
+    why: `Storage is billed by time until it is deleted: ${BY_REQUESTS}. Calls that read from it are metered.`,
   },
   {
     name: 'indexing',
     path: /:(?:importFile|uploadToFileSearchStore)$|\/libraries\/[^/]+\/documents$/,
-    why: `The file is embedded later, and no answer reports those tokens: ${BY_REQUESTS}.`,
+    why: `The file is embedded later, and no response reports those tokens: ${BY_REQUESTS}.`,
   },
   {
     name: 'search',
     path: /\/vector_stores\/[^/]+\/search$/,
-    why: 'The answer of a search reports no usage: use the file_search tool of a response, which is metered.',
+    why: 'A search response reports no usage: use the file_search tool of a response, which is metered.',
   },
   {
     name: 'sandbox',
     path: /\/(?:containers|environments(?:\/[^/]+\/files\/.+)?)$/,
-    why: `A sandbox is billed by the time that it runs, which no answer reports: ${BY_REQUESTS}.`,
+    why: `A sandbox is billed by running time, which no response reports: ${BY_REQUESTS}.`,
   },
   {
     name: 'client secret',
     path: /\/(?:client_secrets|realtime\/(?:transcription_)?sessions|auth_tokens|(?:chatkit|client)\/sessions)$/,
-    why: `It returns a key for calls that do not pass Flyball: make those calls through Flyball, or ${BY_REQUESTS}.`,
+    why: `This route returns a key for calls that bypass Flyball: make those calls through Flyball, or ${BY_REQUESTS}.`,
   },
   {
     name: 'voice call',
     path: /\/realtime\/calls(?:\/[^/]+\/accept)?$/,
-    why: `The audio of a WebRTC or SIP call, and its usage, do not pass Flyball: use the realtime WebSocket, or ${BY_REQUESTS}.`,
+    why: `The audio and usage of a WebRTC or SIP call bypass Flyball: use the realtime WebSocket, or ${BY_REQUESTS}.`,
   },
   {
     name: 'live session',
     path: /\/(?:realtime\/translations|live\/sessions(?:\/[^/]+\/\w+)?)$|\bBidiGenerate\w+$/,
-    why: `Flyball does not read the usage of this kind of session: use OpenAI's realtime WebSocket, or ${BY_REQUESTS}.`,
+    why: `Flyball cannot meter this kind of session: use OpenAI's realtime WebSocket, or ${BY_REQUESTS}.`,
   },
   {
     name: 'hosted agent',
     path: /\/(?:threads\/(?:[^/]+\/)?runs|sessions|automations|v1\/deployments|dreams|triggers|conversations|workflows|interns)(?:\/[^/]+){0,3}$/,
-    why: `The provider runs the agent's model calls itself, so Flyball can neither see nor stop them: run the agent yourself, or ${BY_REQUESTS}.`,
+    why: `The provider makes this agent's model calls, so Flyball cannot see or stop them: run the agent yourself, or ${BY_REQUESTS}.`,
   },
   {
     name: 'video edit',
@@ -80,12 +80,12 @@ export const UNMETERED_ROUTES: readonly UnmeteredRoute[] = [
   {
     name: 'native API',
     path: /^\/(?:completions?|embeddings?|infill)$/,
-    why: `Flyball does not read the answers of llama.cpp's own API: call /v1/completions or /v1/embeddings, or ${BY_REQUESTS}.`,
+    why: `Flyball cannot meter llama.cpp's native API: call /v1/completions or /v1/embeddings, or ${BY_REQUESTS}.`,
   },
   {
     name: 'no price',
     path: /\/(?:voices|decisions|ocr|moderations|classifications|rerank(?:ing)?|score|images|invoke|apply)$/,
-    why: `Flyball has no price for what this route sells, and does not read its answers: ${BY_REQUESTS}.`,
+    why: `Flyball has no price for this route, and cannot meter its responses: ${BY_REQUESTS}.`,
   },
 ];
 

@@ -20,7 +20,7 @@ const OTHER_PROVIDER =
 const RESERVES_MAXIMUM =
   'A batch reserves the most that it can cost until its results are read: split it, or set lower output caps in its requests.';
 
-const RELEASES = 'Reading the results of earlier batches releases what they did not use.';
+const RELEASES = 'Reading the results of earlier batches releases their unused reservations.';
 
 /** Creates the step for one batch with this input. */
 export function batchStep(governor: Governor, input: InputSummary): AdmissionStep {

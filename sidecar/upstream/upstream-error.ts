@@ -58,9 +58,23 @@ const BAD_CERTIFICATE = /^(?:\w*CERT\w*|INVALID_CA|INVALID_PURPOSE|PATH_LENGTH_E
 /** An error for a call that was never sent. Its message is shown to the caller. */
 export class UnsentError extends Error {}
 
-/** The denial for an upstream error. The reason is UPSTREAM_UNREACHABLE only if the request was certainly not sent. */
-export function upstreamFailed(error: unknown, wasSent: boolean): Denial {
-  return { class: 'UPSTREAM_FAILED', ...causeOf(error, wasSent), waitMs: 0, violations: [] };
+/**
+ * The denial for an upstream error. The reason is UPSTREAM_UNREACHABLE only if the request was certainly not sent. With
+ * `upstream`, the denial names its host, unless the sidecar never tried to connect.
+ */
+export function upstreamFailed(
+  error: unknown,
+  wasSent: boolean,
+  upstream?: { readonly origin: string },
+): Denial {
+  const host = error instanceof UnsentError ? undefined : upstream?.origin.replace(/^.*\/\//, '');
+  return {
+    class: 'UPSTREAM_FAILED',
+    ...causeOf(error, wasSent),
+    waitMs: 0,
+    violations: [],
+    ...(host && { host }),
+  };
 }
 
 function describeUnreachable(code: string, message: string): string {
@@ -84,7 +98,7 @@ function causeOf(error: unknown, wasSent: boolean): Cause {
   // undici has no error code for a proxy's response, only this message.
   if (/^Proxy .*\(407\)/.test(message)) return { reason: 'UPSTREAM_UNREACHABLE', detail: PROXY_LOGIN };
   if (code === 'RESPONSE_TIMEOUT' || code === 'UND_ERR_HEADERS_TIMEOUT' || code === 'UND_ERR_BODY_TIMEOUT')
-    return { reason: 'UPSTREAM_TIMEOUT', detail: 'The upstream did not answer in time.' };
+    return { reason: 'UPSTREAM_TIMEOUT', detail: 'The upstream did not respond in time.' };
   if (!wasSent) return { reason: 'UPSTREAM_UNREACHABLE', detail: describeUnreachable(code, message) };
   const broken = BROKEN[code.startsWith('HPE_') ? 'MALFORMED_RESPONSE' : code];
   return {

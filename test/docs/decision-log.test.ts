@@ -29,14 +29,31 @@ const MODEL_CHANGE: Required<ModelChange> = {
 const CAUSES: Required<WaitCauses> = { ahead: 2, debt: 3, reserved: 4 };
 const DECISION: Required<DecisionRecord> = {
   ...decisionOf(ID),
-  call: { ...CALL, keys: { 'label:team': 'research' }, isFromModel: true, isPriceGuessed: true },
-  denial: { ...DENIAL, policy: VIOLATION.policy, violations: [{ ...VIOLATION, ...CAUSES, maxPerCall: 7 }] },
+  call: {
+    ...CALL,
+    path: '/v1/files',
+    keys: { 'label:team': 'research' },
+    isFromModel: true,
+    isPriceGuessed: true,
+  },
+  denial: {
+    ...DENIAL,
+    reason: 'ROUTE_NOT_METERED',
+    host: 'api.openai.com',
+    policy: VIOLATION.policy,
+    violations: [{ ...VIOLATION, ...CAUSES, maxPerCall: 7 }],
+  },
   outputCap: 100,
   modelChange: MODEL_CHANGE,
   budgetNote: { outcome: 'told', policy: 'agents/code-review', limit: 'day', isSigned: true },
   priorities: { namespace: 'High', cluster: 'Normal' },
 };
-const SETTLEMENT: Required<SettlementRecord> = { ...settlementOf(ID), cut: true, isPriceGuessed: true };
+const SETTLEMENT: Required<SettlementRecord> = {
+  ...settlementOf(ID),
+  cut: true,
+  isPriceGuessed: true,
+  host: 'api.openai.com',
+};
 
 const format = new LogFormat();
 const LINES = [

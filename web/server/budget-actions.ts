@@ -5,8 +5,8 @@ import { type BudgetChange, type BudgetFailure, isDone } from '../../core/budget
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import type { BucketName } from '../../core/key/durable-usage.ts';
 import { describeKey } from '../../core/page/activity.ts';
+import { describeAmount } from '../../core/page/amount-words.ts';
 import type { ActionReply } from '../../core/page/page-api.ts';
-import { describeAmount } from '../../core/page/sentences.ts';
 import type { ShownLimit } from '../../core/page/shown-limits.ts';
 import { namespaceOfPolicy } from '../../core/page/viewer-context.ts';
 import { checkRight } from '../../lib/admin/rights.ts';

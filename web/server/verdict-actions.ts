@@ -4,10 +4,10 @@
 import type { Approval } from '../../core/approvals/approval.ts';
 import type { VerdictOutcome } from '../../core/approvals/approval-list.ts';
 import { toExtraAmount } from '../../core/approvals/budget-question.ts';
+import { describeAmount } from '../../core/page/amount-words.ts';
 import { requestsOf } from '../../core/page/blocked.ts';
 import { namespaceOfRequest } from '../../core/page/causes.ts';
 import type { ActionReply, VerdictRequest } from '../../core/page/page-api.ts';
-import { describeAmount } from '../../core/page/sentences.ts';
 import { reaches } from '../../core/page/viewer-context.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { checkRight } from '../../lib/admin/rights.ts';

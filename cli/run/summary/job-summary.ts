@@ -1,9 +1,9 @@
 // The summary of a run as Markdown, for the page of a GitHub Actions job.
 
 import { appendFileSync } from 'node:fs';
+import { toDollars } from '../../../core/call/dollars.ts';
 import { sumUsage, type UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
 import type { Terminal } from '../../command/command.ts';
-import { toDollars } from '../../terminal/dollars.ts';
 import { counted, type ReportBlock, toCount, toMarkdown } from '../../terminal/report.ts';
 import { toUsageTable } from '../../terminal/usage-table.ts';
 

@@ -7,7 +7,7 @@ import { findShortBudget } from '../../../core/budgets/short-budget.ts';
 import type { Call } from '../../../core/call/call.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import { MAX_DETAIL_LENGTH } from '../../../core/denial/fit-denial.ts';
-import { describeAmount } from '../../../core/page/sentences.ts';
+import { describeAmount } from '../../../core/page/amount-words.ts';
 import { toPrintable } from '../../../lib/runtime/printable.ts';
 import type { LimitedCall } from '../../../sidecar/call/host-program.ts';
 import type { Terminal } from '../../command/command.ts';

@@ -72,8 +72,8 @@ def sidecar_unreachable(cause: Exception) -> DeniedError:
     """Returns the denial used when the sidecar does not respond."""
     denial = DeniedError(
         "[UNAVAILABLE reason=SIDECAR_UNREACHABLE executed=false]\n"
-        "No Flyball sidecar answers at FLYBALL_URL. The tool was NOT run. The arguments are correct; do not change "
-        "them. Do other work, or stop and report it.",
+        "The Flyball sidecar at FLYBALL_URL is unreachable. The tool was NOT run. The arguments are correct; do not change "
+        "them. Continue with other work, or stop and report the problem.",
         reason="SIDECAR_UNREACHABLE",
         retryable=True,
     )

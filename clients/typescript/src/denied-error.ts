@@ -78,8 +78,8 @@ export function sidecarMissing(): DeniedError {
 export function sidecarUnreachable(cause: unknown): DeniedError {
   return unavailable(
     { reason: 'SIDECAR_UNREACHABLE', retryable: true },
-    'No Flyball sidecar answers at FLYBALL_URL. The tool was NOT run. The arguments are correct; do not change them. ' +
-      'Do other work, or stop and report it.',
+    'The Flyball sidecar at FLYBALL_URL is unreachable. The tool was NOT run. The arguments are correct; do not change them. ' +
+      'Continue with other work, or stop and report the problem.',
     { cause },
   );
 }

@@ -8,7 +8,7 @@ import type { LimitRule } from '../../policy/plan.ts';
 import type { SharedDenial } from './reserve-messages.ts';
 
 const UNLEASED_DETAIL =
-  'The hub has leased this cluster no more of a budget with scope AllClusters. Check that the control plane has --hub (hub.url in the chart), then its log, and flyball top at the hub.';
+  'This cluster has no lease left of a budget with scope AllClusters. Check that the control plane has --hub (hub.url in the chart), then check its log, and run flyball top at the hub.';
 
 /** Reduces a denial to what the sidecar needs. `rules` are the owner's active rules. */
 export function toSharedDenial(denial: Denial, rules: readonly LimitRule[]): SharedDenial {

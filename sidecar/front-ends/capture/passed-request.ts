@@ -67,7 +67,7 @@ export function passToSidecar(
  */
 function pass(
   messages: Messages,
-  { dispatcher, timeouts }: Upstream,
+  { dispatcher, timeouts, origin }: Upstream,
   passage: PassThrough,
   port: PassingPort,
 ): void {
@@ -105,7 +105,9 @@ function pass(
     },
     onEnd: (data, trailers) => response.end(data, trailers),
     onError: (error) =>
-      response.hasBegun ? response.destroy() : port.deny(messages, upstreamFailed(error, wasSent)),
+      response.hasBegun
+        ? response.destroy()
+        : port.deny(messages, upstreamFailed(error, wasSent, { origin })),
     onSwitched: ({ fields, stream }) => {
       const near = switchProtocols?.(fields);
       if (near === undefined) stream.destroy();

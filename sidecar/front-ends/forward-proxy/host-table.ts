@@ -25,7 +25,7 @@ const LOOKUP = createGuardedLookup();
 const PROVIDER_HOST = denial(
   'FORBIDDEN',
   'ROUTE_NOT_METERED',
-  'This host serves models, and the forward proxy cannot count its tokens: call the base URL that Flyball sets (give --upstream NAME=API+URL if it has set none), or add the host to NO_PROXY.',
+  'This host serves models, but the forward proxy cannot count tokens: use the base URL that Flyball sets (add one with --upstream NAME=API+URL if needed), or add the host to NO_PROXY.',
 );
 
 /** An origin (scheme, host and port) that is requested through the forward proxy. */

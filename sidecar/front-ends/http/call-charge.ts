@@ -4,13 +4,16 @@ import { isPlausible } from '../../../core/call/plausible-usage.ts';
 import type { Usage } from '../../../core/call/usage.ts';
 import type { CallEnding } from '../../../core/decide/settlement.ts';
 import type { Reason } from '../../../core/denial/denial.ts';
-import type { CallOutcome } from '../../call/call-observer.ts';
+import type { CallOutcome, SettledCall } from '../../call/call-observer.ts';
 import type { CutOff, EstimateError, MeteredModelCall, MeteredUsage } from '../../protocol/meter/meter.ts';
 import type { UsageReader } from '../../protocol/protocol.ts';
 import type { ServedByHeaders } from '../../protocol/served-usage.ts';
 
 /** Why the upstream failed, and the HTTP status that was sent to the caller. */
-export type UpstreamFailure = { readonly reason: Reason; readonly status: number };
+export type UpstreamFailure = { readonly reason: Reason; readonly status: number } & Pick<
+  SettledCall,
+  'failedAt'
+>;
 
 /** What is known about a call when it ends. */
 export type EndedCall = {

@@ -118,6 +118,7 @@ export class ForwardedCall {
       outcome,
       status: failure?.status ?? status,
       failure: failure?.reason,
+      failedAt: failure?.failedAt,
       usage: charge.metered?.usage,
       spendMicros: charge.metered?.spendMicros,
       isPriceGuessed: charge.metered?.isPriceGuessed,

@@ -400,10 +400,12 @@ export class Forwarding implements ResponseHandler {
 
   /** Responds with an error if the upstream failed before its response started. */
   #fail(error: unknown): void {
-    const { decisionId, toDenialResponse } = this.#forwarded;
-    const denial: Denial = this.#forwarded.relay?.denial ?? upstreamFailed(error, this.#wasSent);
+    const { decisionId, toDenialResponse, relay, upstream } = this.#forwarded;
+    const denial: Denial = relay?.denial ?? upstreamFailed(error, this.#wasSent, upstream);
     const denialResponse = toDenialResponse({ denial, decisionId });
-    this.#settle('upstream-failed', { reason: denial.reason, status: denialResponse.status });
+    const { reason, host, detail } = denial;
+    const failedAt = host === undefined ? undefined : { host, detail };
+    this.#settle('upstream-failed', { reason, status: denialResponse.status, failedAt });
     sendResponse(this.#response, denialResponse);
   }
 

@@ -38,7 +38,7 @@ const REQUEST_COST = createRequestCost();
 const REPORT_COST = createReportCost();
 
 const UNREAD_TOOLS = {
-  why: 'A policy has rules on tools, and Flyball cannot read the tool calls in the answers of this route: use generateContent, or leave out `tools`.',
+  why: 'Tool rules apply, but Flyball cannot read tool calls in the responses of this route: use generateContent, or omit `tools`.',
 };
 
 /** A call for the requested model, with its meters. */

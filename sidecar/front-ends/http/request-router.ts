@@ -2,7 +2,7 @@
 // endpoints. Each request to an upstream becomes an `Exchange` (exchange.ts).
 
 import type { Socket } from 'node:net';
-import { type Call, UNKNOWN } from '../../../core/call/call.ts';
+import { type Call, MAX_PATH_LENGTH, UNKNOWN } from '../../../core/call/call.ts';
 import { rememberLast } from '../../../core/common/remember-last.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import { clientOfCall } from '../../../lib/agent-env/clients.ts';
@@ -199,7 +199,7 @@ export class RequestRouter implements RequestHandler {
    */
   #claimEarly(messages: Messages, { agent }: UpstreamTarget): void {
     const claim = BodyClaim.of(this.#context, messages, {
-      identify: () => this.#identify(agent),
+      identify: () => this.#identify(messages.request, agent),
       maxWaitMs: () => holdBoundMs(ASSUMED_TIMEOUT_MS),
       deny: (reason) => this.#deny(messages, reason, agent),
     });
@@ -286,7 +286,7 @@ export class RequestRouter implements RequestHandler {
    */
   #toDenialResponse(reason: Denial, request: RequestHead | undefined, agent?: string): HttpResponse {
     const { clock } = this.#context;
-    const { decisionId } = deny(this.#context, { call: this.#identify(agent), denial: reason });
+    const { decisionId } = deny(this.#context, { call: this.#identify(request, agent), denial: reason });
     const toDenialResponse = denialFormatOf(
       this.#options.upstreams,
       request?.method ?? '',
@@ -296,14 +296,22 @@ export class RequestRouter implements RequestHandler {
     return toDenialResponse(reason, { decisionId, wallClockMs: clock.wallMs(), attempt: 1, form });
   }
 
-  #identify(agent: string | undefined): Call {
-    return new RequestCaller(this.#context, { fields: [] }, { agent }).identify(NO_TARGET, {
-      facts: NO_FACTS,
-    });
+  #identify(request: RequestHead | undefined, agent: string | undefined): Call {
+    const { method = '', target = '' } = request ?? {};
+    const path = target.slice(0, MAX_PATH_LENGTH).replace(CALLER_OR_QUERY, '');
+    return new RequestCaller(this.#context, { fields: [] }, { agent }).identify(
+      { ...NO_UPSTREAM, method, path },
+      {
+        facts: NO_FACTS,
+      },
+    );
   }
 }
 
-const NO_TARGET = { upstream: UNKNOWN, service: OTHER_SERVICE, method: '', path: '' };
+const NO_UPSTREAM = { upstream: UNKNOWN, service: OTHER_SERVICE };
+
+/** The parts of a request target that are not its route: the run and the agent in a base URL, and the query. */
+const CALLER_OR_QUERY = /^(?:\/run\/[^/?]+)?(?:\/@[^/?]+)?|[?#].*/gs;
 
 /**
  * Whether the request switches protocols. Some clients always offer an h2c upgrade, which may be ignored (RFC 9110,

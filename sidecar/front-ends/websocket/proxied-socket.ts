@@ -24,7 +24,7 @@ const MIN_EVENT_BYTES = 128 * 2 ** 20;
 
 const BROKE_OFF =
   'The connection to the upstream was lost: open a new socket. A call that was in progress may have been executed.';
-const TIMED_OUT = 'The upstream did not answer in time: open a new socket. The call may have been executed.';
+const TIMED_OUT = 'The upstream did not respond in time: open a new socket. The call may have been executed.';
 const ABORTED = 'The socket was closed because a running call had to be aborted: open a new one.';
 const NO_MEMORY = 'The sidecar has no memory for this message: open a new socket later, or send less.';
 

@@ -96,7 +96,7 @@ export class Sockets implements SocketFrontEnd {
       else if (kind === 'responses')
         denyHandshake(handshake, this.#decline(handshake.request.upstream, result));
       else if (result.kind === 'failed')
-        denyHandshake(handshake, upstreamFailed(result.error, result.wasSent));
+        denyHandshake(handshake, upstreamFailed(result.error, result.wasSent, handshake.request.upstream));
       else passErrorResponse(handshake, result);
     });
     messages.response.on('close', () => {
@@ -131,11 +131,11 @@ export class Sockets implements SocketFrontEnd {
    * then gets the real error over HTTP.
    */
   #decline(upstream: Upstream, result: Exclude<HandshakeResult, { kind: 'switched' }>): Denial {
-    const failure = result.kind === 'failed' ? upstreamFailed(result.error, result.wasSent) : undefined;
+    const failure =
+      result.kind === 'failed' ? upstreamFailed(result.error, result.wasSent, upstream) : undefined;
     const status = result.kind === 'refused' ? result.head.status : 0;
-    const declined = useHttp(
-      failure?.detail ?? `The upstream rejected the WebSocket handshake with status ${status}.`,
-    );
+    const cause = failure?.detail ?? `The upstream rejected the WebSocket handshake with status ${status}.`;
+    const declined = { ...useHttp(cause), host: failure?.host };
     if (NO_SUCH_SOCKET.has(status) || failure?.reason === 'UPSTREAM_TIMEOUT')
       this.#declined.set(upstream, { untilMs: this.#context.clock.nowMs() + DECLINED_MS, denial: declined });
     return declined;

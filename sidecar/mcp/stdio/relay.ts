@@ -115,7 +115,7 @@ export class Relay {
     if (this.#open.size >= MAX_OPEN)
       return this.#fail(
         requestLine,
-        `${MAX_OPEN} calls are open. The call was not executed. Repeat it when some have ended.`,
+        `${MAX_OPEN} calls are already in progress. The call was not executed. Repeat it after some of them finish.`,
       );
     const deciding = this.#decide(line, requestLine).finally(() => this.#deciding.delete(deciding));
     this.#deciding.add(deciding);

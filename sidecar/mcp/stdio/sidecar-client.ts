@@ -43,7 +43,7 @@ export class SidecarClient {
     } catch {
       // This error is handled below, in the same way as a response that does not come from a sidecar.
     }
-    const problem = `The flyball sidecar at ${this.#url.origin} is unavailable. The call was not executed. Stop and report it.`;
+    const problem = `The flyball sidecar at ${this.#url.origin} is unavailable. The call was not executed. Stop and report the problem.`;
     return { kind: 'failed', problem };
   }
 

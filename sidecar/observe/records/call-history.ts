@@ -5,6 +5,7 @@ import { totalInputTokens } from '../../../core/call/counted-tokens.ts';
 import { toRecordedValues } from '../../../core/call/custom-parts.ts';
 import { rememberLast } from '../../../core/common/remember-last.ts';
 import { policyLabel } from '../../../core/denial/denial.ts';
+import { deniedRouteOf } from '../../../core/denial/route.ts';
 import { toCacheAmounts } from '../../../core/history/cache-usage.ts';
 import { toColumns } from '../../../core/history/custom-columns.ts';
 import { CACHE_AMOUNTS, NO_AMOUNTS } from '../../../core/history/hour-sum.ts';
@@ -130,5 +131,6 @@ function toLimited(decided: DecidedCall, atMs: number, binding: Binding | undefi
     limit: binding?.limit ?? '',
     violation: denial?.violations[0],
     detail: denial?.detail ?? '',
+    route: denial && deniedRouteOf(call, denial.reason),
   };
 }

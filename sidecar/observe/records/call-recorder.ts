@@ -8,8 +8,16 @@ import type { Chain } from '../../../core/chain/chain.ts';
 import { rememberLast } from '../../../core/common/remember-last.ts';
 import type { ModelChange } from '../../../core/decide/cheaper-models.ts';
 import { toViolation } from '../../../core/decide/deny.ts';
-import { type Denial, policyLabel, type Reason, type Violation } from '../../../core/denial/denial.ts';
+import {
+  type Denial,
+  isUpstreamFailure,
+  policyLabel,
+  type Reason,
+  type Violation,
+} from '../../../core/denial/denial.ts';
+import { deniedRouteOf } from '../../../core/denial/route.ts';
 import { modelName } from '../../../core/estimate/model-family.ts';
+import type { CauseFacts } from '../../../core/page/denial-cause.ts';
 import { policyOf } from '../../../core/policy/plan.ts';
 import type { Priorities } from '../../../core/policy/priority.ts';
 import type { LimitStatus, Warning } from '../../../core/view/limit-status.ts';
@@ -46,7 +54,7 @@ export type RecorderContext = {
   warnings(chain: Chain): readonly Warning[];
   /** Called for each such warning, with the call that caused it. Must not throw, and must not read the records. */
   warned(warning: Warning, call: Call): void;
-  /** Called for each limited call. Must not throw. */
+  /** Called for each limited call, and for each model call whose upstream failed. Must not throw. */
   limited(call: LimitedCall): void;
   /** Called for each allowed, denied or abandoned call. Must not throw. */
   decided?: ((result: ConcludedCall) => void) | undefined;
@@ -142,13 +150,10 @@ function recordDecision(
   const binding = bindingOf(denial, waited, tightest);
   countDecision(records.metrics, decided, { denial, outcome, binding });
   records.totals.decided(call, decided.denial?.class, waited.heldMs);
-  records.history.decided(decided, wallMs, binding);
+  if (!(denial && isUpstreamFailure(denial))) records.history.decided(decided, wallMs, binding);
   records.decided?.(decided);
   if (decided.denial === undefined) records.allowed?.(call);
-  if (denial !== undefined) {
-    const { id, shadow } = decided;
-    records.totals.denied(call, { reason: denial.reason, id }, shadow !== undefined);
-  }
+  if (denial !== undefined) countDenial(records.totals, decided, denial);
   records.decisionLogger.decide({
     id: decided.id,
     wallMs,
@@ -165,7 +170,7 @@ function recordDecision(
   });
   const { id, modelChange, budgetNote } = decided;
   if (outcome === 'allow' && modelChange === undefined && budgetNote === undefined) return;
-  const { waitMs = 0, reason } = decided.denial ?? {};
+  const { waitMs = 0 } = decided.denial ?? {};
   const { agent, tool } = call;
   records.limited({
     id,
@@ -173,13 +178,41 @@ function recordDecision(
     agent,
     tool,
     outcome,
-    reason,
+    cause: decided.denial && toCauseFacts(call, decided.denial),
     binding,
     waitMs,
     heldMs: waited.heldMs,
     modelChange,
     budgetNote,
     shortBudget: decided.denial && findShortBudget(decided.denial, call),
+  });
+}
+
+function countDenial(totals: UsageTotals, { id, call, shadow }: DecidedCall, denial: Denial): void {
+  if (isUpstreamFailure(denial)) totals.failed(call);
+  else totals.denied(call, { reason: denial.reason, id }, shadow !== undefined);
+}
+
+function toCauseFacts(call: Call, { reason, violations: [violation], detail, host }: Denial): CauseFacts {
+  return { reason, violation, detail, host, subject: call.model, route: deniedRouteOf(call, reason) };
+}
+
+/** Reports a model call whose upstream failed. Other calls may go to any host, so their failures are only logged. */
+function reportFailure(records: RecorderContext, settled: SettledCall, wallMs: number): void {
+  const { id, call, failure: reason, failedAt } = settled;
+  if (reason === undefined || failedAt === undefined || call.kind !== 'LLM') return;
+  const { agent, tool } = call;
+  const cause = { reason, ...failedAt };
+  records.limited({
+    id,
+    wallMs,
+    agent,
+    tool,
+    outcome: 'allow',
+    cause,
+    binding: undefined,
+    waitMs: 0,
+    heldMs: 0,
   });
 }
 
@@ -300,6 +333,7 @@ function recordSettlement(
   for (const { requested: model = call.model, usage, spendMicros } of settled.byModel ?? [])
     recordUsage(records, counters, { ...settled, call: { ...call, model }, usage, spendMicros }, wallMs);
   if (!settled.isDeferred) logSettlement(decisionLogger, settled, wallMs);
+  reportFailure(records, settled, wallMs);
 }
 
 function logSettlement(decisionLogger: DecisionLogger, settled: SettledCall, wallMs: number): void {
@@ -310,6 +344,7 @@ function logSettlement(decisionLogger: DecisionLogger, settled: SettledCall, wal
       outcome: SETTLE_OUTCOME_OF[settled.outcome],
       status: settled.status,
       reason: settled.failure,
+      host: settled.failedAt?.host,
       usage: settled.usage ?? NO_USAGE,
       costMicros: settled.spendMicros ?? 0,
       estimated: settled.estimated,

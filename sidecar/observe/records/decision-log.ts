@@ -1,6 +1,7 @@
 // The decision log: one line when a call is decided and one when it is settled. The latest decisions stay in memory for
 // `explain`. A decision's id determines its row, so no index is needed. Lines are written in batches.
 
+import { isUpstreamFailure } from '../../../core/denial/denial.ts';
 import { toSequence } from '../../call/decision-id.ts';
 import { LogFormat } from './log-format.ts';
 import {
@@ -59,7 +60,8 @@ export function createDecisionLogger(options: DecisionLoggerOptions): DecisionLo
   let lastDenialId: string | undefined;
   return {
     decide(decision) {
-      if (decision.outcome === 'deny') lastDenialId = decision.id;
+      const { outcome, denial } = decision;
+      if (outcome === 'deny' && !(denial && isUpstreamFailure(denial))) lastDenialId = decision.id;
       const line = format.decision(decision);
       ring.put(line, toSequence(decision.id), decisions);
       batch?.append(line);
@@ -214,6 +216,8 @@ class SettlementTable {
   readonly #rows: Float64Array;
   readonly #capacity: number;
   readonly #endings: SettlementKind[] = [];
+  /** The hosts that failed, by the position of their row. */
+  readonly #hosts = new Map<number, string>();
 
   constructor(capacity: number) {
     this.#rows = new Float64Array(capacity * COLUMNS);
@@ -235,6 +239,8 @@ class SettlementTable {
     rows[at + COST_MICROS] = settlement.costMicros;
     rows[at + DURATION_MS] = settlement.durationMs;
     rows[at + ENDING] = this.#indexOf(settlement);
+    if (settlement.host !== undefined) this.#hosts.set(at, settlement.host);
+    else if (this.#hosts.size > 0) this.#hosts.delete(at);
   }
 
   /** The fields that the settlement's line shows. Undefined if it was never stored or has been evicted. */
@@ -244,6 +250,7 @@ class SettlementTable {
     if (ending === undefined || cell(SEQUENCE) !== sequence + 1) return undefined;
     return {
       ...ending,
+      host: this.#hosts.get((sequence % this.#capacity) * COLUMNS),
       wallMs: cell(WALL_MS),
       status: cell(STATUS),
       usage: {

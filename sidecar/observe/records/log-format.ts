@@ -5,6 +5,7 @@ import type { CallKeys, CustomValues } from '../../../core/call/call.ts';
 import { toRecordedValues } from '../../../core/call/custom-parts.ts';
 import { rememberLast } from '../../../core/common/remember-last.ts';
 import { policyLabel, type Violation } from '../../../core/denial/denial.ts';
+import { deniedRouteOf } from '../../../core/denial/route.ts';
 import { burstOf, waitCausesOf } from '../../../core/denial/violation.ts';
 import { toPrintable } from '../../../lib/runtime/printable.ts';
 import type { DecisionRecord, SettlementRecord } from './log-line.ts';
@@ -55,6 +56,8 @@ export class LogFormat {
   readonly #namespace = new TextField('namespace', MAX_NAME);
   readonly #forbidder = new TextField('policy', 2 * MAX_NAME);
   readonly #detail = new TextField('detail', 2 * MAX_NAME);
+  readonly #route = new TextField('route', 2 * MAX_NAME);
+  readonly #host = new TextField('host', 2 * MAX_NAME);
   readonly #policy = new TextField('policy', MAX_NAME);
   readonly #limit = new TextField('limit', MAX_NAME);
   // Cache these groups of fields, because they are usually the same as in the previous line and each concatenation
@@ -111,7 +114,7 @@ export class LogFormat {
     );
   }
 
-  #denial({ denial, waited: { heldFor } }: DecisionRecord): string {
+  #denial({ call, denial, waited: { heldFor } }: DecisionRecord): string {
     if (denial === undefined && heldFor !== undefined)
       return `,"class":"","reason":""${this.#forbidder.of(policyLabel(heldFor.policy))}${this.#detail.of(heldFor.detail)}`;
     if (denial === undefined) return ',"class":"","reason":"","policy":""';
@@ -119,7 +122,9 @@ export class LogFormat {
       denial.policy === undefined
         ? this.#forbidder.of('')
         : this.#forbidder.of(policyLabel(denial.policy)) + this.#detail.of(denial.detail);
-    return `,"class":"${denial.class}","reason":"${denial.reason}"${forbidder}`;
+    const route = deniedRouteOf(call, denial.reason);
+    const place = (route ? this.#route.of(route) : '') + (denial.host ? this.#host.of(denial.host) : '');
+    return `,"class":"${denial.class}","reason":"${denial.reason}"${forbidder}${place}`;
   }
 
   #limits(violations: readonly Violation[] | undefined, tightest: Violation | undefined): string {
@@ -149,6 +154,7 @@ export class LogFormat {
       `{"event":"settle","id":"${settlement.id}","ts":${number(settlement.wallMs)}` +
       `,"outcome":"${settlement.outcome}","status":${number(settlement.status)}` +
       `,"reason":"${settlement.reason ?? ''}"` +
+      (settlement.host === undefined ? '' : this.#host.of(settlement.host)) +
       `,"inputTokens":${number(usage.inputTokens)},"cacheReadTokens":${number(usage.cacheReadTokens)}` +
       `,"cacheWriteTokens":${number(usage.cacheWriteTokens)},"outputTokens":${number(usage.outputTokens)}` +
       `,"costMicros":${number(settlement.costMicros)}` +

@@ -1,5 +1,5 @@
 // The types of decision log lines, and their parser. Every field of a line is listed here; none holds a prompt, a tool
-// argument, a key or a path. `log-format.ts` writes the lines.
+// argument, a key or a full path. `log-format.ts` writes the lines.
 
 import type { BudgetNote } from '../../../core/budget-notes/budget-note.ts';
 import type { Call, CallKind, CustomValues } from '../../../core/call/call.ts';
@@ -9,7 +9,14 @@ import type { PeriodName } from '../../../core/common/calendar.ts';
 import { parseJsonText } from '../../../core/common/json-text.ts';
 import { isMap } from '../../../core/common/plain-value.ts';
 import type { ModelChange } from '../../../core/decide/cheaper-models.ts';
-import type { Denial, DenyClass, Reason, Violation, WaitCauses } from '../../../core/denial/denial.ts';
+import {
+  type Denial,
+  type DenyClass,
+  isUpstreamFailure,
+  type Reason,
+  type Violation,
+  type WaitCauses,
+} from '../../../core/denial/denial.ts';
 import { isPriority, type Priorities } from '../../../core/policy/priority.ts';
 import { toPrintable } from '../../../lib/runtime/printable.ts';
 import { isDecisionId } from '../../call/decision-id.ts';
@@ -48,6 +55,8 @@ export type SettlementRecord = {
   readonly status: number;
   /** Why the upstream failed. Undefined if it did not. */
   readonly reason: Reason | undefined;
+  /** The upstream's host, if it failed before its response began. */
+  readonly host?: string | undefined;
   /** What was charged; zeros for calls without tokens. */
   readonly usage: Usage;
   readonly costMicros: number;
@@ -100,6 +109,10 @@ export type DecisionLine = {
   readonly policy: string;
   /** What `policy` forbids, and by which rule. Absent if `policy` is '', and in lines written by earlier versions. */
   readonly detail?: string;
+  /** Present if the call was denied because of its route. See `deniedRouteOf`. */
+  readonly route?: string;
+  /** Present if the line records a failed connection to this host, rather than a denial. */
+  readonly host?: string;
   readonly tenant: string;
   readonly agent: string;
   readonly user: string;
@@ -146,6 +159,8 @@ export type SettleLine = {
   readonly outcome: SettleOutcome;
   readonly status: number;
   readonly reason: Reason | '';
+  /** Present if this host failed before its response began. */
+  readonly host?: string;
   readonly inputTokens: number;
   readonly cacheReadTokens: number;
   readonly cacheWriteTokens: number;
@@ -160,6 +175,11 @@ export type SettleLine = {
 };
 
 export type LogLine = DecisionLine | SettleLine;
+
+/** Whether Flyball denied the call. A request that is not governed also gets the outcome `deny` if its upstream fails. */
+export function isDenialLine(line: DecisionLine): boolean {
+  return line.outcome === 'deny' && !isUpstreamFailure(line);
+}
 
 /** Maximum string length that the parser keeps. Flyball never writes longer strings. */
 const MAX_TEXT = 256;
@@ -190,6 +210,8 @@ const DECISION_FIELDS: Readonly<
       | 'keys'
       | 'fromModel'
       | 'detail'
+      | 'route'
+      | 'host'
       | 'priorities'
       | 'modelChange'
       | 'budgetNote'
@@ -238,7 +260,7 @@ const CHANGE_FIELDS: Readonly<Record<Exclude<keyof ModelChange, 'spentPercent'>,
   isShadow: 'boolean',
 };
 
-const SETTLE_FIELDS: Readonly<Record<Exclude<keyof SettleLine, 'priceGuessed'>, FieldType>> = {
+const SETTLE_FIELDS: Readonly<Record<Exclude<keyof SettleLine, 'priceGuessed' | 'host'>, FieldType>> = {
   event: 'string',
   id: 'string',
   ts: 'number',
@@ -273,7 +295,13 @@ export function toLogLine(raw: unknown): LogLine | undefined {
     raw.event === 'settle'
       ? (pick({ cut: false, ...raw }, SETTLE_FIELDS) as SettleLine | undefined)
       : toDecisionLine(raw);
-  return line !== undefined && raw.priceGuessed === true ? { ...line, priceGuessed: true } : line;
+  return (
+    line && {
+      ...line,
+      ...pick(raw, { host: 'string' }),
+      ...(raw.priceGuessed === true && { priceGuessed: true }),
+    }
+  );
 }
 
 function toDecisionLine(raw: Readonly<Record<string, unknown>>): DecisionLine | undefined {
@@ -287,6 +315,7 @@ function toDecisionLine(raw: Readonly<Record<string, unknown>>): DecisionLine | 
     ...decision,
     ...(raw.fromModel === true && { fromModel: true }),
     ...(typeof raw.detail === 'string' && { detail: toPrintable(raw.detail, MAX_TEXT) }),
+    ...pick(raw, { route: 'string' }),
     ...readKeys(raw.keys),
     ...readPriorities(raw.priorities),
     ...readModelChange(raw.modelChange),

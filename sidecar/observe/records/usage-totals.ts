@@ -26,6 +26,8 @@ export type UsageRow = CacheAmounts & {
   readonly refused: number;
   /** Denials by class; only classes that occurred. */
   readonly refusals: Readonly<Partial<Record<DenyClass, number>>>;
+  /** How many of `refused` were not denied, but failed at their upstream. Omitted if 0. */
+  readonly upstreamFailures?: number | undefined;
   /** Allowed calls that a Shadow policy would have denied. */
   readonly wouldRefuse: number;
   /** The last call that was denied, or would have been. */
@@ -61,7 +63,10 @@ export type UsageSum = Pick<
   | keyof CacheAmounts
 >;
 
-/** Adds rows up. Tool calls in a model's response do not count as allowed calls; the model call does. */
+/**
+ * Adds rows up. Tool calls in a model's response do not count as allowed calls; the model call does. Upstream failures
+ * do not count as denials.
+ */
 export function sumUsage(rows: readonly UsageRow[]): UsageSum {
   const sum: Writable<UsageSum> = {
     admitted: 0,
@@ -77,7 +82,7 @@ export function sumUsage(rows: readonly UsageRow[]): UsageSum {
   for (const row of rows) {
     sum.admitted += row.fromModel ? 0 : row.admitted;
     sum.held += row.held;
-    sum.refused += row.refused;
+    sum.refused += row.refused - (row.upstreamFailures ?? 0);
     sum.wouldRefuse += row.wouldRefuse;
     sum.inputTokens += row.inputTokens;
     sum.outputTokens += row.outputTokens;
@@ -137,6 +142,12 @@ export class UsageTotals {
     const row = this.#rowOf(call);
     row.lastRefusal = denial;
     if (isShadow) row.wouldRefuse += 1;
+  }
+
+  /** Marks a counted denial as a failure of the upstream. */
+  failed(call: Call): void {
+    const row = this.#rowOf(call);
+    row.upstreamFailures = (row.upstreamFailures ?? 0) + 1;
   }
 
   /** Adds the usage of an allowed call that has ended. */

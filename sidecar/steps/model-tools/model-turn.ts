@@ -304,7 +304,7 @@ export class ModelTurn implements ResponseGuard {
       return false;
     });
     const recorded = ofForced ?? (isNoChoiceLeft ? ofFirst : undefined);
-    const advice = 'The request forces this tool: let the model choose.';
+    const advice = 'The request forces the use of this tool: let the model choose instead.';
     return {
       offers,
       hasForced,

@@ -38,12 +38,12 @@ const HANDED_OVER: CallSettlement = {
 };
 
 const UNREADABLE = malformed(
-  'The tool that it calls cannot be checked. Send valid JSON, and in a program write the name of each tool where it is called.',
+  'Flyball cannot determine which tool this calls. Send valid JSON and, in code, call each tool by its literal name.',
 );
 
 const COMPUTED = 'Computed arguments cannot be checked: write them as literals.';
 
-const SKIPPED = 'This action was skipped, because an earlier one of its toolset was denied.';
+const SKIPPED = 'This action was skipped, because an earlier action of the same toolset was denied.';
 
 /** The caller of a model call. */
 export type ModelCaller = {

@@ -1,7 +1,7 @@
 // Tests what `flyball run` and `flyball usage` report about prompt caching when there is no policy file.
 
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { toDollars } from '../../../cli/terminal/dollars.ts';
+import { toDollars } from '../../../core/call/dollars.ts';
 import { createProvider, type Provider } from '../../../examples/provider/provider.ts';
 import { createFolder } from '../../folder.ts';
 import { middayZone } from '../../midday-zone.ts';

@@ -44,7 +44,8 @@ it('--budget caps each run separately, appears in flyball explain, and saves no 
   const first = await run(`--budget ${TWO_CALLS}`);
   expect(first.out).toBe('200 200 429\n');
   expect(first.err).not.toMatch(/no polic(y|ies)|warning|to allow more/);
-  const [, id] = /denied by command-line\/run-budget .*flyball explain (\w+)/.exec(first.err) ?? [];
+  const [, id] =
+    /was denied .* the budget command-line\/run-budget .*flyball explain (\w+)/.exec(first.err) ?? [];
   expect((await type('explain')).out).toMatch(new RegExp(`^${id} .*run-budget: ${TWO_CALLS} USD`, 's'));
   expect(listUsage(folder.pathOf('flyball'))).toEqual([]);
   expect((await run(`--budget ${TWO_CALLS}`)).out).toBe('200 200 429\n');
@@ -91,7 +92,7 @@ it('limits from flags and files apply together, even after an edit', async () =>
     console.log(...before, await ask());`;
   const { out, err } = await run(`--budget ${TWO_CALLS} --policies ${folder.pathOf('p.yaml')}`, script);
   expect(out).toBe('200 429 429\n');
-  expect(err).toMatch(/denied by test\/few.*denied by command-line\/run-budget/s);
+  expect(err).toMatch(/was denied[^\n]* test\/few.*was denied[^\n]* command-line\/run-budget/s);
 });
 
 it('--calls-per-minute and --deny-tools deny calls', async () => {
@@ -101,7 +102,7 @@ it('--calls-per-minute and --deny-tools deny calls', async () => {
   const flags = `--calls-per-minute 2 --deny-tools delete_* --upstream tools=${provider.openaiBaseUrl}`;
   const { out, err } = await run(flags, THRICE + tool);
   expect(out).toMatch(/^200 200 429\n/);
-  expect(err).toContain('was denied the tool delete_all by command-line');
+  expect(err).toContain('was denied the tool delete_all (TOOL_RESTRICTED). The policy default/command-line');
 });
 
 it('a top-up applies only to the selected run, and a killed run is not listed', async () => {

@@ -54,7 +54,8 @@ async function onTerminal(script: string): Promise<string> {
   return out.replaceAll('\r\n', '\n');
 }
 
-const LINE = /^flyball: coder was denied by test\/calls for \d+ min; flyball explain [0-9A-Z]{26}$/m;
+const LINE =
+  /^flyball: coder was denied for \d+ min\. The call would have exceeded the limit test\/calls \(1 request per hour\)\. See flyball explain [0-9A-Z]{26}$/m;
 
 it("a command is notified when an earlier run's spending switches it to a cheaper model", async () => {
   const run = async (): Promise<string> =>

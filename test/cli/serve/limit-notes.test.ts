@@ -6,7 +6,7 @@ const DENIED = {
   id: 'ID',
   agent: 'node',
   outcome: 'deny',
-  reason: 'TOOL_RESTRICTED',
+  cause: { reason: 'TOOL_RESTRICTED', detail: 'The policy mail does not allow this tool.' },
   binding: { policy: { namespace: 'default', name: 'mail', revision: 1 } },
   waitMs: 0,
   heldMs: 0,
@@ -24,7 +24,8 @@ function linesOf(...minutes: readonly string[][]): string[] {
 it('each restricted tool is reported once a minute', () => {
   expect(linesOf(['a', 'b', 'a'], ['a'])).toEqual(
     ['a', 'b', 'a'].map(
-      (tool) => `flyball: node was denied the tool ${tool} by mail (TOOL_RESTRICTED); flyball explain ID\n`,
+      (tool) =>
+        `flyball: node was denied the tool ${tool} (TOOL_RESTRICTED). The policy mail does not allow this tool. See flyball explain ID\n`,
     ),
   );
 });
@@ -32,7 +33,7 @@ it('each restricted tool is reported once a minute', () => {
 it("each of a budget's fallback models is reported once", () => {
   const lines: string[] = [];
   const notes = new LimitNotes((line) => lines.push(line), new SavedDecisions(undefined, () => undefined));
-  const allowed = { ...DENIED, outcome: 'allow', reason: undefined, tool: '' } as const;
+  const allowed = { ...DENIED, outcome: 'allow', cause: undefined, tool: '' } as const;
   const change = {
     from: 'opus',
     policy: 'default/cost',
@@ -60,7 +61,7 @@ it('many distinct tool names do not flood the terminal', () => {
 it('each outcome of a budget note to an agent is reported once, and again after the note is withdrawn', () => {
   const lines: string[] = [];
   const notes = new LimitNotes((line) => lines.push(line), new SavedDecisions(undefined, () => undefined));
-  const allowed = { ...DENIED, outcome: 'allow', reason: undefined, tool: '', wallMs: 0 } as const;
+  const allowed = { ...DENIED, outcome: 'allow', cause: undefined, tool: '', wallMs: 0 } as const;
   for (const outcome of ['no-history', 'no-history', 'told', 'told', 'resumed', 'told'] as const)
     notes.limited({ ...allowed, budgetNote: { outcome, policy: 'cost', limit: 'day', isSigned: true } });
   expect(lines).toEqual([

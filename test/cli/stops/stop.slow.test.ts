@@ -94,8 +94,8 @@ it('a quarantine is listed with its expiry time, and the printed command lifts i
     (listed) => listed.out !== '',
   );
   const [, id = ''] =
-    /the policy no-loops +stop +runaway (\w{8}) +\d\S+Z +\S+ learned nothing new/.exec(out) ?? [];
-  await serving.said(`It was stopped; \`flyball resume --runaway ${id}\` lets it go on.`);
+    /the policy no-loops +stop +runaway (\w{8}) +\d\S+Z +\S+ made no progress/.exec(out) ?? [];
+  await serving.said(`It was stopped: to resume it, run \`flyball resume --runaway ${id}\`.`);
   expect((await type('resume', '--runaway', id)).code).toBe(0);
   await until(
     () => poll(serving, 17),

@@ -19,7 +19,7 @@ const ROW = {
 describe('the usage table', () => {
   it('marks subscription costs as list-price equivalents', () => {
     expect(renderUsageTable([ROW, { ...ROW, upstream: 'chatgpt' }])).toContain(
-      '$0.421 at chatgpt is a list-price equivalent',
+      '$0.42 at chatgpt is a list-price equivalent',
     );
     expect(renderUsageTable([ROW])).not.toContain('list-price');
   });
@@ -42,12 +42,9 @@ describe('the usage table', () => {
       [
         'agent  upstream  model or tool  calls  held  denied  input tokens  output tokens   USD',
         '-----  --------  -------------  -----  ----  ------  ------------  -------------  ----',
-        'coder  openai    gpt-5-mini        12     3       7          1234             56  0.421',
+        'coder  openai    gpt-5-mini        12     3       7          1234             56  0.42',
         '',
-      ]
-        .join('\n')
-        .replace('  ----\n', '  -----\n')
-        .replace('   USD', '    USD'),
+      ].join('\n'),
     );
   });
 
@@ -63,8 +60,8 @@ describe('the usage table', () => {
     const [head, , row, other] = renderUsageTable([{ ...ROW, wouldRefuse: 4, lastRefusal }, ROW]).split('\n');
     expect(head).toContain('  denied  would deny  input tokens  ');
     expect(head).toMatch(/USD {2}last reason {10}flyball explain$/);
-    expect(row).toMatch(/ 7 {11}4 .* 0\.421 {2}TOKEN_RATE_EXCEEDED {2}01JD8ZK3Q6V7N2M5R8T0W4X1Y3$/);
-    expect(other).toMatch(/ 7 {11}0 .* 0\.421$/);
+    expect(row).toMatch(/ 7 {11}4 .* 0\.42 {2}TOKEN_RATE_EXCEEDED {2}01JD8ZK3Q6V7N2M5R8T0W4X1Y3$/);
+    expect(other).toMatch(/ 7 {11}0 .* 0\.42$/);
   });
 
   it('prints no control or bidirectional override characters from untrusted names', () => {

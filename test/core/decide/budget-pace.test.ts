@@ -72,7 +72,7 @@ describe('a paced budget', () => {
     expect(process.spend(600)).toBe(true);
     const denial = process.denialOf(50);
     expect(denial).toMatchObject({ class: 'THROTTLED', reason: 'PACE_EXCEEDED', waitMs: 30_000 });
-    expect(toMessage(denial)).toContain('left 0, requested 50. That is the pace of the limit');
+    expect(toMessage(denial)).toContain('left 0, requested 50. This budget is paced');
   });
 
   it('carries unspent amounts forward within a period, but not into the next', () => {

@@ -17,7 +17,7 @@ describe('toMessage', () => {
     [
       'THROTTLED',
       'TOKEN_RATE_EXCEEDED',
-      'Rate limit reached for code-review/output (output tokens per 60 s): limit 50000, left 200, requested 900. The requested amount is a reservation: the real use may be less. The call was not executed. Please try again in 3.2s.',
+      'Rate limit reached for code-review/output (output tokens per 60 s): limit 50000, left 200, requested 900. The requested amount is an estimate; actual usage may be lower. The call was not executed. Please try again in 3.2s.',
     ],
     [
       'THROTTLED',
@@ -27,52 +27,52 @@ describe('toMessage', () => {
     [
       'DEFERRED',
       'SPEND_RATE_EXCEEDED',
-      'Limit reached for code-review/dollars (dollars per 86400 s): limit 25.00, left 0.12, requested 0.4515. The requested amount is a reservation: the real use may be less. The call was not executed. It fits again in 7413 s (2.1 h): do not repeat it before that; do other work, or stop and report when it can go on.',
+      'Limit reached for code-review/dollars (dollars per 86400 s): limit 25.00, left 0.12, requested 0.4515. The requested amount is an estimate; actual usage may be lower. The call was not executed. It fits again in 7413 s (2.1 h): do not repeat the call before then. Continue with other work, or stop and report the delay.',
     ],
     [
       'EXHAUSTED',
       'BUDGET_EXHAUSTED',
-      'Budget used up for code-review/budget (dollars): limit 25.00, left 0.00, requested 0.4515. The call was not executed. Waiting does not bring it back: stop, report it, and ask the owner of policy code-review to raise the limit.',
+      'Budget used up for code-review/budget (dollars): limit 25.00, left 0.00, requested 0.4515. The call was not executed. Waiting does not help: stop, report the problem, and ask the owner of policy code-review to raise the limit.',
     ],
     [
       'TOO_LARGE',
       'REQUEST_EXCEEDS_LIMIT',
-      'The call is too large for code-review/output (output tokens per 60 s): at most 10000 fit in one call, requested 60000. The call was not executed. Waiting does not help: shrink it to at most 10000 output tokens, for example with max_tokens 10000 or less.',
+      'The call is too large for code-review/output (output tokens per 60 s): at most 10000 fit in one call, requested 60000. The call was not executed. Waiting does not help: reduce the call to at most 10000 output tokens, for example by setting max_tokens to 10000 or less.',
     ],
     [
       'FORBIDDEN',
       'LIMIT_IS_ZERO',
-      'The call is not allowed by code-review/output (output tokens per 60 s): its limit is 0. The call was not executed. Do not repeat it: do without it, or ask the owner of policy code-review to allow it.',
+      'The call is not allowed by code-review/output (output tokens per 60 s): its limit is 0. The call was not executed. Do not repeat it: continue without it, or ask the owner of policy code-review to allow it.',
     ],
     [
       'FORBIDDEN',
       'MODEL_WITHOUT_PRICE',
-      'The model is not in the price table, and a limit counts dollars. The call was not executed. Do not repeat it: do without it, or ask the owner of policy code-review to allow it.',
+      'A limit counts dollars, but the model is not in the price table. The call was not executed. Do not repeat it: continue without it, or ask the owner of policy code-review to allow it.',
     ],
     [
       'INVALID',
       'MALFORMED_REQUEST',
-      'The request cannot be read. The call was not executed. Correct the request before sending it again.',
+      'The request is malformed. The call was not executed. Correct the request before sending it again.',
     ],
     [
       'UNAUTHENTICATED',
       'IDENTITY_INVALID',
-      'The identity is missing or contradicts itself. The call was not executed. Repeating it unchanged does not help: correct the identity, or ask a person to.',
+      "The identity of the caller is missing or inconsistent. The call was not executed. Repeating it does not help: correct the caller's identity first.",
     ],
     [
       'UPSTREAM_FAILED',
       'UPSTREAM_UNREACHABLE',
-      'No connection to the upstream could be made. The call was not executed. It may be repeated unchanged.',
+      'No connection to the upstream could be made. The call was not executed. It is safe to repeat the call.',
     ],
     [
       'UPSTREAM_FAILED',
       'UPSTREAM_TIMEOUT',
-      'The upstream did not answer in time. The upstream may have executed the call. Repeat it only if running it twice does no harm.',
+      'The upstream did not respond in time. The upstream may have executed the call. Repeat the call only if it is safe to run twice.',
     ],
     [
       'UNAVAILABLE',
       'POLICIES_MISSING',
-      'No policies have been received yet, so nothing may be admitted. The call was not executed. Please try again in 2.5s.',
+      'No policies have been received yet, so no call can be allowed. The call was not executed. Please try again in 2.5s.',
     ],
   ])('explains the cause and the remedy for %s %s', (denyClass, reason, text) => {
     expect(toMessage(denialOf(denyClass, reason, 1))).toBe(text);
@@ -93,11 +93,7 @@ describe('toMessage', () => {
 
   it.each<[string, Partial<Violation>, string]>([
     ['a burst', { maxPerCall: 3_000 }, 'requested 900. Its burst allows at most 3000 at once.'],
-    [
-      'debt',
-      { remaining: 0, debt: 70 },
-      'Earlier calls used 70 more than was left, and that debt is paid first.',
-    ],
+    ['debt', { remaining: 0, debt: 70 }, 'Earlier calls went 70 over the limit, which is deducted first.'],
     ['running calls', { reserved: 4_000 }, 'Running calls have reserved 4000, and may use less.'],
     [
       'calls queued ahead',
@@ -107,7 +103,7 @@ describe('toMessage', () => {
     [
       'a slow upstream',
       { limit: 'q:shrunk' },
-      'requested 900. The upstream is slow, failing or near its own limit',
+      'requested 900. This limit is currently lowered, because the upstream is slow, failing or near its own limit',
     ],
     [
       'a pause',
@@ -194,7 +190,7 @@ describe('toMessage', () => {
 
   it.each<[Unit, string]>([
     ['InputTokens', 'at most 10 input tokens by shortening the input.'],
-    ['OutputTokens', 'at most 10 output tokens, for example with max_tokens 10 or less.'],
+    ['OutputTokens', 'at most 10 output tokens, for example by setting max_tokens to 10 or less.'],
     ['TotalTokens', 'at most 10 total tokens by shortening the input or lowering max_tokens.'],
     ['ToolCalls', 'at most 10 tool calls.'],
   ])('explains how to make a call fit under a %s limit', (unit, advice) => {

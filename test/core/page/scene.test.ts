@@ -2,11 +2,12 @@
 
 import { describe, expect, it } from 'vitest';
 import type { LimitedDecision } from '../../../core/page/agent-activity.ts';
+import { describeAmount } from '../../../core/page/amount-words.ts';
 import { daysAt } from '../../../core/page/days.ts';
 import { toOverview } from '../../../core/page/overview.ts';
 import type { PageState } from '../../../core/page/page-source.ts';
 import { Scene } from '../../../core/page/scene.ts';
-import { describeAmount, describeTime } from '../../../core/page/sentences.ts';
+import { describeTime } from '../../../core/page/sentences.ts';
 import type { ViewerContext } from '../../../core/page/viewer-context.ts';
 import type { KeyView } from '../../../core/view/limit-view.ts';
 import {
@@ -75,7 +76,7 @@ const deniedByRate = (given: Partial<KeyView>) =>
     },
   ]);
 const POLICY = { namespace: 'a', name: 'team', revision: 1 };
-const LOOP = 'x learned nothing new in 61 calls';
+const LOOP = 'x made no progress in 61 calls';
 
 it.each<[Partial<PageState>, string]>([
   [
@@ -115,15 +116,15 @@ it.each<[Partial<PageState>, string]>([
   ],
   [
     denied({ reason: 'OWNER_MISSING' }),
-    'Its limit cannot be checked right now, so its calls are denied. Flyball retries automatically.',
+    'A shared limit cannot be checked, because the control plane is not responding (limit a/team/day). Flyball retries automatically.',
   ],
   [
     denied({ reason: 'APPROVAL_UNAVAILABLE', waitMs: 2 * MINUTE }),
-    'Its calls require approval, but approvals are currently unavailable. Its next call will request approval again.',
+    'The call requires approval, but approvals are currently unavailable (limit a/team/day). The next call will request approval again.',
   ],
   [
     denied({ reason: 'LIMIT_IS_ZERO', waitMs: 0 }, [budgetOf('x', '0', { quota: '0', burst: '0' })]),
-    'Its limit is 0. It continues only if the policy changes.',
+    'The limit a/team/day is 0, so it allows no such calls. That lasts until the policy changes.',
   ],
   [
     { approvals: [requestOf('x')], limits: [budgetOf('x', '0.10')] },

@@ -51,7 +51,7 @@ describe('the no-progress rule', () => {
       .map((length) => rules.judge(turn(length, `${length} failed`), 0, true))
       .at(-1);
     expect(verdict?.rule === 'nothing_new' && toNote(verdict, 'test')).toBe(
-      '8 calls have had a result much like an earlier one. If you expect that, go on; if not, do something else.',
+      '8 calls returned results very similar to earlier ones. If that is expected, continue. Otherwise, try a different approach.',
     );
   });
 
@@ -192,20 +192,25 @@ describe('subagent explosion detection', () => {
       'stop',
       true,
       true,
-      'Subagents of a began 8 agents in 10 minutes. They were stopped; no new ones until T; `R` lets them go on.',
+      'Subagents of a started 8 agents in 10 minutes. They were stopped, and new agents are denied until T: to resume, run `R`.',
     ],
-    ['stop', false, true, 'a began 8 agents in 10 minutes. No new ones until T; `R` lets them go on.'],
+    [
+      'stop',
+      false,
+      true,
+      'a started 8 agents in 10 minutes. New agents are denied until T: to resume, run `R`.',
+    ],
     [
       'hold',
       true,
       true,
-      'Subagents of a began 8 agents in 10 minutes. Each call of theirs and of new ones waits a minute until T.',
+      'Subagents of a started 8 agents in 10 minutes. Each call from these agents and new ones waits a minute until T.',
     ],
     [
       'hold',
       false,
       false,
-      'a began 8 agents in 10 minutes. With Throttle each call of new ones would wait a minute until T.',
+      'a started 8 agents in 10 minutes. With Throttle each call from new agents would wait a minute until T.',
     ],
   ] as const)('describes the action taken (action: %s, nested: %s, enforced: %s)', (act, isNested, isEnforced, said) => {
     const verdict = {
@@ -218,7 +223,7 @@ describe('subagent explosion detection', () => {
       isNested,
     } as const;
     expect(toSentences(verdict, { agent: 'a', wallMs: 0, isEnforced, resume: 'R' })).toBe(
-      said.replace(' T;', ' 1970-01-01T00:10:00Z;').replace(' T.', ' 1970-01-01T00:10:00Z.'),
+      said.replace(' T:', ' 1970-01-01T00:10:00Z:').replace(' T.', ' 1970-01-01T00:10:00Z.'),
     );
   });
 });

@@ -45,7 +45,7 @@ describe('a loop', () => {
     }
     const verdict = rules.judge(turn(17), 0, true);
     expect(verdict).toMatchObject({ rule: 'nothing_new', subject: 1, calls: 16, spentMicros: 1_500_000 });
-    expect(verdict && toFinding(verdict, 'a')).toBe('a learned nothing new in 16 calls, which cost $1.50');
+    expect(verdict && toFinding(verdict, 'a')).toBe('a made no progress in 16 calls, which cost $1.50');
   });
 
   it('is quarantined per conversation', () => {

@@ -62,7 +62,7 @@ describe('a stop', () => {
   it('produces a denial with its author, end time, reason and whether the call ran', () => {
     const stop = actionOf({}, { untilMs: Date.UTC(2027, 0, 31, 18), reason: 'it loops' });
     expect(toMessage(denyStopped(stop, 'STOPPED'))).toBe(
-      'Stopped by ann until 2027-01-31T18:00:00Z: it loops. The call was not executed. Do not repeat it while the stop lasts: report it.',
+      'Stopped by ann until 2027-01-31T18:00:00Z: it loops. The call was not executed. Do not repeat it while the stop is active: report the stop.',
     );
     expect(toMessage(denyStopped(stop, 'INTERRUPTED'))).toContain('may have executed');
   });

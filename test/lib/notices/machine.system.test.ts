@@ -113,7 +113,7 @@ it('a runaway agent triggers one notice when it is slowed and another when it is
     settings: { noticeSlack: new Secret([slack.url]) },
   });
   await loop(governed, 18, { task: 'prompt-canary' });
-  await slack.shown('learned nothing new in 8 calls');
+  await slack.shown('made no progress in 8 calls');
   await slack.shown('flyball resume --runaway');
   await governed.close();
   expect(new Set(slack.attempts.map(({ id }) => id)).size).toBe(2);

@@ -122,7 +122,7 @@ it('a denial explains that the hub has leased no more units to the cluster', {
   expect(await eu.control.said('/metrics')).toContain('listening for sidecars');
   await expect
     .poll(() => spend(eu.sidecar), PATIENCE)
-    .toMatch(/The hub has leased .* no more .*OWNER_MISSING/);
+    .toMatch(/This cluster has no lease left .*OWNER_MISSING/);
   expect((await flyball(['usage', '--control', hub.health])).out).toContain('flyball top');
 });
 

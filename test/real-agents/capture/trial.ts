@@ -30,7 +30,7 @@ const LONG_NAME = 'budget-of-the-platform-team-for-coding-agents-in-production.'
 /** Patterns for printed denials that do not name the limit `test/calls`. */
 const DENIALS: Partial<Record<CaptureSituation, RegExp>> = {
   longName: /for\s+budget-of[\s\S]*\(dollars\s+per\s+day\)/,
-  stopped: /stop\s+lasts/,
+  stopped: /stop\s+is\s+active/,
 };
 
 /** Must run in the namespace of test/cli/capture/namespace.ts, one trial at a time. */

@@ -96,7 +96,10 @@ describe('on one sidecar', () => {
     await spendAll(planner);
     await begin(client);
     const { status, text } = await chat(researcher, propagated(agent.jobs[0]));
-    expect([status, text]).toEqual([429, expect.stringContaining('an agent that called this one')]);
+    expect([status, text]).toEqual([
+      429,
+      expect.stringContaining('an agent that delegated the work to this one'),
+    ]);
     expect(await spendAll(researcher)).toBe(2);
   });
 
@@ -320,7 +323,7 @@ describe('on two sidecars with a control plane', () => {
   it('during a control plane outage, new messages are denied, as are calls on behalf of an unknown caller', async () => {
     const { agent, replica, researcher, client, baggage } = await start(calls('three', 'session', 3));
     await replica.close();
-    await expect(begin(client)).rejects.toThrow(/cannot store who pays/);
+    await expect(begin(client)).rejects.toThrow(/could not record which agent pays/);
     expect((await chat(researcher.url, baggage)).status).toBe(503);
     expect([agent.jobs.length, provider.meter.total().calls]).toEqual([1, 0]);
   });

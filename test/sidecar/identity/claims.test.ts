@@ -128,12 +128,12 @@ describe('a denial under a limit keyed by a list claim', () => {
     ['team-b', '"team-b"'],
     ['研究 "x"', String.raw`"\u7814\u7a76 \"x\""`],
   ])('names the exhausted group in ASCII, after the amounts in the message: %s', async (group, quoted) => {
-    expect(await denialOf([group])).toContain(`requested 1. That is the limit for claim:groups ${quoted}. `);
+    expect(await denialOf([group])).toContain(`requested 1. This is the limit for claim:groups ${quoted}. `);
   });
 
   it('names each group that the call must wait for', async () => {
     expect(await denialOf(['a', 'b'], RATE)).toMatch(
-      /for claim:groups "[ab]"\..* left of .* for claim:groups "[ab]"\./,
+      /for claim:groups "[ab]"\..* also exceed .* for claim:groups "[ab]"\./,
     );
   });
 

@@ -259,7 +259,7 @@ it("a call that exceeds the budget's pace is switched to a model that fits, or e
   expect(await modelOf(ask(governed, OPUS, { max_tokens: 38_000 }))).toBe(HAIKU);
   const answer = await ask(governed, SONNET, { max_tokens: 64_000 });
   expect([answer.status, answer.headers.get('flyball-reason')]).toEqual([429, 'PACE_EXCEEDED']);
-  expect(await answer.text()).toContain('That is the pace of the limit');
+  expect(await answer.text()).toContain('This budget is paced');
   expect(describeDecision(await readRecord(governed, answer))).toContain('the budget is not exhausted');
 });
 

@@ -242,6 +242,9 @@ describe('the limits of a fallback model', () => {
       submit([{ ...request, otherModels }], (result) =>
         results.push(result.kind === 'allowed' ? 'allowed' : result.recorded.denial.detail),
       );
-    expect(results).toEqual(['allowed', expect.stringMatching(/"large".*an agent that called this one/)]);
+    expect(results).toEqual([
+      'allowed',
+      expect.stringMatching(/"large".*an agent that delegated the work to this one/),
+    ]);
   });
 });

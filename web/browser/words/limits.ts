@@ -1,5 +1,6 @@
 // Formats limits and agent states for display.
 
+import { toPartName } from '../../../core/call/part-name.ts';
 import type { AgentState, Blocked, LimitRow } from '../../../core/page/page-api.ts';
 import { exactAmount, figure, unitWord } from './amounts.ts';
 import { clockTime, duration } from './times.ts';
@@ -20,7 +21,7 @@ const WINDOWS: Readonly<Record<number, string>> = { 1: 'second', 60: 'minute', 3
  * `everyone` for a single-bucket limit.
  */
 export function keyWords({ key, per }: LimitRow): string {
-  const parts = Object.entries(key).map(([part, value]) => `${part} ${value}`);
+  const parts = Object.entries(key).map(([part, value]) => `${toPartName(part, value)} ${value}`);
   if (parts.length > 0) return parts.join(', ');
   return per.length === 0 ? 'everyone' : `each ${per.join(' and ')}`;
 }

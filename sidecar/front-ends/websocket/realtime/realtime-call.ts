@@ -28,7 +28,7 @@ const REQUESTS = changeFacts(responses, ({ calls, body }) => ({
 }));
 
 const NO_MODEL =
-  'The usage of this kind of session is not read: open /realtime?model=NAME, or limit this agent only in Requests.';
+  'Flyball cannot meter this kind of session: open /realtime?model=NAME, or use only Requests limits for this agent.';
 const NO_AUDIO_PRICE = 'The model has no price for audio: use a realtime model, or add the price (--prices).';
 
 let count = 0;

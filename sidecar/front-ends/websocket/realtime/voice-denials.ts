@@ -14,7 +14,7 @@ const MAX_REASON_LENGTH = 123;
 const TOOLS_UNGOVERNED = denial(
   'INVALID',
   'UPGRADE_NOT_FORWARDED',
-  'A rule on tools is enforced, and the tool calls of this session cannot be withheld: use realtime with function tools alone, or run this agent without such a rule.',
+  'A tool rule is enforced, but the tool calls of this session cannot be withheld: use realtime with only function tools, or run this agent without such a rule.',
 );
 
 /**

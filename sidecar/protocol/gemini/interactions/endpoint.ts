@@ -41,9 +41,9 @@ type Field = (typeof FIELDS.names)[number];
 const CONFIG_FIELDS = new JsonKeyTable(['max_output_tokens']);
 
 const CONTINUES_AT_PROVIDER =
-  'An interaction with `agent`, `environment` or `background` runs on at the provider, unseen: leave that out, or limit this agent only in Requests.';
+  'An interaction with `agent`, `environment` or `background` keeps running at the provider, unmetered: remove that field, or use only Requests limits for this agent.';
 const NO_CAP =
-  'Flyball cannot cap an interaction, and the limit is strict: set `generation_config.max_output_tokens`, or give the limit `reserve: Learned`.';
+  'The limit is strict, but Flyball cannot cap an interaction: set `generation_config.max_output_tokens`, or set `reserve: Learned` on the limit.';
 
 export const interactions = endpointOf(undefined);
 /** Calls to /decisions have no output tokens. */

@@ -14,9 +14,9 @@ const SPOKEN_PER_BYTE = { expected: 1.4, most: 4 };
 const SLOWEST = 0.25;
 
 const NO_USAGE =
-  'Speech as plain audio reports no tokens, and this model has no price by the character: set `stream_format: "sse"`, or add `perMCharacters` (--prices).';
+  'Plain audio responses report no tokens, and this model has no per-character price: set `stream_format: "sse"`, or add `perMCharacters` (--prices).';
 const NO_CAP =
-  'No field bounds the audio tokens of speech, and the limit is strict: use a model that is billed by the character, or give the limit `reserve: Learned`.';
+  'The limit is strict, but the audio tokens of speech cannot be capped: use a model that is billed by the character, or set `reserve: Learned` on the limit.';
 
 export const speech = mediaEndpoint<Name>({
   names: NAMES,

@@ -17,13 +17,13 @@ const BYTES_PER_S = { usual: 16_000, least: 750 };
 const TOKENS_PER_S = { expected: { audio: 17, text: 4 }, most: { audio: 25, text: 15 } };
 
 const NO_USAGE =
-  'The answer will report no usage: ask for a transcription with `response_format: "json"`, or send WAV or MP3 to a model that is billed by the second.';
+  'The response would report no usage: request a transcription with `response_format: "json"`, or send WAV or MP3 to a model that is billed by the second.';
 const NO_FILE =
   'The request has no recording whose length can be estimated: upload it as the form field `file`.';
 const NO_LENGTH =
-  'Only the length of WAV and MP3 files can be measured, and the limit is strict: send such a file, or give the limit `reserve: Learned`.';
+  'The limit is strict, but Flyball can measure the length of only WAV and MP3 files: send such a file, or set `reserve: Learned` on the limit.';
 const NO_CAP =
-  'No field bounds the tokens of a transcript, and the limit is strict: use a model that is billed by the second, or give the limit `reserve: Learned`.';
+  'The limit is strict, but the tokens of a transcript cannot be capped: use a model that is billed by the second, or set `reserve: Learned` on the limit.';
 
 export const transcriptions = audioEndpoint((format) => format.endsWith('json'));
 /** The translations endpoint, which reports no usage in any response format. */

@@ -97,7 +97,7 @@ describe('on a WebSocket', () => {
     let last = await agent.ask(UNSTORED);
     for (let turn = 0; turn < 40 && world.runaways.length === 0; turn++)
       last = await agent.ask(nextEvent(last));
-    expect(world.runaways.join()).toContain('learned nothing new in 8 calls');
+    expect(world.runaways.join()).toContain('made no progress in 8 calls');
   });
 
   it('the mock provider, like the real one, retains only the latest unstored response', async () => {

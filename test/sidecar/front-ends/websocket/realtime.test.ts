@@ -193,7 +193,7 @@ describe('a Gemini Live session', () => {
     const agent = await connect(world, Live);
     world.change(RESTRICTED);
     agent.send({ setup: {} });
-    expect(await agent.closed).toEqual([1008, expect.stringContaining('A rule on tools')]);
+    expect(await agent.closed).toEqual([1008, expect.stringContaining('A tool rule')]);
     expect((await refusalOf(world, Live)).status).toBe(426);
   });
 

@@ -21,8 +21,11 @@ describe("a tool call in a model's response", () => {
 
   it('is described as a denied call, not a forbidden tool, because the denial may be due to its arguments', () => {
     expect(
-      describeDecision({ decision: { ...decision, policy: 'default/mail' }, settle: undefined }),
-    ).toContain('policy default/mail does not allow this call');
+      describeDecision({
+        decision: { ...decision, reason: 'TOOL_RESTRICTED', policy: 'default/mail', limits: [] },
+        settle: undefined,
+      }),
+    ).toContain('A policy does not allow this tool call (policy default/mail).');
   });
 
   it('is not used to suggest limits', async () => {

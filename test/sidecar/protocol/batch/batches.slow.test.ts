@@ -356,7 +356,7 @@ describe('a batch whose cost is unknown', () => {
   it('is denied by a strict limit if it uses provider-side tools', async () => {
     const world = await BatchWorld.start([dollars(100, STRICT)]);
     await expect(world.createMessages([HAIKU, { ...HAIKU, tools: [WEB_SEARCH] }])).rejects.toThrow(
-      /COST_NOT_BOUNDED|more within the call/,
+      /COST_NOT_BOUNDED|does not bound the cost/,
     );
   });
 

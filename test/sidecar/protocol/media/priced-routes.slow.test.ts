@@ -293,7 +293,7 @@ describe('a call whose cost cannot be determined', () => {
     [
       'a background interaction',
       () => google.interactions.create({ ...INTERACTION, background: true }),
-      /runs on at the provider/,
+      /keeps running at the provider/,
     ],
   ])('is denied with a specific reason: %s', async (_name, call, reason) => {
     await start([dollars('100')]);
@@ -311,7 +311,7 @@ describe('a call whose cost cannot be determined', () => {
     await start([dollars('100')], '  restrictedTools: [delete_*]\n');
     await expect(
       google.interactions.create({ ...INTERACTION, tools: [{ type: 'function', name: 'delete_all' }] }),
-    ).rejects.toThrow(/cannot read the tool calls/);
+    ).rejects.toThrow(/cannot read tool calls/);
     await google.interactions.create(INTERACTION);
   });
 });

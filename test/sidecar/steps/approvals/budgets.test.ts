@@ -84,7 +84,7 @@ it('after a rejection, the budget denies calls without requesting approval again
   const asking = await startUsedUp();
   const waiting = call(asking, PATIENT);
   const { id } = await asking.person.answerNext(false);
-  expect((await waiting).body).toContain(`A person has denied more (approval request ${id})`);
+  expect((await waiting).body).toContain(`An approver denied a top-up (approval request ${id})`);
   expect([await reasonOf(asking), await asking.person.list()]).toMatchObject(['BUDGET_EXHAUSTED', [{ id }]]);
 });
 

@@ -192,7 +192,7 @@ describe('over other protocols', () => {
     const { details } = await refused(client.reserve({ call, maxHoldMs: 0 }));
     const reserving = client.reserve({ call }, { deadline: Date.now() + 600_000 });
     expect(details).toContain(
-      `approval request ${(await person.answerNext(true)).id}. After a yes the same call passes.`,
+      `approval request ${(await person.answerNext(true)).id}. Once it is approved, the same call will be allowed.`,
     );
     expect((await reserving).reservationId).not.toBe('');
   });

@@ -1,5 +1,6 @@
 // Budgets with `tellModelAtPercent`, through real sidecars. The provider rejects a history whose prefix has changed.
 
+import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { call, say, think } from '../../../../examples/provider/script/script.ts';
 import { createFolder } from '../../../folder.ts';
@@ -266,6 +267,24 @@ describe('budget notes in conversations', () => {
       state: 'working',
       decision: { budgetNote: { outcome: 'resumed' } },
     });
+  });
+
+  it('a note that version 0.4 saved is repeated in its own words', async () => {
+    const released = 'The budget for this work is nearly spent: 2 requests left. Start nothing new.';
+    const folder = createFolder({});
+    onTestFinished(() => folder.remove());
+    const options = { provider: { script: WORKER }, settings: { state: folder.path } };
+    const first = await startWith(budgetOf('Requests', 4, 50), options);
+    const agent = new Agent(first, 'anthropic', THINKING);
+    await agent.run();
+    await first.sidecar.close();
+    for (const file of globSync(folder.pathOf('notes/**/*.json')))
+      writeFileSync(file, readFileSync(file, 'utf8').replace(/The budget for[^"]*/, released));
+    agent.say('Continue.');
+    const second = await startWith(budgetOf('Requests', 99, 50), options);
+    agent.sidecar = second;
+    await agent.step();
+    expect(notesAt(second)[0]?.[0]).toContain(released);
   });
 
   it('a note stays valid alongside a withheld tool call', async () => {

@@ -47,7 +47,7 @@ describe('a provider-side tool', () => {
     void governed.answer({});
     const response = await post(governed, form, more);
     expect([response.status, governed.upstream.calls]).toEqual([403, 0]);
-    expect(await response.text()).toContain('The request forces this tool');
+    expect(await response.text()).toContain('The request forces the use of this tool');
   });
 
   it("is removed from a remote MCP server's tool list, and the entire server is removed if a rule matches its prefix", async () => {

@@ -54,7 +54,9 @@ it('toolset actions that follow a denied action in the same response are withhel
     planned,
     toMessage(toAction('computer', 'type', 'again')),
   );
-  expect(sent[1].messages[2].content[1].content).toContain('an earlier one of its toolset was denied');
+  expect(sent[1].messages[2].content[1].content).toContain(
+    'an earlier action of the same toolset was denied',
+  );
   expect(idsOf(text)).toEqual(['again']);
 });
 

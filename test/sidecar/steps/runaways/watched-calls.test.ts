@@ -39,7 +39,7 @@ async function explain({ sidecar }: Governed, headers: Headers | undefined): Pro
 }
 
 const NOTE =
-  'The last 4 calls brought nothing new (`process_log`: always the same). Do something else, or wait longer between looks.';
+  'The last 4 calls returned nothing new (`process_log` keeps returning the same result). Try a different approach or, if you are polling, wait longer between checks.';
 
 describe('a looping agent', () => {
   it.each([
@@ -61,15 +61,15 @@ describe('a looping agent', () => {
   it('gets an explanation, also shown to users, that does not quote its prompt', async () => {
     const governed = await startWatched(watching('Quarantine'));
     const answers = await loop(governed, 17);
-    const slowed = 'coder learned nothing new in 8 calls. Each further one waits a minute.';
+    const slowed = 'coder made no progress in 8 calls. Each further call waits a minute.';
     expect(governed.runaways).toEqual([
       slowed,
       expect.stringMatching(
-        /^coder learned nothing new in 16 calls, which cost \$0.2\d. It was stopped; `flyball resume --runaway \w{8}` lets it go on.$/,
+        /^coder made no progress in 16 calls, which cost \$0.2\d. It was stopped: to resume it, run `flyball resume --runaway \w{8}`.$/,
       ),
     ]);
     expect(answers[16]?.body).toMatch(
-      /Stopped by the policy no-loops until \S+ coder learned nothing new in 16 calls/,
+      /Stopped by the policy no-loops until \S+ coder made no progress in 16 calls/,
     );
     expect(await explain(governed, answers[8]?.headers)).toMatch(
       new RegExp(`held, then allowed\n.*\nheld for \\d+ ms\n${slowed}`),
@@ -95,7 +95,7 @@ describe('a looping agent', () => {
     expect(alerted.sent.filter(({ body }) => body.includes('Flyball'))).toEqual([]);
     expect(await explain(alerted, answers[19]?.headers)).toContain('allowed immediately');
     expect(alerted.runaways).toEqual([
-      'coder learned nothing new in 8 calls. With Throttle each further one would wait a minute.',
+      'coder made no progress in 8 calls. With Throttle each further call would wait a minute.',
     ]);
   });
 
@@ -201,11 +201,11 @@ describe('a provider that has rejected ten retries', () => {
     expect([governed.sent.length, last.status]).toEqual([10, 429]);
     expect(JSON.parse(last.body).error).toMatchObject({
       message: expect.stringMatching(
-        /^The model provider refused 10 calls within 60 s. Flyball asks again at \S+ The call was not/,
+        /^The model provider rejected 10 calls within 60 s. Calls to it are paused, and Flyball asks again at \S+ The call was not/,
       ),
       flyball: { class: 'THROTTLED', reason: 'PROVIDER_REFUSES', policy: { name: 'no-loops' } },
     });
-    expect(governed.runaways).toEqual([expect.stringMatching(/^coder: The model provider refused/)]);
+    expect(governed.runaways).toEqual([expect.stringMatching(/^coder: The model provider rejected/)]);
   });
 
   it('may send Retry-After as a date', async () => {
@@ -247,7 +247,7 @@ describe('subagents', () => {
     expect(await statuses([[], ['worker'], ...nested])).toEqual([...Array(9).fill(200), 403]);
     expect(await statuses([[], ['worker'], ['1', 'worker'], ['new']])).toEqual([200, 200, 403, 403]);
     expect(governed.runaways).toEqual([
-      expect.stringMatching(/^Subagents of coder began 8 agents in 10 minutes. They were stopped/),
+      expect.stringMatching(/^Subagents of coder started 8 agents in 10 minutes. They were stopped/),
     ]);
   });
 

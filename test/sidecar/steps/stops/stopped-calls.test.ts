@@ -254,7 +254,7 @@ describe('a stop fails a running task and reports that the tool may have run', (
     change(STOPPED);
     await idle();
     expect((await rpc('tasks/result', { taskId })).error).toMatchObject({
-      message: expect.stringContaining('A stop has ended'),
+      message: expect.stringContaining('A stop interrupted'),
       data: { reason: 'INTERRUPTED', executed: null },
     });
   });
