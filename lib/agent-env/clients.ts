@@ -149,6 +149,7 @@ const NOT_RETRIED: DenialForm = { status: 422, type: 'invalid_request_error', co
 export const OPENCLAW: Client = {
   name: 'OpenClaw',
   commands: ['openclaw'],
+  ownHosts: ['api.github.com'],
   envFiles: ['.env', '~/.openclaw/.env'],
   denials: { DEFERRED: NOT_OF_BILLING, EXHAUSTED: NOT_OF_BILLING, FORBIDDEN: NOT_OF_AUTHENTICATION },
 };
@@ -174,6 +175,7 @@ export const CODEX = {
 export const GEMINI_CLI = {
   name: 'Gemini CLI',
   commands: ['gemini', '@google/gemini-cli'],
+  ownHosts: ['play.googleapis.com', 'registry.npmjs.org'],
   envFiles: ['.env', '.gemini/.env', '~/.gemini/.env', '~/.env'],
   lead:
     'Gemini CLI uses a base URL only if its settings select API key authentication: ' +
@@ -197,7 +199,7 @@ export const CLAUDE_CODE: Client = {
   // Claude Code connects directly for feature flags, telemetry and WebFetch checks: see "Enterprise network
   // configuration" in its manual.
   alsoConnectsTo: 'anthropic',
-  ownHosts: ['downloads.claude.ai', 'raw.githubusercontent.com', 'registry.npmjs.org'],
+  ownHosts: ['downloads.claude.ai', 'github.com', 'raw.githubusercontent.com', 'registry.npmjs.org'],
   // Claude Code replaces the message of a 413 with one about images.
   denials: {
     TOO_LARGE: { type: 'billing_error', ...OWN_LIMIT },
@@ -215,11 +217,13 @@ export const CLIENTS: readonly Client[] = [
   {
     name: 'Cline',
     commands: ['cline'],
+    ownHosts: ['data.cline.bot', 'models.dev'],
     lead: 'Cline ignores base URL variables: use capture mode all to govern its calls',
   },
   {
     name: 'Copilot CLI',
     commands: ['copilot', '@github/copilot'],
+    ownHosts: ['api.github.com'],
     instructions: {
       userAgent: /^(?:OpenAI|Anthropic)\/JS|copilot/i,
       text: Buffer.from('You are the GitHub Copilot CLI'),
@@ -232,6 +236,13 @@ export const CLIENTS: readonly Client[] = [
   {
     name: 'Hermes Agent',
     commands: ['hermes', 'hermes-agent'],
+    ownHosts: [
+      'github.com',
+      'hermes-agent.nousresearch.com',
+      'models.dev',
+      'pypi.org',
+      'raw.githubusercontent.com',
+    ],
     instructions: {
       userAgent: /^(?:OpenAI|Anthropic)\/Python|^hermes|Hermes Agent/i,
       text: Buffer.from('You run on Hermes Agent'),
@@ -249,10 +260,11 @@ export const CLIENTS: readonly Client[] = [
     // The client silently sleeps for minutes if the text of an error contains "429" or "rate_limit".
     denials: { DEFERRED: NOT_RETRIED, EXHAUSTED: NOT_RETRIED },
   },
-  { name: 'pi', commands: ['pi', '@mariozechner/pi-coding-agent'] },
+  { name: 'pi', commands: ['pi', '@mariozechner/pi-coding-agent'], ownHosts: ['api.github.com', 'pi.dev'] },
   {
     name: 'opencode',
     commands: ['opencode', 'opencode-ai'],
+    ownHosts: ['models.opencode.ai', 'registry.npmjs.org'],
     userAgent: /^opencode\//,
     holdMs: LONG_HOLD_MS,
     prefersHold: true,
@@ -269,6 +281,7 @@ export const CLIENTS: readonly Client[] = [
   {
     name: 'Qwen Code',
     commands: ['qwen', '@qwen-code/qwen-code'],
+    ownHosts: ['gb4w8c3ygj-default-sea.rum.aliyuncs.com'],
     userAgent: /^QwenCode\//,
     envFiles: ['.env', '.qwen/.env', '~/.qwen/.env', '~/.env'],
     // After a 429, the client silently sleeps for the full wait, however long.
@@ -292,6 +305,7 @@ export const CLIENTS: readonly Client[] = [
     // LiteLLM retries only for OpenAI, where it uses the SDK. It times out after 600 s.
     name: 'LiteLLM, and aider, which uses it',
     commands: ['aider', 'aider-chat'],
+    ownHosts: ['pypi.org', 'raw.githubusercontent.com'],
     envFiles: ['.env', '~/.env'],
     baseUrlVariables: { GEMINI_API_BASE: 'gemini' },
     userAgent: /^litellm\//,

@@ -123,10 +123,8 @@ if ('differences'.startsWith(TABLE)) {
 }
 if ('terminal'.startsWith(TABLE)) {
   const tryRow = async (agent: TerminalAgent) => {
-    const { cells, failures, hosts } = await tryTerminal(agent, LATEST ? LATEST_FOLDER : FOLDER);
-    console.log(
-      `${agent.name}, terminal: ${Object.values(cells).join('; ')}\n  other hosts: ${hosts.join(' ')}`,
-    );
+    const { cells, failures } = await tryTerminal(agent, LATEST ? LATEST_FOLDER : FOLDER);
+    console.log(`${agent.name}, terminal: ${Object.values(cells).join('; ')}`);
     report({ cell: undefined, failures, text: failures.join('\n') });
     return cells;
   };

@@ -89,7 +89,7 @@ export const CODEX: TerminalAgent = {
     'codex --no-daemon',
     'sh -c codex',
     `sh -c '"$INSTALLED/node_modules/.bin/codex"'`,
-    'npx --prefix="$INSTALLED" --offline @openai/codex',
+    'npx --prefix="$INSTALLED" --offline --no-update-notifier @openai/codex',
   ],
   needServer: ['codex --remote unix://', `sh -c 'codex --remote unix://'`],
 };

@@ -24,6 +24,9 @@ export type Session = {
 /** What the terminal shows after the command has ended. */
 const ENDED = 'the command has ended';
 
+/** Matches a screen without the hint that agents show during a turn, when they would queue a command. */
+const IDLE = /^(?!.*\besc +(?:to )?(?:interrupt|cancel|stop))/is;
+
 /** How long to wait for the effect of keys before pressing them again. */
 const REPEAT_MS = 2_000;
 
@@ -52,6 +55,7 @@ export async function startSession(
         provider.exchanges.some(({ conversation }) => lastQuestionOf(conversation) === id),
       );
       await window.waitFor(`reply-${id}`);
+      await window.waitFor(IDLE);
     },
     quit: async () => {
       await provider.meter.idle();

@@ -1,19 +1,20 @@
 // Uses an agent's terminal UI with and without `flyball run` in one home, and compares each run with the mock's meter.
 
 import { isDeepStrictEqual } from 'node:util';
+import { clientOfWord } from '../../../lib/agent-env/clients.ts';
 import type { TerminalSituation } from '../../../scripts/reference/clients.ts';
 import type { UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
+import { PUBLIC_ADDRESS } from '../../cli/capture/internet.ts';
 import { type Counts, countedIn, servedBy } from '../capture/trial.ts';
 import type { TerminalAgent } from './agents.ts';
 import { type RunSummary, runLine, type Session, startSession } from './session.ts';
 import { toShellLine } from './tmux.ts';
 import { lastQuestionOf, startWorkstation, type Workstation } from './workstation.ts';
 
-/** `failures` is empty on success. `hosts` are those that the runs listed as not governed. */
+/** `failures` is empty on success. */
 export type TerminalOutcome = {
   readonly cells: Readonly<Partial<Record<TerminalSituation, string>>>;
   readonly failures: readonly string[];
-  readonly hosts: readonly string[];
 };
 
 /** The summary of each run, by the name of its session. */
@@ -114,33 +115,24 @@ const STEPS: readonly Step[] = [
 export async function tryTerminal(agent: TerminalAgent, installed: string): Promise<TerminalOutcome> {
   const workstation = await startWorkstation(agent, installed);
   const cells: Partial<Record<TerminalSituation, string>> = {};
-  const hosts = new Set<string>();
   let failures: readonly string[] = [];
   for (const { situation, success, applies, play } of STEPS) {
     const skipped = agent.impossible?.[situation] ?? (applies?.(agent) === false ? '-' : undefined);
-    if (skipped === undefined) {
-      const before = servedBy(workstation.internet);
+    const before = servedBy(workstation.internet);
+    if (skipped === undefined)
       failures = await play(workstation).then(
-        (runs) => {
-          for (const { host } of Object.values(runs).flatMap((run) => run?.otherHosts ?? [])) hosts.add(host);
-          return judge(workstation, runs, before);
-        },
+        (runs) => judge(workstation, runs, before),
         (error: Error) => [error.message],
       );
-    }
     cells[situation] = skipped ?? (failures.length > 0 ? 'FAILED' : success);
     if (failures.length > 0) break;
   }
   await workstation.close();
-  return { cells, failures, hosts: [...hosts].sort() };
+  return { cells, failures };
 }
 
 function startRun(workstation: Workstation, name: string): Promise<Session> {
-  return startSession(
-    workstation,
-    name,
-    `${RUN} --require-governed -- ${toShellLine(workstation.agent.command)}`,
-  );
+  return startSession(workstation, name, `${RUN} -- ${toShellLine(workstation.agent.command)}`);
 }
 
 async function usePlain(workstation: Workstation, name: string): Promise<Runs> {
@@ -164,13 +156,16 @@ async function expectExit(
  * A call belongs to the session whose question it contains. Some calls contain none, such as those that warm up a
  * connection, so a run may count those too. Without any other session, the runs must count what the meter did.
  */
-function judge({ internet }: Workstation, runs: Runs, before: Counts): readonly string[] {
+function judge({ agent, internet }: Workstation, runs: Runs, before: Counts): readonly string[] {
   const owners = internet.provider.exchanges
     .slice(before.calls)
     .map(({ conversation }) => lastQuestionOf(conversation)?.split('-')[0]);
   const callsOf = (name: string | undefined): number => owners.filter((owner) => owner === name).length;
   const failures = Object.entries(runs).flatMap(([name, run]) =>
-    judgeRun(run, callsOf(name), callsOf(undefined)).map((failure) => `run "${name}" ${failure}`),
+    (run === undefined
+      ? ['printed no summary']
+      : [...judgeRun(run, callsOf(name), callsOf(undefined)), ...judgeHosts(run, agent)]
+    ).map((failure) => `run "${name}" ${failure}`),
   );
   if (Object.keys(runs).length === 0 || !owners.every((owner) => owner === undefined || owner in runs))
     return failures;
@@ -185,14 +180,29 @@ function judge({ internet }: Workstation, runs: Runs, before: Counts): readonly 
   ];
 }
 
-function judgeRun(run: RunSummary | undefined, ownCalls: number, unmarkedCalls: number): readonly string[] {
-  if (run === undefined) return ['printed no summary'];
+function judgeRun(run: RunSummary, ownCalls: number, unmarkedCalls: number): readonly string[] {
   const { calls } = countedIn(run.usage);
   const isCounted = calls >= ownCalls && calls <= ownCalls + unmarkedCalls + cutCallsIn(run.usage);
   return [
     ...(isCounted ? [] : [`counted ${calls} calls, and its conversation made ${ownCalls}`]),
     ...(run.exitCode === 0 ? [] : [`exited with ${run.exitCode}`]),
     ...run.leftoverProcesses.map(({ name }) => `left ${name} running`),
+  ];
+}
+
+function judgeHosts(
+  { bypasses, otherHosts }: RunSummary,
+  { command: [word] }: TerminalAgent,
+): readonly string[] {
+  // All mocks share one address, so a direct connection to it may be telemetry. The meter tells if it was a model call.
+  const known = [PUBLIC_ADDRESS, ...(clientOfWord(word)?.ownHosts ?? [])];
+  return [
+    ...bypasses.flatMap(({ host, hint }) =>
+      host === PUBLIC_ADDRESS ? [] : `saw a bypass at ${host}: ${hint}`,
+    ),
+    ...otherHosts.flatMap(({ host }) =>
+      known.includes(host) ? [] : `contacted ${host}, which is not in ownHosts`,
+    ),
   ];
 }
 

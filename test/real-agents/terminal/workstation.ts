@@ -17,8 +17,11 @@ export type Workstation = Pick<Tmux, 'open' | 'close'> & {
   readonly internet: Awaited<ReturnType<typeof startInternet>>;
 };
 
-/** The prompts that the model replies to, such as `question-first-1`. */
-const QUESTION = /question-([a-z]+-\d+)/g;
+/**
+ * The prompts that the model replies to, such as `question-first-1`. One in a quoted transcript does not count, because
+ * Gemini CLI summarizes the conversations of other sessions.
+ */
+const QUESTION = /(?<!User: )question-([a-z]+-\d+)/g;
 
 /**
  * Must run in the namespace of test/cli/capture/namespace.ts, one at a time. `installed` is the folder of the agents.
