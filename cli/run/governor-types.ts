@@ -2,6 +2,7 @@
 
 import type { Policy } from '../../core/policy/policy.ts';
 import type { ProviderAddress } from '../../lib/agent-env/base-urls.ts';
+import type { Client } from '../../lib/agent-env/clients.ts';
 import type { Captured } from '../../sidecar/front-ends/capture/captured.ts';
 import type { MemberSettings } from '../../sidecar/front-ends/team/settings.ts';
 import type { UsageRow } from '../../sidecar/observe/records/usage-totals.ts';
@@ -62,6 +63,8 @@ export type GovernorOptions = {
   readonly heldKeys?: StandaloneOptions['heldKeys'];
   /** Passed to `startStandalone`: see `StandaloneOptions`. */
   readonly matches?: StandaloneOptions['matches'];
+  /** The known agent that the command starts, if any. */
+  readonly client?: Client | undefined;
   /** Called once the sidecar has started or was joined, with its `policies`. */
   readonly onStarted?: StandaloneOptions['onStarted'];
 };

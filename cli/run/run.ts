@@ -230,6 +230,7 @@ async function govern(
       capture,
       heldKeys: held?.keys,
       matches,
+      client: setup.plan.agent,
       onStarted,
     },
     invocation.rest,

@@ -23,9 +23,10 @@ const REUSE_MS = 200;
 const MAX_BANNER_LENGTH = 1_024;
 const MAX_BANNER_ROWS = 4;
 
-/** A command has paused once it is idle at this many consecutive checks. */
-const PAUSE_CHECKS = 4;
 const CHECK_EVERY_MS = 250;
+
+/** How long after the start of a pause a banner is drawn. Some UIs repaint the whole screen a moment after a call. */
+const DRAW_AFTER_MS: readonly number[] = [1_000, 3_000, 6_000];
 
 /** The number of pauses at which a warning is drawn. It is small, because each banner covers a row of the history. */
 const WARNING_PAUSES = 5;
@@ -118,12 +119,12 @@ export class DrawnTerminal {
   /** Calls `draw` at the command's next pauses, when a person reads the screen. Replaces the previous callback. */
   #atPauses(pauses: number, draw: () => void): void {
     clearInterval(this.#redraw);
-    let [idleChecks, left] = [0, pauses];
+    let [idleMs, begun] = [0, 0];
     this.#redraw = setInterval(() => {
-      idleChecks = this.isIdle() ? idleChecks + 1 : 0;
-      if (idleChecks !== PAUSE_CHECKS) return;
-      if (--left === 0) clearInterval(this.#redraw);
-      draw();
+      idleMs = this.isIdle() ? idleMs + CHECK_EVERY_MS : 0;
+      if (idleMs === DRAW_AFTER_MS[0]) begun += 1;
+      if (begun > pauses) clearInterval(this.#redraw);
+      else if (DRAW_AFTER_MS.includes(idleMs)) draw();
     }, CHECK_EVERY_MS).unref();
   }
 }

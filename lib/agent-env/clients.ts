@@ -48,6 +48,8 @@ export type Client = {
    * advise governing them.
    */
   readonly ownHosts?: readonly string[];
+  /** Set if Ctrl-Z does not suspend the agent while it shows a denial, so that a run must not suggest it. */
+  readonly ignoresCtrlZ?: true;
   /** Overrides the format of denials where the client would otherwise hide the message. */
   readonly denials?: Readonly<Partial<Record<DenyClass, DenialForm>>>;
 };
@@ -175,6 +177,7 @@ export const CODEX = {
 export const GEMINI_CLI = {
   name: 'Gemini CLI',
   commands: ['gemini', '@google/gemini-cli'],
+  ignoresCtrlZ: true,
   ownHosts: ['play.googleapis.com', 'registry.npmjs.org'],
   envFiles: ['.env', '.gemini/.env', '~/.gemini/.env', '~/.env'],
   lead:
@@ -217,6 +220,7 @@ export const CLIENTS: readonly Client[] = [
   {
     name: 'Cline',
     commands: ['cline'],
+    ignoresCtrlZ: true,
     ownHosts: ['data.cline.bot', 'models.dev'],
     lead: 'Cline ignores base URL variables: use capture mode all to govern its calls',
   },
@@ -260,7 +264,17 @@ export const CLIENTS: readonly Client[] = [
     // The client silently sleeps for minutes if the text of an error contains "429" or "rate_limit".
     denials: { DEFERRED: NOT_RETRIED, EXHAUSTED: NOT_RETRIED },
   },
-  { name: 'pi', commands: ['pi', '@mariozechner/pi-coding-agent'], ownHosts: ['api.github.com', 'pi.dev'] },
+  {
+    name: 'pi',
+    commands: ['pi', '@mariozechner/pi-coding-agent'],
+    instructions: {
+      userAgent: /^(?:OpenAI|Anthropic)\/JS/,
+      text: Buffer.from('You are an expert coding assistant operating inside pi,'),
+    },
+    // The client retries three times if the text of an error contains "429" or "rate_limit".
+    denials: { DEFERRED: NOT_RETRIED, EXHAUSTED: NOT_RETRIED },
+    ownHosts: ['api.github.com', 'pi.dev'],
+  },
   {
     name: 'opencode',
     commands: ['opencode', 'opencode-ai'],
@@ -281,6 +295,7 @@ export const CLIENTS: readonly Client[] = [
   {
     name: 'Qwen Code',
     commands: ['qwen', '@qwen-code/qwen-code'],
+    ignoresCtrlZ: true,
     ownHosts: ['gb4w8c3ygj-default-sea.rum.aliyuncs.com'],
     userAgent: /^QwenCode\//,
     envFiles: ['.env', '.qwen/.env', '~/.qwen/.env', '~/.env'],

@@ -21,13 +21,14 @@ export type RunTopUps = {
  * the sidecar may start later.
  */
 export function openTopUps(
-  { settings, terminal }: Pick<GovernorOptions, 'settings' | 'terminal'>,
+  { settings, terminal, client }: Pick<GovernorOptions, 'settings' | 'terminal' | 'client'>,
   budgetsOf: () => Sidecar['budgets'] | undefined,
 ): RunTopUps | undefined {
   const { control, state, confirmation, summary } = settings;
   if (control !== undefined) return undefined;
   // A person who chose their own code does not trust the screen, so the prompt's code would be too weak.
-  const hasPrompt = (confirmation === 'code' || confirmation === 'none') && canBorrowTerminal();
+  const hasPrompt =
+    (confirmation === 'code' || confirmation === 'none') && !client?.ignoresCtrlZ && canBorrowTerminal();
   const suspension = new Suspension();
   let isOpen = hasPrompt;
   const toDialog =

@@ -43,5 +43,5 @@ it('draws a warning again at a few pauses of the command, and never while it is 
     vi.advanceTimersByTime(10_000);
     return written.length;
   });
-  expect(drawn).toEqual([1, 2, 2, 3, 3, 4, 4, 5, 5, 6, 6, 6, 6, 6]);
+  expect(drawn).toEqual([1, 4, 4, 7, 7, 10, 10, 13, 13, 16, 16, 16, 16, 16]);
 });

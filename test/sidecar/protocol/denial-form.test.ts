@@ -92,6 +92,13 @@ describe('a client-specific denial response', () => {
     expect(JSON.stringify(error)).not.toMatch(/rate[ _]limit|too many requests/i);
   });
 
+  it.each([HOURLY, TOTAL])('gives pi none of the words at which it retries: %s', async (limit) => {
+    const prompt = 'You are an expert coding assistant operating inside pi, a coding agent harness.';
+    const { status, error } = await denied(limit, '/openai/v1/chat/completions', 'OpenAI/JS 6.26.0', prompt);
+    expect(status).toBe(422);
+    expect(error.message).not.toMatch(/rate.?limit|too many requests/i);
+  });
+
   it("repeats the status in the body for Google's format", async () => {
     const path = '/gemini/v1beta/models/gemini-2.5-flash:generateContent';
     const { status, error } = await denied(HOURLY, path, 'opencode/1.19.5 (linux; x64)');
