@@ -7,7 +7,7 @@ import { markGuess, toGuessNote } from '../../core/prices/guess-words.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import { sumUsage, type UsageRow, type UsageSum } from '../../sidecar/observe/records/usage-totals.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
-import { PLAIN } from '../command/output-style.ts';
+import { type OutputStyle, PLAIN } from '../command/output-style.ts';
 import { wrapLine } from '../command/wrap.ts';
 import { type TableShape, tableLines } from './table.ts';
 
@@ -35,6 +35,9 @@ const NUMBERS: readonly Column[] = [
 const WORDS = ['agent', 'upstream', 'model or tool'];
 /** The columns that describe the last denied call. A call that a Shadow policy would have denied also counts. */
 const LAST_WORDS = ['last reason', 'flyball explain'];
+
+/** The width that a typical table needs for all of its columns, except those of the last denial. */
+const MIN_WIDE_COLUMNS = 100;
 
 /** Maximum number of models listed in a footnote. */
 const MAX_NAMED = 3;
@@ -111,11 +114,28 @@ function withoutFailures(rows: readonly UsageRow[]): UsageRow[] {
 export function renderUsageTable(rows: readonly UsageRow[], style = PLAIN): string {
   if (withoutFailures(rows).length === 0) return 'No calls were made through flyball.\n';
   const { shape, cells, notes } = toUsageTable(rows);
+  const agents = new Set(withoutFailures(rows).map(({ agent }) => agent));
+  const isCompact = agents.size === 1 && style.columns < MIN_WIDE_COLUMNS;
   const lines = [
-    ...tableLines(shape, cells, style),
+    ...(isCompact ? compactLines(shape, cells, style) : tableLines(shape, cells, style)),
     ...notes.flatMap((note) => wrapLine(note, style.columns)),
   ];
   return `${lines.join('\n')}\n`;
+}
+
+/** Renders the table of a single agent with its name above, which leaves room for the model beside the numbers. */
+function compactLines(
+  shape: TableShape,
+  cells: readonly (readonly string[])[],
+  style: OutputStyle,
+): string[] {
+  const agent = toPrintable(cells[0]?.[0] ?? '', MAX_ID_LENGTH);
+  // The totals row has its label in the first column, and no upstream.
+  const rows = cells.map(([label = '', upstream, ...rest]) => [upstream || label, ...rest]);
+  return [
+    ...wrapLine(`agent: ${agent}`, style.columns),
+    ...tableLines({ ...shape, head: shape.head.slice(1), words: shape.words - 1 }, rows, style),
+  ];
 }
 
 /**

@@ -152,7 +152,7 @@ it('a run without policies reports that it only measures, and fits its summary i
   expect(out).toContain('flyball: no limits, so calls are only measured; set one with --budget DOLLARS');
   const summary = out.slice(out.indexOf('flyball: usage summary'));
   expect(summary).toMatch(
-    new RegExp(`an-agent +1 +0 +0 +${inputTokens} +${outputTokens} .*openai .*gpt-5-mini`, 's'),
+    new RegExp(`an-agent\\s.*openai +gpt-5-mini +1 +0 +0 +${inputTokens} +${outputTokens} `, 's'),
   );
   expect(summary.split('\r\n').filter(({ length }) => length > 80)).toEqual([]);
 });

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { PLAIN } from '../../../cli/command/output-style.ts';
 import { renderUsageTable } from '../../../cli/terminal/usage-table.ts';
 
 const ROW = {
@@ -46,6 +47,30 @@ describe('the usage table', () => {
         '',
       ].join('\n'),
     );
+  });
+
+  it("keeps a coding agent's models beside their numbers in 80 columns", () => {
+    const opus = {
+      ...ROW,
+      agent: 'claude',
+      upstream: 'anthropic',
+      inputTokens: 12_345_678,
+      cacheReadTokens: 11_000_000,
+    };
+    const rows = [
+      { ...opus, subject: 'claude-opus-5-6' },
+      { ...ROW, agent: 'claude' },
+    ];
+    expect(renderUsageTable(rows, { ...PLAIN, columns: 80 }).split('\n')).toEqual([
+      'agent: claude',
+      '                                                    input          output',
+      'upstream   model or tool    calls  held  denied    tokens  cached  tokens   USD',
+      '---------  ---------------  -----  ----  ------  --------  ------  ------  ----',
+      'anthropic  claude-opus-5-6     12     3       7  12345678    89 %      56  0.42',
+      'openai     gpt-5-mini          12     3       7      1234     0 %      56  0.42',
+      'total                          24     6      14  12346912    89 %     112  0.84',
+      '',
+    ]);
   });
 
   it('adds a line of totals when there is more than one row', () => {
