@@ -55,7 +55,7 @@ export class LimitNotes {
     const why = toPrintable(describeCause(cause), MAX_CAUSE);
     if (cause.host === undefined)
       this.#say(`flyball: ${call.agent} ${describeDenial(call, cause)}. ${why} See ${explain}\n`);
-    else this.#say(`flyball: a call of ${call.agent} failed. ${why} ${CHECK_CONNECTION}\n`);
+    else this.#say(`flyball: a call from ${call.agent} failed. ${why} ${CHECK_CONNECTION}\n`);
   }
 
   #nameModel({ modelChange: change, outcome }: LimitedCall): string | undefined {

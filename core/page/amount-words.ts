@@ -1,5 +1,6 @@
 // Words an amount or a limit for people, such as `$25.00` or `2M tokens per hour`.
 
+import { toUsd } from '../call/usd.ts';
 import { toDollars } from '../call/dollars.ts';
 import type { Unit } from '../call/unit.ts';
 import type { PeriodName } from '../common/calendar.ts';
@@ -38,7 +39,8 @@ export function describeAmount(unit: Unit, steps: number): string {
 
 /** Formats a limit, such as `$25.00 for today` or `2M tokens per hour`. */
 export function describeAllowance({ unit, quota, period, windowSeconds }: Allowance): string {
-  const amount = describeAmount(unit, quota);
+  // A limit is shown as it was set, without rounding.
+  const amount = unit === 'USD' ? `$${withCommas(toUsd(Math.round(quota)))}` : describeAmount(unit, quota);
   if (period) return `${amount} ${PERIOD_WORDS[period] ?? `for this ${period.toLowerCase()}`}`;
   if (windowSeconds === 0) return amount;
   const [name, seconds] = WINDOWS.find(([, each]) => windowSeconds % each === 0) ?? ['second', 1];

@@ -8,6 +8,7 @@ import { dirname, join, relative } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { listen } from '../../../lib/runtime/listen.ts';
 import type { UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
+import { freePorts } from '../../operator/store/etcd.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { folderOf } from '../../temporary-folder.ts';
 import { flyball, nodeCommand, runWords } from '../flyball.ts';
@@ -72,6 +73,17 @@ it('calls from every Node HTTP client are counted accurately and reach their ori
   expect(seen.filter((line) => line.startsWith('POST'))).toEqual(
     steps.map((step) => step.replace(/^.*https:\/\//, 'POST ').replace('//', '/')),
   );
+});
+
+it('a request that is not governed names its host if it fails, and is not a denial', async () => {
+  const [closedPort] = await freePorts(1, '127.0.0.1');
+  const agent = [process.execPath, `${import.meta.dirname}/agents/node-agent.ts`];
+  const step = 'get https://api.anthropic.com/api/claude_code/settings';
+  const { err } = await flyball(['run', ...ANY_PORTS, '--', ...agent, step], {
+    env: { HTTPS_PROXY: `http://127.0.0.1:${closedPort}` },
+  });
+  expect(err).toMatch(/could not connect to api\.anthropic\.com\..*flyball doctor --connect/);
+  expect(err).not.toMatch(/denied|unknown +unknown/);
 });
 
 it("a captured call is denied in its API's error format, even with a disguised host or path", async () => {

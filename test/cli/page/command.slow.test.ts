@@ -64,7 +64,7 @@ it('shows the spending, budget and denied calls of a finished run without modify
       agent: { name: 'coder' },
       call: 'claude-haiku-4-5',
       count: 2,
-      why: expect.stringContaining('limit test/calls (3 requests'),
+      why: expect.stringContaining('budget test/calls (3 requests'),
     },
   ]);
   expect(await page.stop('default', 'coder')).toMatchObject({ status: 403 });

@@ -55,7 +55,7 @@ describe.each([
     const user = await createUser(watching('Quarantine'), variables);
     const sidecar = await user.govern(command, [...flags, ...OPEN]);
     expect((await loop(sidecar, 17)).at(-1)?.status).toBe(403);
-    const [, id = ''] = /--runaway (\w{8})/.exec(await sidecar.said('lets it go on')) ?? [];
+    const [, id = ''] = /--runaway (\w{8})/.exec(await sidecar.said('to resume it, run')) ?? [];
     expect((await user.type('stops')).out).toBe('');
     expect(user.left()).toEqual([]);
     expect((await user.type('resume', '--runaway', id)).code).toBe(0);
@@ -92,7 +92,7 @@ it('lifting an unsaved quarantine still requires the confirmation code', async (
   const user = await createUser(watching('Quarantine'));
   const sidecar = await user.govern('serve', NONE);
   await loop(sidecar, 17);
-  const [, id = ''] = /--runaway (\w{8})/.exec(await sidecar.said('lets it go on')) ?? [];
+  const [, id = ''] = /--runaway (\w{8})/.exec(await sidecar.said('to resume it, run')) ?? [];
   expect((await user.type('resume', '--runaway', id)).err).toContain(
     'has no confirmation code, because it was started without a terminal',
   );

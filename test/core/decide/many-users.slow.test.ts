@@ -76,6 +76,6 @@ it('a denial caused by a shared overflow bucket reports the sharing and the key 
     return decision.kind === 'deny' ? toMessage(decision.denial) : decision.kind;
   };
   expect(['ann', 'ben', 'cem'].map(ask)).toEqual(['allow', 'allow', 'allow']);
-  expect(ask('ann')).not.toContain('Others share');
-  expect(ask('dan')).toContain('Others share this limit');
+  expect(ask('ann')).not.toContain('share one bucket');
+  expect(ask('dan')).toContain('some share one bucket');
 });

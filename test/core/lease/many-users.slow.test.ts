@@ -75,13 +75,13 @@ it(`each of ${USERS} daily users has a separate hourly limit and daily budget`, 
   const grownBytes = heapBytes() - emptyBytes;
   await annotate(`${owner.bucketsOf('claimed')} buckets, ${Math.round(grownBytes / 2 ** 20)} MiB`);
   expect(grownBytes).toBeLessThan(180 * 2 ** 20);
-  expect(call(0, 1)).toEqual([expect.not.stringContaining('Others share')]);
+  expect(call(0, 1)).toEqual([expect.not.stringContaining('share one bucket')]);
 });
 
 it('tracks 1,000 users separately even when other shards use all key capacity, and reports a shared bucket for later users', () => {
   const { call, callAll } = createOwner([HOUR, DAY], Number.POSITIVE_INFINITY);
   callAll(1_000, 0);
-  expect(call(1_000, 2)).toEqual([expect.stringContaining('Others share this limit')]);
+  expect(call(1_000, 2)).toEqual([expect.stringContaining('some share one bucket')]);
 });
 
 it('uses little memory to charge every bucket for what a sidecar may have spent', () => {

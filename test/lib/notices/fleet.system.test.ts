@@ -94,7 +94,7 @@ it('runaways of the same agent produce one alert even if two replicas report the
   const { slack, alertmanager, sidecars, replicas } = await startFleet(watching('Alert'), 4);
   const hours = new Set([new Date().getUTCHours()]);
   await Promise.all(sidecars.map((sidecar, at) => loop(sidecar, 10, { task: `prompt-canary ${at}` })));
-  await slack.shown('agent learned nothing new');
+  await slack.shown('agent made no progress');
   const alerts = await alertmanager.firing('FlyballRunaway');
   for (const replica of replicas) await replica.close();
   expect(alerts[0]?.labels).toMatchObject({ namespace: 'default', agent: 'agent', rule: 'nothing_new' });

@@ -30,7 +30,7 @@ describe('the task lifecycle over HTTP', () => {
     expect(task).toMatchObject({
       status: 'running',
       durable: false,
-      statusMessage: expect.stringMatching(/restart .* loses/),
+      statusMessage: expect.stringMatching(/lost if Flyball restarts/),
     });
     const unchanged = { 'if-none-match': (await get(task.links.self)).headers.get('etag') ?? '' };
     expect((await get(task.links.self, unchanged)).status).toBe(304);

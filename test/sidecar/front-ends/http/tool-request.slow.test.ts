@@ -561,7 +561,7 @@ describe('before the server is known to use MCP', () => {
 
   it('a call that counts twice against a limit of 1 is denied with a suggested fix', async () => {
     await start(policyOf([ONE_CALL, EACH_TOOL]), '/rpc');
-    expect(String((await send('', DELETE, SESSION)).body)).toMatch(/TOO_LARGE.*connect again/);
+    expect(String((await send('', DELETE, SESSION)).body)).toMatch(/TOO_LARGE.*reconnect/);
   });
 
   it.each([

@@ -165,7 +165,7 @@ it('hidden tools are removed from the request, which stays valid even if no tool
 it('an agent that loops in the Converse API gets a runaway warning in a format that Bedrock accepts', async () => {
   const { client, mock } = await governBedrock({ policies: watching('Quarantine') });
   for (let polls = 1; polls <= 6; polls++) await converse(client(), polling('process_log', polls), false);
-  expect(mock.calls.map(({ body }) => body.includes('brought nothing new (`process_log`'))).toEqual([
+  expect(mock.calls.map(({ body }) => body.includes('returned nothing new (`process_log`'))).toEqual([
     ...[false, false, false, false],
     ...[true, true],
   ]);

@@ -237,7 +237,7 @@ describe('a strict budget', () => {
 
   it.each(Object.entries(UNBOUNDED))('denies a call with an unbounded cost: %s', async (_name, call) => {
     await start([dollars('100', STRICT)]);
-    await expect(call()).rejects.toThrow(/and the limit is strict: .*reserve: Learned/);
+    await expect(call()).rejects.toThrow(/The limit is strict, but .*reserve: Learned/);
     expect(provider.meter.bodies).toEqual([]);
   });
 });
@@ -283,12 +283,12 @@ describe('a call whose cost cannot be determined', () => {
     [
       'a size without a price',
       () => openai.videos.create({ prompt: 'otter', size: '1792x1024' }),
-      /no price is known/,
+      /No price is known/,
     ],
     [
       'a model without a price',
       () => openai.images.generate({ ...OTTER, model: 'flux' }),
-      /no price is known for the model .{1,2}flux/,
+      /No price is known for the model .{1,2}flux/,
     ],
     [
       'a background interaction',
