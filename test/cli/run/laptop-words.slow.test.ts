@@ -11,7 +11,7 @@ const { OPENAI_BASE_URL: openai, ANTHROPIC_BASE_URL: anthropic, FLYBALL_URL: sid
 const post = (url, model) => fetch(url, {
   method: 'POST',
   headers: { 'content-type': 'application/json' },
-  body: JSON.stringify({ model, max_tokens: 900, messages: [{ role: 'user', content: 'hi' }] }),
+  body: JSON.stringify({ model, max_tokens: 50, messages: [{ role: 'user', content: 'word '.repeat(3000) }] }),
 }).then(async (response) => (await response.text(), response));
 const failed = await post(anthropic + '/v1/messages', 'claude-sonnet-4-5');
 await new Promise((done) => new WebSocket(sidecar.replace('http', 'ws') + '/upstream/offline/responses').addEventListener('error', done));
