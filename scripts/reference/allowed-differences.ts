@@ -28,6 +28,19 @@ export const ALLOWED_DIFFERENCES: readonly AllowedDifference[] = [
     reason: 'Behind any proxy, Claude Code does not open its connection early.',
   },
   {
+    name: 'no background sessions',
+    pattern:
+      /: -- claude: Catch-all for any task|^file \.claude\/projects\/\S+(?:Types\[\]: -claude$|\.(?:input_tokens|inputTokens):)/,
+    reason:
+      "With its [background sessions](capture.md#background-servers) off, Claude Code's prompt omits their default subagent.",
+  },
+  {
+    name: 'no hub',
+    pattern:
+      /^file \.cline\/data\/logs\/cline\.log\.(?:(?:level|time|pid|hostname|name|component): -|msg: -Falling back to local|reason: -compatible_hub)/,
+    reason: 'With its [hub](capture.md#background-servers) off, Cline does not log that it found none.',
+  },
+  {
     name: 'logged proxy',
     pattern: /^file \.copilot\/logs\/\S+: .* Proxy configuration:/,
     reason: 'Copilot CLI writes the proxy variables to its log.',
