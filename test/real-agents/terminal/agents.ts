@@ -16,6 +16,8 @@ export type TerminalAgent = ClientSetup & {
   readonly name: string;
   /** The name of its package on npm or PyPI. */
   readonly id: string;
+  /** The optional dependencies that it needs, in the syntax of pip. */
+  readonly extras?: string;
   /** The pinned version. */
   readonly version: string;
   /** The path of its executable in the folder of the installed agents. It goes into PATH as the command's first word. */
@@ -148,6 +150,7 @@ export const TERMINAL_AGENTS: readonly TerminalAgent[] = [
   {
     name: 'Hermes',
     ...fromPypi('hermes-agent', 'hermes'),
+    extras: '[anthropic]',
     command: ['hermes', 'chat', '--provider', 'anthropic', '--model', 'claude-sonnet-4-5'],
     env: { ANTHROPIC_API_KEY: ANTHROPIC_KEY },
     ready: /❯/,

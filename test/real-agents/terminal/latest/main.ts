@@ -19,10 +19,10 @@ if (ofNpm.length > 0) {
   run('npm', 'install', ...options, ...ofNpm.map(({ id }) => `${id}@latest`));
   run('npm', 'ls', '--prefix=.');
 }
-for (const { id, program } of agents.filter((agent) => !ofNpm.includes(agent))) {
+for (const { id, extras = '', program } of agents.filter((agent) => !ofNpm.includes(agent))) {
   const environment = join(LATEST_FOLDER, program, '../..');
   const python = join(environment, 'bin/python3');
   run('python3', '-m', 'venv', environment);
-  run(python, '-m', 'pip', 'install', '--quiet', '--disable-pip-version-check', id);
+  run(python, '-m', 'pip', 'install', '--quiet', '--disable-pip-version-check', id + extras);
   run(python, '-c', `from importlib.metadata import version; print('${id}', version('${id}'))`);
 }
