@@ -1,4 +1,4 @@
-// The commands of the quick start and of `flyball import`. test/cli/pack.system.test.ts runs the installation.
+// The commands of the quick start and of `flyball import`. test/cli/install/ tests the installation.
 
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';

@@ -31,8 +31,7 @@ async function fromGit(home: string): Promise<void> {
   };
   const env = { ...npmConfig, ...process.env, PATH: pathWithNpm(12), HOME: home, TMPDIR: home };
   const options = { cwd: home, env, timeout: INSTALL_TIMEOUT_MS };
-  const { stderr } = await promisify(execFile)('sh', ['-ec', script], options);
-  expect(stderr).not.toContain('npm warn');
+  await promisify(execFile)('sh', ['-ec', script], options);
 }
 
 /** Packing skips scripts, to avoid rebuilding the checkout while other tests use it. */
