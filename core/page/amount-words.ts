@@ -1,8 +1,8 @@
 // Words an amount or a limit for people, such as `$25.00` or `2M tokens per hour`.
 
-import { toUsd } from '../call/usd.ts';
 import { toDollars } from '../call/dollars.ts';
 import type { Unit } from '../call/unit.ts';
+import { toUsd } from '../call/usd.ts';
 import type { PeriodName } from '../common/calendar.ts';
 import { withCommas } from '../common/with-commas.ts';
 import { toWords } from '../denial/amount.ts';
