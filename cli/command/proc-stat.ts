@@ -3,6 +3,8 @@
 import { readFileSync } from 'node:fs';
 
 export type ProcStat = {
+  /** The name that the process has given itself, or that of its program. It may contain any character. */
+  readonly name: string;
   /** Whether the process has exited, and its parent has not collected its exit status yet. */
   readonly isZombie: boolean;
   readonly parent: number;
@@ -14,10 +16,11 @@ export type ProcStat = {
 
 /** @throws A system error if the process does not exist. */
 export function readProcStat(pid: number): ProcStat {
-  const text = readFileSync(`/proc/${pid}/stat`, 'latin1');
-  // These begin with field 3. The preceding process name may contain any character.
+  const text = readFileSync(`/proc/${pid}/stat`, 'utf8');
+  // These begin with field 3.
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
   return {
+    name: text.slice(text.indexOf('(') + 1, text.lastIndexOf(')')),
     isZombie: fields[0] === 'Z',
     parent: Number(fields[1]),
     session: Number(fields[3]),

@@ -6,6 +6,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { attempt } from '../../../core/common/attempt.ts';
 import { toPrintable } from '../../../lib/runtime/printable.ts';
+import { readProcStat } from '../../command/proc-stat.ts';
 
 /** An entry of `leftoverProcesses` in the JSON summary. It has no arguments, because they may contain secrets. */
 export type LeftoverProcess = { readonly pid: number; readonly name: string };
@@ -61,22 +62,15 @@ function toProgramName(name: string): string {
 
 /** Reads the environment only of processes that started after this one. */
 function scanProc(entries: readonly string[]): readonly LeftoverProcess[] {
-  const ownStart = readStat('self')?.startTicks ?? 0;
+  const ownStart = readProcStat(process.pid).startTicks;
   return readdirSync('/proc').flatMap((pid) => {
-    const stat = /^\d+$/.test(pid) ? readStat(pid) : undefined;
+    const stat = /^\d+$/.test(pid) ? attempt(() => readProcStat(Number(pid))) : undefined;
     if (stat === undefined || stat.startTicks < ownStart) return [];
     const environment = attempt(() => readFileSync(`/proc/${pid}/environ`, 'utf8'))?.split('\0') ?? [];
     return environment.some((entry) => entries.includes(entry))
       ? [{ pid: Number(pid), name: stat.name }]
       : [];
   });
-}
-
-/** Reads fields 2 and 22 of proc_pid_stat(5); undefined if the process has exited. */
-function readStat(pid: string): { readonly name: string; readonly startTicks: number } | undefined {
-  const text = attempt(() => readFileSync(`/proc/${pid}/stat`, 'utf8')) ?? '';
-  const [, name, rest] = /^\d+ \((.*)\) (.*)/s.exec(text) ?? [];
-  return name === undefined ? undefined : { name, startTicks: Number(rest?.split(' ')[19]) };
 }
 
 /** With `-E`, the `ps` of macOS prints the environment of the user's processes after their arguments. */
