@@ -45,11 +45,11 @@ function denialBy(
   ageMs: number,
 ): Denial | undefined {
   if (maxSubagentDepth !== undefined && depth > maxSubagentDepth) {
-    const numbers = `subagents up to depth ${maxSubagentDepth}, but this one is at depth ${depth}`;
+    const numbers = `subagents to a depth of ${maxSubagentDepth}, and this one is at depth ${depth}`;
     return denySession('SUBAGENT_TOO_DEEP', policy, numbers);
   }
   if (maxAgeMs === undefined || ageMs < maxAgeMs) return undefined;
-  const numbers = `a session to last ${maxAgeMs / 1_000} s, but this one started ${Math.floor(ageMs / 1_000)} s ago`;
+  const numbers = `a session ${maxAgeMs / 1_000} s, and this one began ${Math.floor(ageMs / 1_000)} s ago`;
   return denySession('SESSION_TOO_OLD', policy, numbers);
 }
 
