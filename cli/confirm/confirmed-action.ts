@@ -42,7 +42,7 @@ export async function postConfirmed(
     if (open.length === 0 || done.length >= needed) break;
     if (code !== NO_CODE && open.length === before) terminal.err('incorrect confirmation code\n');
     const line = await terminal.readLine(
-      `Enter the confirmation code for ${open.map(({ name }) => name).join(' or ')} (it is now shown in that terminal): `,
+      `Enter the confirmation code for ${open.map(({ name }) => name).join(' or ')} (shown in its terminal, unless you chose your own): `,
     );
     // The code is sent in an HTTP header, which must be a byte string without control characters.
     code = Buffer.from(line.replaceAll(/\p{Cc}/gu, '').trim()).toString('latin1', 0, MAX_CODE_BYTES);

@@ -11,7 +11,7 @@ import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import type { Terminal } from '../command/command.ts';
 import { count } from '../policy/load-words.ts';
 import type { SummaryForm } from '../serve/summary.ts';
-import { FLAG_POLICY, type LIMIT_FLAGS } from './flag-limits/flags.ts';
+import { isFlagPolicy, type LIMIT_FLAGS } from './flag-limits/flags.ts';
 
 type RunLimits = SettingsOf<typeof LIMIT_FLAGS> & SidecarSettings & { readonly join: URL | undefined };
 
@@ -58,7 +58,7 @@ function describePolicies(settings: RunLimits, policies: readonly Policy[]): str
   const agent = agentLabels(settings);
   const hasFlags = describeFlags(settings).length > 0;
   const names = policies
-    .filter((policy) => selects(policy, agent, 'process') && !(hasFlags && policy.name === FLAG_POLICY))
+    .filter((policy) => selects(policy, agent, 'process') && !(hasFlags && isFlagPolicy(policy.name)))
     .map(({ name, mode }) => (mode === 'Shadow' ? `${name} (Shadow mode)` : name));
   if (names.length > MAX_NAMED) return [`${names.length} policies`];
   return names.length === 0 ? [] : [`${names.length === 1 ? 'policy' : 'policies'} ${names.join(', ')}`];

@@ -4,10 +4,7 @@ import type { Terminal } from '../command/command.ts';
 import { PolicyMatches } from '../serve/policy-matches.ts';
 import type { SummaryForm } from '../serve/summary.ts';
 import { ToolPatternMatches } from '../serve/tool-patterns/pattern-matches.ts';
-import { FLAG_POLICY } from './flag-limits/flags.ts';
-
-/** Matches the label of the flags' policy. A long list of tools continues in numbered policies. */
-const FLAG_POLICY_LABEL = new RegExp(`/${FLAG_POLICY}(?:-\\d+)?$`);
+import { isFlagPolicy } from './flag-limits/flags.ts';
 
 /** Warnings are shown at once if the summary is text. They are not buffered, because the summary repeats them. */
 export function trackMatches(
@@ -15,6 +12,6 @@ export function trackMatches(
   terminal: Pick<Terminal, 'err' | 'flash'>,
 ): PolicyMatches {
   const show = summary === 'text' ? (terminal.flash ?? terminal.err) : () => undefined;
-  const isFromFlag = (policy: string): boolean => denyTools !== undefined && FLAG_POLICY_LABEL.test(policy);
+  const isFromFlag = (policy: string): boolean => denyTools !== undefined && isFlagPolicy(policy);
   return new PolicyMatches(new ToolPatternMatches({ show, isFromFlag }));
 }

@@ -168,7 +168,7 @@ export function denyUnbounded(chain: Chain, mode: Mode, why?: string): Denial | 
   if (rule === undefined) return undefined;
   const detail =
     'The limit is strict, but the output cap does not bound the cost of provider tools such as web search, compaction or `fallbacks`: ' +
-    'remove that, or set `reserve: Learned` on the limit.';
+    'remove them, or set `reserve: Learned` on the limit.';
   return forbidden('COST_NOT_BOUNDED', [toViolation(rule, 0, 0)], why ?? detail);
 }
 

@@ -192,7 +192,7 @@ export const REASON_RULES: Readonly<Record<Reason, ReasonRule>> = {
   PACE_EXCEEDED: {
     classes: BY_WAIT,
     byNumbers: true,
-    meaning: 'A paced budget has used all that it has released so far.',
+    meaning: 'Spending is ahead of the pace of a budget.',
   },
   APPROVAL_PENDING: {
     classes: BY_WAIT,

@@ -4,7 +4,12 @@
 import type { Denial, PolicyName, Violation } from './denial.ts';
 
 /** How much of a denial is shown. */
-type DenialShape = { readonly violations: number; readonly nameLength: number };
+type DenialShape = {
+  readonly violations: number;
+  readonly nameLength: number;
+  /** If set, the detail is cut to this length, and the remedy is omitted. */
+  readonly detailLength?: number;
+};
 
 /** Maximum number of violations listed in any rendering of a denial. */
 export const MAX_VIOLATIONS = 8;
@@ -12,7 +17,7 @@ export const MAX_VIOLATIONS = 8;
 /** Maximum length of a denial's `detail`, and of its `remedy`. A longer one is truncated. */
 export const MAX_DETAIL_LENGTH = 200;
 
-/** Ordered from most to least detailed: violations are dropped first, then names are shortened. */
+/** Ordered from most to least detailed: violations are dropped first, then names and texts are shortened. */
 const SHAPES: readonly [DenialShape, ...DenialShape[]] = [
   { violations: MAX_VIOLATIONS, nameLength: 253 },
   { violations: 4, nameLength: 253 },
@@ -21,6 +26,7 @@ const SHAPES: readonly [DenialShape, ...DenialShape[]] = [
   { violations: 1, nameLength: 63 },
   { violations: 1, nameLength: 32 },
   { violations: 1, nameLength: 12 },
+  { violations: 1, nameLength: 12, detailLength: 160 },
 ];
 
 /**
@@ -43,8 +49,8 @@ function shapeDenial(denial: Denial, shape: DenialShape): Denial {
   return {
     ...denial,
     ...(policy === undefined ? {} : { policy: shapePolicy(policy, shape.nameLength) }),
-    detail: toPlain(denial.detail, MAX_DETAIL_LENGTH),
-    remedy: denial.remedy && toPlain(denial.remedy, MAX_DETAIL_LENGTH),
+    detail: toPlain(denial.detail, shape.detailLength ?? MAX_DETAIL_LENGTH),
+    remedy: shape.detailLength ? undefined : denial.remedy && toPlain(denial.remedy, MAX_DETAIL_LENGTH),
     violations: denial.violations
       .slice(0, shape.violations)
       .map((violation) => shapeViolation(violation, shape.nameLength)),

@@ -107,7 +107,7 @@ export function explainNumbers(short: ShortLimit): string[] {
   const sentences: readonly (readonly [applies: boolean, text: string])[] = [
     [limit.endsWith(SHRUNK), LOWERED],
     [burst !== undefined, `Its burst allows at most ${amount(burst ?? 0)} at once.`],
-    [debt > 0, `Earlier calls went ${amount(debt)} over the limit, which is deducted first.`],
+    [debt > 0, `Earlier calls left a debt of ${amount(debt)}, which is repaid first.`],
     [isShort && reserved > 0, `Running calls have reserved ${amount(reserved)}, and may use less.`],
     [
       isShort && remaining > 0 && ESTIMATED_UNITS.has(unit),

@@ -53,9 +53,10 @@ function describeFailure({ reason, detail }: CauseFacts, host: string): string {
 function describeLimitCause({ reason, subject, route, detail }: CauseFacts, violation: Violation) {
   const name = nameOf(violation);
   const counts = `The limit ${name} counts ${UNIT_LABELS[violation.unit].words}`;
-  if (reason === 'MODEL_WITHOUT_PRICE')
+  // A detail has the more specific fix. The log lines of 0.4 have none.
+  if (reason === 'MODEL_WITHOUT_PRICE' && !detail)
     return `${counts}, but no price is known for the model${subject ? ` ${subject}` : ''}: add one with --prices.`;
-  if (reason === 'ROUTE_NOT_METERED')
+  if (reason === 'ROUTE_NOT_METERED' && !detail)
     return `${counts}, which Flyball cannot meter for ${route ?? 'this request'}.`;
   if (!REASON_RULES[reason]?.byNumbers) return undefined;
   const cause = describeShortage(reason, violation);

@@ -147,6 +147,8 @@ const NOT_OF_AUTHENTICATION: DenialForm = {
  */
 const NOT_RETRIED: DenialForm = { status: 422, type: 'invalid_request_error', code: 'limit_reached' };
 
+const BAD_REQUEST: DenialForm = { ...NOT_RETRIED, status: 400 };
+
 /** OpenClaw is recognized by its system prompt. */
 export const OPENCLAW: Client = {
   name: 'OpenClaw',
@@ -317,12 +319,24 @@ export const CLIENTS: readonly Client[] = [
     prefersHold: true,
   },
   {
-    // LiteLLM retries only for OpenAI, where it uses the SDK. It times out after 600 s.
-    name: 'LiteLLM, and aider, which uses it',
+    name: 'aider',
     commands: ['aider', 'aider-chat'],
     ownHosts: ['pypi.org', 'raw.githubusercontent.com'],
     envFiles: ['.env', '~/.env'],
     baseUrlVariables: { GEMINI_API_BASE: 'gemini' },
+    instructions: {
+      userAgent: /^litellm\/|^OpenAI\/Python/,
+      text: Buffer.from('Respect and use existing conventions, libraries, etc that are already present'),
+    },
+    holdMs: LONG_HOLD_MS,
+    prefersHold: true,
+    // The client retries for a minute after any error but a bad request.
+    denials: { DEFERRED: BAD_REQUEST, EXHAUSTED: BAD_REQUEST },
+  },
+  {
+    // LiteLLM retries only for OpenAI, where it uses the SDK. It times out after 600 s.
+    name: 'LiteLLM',
+    commands: [],
     userAgent: /^litellm\//,
     holdMs: LONG_HOLD_MS,
     prefersHold: true,

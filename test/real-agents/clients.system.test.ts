@@ -23,7 +23,7 @@ describe('the table of clients', () => {
     ['claude-cli/2.1.357 (external, sdk-cli)', 'Claude Code, Claude Agent SDK'],
     ['opencode/1.19.5 (linux; x64) ai-sdk/provider-utils/4.0.40 runtime/bun/1.4.4', 'opencode'],
     ['ai/7.1.5 ai-sdk-provider-utils/5.0.91 node.js/26', 'Vercel AI SDK'],
-    ['litellm/1.108.22', 'LiteLLM, and aider, which uses it'],
+    ['litellm/1.108.22', 'LiteLLM'],
     ['OpenAI/Python 3.75.0', undefined],
     ['my-codex/1', undefined],
   ])('identifies the client with the User-Agent %s', (userAgent, name) => {

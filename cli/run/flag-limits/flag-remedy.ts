@@ -1,14 +1,14 @@
 // The last sentence of a denial by a limit flag. The person who typed the flag has no policy owner to ask.
 
 import type { Denial } from '../../../core/denial/denial.ts';
-import { FLAG_POLICY, LIMIT_FLAGS } from './flags.ts';
+import { isFlagPolicy, LIMIT_FLAGS } from './flags.ts';
 
 /** Returns the `remedy` of a denial by the flags' policy, or undefined for any other denial. */
 export function toFlagRemedy({
   violations: [violation],
   policy = violation?.policy,
 }: Denial): string | undefined {
-  if (policy?.name !== FLAG_POLICY) return undefined;
+  if (!isFlagPolicy(policy?.name ?? '')) return undefined;
   const { budget, callsPerMinute, denyTools } = LIMIT_FLAGS;
   const { flag } = violation === undefined ? denyTools : violation.unit === 'USD' ? budget : callsPerMinute;
   return `This rule was set with "flyball run ${flag}".`;

@@ -8,6 +8,13 @@ import { boolean, count, type SettingParser, string } from '../../../lib/runtime
  */
 export const FLAG_POLICY = 'command-line';
 
+const FLAG_POLICY_NAME = new RegExp(`(?:^|/)${FLAG_POLICY}(?:-\\d+)?$`);
+
+/** Whether this name or label is that of the flags' policy. A long list of tools continues in numbered policies. */
+export function isFlagPolicy(name: string): boolean {
+  return FLAG_POLICY_NAME.test(name);
+}
+
 /** Per-run and daily dollar amounts, in policy syntax. */
 type Budgets = { readonly run?: string; readonly day?: string };
 
@@ -56,7 +63,7 @@ export const LIMIT_FLAGS = {
       ...string('GLOB,...'),
       hint: 'comma-separated tool names or actions, such as send_*,action:DeleteFiles',
     },
-    doc: 'Tools that the agent may not call, as globs. action:DeleteFiles denies deleting files with any tool, including a shell. The other actions are SendMail, MakePayments and ForcePush: docs/reference/policy.md#actions.',
+    doc: 'Tools that the agent may not call, as globs. action:DeleteFiles denies file deletion, including common shell commands such as rm. The other actions are SendMail, MakePayments and ForcePush: docs/reference/policy.md#actions.',
   },
 } as const;
 

@@ -120,7 +120,7 @@ export class LogFormat {
     if (denial === undefined) return ',"class":"","reason":"","policy":""';
     const forbidder =
       denial.policy === undefined
-        ? this.#forbidder.of('')
+        ? this.#forbidder.of('') + (denial.detail === '' ? '' : this.#detail.of(denial.detail))
         : this.#forbidder.of(policyLabel(denial.policy)) + this.#detail.of(denial.detail);
     const route = deniedRouteOf(call, denial.reason);
     const place = (route ? this.#route.of(route) : '') + (denial.host ? this.#host.of(denial.host) : '');

@@ -56,6 +56,18 @@ describe.each(DENIALS)('a denial for %s that names a limit', (reason) => {
   });
 });
 
+it('explain shows the fix that a denial without a policy gave to the agent', () => {
+  const denial = { ...denialOf('FORBIDDEN', 'ROUTE_NOT_METERED', 1), detail: 'Use another route.' };
+  const line = new LogFormat().decision({
+    ...decisionOf('01MASJDKQXPNC96JYJ00000000'),
+    outcome: 'deny',
+    denial,
+  });
+  const decision = parseLogLine(line);
+  if (decision?.event !== 'decision') throw new Error('the line of a decision was not parsed');
+  expect(describeDecision({ decision, settle: undefined })).toContain('Use another route');
+});
+
 it.each([
   ['UPSTREAM_UNREACHABLE', 'Flyball could not connect to api.example.com.'],
   ['UPSTREAM_TIMEOUT', 'The upstream api.example.com did not respond in time.'],

@@ -69,7 +69,7 @@ it('an unreachable provider is not counted as a denial', () => {
 });
 
 it('a denied route is named, without its query and ids', () => {
-  expect(seen.run).toMatch(/cannot meter for POST \S*\/datalake\/\*\/events\./);
+  expect(seen.run).toMatch(/cannot meter on this route.*POST \S*\/datalake\/\*\/events, /);
   expect(seen.run).toContain('(POST /nowhere/*)');
   expect(seen.run).not.toMatch(/secret|4f9a/);
 });

@@ -93,7 +93,7 @@ describe('toMessage', () => {
 
   it.each<[string, Partial<Violation>, string]>([
     ['a burst', { maxPerCall: 3_000 }, 'requested 900. Its burst allows at most 3000 at once.'],
-    ['debt', { remaining: 0, debt: 70 }, 'Earlier calls went 70 over the limit, which is deducted first.'],
+    ['debt', { remaining: 0, debt: 70 }, 'Earlier calls left a debt of 70, which is repaid first.'],
     ['running calls', { reserved: 4_000 }, 'Running calls have reserved 4000, and may use less.'],
     [
       'calls queued ahead',

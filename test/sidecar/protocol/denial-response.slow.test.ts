@@ -144,7 +144,10 @@ describe.each(NAMES)('the %s denial response', (name) => {
         }));
         const waitMs = Number.MAX_SAFE_INTEGER;
         const detail = 'd'.repeat(5000);
-        const { body } = toDenialResponse({ class: denyClass, reason, waitMs, violations, detail }, CONTEXT);
+        const { body } = toDenialResponse(
+          { class: denyClass, reason, waitMs, violations, detail, remedy: detail },
+          CONTEXT,
+        );
         expect(body.length).toBeLessThanOrEqual(2048);
         expect(JSON.parse(body)).toBeTypeOf('object');
       }

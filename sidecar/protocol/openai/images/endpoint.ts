@@ -34,7 +34,7 @@ const FRAME_TOKENS = 100;
 const BYTES_PER_TOKEN = 4;
 
 const OPEN_ENDED =
-  'The limit is strict, but the tokens of a GIF, an SVG or a chosen `complexity` cannot be capped: remove that, or set `reserve: Learned` on the limit.';
+  'The limit is strict, but the tokens of a GIF, an SVG or a chosen `complexity` cannot be capped: avoid them, or set `reserve: Learned` on the limit.';
 
 const RESPONSE_SHAPE = shapeOf({ data: 'result', usage: 'usage', svg_usage: 'tools', error: 'error' });
 const EVENT = shapeOf({ type: 'type', usage: 'usage', error: 'error' });

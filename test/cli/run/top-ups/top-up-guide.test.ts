@@ -65,7 +65,7 @@ it('any other denial by a flag names that flag instead of an owner', () => {
     class: 'FORBIDDEN',
     reason: 'TOOL_RESTRICTED',
     violations: [],
-    policy: POLICY,
+    policy: { ...POLICY, name: 'command-line-2' },
   } as const;
   const denials = [usedUp(), usedUp({ unit: 'Requests' }), { ...usedUp(), ...restricted }];
   const messages = denials.map((denial) => toMessage({ ...denial, remedy: toFlagRemedy(denial) }));

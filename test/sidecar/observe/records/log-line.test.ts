@@ -27,6 +27,7 @@ describe('a decision log line', () => {
       class: 'THROTTLED',
       reason: 'TOKEN_RATE_EXCEEDED',
       policy: '',
+      detail: 'tokens are used up',
       tenant: 'agents',
       agent: 'reviewer',
       user: 'ann@example.com',
