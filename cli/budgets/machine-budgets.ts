@@ -20,7 +20,7 @@ import type { Terminal } from '../command/command.ts';
 import { userStateFolder } from '../command/state-folder.ts';
 import { postConfirmed } from '../confirm/confirmed-action.ts';
 import { checkResponded, findLocalSidecars, type LocalSidecar } from '../confirm/local-sidecars.ts';
-import { belongsToOtherRun } from './run-budgets.ts';
+import { belongsToOtherRun, belongsToProcess } from './run-budgets.ts';
 
 /** Disambiguates budgets that have the same name, by state folder or by process id. */
 export type MachineFilter = { readonly state?: string | undefined; readonly pid?: string | undefined };
@@ -119,7 +119,13 @@ async function findRunning(
     checkResponded(sidecar, fetched);
     if (fetched.kind !== 'answered') return [];
     const { folder = '', rules, buckets } = ROUTES.findBudgets.parseBody(fetched.body, search);
-    const own = buckets.filter((bucket) => !belongsToOtherRun(bucket, sidecar.pid));
+    // A run with a generated name spends from no other key, including the saved keys of runs with --pod.
+    const named = buckets.filter((bucket) => belongsToProcess(bucket, sidecar.pid));
+    const own = buckets.filter((bucket) =>
+      named.some(({ ruleId }) => ruleId === bucket.ruleId)
+        ? named.includes(bucket)
+        : !belongsToOtherRun(bucket, sidecar.pid),
+    );
     return [{ rules, buckets: own, sidecar, folder: folder && realPathOf(folder) }];
   });
   return (await Promise.all(found))

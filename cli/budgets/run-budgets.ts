@@ -39,6 +39,11 @@ export function belongsToEndedRun(record: UsageRecord): boolean {
   return run?.host === hostname() && !isAlive(run);
 }
 
+/** Whether this bucket belongs to the run with this pid. */
+export function belongsToProcess(bucket: BucketName, pid: number): boolean {
+  return runOf(bucket)?.pid === pid;
+}
+
 /** Whether this bucket belongs to a different run. If so, the process `pid` never spends from it. */
 export function belongsToOtherRun(bucket: BucketName, pid: number): boolean {
   const run = runOf(bucket);

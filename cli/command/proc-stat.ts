@@ -7,6 +7,10 @@ export type ProcStat = {
   readonly name: string;
   /** Whether the process has exited, and its parent has not collected its exit status yet. */
   readonly isZombie: boolean;
+  /** Whether a signal has stopped the process. */
+  readonly isStopped: boolean;
+  /** Whether its process group is the one that receives the terminal's keys. */
+  readonly isInForeground: boolean;
   readonly parent: number;
   /** The pid of the session leader. */
   readonly session: number;
@@ -22,6 +26,8 @@ export function readProcStat(pid: number): ProcStat {
   return {
     name: text.slice(text.indexOf('(') + 1, text.lastIndexOf(')')),
     isZombie: fields[0] === 'Z',
+    isStopped: fields[0] === 'T',
+    isInForeground: fields[2] === fields[5],
     parent: Number(fields[1]),
     session: Number(fields[3]),
     startTicks: Number(fields[19]),

@@ -29,12 +29,12 @@ export function wrapLine(text: string, columns: number, indent = ''): string[] {
 
 /**
  * Wraps each line of `messages` that is too long, and indents its continuation. A flag stays on one line with its value,
- * so that it can be copied.
+ * and `flyball explain` with its id, so that they can be copied.
  */
 export function wrapMessages(messages: string, columns: number): string {
   return messages.replaceAll(/.+/g, (line) =>
     line.length <= columns && (!citesPage(line) || columns === Number.POSITIVE_INFINITY)
       ? line
-      : fillLines(line.match(/--[a-z-]+ \S+|\S+/g) ?? [], columns, '', '  ').join('\n'),
+      : fillLines(line.match(/(?:--[a-z-]+|flyball explain) \S+|\S+/g) ?? [], columns, '', '  ').join('\n'),
   );
 }

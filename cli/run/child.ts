@@ -26,7 +26,7 @@ const LAST_OUTPUT_MS = 1_000;
 type ChildOptions = {
   /** Takes over the command's input and output. Without it, the command shares the terminal. */
   readonly attach?: (input: Writable, output: Readable) => void;
-  readonly onStart?: (pid: number) => void;
+  readonly onStart?: ((pid: number) => void) | undefined;
 };
 
 /** Starts the command and waits for it to exit. */

@@ -4,7 +4,9 @@ import { agentUrl, RUN_ID } from '../../lib/agent-env/base-urls.ts';
 import { CALL_PORT, HEALTH_PORT } from '../../lib/agent-env/ports.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import type { Sidecar } from '../../sidecar/start/sidecar.ts';
+import { errStyle } from '../command/output-style.ts';
 import { NO_STATE, userStateFolder } from '../command/state-folder.ts';
+import { wrapMessages } from '../command/wrap.ts';
 import { chooseAgentName } from '../naming/agent-name.ts';
 import { overriddenProviders } from '../serve/environment.ts';
 import { podName, type StandaloneOptions, startStandalone } from '../serve/in-process-sidecar.ts';
@@ -59,7 +61,7 @@ async function startOwn(options: GovernorOptions, agent: string): Promise<Comman
   const saved = new SavedDecisions(folder, (id) => sidecar?.decision(id));
   // Print no notes with a JSON summary, because a program parses standard error.
   const say = settings.summary === 'text' ? terminal.err : () => undefined;
-  const notes = new LimitNotes(say, saved);
+  const notes = new LimitNotes((text) => say(wrapMessages(text, errStyle(terminal).columns)), saved);
   const topUps = openTopUps(options, () => sidecar?.budgets);
   const workload = workloadOf(settings, agent);
   const started = await startStandalone({
@@ -96,6 +98,7 @@ async function startOwn(options: GovernorOptions, agent: string): Promise<Comman
     sidecar: own,
     captured: own.captured,
     policies: started.policies,
+    commandStarted: topUps?.commandStarted,
     leave: async () => {
       topUps?.close();
       await own.close();

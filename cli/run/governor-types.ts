@@ -36,6 +36,8 @@ export type CommandGovernor =
       readonly captured: Captured | undefined;
       /** Set if the sidecar runs in this process. */
       readonly sidecar?: Sidecar;
+      /** Call with the pid of the command, once it has started. */
+      readonly commandStarted?: ((pid: number) => void) | undefined;
       /**
        * Closes the sidecar, or disconnects from a joined one. Call it after the command has ended. Resolves to the
        * usage, or to undefined if the usage is unknown.

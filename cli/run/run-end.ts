@@ -89,7 +89,11 @@ function describeGaps(
   const { upstreams, join } = settings;
   const command = { words: rest, env: terminal.env, upstreams, isJoined: join !== undefined, capture };
   // A bypass has its own, more specific hint.
-  const hint = usage === undefined || coverage.bypasses.length > 0 ? '' : describeUngoverned(command, usage);
+  // A known agent that contacted only its own hosts was simply not used.
+  const isUnused =
+    capture === 'all' && coverage.otherHosts.every(({ host }) => agent?.ownHosts?.includes(host));
+  const needsHint = usage !== undefined && coverage.bypasses.length === 0 && !(agent && isUnused);
+  const hint = needsHint ? describeUngoverned(command, usage) : '';
   return hint + describeCoverage(coverage, agent?.ownHosts) + (matches?.toolPatterns.describe() ?? '');
 }
 

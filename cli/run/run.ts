@@ -282,7 +282,7 @@ async function runCommand(
     hosts.startReading(captured.reportFolder, new URL(governor.origin));
   const end = await (isStep
     ? runInJobStep(command, terminal, () => void governor.sidecar?.close())
-    : runChild(command.words, command.env));
+    : runChild(command.words, command.env, { onStart: governor.commandStarted }));
   hosts.stopReading();
   captured.remove();
   return { end, env: command.env };

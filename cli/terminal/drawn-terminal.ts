@@ -107,9 +107,12 @@ export class DrawnTerminal {
    * Other messages do not, because they may contain a code, and other programs can read notifications.
    */
   #announce(text: string, isWarning: boolean): void {
-    const line = toPrintable(text.trim().replaceAll(/\s+/g, ' '), MAX_BANNER_LENGTH);
-    const toBanner = (): string => bannerOf(line, errStyle(this.#screen).columns);
-    if (this.#isDrawn) this.#screen.err(toBanner() + (isWarning ? `\x1b]9;${line}\x07\x07` : ''));
+    const lines = text
+      .trim()
+      .split('\n', MAX_BANNER_ROWS)
+      .map((line) => toPrintable(line.trim(), MAX_BANNER_LENGTH));
+    const toBanner = (): string => bannerOf(lines, errStyle(this.#screen).columns);
+    if (this.#isDrawn) this.#screen.err(toBanner() + (isWarning ? `\x1b]9;${lines.join(' ')}\x07\x07` : ''));
     // The UI may soon replace the banner, or open just after the message was printed.
     this.#atPauses(isWarning ? WARNING_PAUSES : 1, () => {
       if (this.#isDrawnNow()) this.#screen.err(toBanner());
@@ -129,9 +132,9 @@ export class DrawnTerminal {
   }
 }
 
-/** Fills the top rows with the line in reverse video. The cursor and its attributes are saved and restored. */
-function bannerOf(line: string, columns: number): string {
-  const rows = wrapLine(line, columns).slice(0, MAX_BANNER_ROWS);
+/** Fills the top rows with the lines in reverse video. The cursor and its attributes are saved and restored. */
+function bannerOf(lines: readonly string[], columns: number): string {
+  const rows = lines.flatMap((line) => wrapLine(line, columns)).slice(0, MAX_BANNER_ROWS);
   return `\x1b7\x1b[0;7m${rows.map((row, at) => `\x1b[${at + 1};1H${row.padEnd(columns)}`).join('')}\x1b8`;
 }
 
@@ -140,7 +143,7 @@ function bannerOf(line: string, columns: number): string {
  * line-oriented programs do not. Returns true if the mode cannot be read.
  */
 export function readsSingleKeys(): boolean {
-  if (!process.stderr.isTTY) return false;
+  if (!process.stderr.isTTY || process.env.TERM === 'dumb') return false;
   const { stdout, status } = spawnSync('stty', ['-a'], { stdio: [2, 'pipe', 'ignore'], encoding: 'utf8' });
   return status !== 0 || /(^|\s)-icanon\b/.test(stdout);
 }

@@ -204,8 +204,12 @@ function adviceOf(denial: Denial): string {
     case 'THROTTLED':
     case 'UNAVAILABLE':
       return `Please try again in ${toTenths(announcedWait(denial)?.ms ?? 1)}s.`;
-    case 'DEFERRED':
-      return `It fits again in ${toLongWait(announcedWait(denial)?.seconds ?? 1)}: do not repeat the call before then. Continue with other work, or stop and report the delay.`;
+    case 'DEFERRED': {
+      const wait = `It fits again in ${toLongWait(announcedWait(denial)?.seconds ?? 1)}`;
+      return denial.remedy === undefined
+        ? `${wait}: do not repeat the call before then. Continue with other work, or stop and report the delay.`
+        : `${wait}.`;
+    }
     case 'EXHAUSTED':
       return denial.remedy === undefined
         ? `Waiting does not help: stop, report the problem, and ask ${ownerOf(denial)} to raise the limit.`

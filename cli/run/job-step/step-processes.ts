@@ -8,16 +8,17 @@ import { readProcStat } from '../../command/proc-stat.ts';
 const POLL_MS = 200;
 
 /**
- * Calls `onExit` once, when the parent exits or, on Linux, any ancestor within the step. Never calls it in a process that
- * was detached with nohup or, on Linux, with setsid. Returns a function that stops watching.
+ * Calls `onExit` once, when the step's own process exits. Where that process cannot be found, as on macOS, the parent
+ * stands for it. Never calls it in a process that was detached with nohup or, on Linux, with setsid. Returns a function
+ * that stops watching.
  */
 export function watchStepProcesses(env: NodeJS.ProcessEnv, onExit: () => void): () => void {
   if (env.FLYBALL_NOHUP || attempt(() => readProcStat(process.pid).session) === process.pid)
     return () => undefined;
   const { ppid } = process;
-  const ancestors = findAncestors(ppid, `GITHUB_STEP_SUMMARY=${env.GITHUB_STEP_SUMMARY}`);
+  const step = findAncestors(ppid, `GITHUB_STEP_SUMMARY=${env.GITHUB_STEP_SUMMARY}`).at(-1);
   const timer = setInterval(() => {
-    if (process.ppid === ppid && ancestors.every(isRunning)) return;
+    if (step === undefined ? process.ppid === ppid : isRunning(step)) return;
     clearInterval(timer);
     onExit();
   }, POLL_MS);

@@ -3,6 +3,7 @@
 import { UNKNOWN } from '../../../core/call/call.ts';
 import { formatEndpoint } from '../../../sidecar/observe/bypass/endpoint.ts';
 import { sumUsage, type UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
+import { isFlagPolicy } from '../flag-limits/flags.ts';
 import type { ContactedHost, HostLists } from './contacted-hosts.ts';
 
 /** What was and was not governed in a run. These are fields of the JSON summary. */
@@ -29,7 +30,9 @@ export function countGovernedCalls(usage: readonly UsageRow[]): number {
 
 /** The lines below the usage table; '' if everything was governed. They omit the agent's `ownHosts`. */
 export function describeCoverage(coverage: Coverage, ownHosts: readonly string[] = []): string {
-  const { bypasses, hostsTruncated, unmatchedPolicies = [] } = coverage;
+  const { bypasses, hostsTruncated } = coverage;
+  // It is normal that a tool of --deny-tools is never called, and a pattern that matches no tool has its own warning.
+  const unmatchedPolicies = (coverage.unmatchedPolicies ?? []).filter((policy) => !isFlagPolicy(policy));
   const otherHosts = coverage.otherHosts.filter(({ host }) => !ownHosts.includes(host));
   const example = otherHosts.find(({ port, program }) => port === 443 && !program) ?? otherHosts[0];
   const policies = unmatchedPolicies.length === 1 ? 'policy' : 'policies';

@@ -1,5 +1,7 @@
 // Connects a run's sidecar with the ways in which a person can top up its budgets.
 
+import { resolve } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import type { BudgetSearch } from '../../../core/budgets/budget-search.ts';
 import type { Sidecar } from '../../../sidecar/start/sidecar.ts';
 import type { Terminal } from '../../command/command.ts';
@@ -12,6 +14,7 @@ import { TopUpGuide } from './top-up-guide.ts';
 
 export type RunTopUps = {
   readonly guide: TopUpGuide;
+  commandStarted(pid: number): void;
   /** Makes Ctrl-Z suspend the run as usual. Call it when the command has ended. */
   close(): void;
 };
@@ -27,27 +30,36 @@ export function openTopUps(
   const { control, state, confirmation, summary } = settings;
   if (control !== undefined) return undefined;
   // A person who chose their own code does not trust the screen, so the prompt's code would be too weak.
-  const hasPrompt =
-    (confirmation === 'code' || confirmation === 'none') && !client?.ignoresCtrlZ && canBorrowTerminal();
+  let mayPrompt = (confirmation === 'code' || confirmation === 'none') && !client?.ignoresCtrlZ;
+  const hasPrompt = (): boolean => mayPrompt && canBorrowTerminal();
   const suspension = new Suspension();
-  let isOpen = hasPrompt;
-  const toDialog =
-    (budget: BudgetSearch, budgets: Sidecar['budgets']): Dialog =>
-    async (prompt) => {
-      const { askForTopUp } = await import('./top-up-dialog.ts');
-      await askForTopUp({ budget, budgets, needsCode: confirmation === 'code' }, prompt);
+  let offered: BudgetSearch | undefined;
+  const toDialog = (budget: BudgetSearch, budgets: Sidecar['budgets']): Dialog => {
+    const request = {
+      budget,
+      budgets,
+      foundEarlier: budgets.find(budget),
+      needsCode: confirmation === 'code',
     };
+    return async (prompt) => (await import('./top-up-dialog.ts')).askForTopUp(request, prompt);
+  };
   const onLow = (budget: BudgetSearch | undefined): void => {
+    // A search reads the saved usage, so it is not repeated for each denial.
+    if (isDeepStrictEqual(budget, offered) || (budget && !hasPrompt())) return;
     const budgets = budgetsOf();
-    if (isOpen) suspension.offer(budget && budgets && toDialog(budget, budgets));
+    offered = budget;
+    suspension.offer(budget && budgets && toDialog(budget, budgets));
   };
   const route = { flags: toBudgetFlags(state), canConfirm: canConfirm(confirmation, terminal), hasPrompt };
   // Print no notes with a JSON summary, because a program parses standard error.
   const notes: Pick<Terminal, 'err'> = summary === 'text' ? terminal : { err: () => undefined };
   return {
     guide: new TopUpGuide(route, notes, onLow),
+    commandStarted: (pid) => {
+      suspension.commandPid = pid;
+    },
     close: () => {
-      isOpen = false;
+      mayPrompt = false;
       suspension.close();
     },
   };
@@ -57,5 +69,5 @@ function toBudgetFlags(state: string | undefined): string {
   if (state === undefined) return '';
   // Include the pid. Without it, `flyball budget` would change a saved budget of the same name after this run has
   // ended.
-  return state === NO_STATE ? ` --pid ${process.pid}` : ` --state ${toShellWord(state)}`;
+  return state === NO_STATE ? ` --pid ${process.pid}` : ` --state ${toShellWord(resolve(state))}`;
 }

@@ -10,6 +10,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { ReadStream } from 'node:tty';
 import { attempt } from '../../../core/common/attempt.ts';
 import { toPrintable } from '../../../lib/runtime/printable.ts';
+import { readProcStat } from '../../command/proc-stat.ts';
 import { readsSingleKeys } from '../../terminal/drawn-terminal.ts';
 
 /** The borrowed terminal. */
@@ -23,27 +24,42 @@ export type Prompt = {
 /** A conversation with the person. */
 export type Dialog = (prompt: Prompt) => Promise<void>;
 
-/** The command gets this long to restore the terminal, in steps. */
+/** The command gets this long to restore the terminal, in steps. A line editor may leave it as it is. */
 const SETTLE_STEP_MS = 100;
-const SETTLE_STEPS = 10;
+const SETTLE_STEPS = 5;
 
 const MAX_LINE = 1_024;
 
 /** These end a dialog: the run is being ended, or something else has continued the command. */
 const ENDING_SIGNALS: readonly NodeJS.Signals[] = ['SIGTERM', 'SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGCONT'];
 
-/** Whether this process can borrow its terminal. It cannot if a script has started it, because the script would stop. */
+/**
+ * Whether Ctrl-Z now reaches this process, and it can then borrow the terminal. It cannot if a script has started it,
+ * because the script would stop. Only Linux tells whether the process is in the background.
+ */
 export function canBorrowTerminal(): boolean {
-  return process.stderr.isTTY === true && attempt(() => process.kill(-process.pid, 0)) === true;
+  return (
+    process.stderr.isTTY === true &&
+    process.env.TERM !== 'dumb' &&
+    attempt(() => process.kill(-process.pid, 0)) === true &&
+    attempt(() => readProcStat(process.pid).isInForeground) !== false
+  );
 }
 
 /** Runs a dialog on Ctrl-Z, and then continues the command. Ctrl-Z in the dialog suspends the whole run. */
 export class Suspension {
+  /** The process of the command, once it has started. */
+  commandPid: number | undefined;
   #dialog: Dialog | undefined;
   #isListening = false;
   /** Ends the open dialog. Undefined if none is open. */
   #open: AbortController | undefined;
   readonly #onSuspend = (): void => void this.#borrow();
+  /** Some commands stop only themselves on Ctrl-Z, as Node's readline does. */
+  readonly #onChildChange = (): void => {
+    const pid = this.commandPid;
+    if (pid !== undefined && attempt(() => readProcStat(pid).isStopped)) this.#onSuspend();
+  };
 
   /** Sets the dialog for the next Ctrl-Z. Without one, Ctrl-Z suspends the run as usual. */
   offer(dialog: Dialog | undefined): void {
@@ -58,7 +74,9 @@ export class Suspension {
   }
 
   #listen(isListening: boolean): void {
-    if (isListening !== this.#isListening) process[isListening ? 'on' : 'off']('SIGTSTP', this.#onSuspend);
+    if (isListening === this.#isListening) return;
+    process[isListening ? 'on' : 'off']('SIGTSTP', this.#onSuspend);
+    process[isListening ? 'on' : 'off']('SIGCHLD', this.#onChildChange);
     this.#isListening = isListening;
   }
 
@@ -70,7 +88,7 @@ export class Suspension {
     this.#open = open;
     for (const signal of ENDING_SIGNALS) process.on(signal, abort);
     // If the terminal cannot be used, do what Ctrl-Z does without a dialog.
-    const next = await converse(dialog, open.signal).catch(() =>
+    const next = await converse(dialog, this.commandPid, open.signal).catch(() =>
       open.signal.aborted ? 'continue' : 'suspend',
     );
     for (const signal of ENDING_SIGNALS) process.off(signal, abort);
@@ -85,14 +103,21 @@ export class Suspension {
 }
 
 /** Resolves to what the run does next. Rejects if the terminal cannot be opened, or if aborted before the dialog. */
-async function converse(dialog: Dialog, signal: AbortSignal): Promise<'continue' | 'suspend'> {
-  if (!(await isTerminalRestored(signal))) return 'suspend';
+async function converse(
+  dialog: Dialog,
+  commandPid: number | undefined,
+  signal: AbortSignal,
+): Promise<'continue' | 'suspend'> {
+  await waitForTerminal(signal);
+  // A command that ignores SIGTSTP would read what the person types.
+  if (commandPid !== undefined) process.kill(commandPid, 'SIGSTOP');
   let next: 'continue' | 'suspend' = 'continue';
   // A command may leave the cursor in the middle of earlier output.
-  process.stderr.write('\n\x1b[J');
+  process.stderr.write('\r\n\x1b[J');
   await dialog({
-    say: (line) => process.stderr.write(`${toPrintable(line, MAX_LINE)}\n`),
+    say: (line) => process.stderr.write(`${toPrintable(line, MAX_LINE)}\r\n`),
     ask: async () => {
+      signal.throwIfAborted();
       const reply = await readReply(signal);
       if (reply.kind === 'line') return reply.line;
       if (reply.kind === 'suspend') next = 'suspend';
@@ -124,10 +149,9 @@ function readReply(signal: AbortSignal): Promise<Reply> {
   });
 }
 
-async function isTerminalRestored(signal: AbortSignal): Promise<boolean> {
+async function waitForTerminal(signal: AbortSignal): Promise<void> {
   for (let step = 0; step < SETTLE_STEPS; step++) {
     await delay(SETTLE_STEP_MS, undefined, { signal });
-    if (!readsSingleKeys()) return true;
+    if (!readsSingleKeys()) return;
   }
-  return false;
 }

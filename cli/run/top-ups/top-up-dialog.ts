@@ -1,8 +1,11 @@
 // The top-up prompt that Ctrl-Z opens when a budget is low.
 
+import { setTimeout as delay } from 'node:timers/promises';
 import { isDone } from '../../../core/budgets/budget-action.ts';
 import { partsOfRule } from '../../../core/budgets/budget-name.ts';
-import type { BudgetSearch } from '../../../core/budgets/budget-search.ts';
+import type { BudgetSearch, FoundBudgets } from '../../../core/budgets/budget-search.ts';
+import { UNIT_LABELS } from '../../../core/denial/unit-label.ts';
+import type { BucketName } from '../../../core/key/durable-usage.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
 import { createCode, isConfirmed } from '../../../sidecar/identity/confirmation.ts';
 import type { Sidecar } from '../../../sidecar/start/sidecar.ts';
@@ -13,55 +16,54 @@ import type { Prompt } from './suspension.ts';
 
 /**
  * The agent may be able to suspend itself and to type into its terminal, so the person copies a code from the screen.
- * Each dialog has a new one, which is useless to a process that reads what the person types. It has 25 bits, and can
- * be guessed only this many times.
+ * Each dialog has a new one, which is useless to a process that reads what the person types. It has 25 bits, and a
+ * wrong one causes a delay, so guessing it takes months.
  */
-const MAX_ATTEMPTS = 3;
 const CODE_LENGTH = 5;
+const WRONG_CODE_DELAY_MS = 500;
 
 export type TopUpRequest = {
   readonly budget: BudgetSearch;
+  /** The search result when the budget ran low. A key that has spent nothing may have been forgotten since. */
+  readonly foundEarlier: FoundBudgets;
   readonly budgets: Sidecar['budgets'];
   /** False under `--confirmation none`. */
   readonly needsCode: boolean;
 };
 
-/** Asks for an amount, and adds it to the budget. Never rejects because of what is typed. */
+/** Asks for an amount until it has been added to the budget, or until the person leaves. */
 export async function askForTopUp(request: TopUpRequest, { say, ask }: Prompt): Promise<void> {
-  const { budget, budgets, needsCode } = request;
+  const { budget, budgets, foundEarlier, needsCode } = request;
+  const found = budgets.find(budget);
+  const bucket = chooseBucket(found.buckets.length > 0 ? found : foundEarlier, budget);
   const code = needsCode ? createCode().slice(0, CODE_LENGTH) : undefined;
-  const [rule = ''] = budgets.find(budget).buckets.map(({ ruleId }) => ruleId);
-  const { unit } = partsOfRule(rule);
-  const [amount, example] = unit === 'USD' ? ['dollars', '2'] : [`amount (${unit})`, '100'];
   say(`flyball: add to the budget ${budget.limit}`);
-  say(
-    code === undefined
-      ? `  Type the ${amount} to add, such as: ${example}`
-      : `  Type the ${amount} to add and the code ${code}, such as: ${example} ${code}`,
-  );
+  say(`  ${describeInput(bucket, code)}`);
   say('  Or press Enter to return to the agent, or Ctrl-Z to go to the shell.');
-  for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
-    const line = (await ask()).trim();
-    // A suspended agent tells the person to run `fg`.
-    if (line === '' || line === 'fg') return;
-    const problem = applyLine(line, code, request);
+  // A suspended agent tells the person to run `fg`.
+  for (let line = (await ask()).trim(); line !== '' && line !== 'fg'; line = (await ask()).trim()) {
+    const [amount = '', ...typed] = code ? line.split(/\s+/) : [line];
+    if (code && !isConfirmed({ kind: 'code', code }, typed.join(''))) {
+      await delay(WRONG_CODE_DELAY_MS);
+      say(`  nothing was added: type the amount, a space, and the code ${code}`);
+      continue;
+    }
+    const problem = add(amount, bucket, request);
     if (problem === undefined) return;
     say(`  ${problem}`);
   }
 }
 
-/** Adds the amount that the line names. Returns why it was not added, or undefined if it was. */
-function applyLine(
-  line: string,
-  code: string | undefined,
-  { budget, budgets }: TopUpRequest,
-): string | undefined {
-  const [amount = '', ...typed] = line.split(/\s+/);
-  if (code !== undefined && !isConfirmed({ kind: 'code', code }, typed.join('')))
-    return `nothing was added: type the amount, a space, and the code ${code}`;
+function describeInput({ ruleId }: BucketName, code: string | undefined): string {
+  const { unit = 'Requests' } = partsOfRule(ruleId);
+  const what = `Type the ${UNIT_LABELS[unit].words} to add`;
+  const example = unit === 'USD' ? '2' : unit.endsWith('Tokens') ? '100k' : '100';
+  return code ? `${what} and the code ${code}, such as: ${example} ${code}` : `${what}, such as: ${example}`;
+}
+
+/** Returns why the amount was not added, or undefined if it was. */
+function add(value: string, bucket: BucketName, { budget, budgets }: TopUpRequest): string | undefined {
   try {
-    const bucket = chooseBucket(budgets.find(budget), budget);
-    const value = code === undefined ? line : amount;
     const change = toChange({ verb: 'add', limit: budget.limit, value }, bucket);
     const action = {
       ...change,

@@ -18,11 +18,14 @@ export type TopUpRoute = {
   readonly flags: string;
   /** Whether the run accepts a confirmation code. If not, a top-up must wait until the run ends. */
   readonly canConfirm: boolean;
-  /** Whether Ctrl-Z opens the top-up prompt. */
-  readonly hasPrompt: boolean;
+  /** Whether Ctrl-Z opens the top-up prompt at the moment. */
+  hasPrompt(): boolean;
 };
 
 const PRESS = 'Ctrl-Z to top up';
+/** After a top-up, a budget is still low if less than this fraction of its limit is left. */
+const LOW_FRACTION = 0.2;
+
 const EVERY_MS = 60_000;
 const MAX_LINE = 1_024;
 
@@ -34,7 +37,7 @@ export class TopUpGuide {
   readonly #suggestedAtMs = new Map<string, number>();
   readonly #onLow: (budget: BudgetSearch | undefined) => void;
 
-  /** `onLow` receives each budget that runs low, and undefined after a top-up. */
+  /** `onLow` receives each budget that runs low, and undefined after a sufficient top-up. */
   constructor(
     route: TopUpRoute,
     terminal: Pick<Terminal, 'err' | 'alert' | 'flash'>,
@@ -56,7 +59,7 @@ export class TopUpGuide {
     const key = Object.entries(budget.key).filter(
       ([part]) => part === 'pod' || (part === 'agent' && call.agentListed),
     );
-    const press = this.#route.hasPrompt ? 'press Ctrl-Z, or ' : '';
+    const press = this.#route.hasPrompt() ? 'press Ctrl-Z, or ' : '';
     const toRemedy = (command: string): string =>
       `To continue, add to the budget: ${press}run "${command}" in another terminal.`;
     const whole = toRemedy(this.#toCommand({ limit: budget.limit, key: Object.fromEntries(key) }));
@@ -69,7 +72,7 @@ export class TopUpGuide {
   warned(budget: BudgetSearch): string | undefined {
     if (!this.#route.canConfirm) return undefined;
     this.#onLow(budget);
-    return this.#route.hasPrompt ? PRESS : `to allow more: ${this.#toCommand(budget)}`;
+    return this.#route.hasPrompt() ? PRESS : `to allow more: ${this.#toCommand(budget)}`;
   }
 
   /** Suggests a top-up if a budget denied the call, at most once a minute for each budget. */
@@ -79,7 +82,7 @@ export class TopUpGuide {
     if (wallMs - (this.#suggestedAtMs.get(budget.limit) ?? 0) < EVERY_MS) return;
     this.#suggestedAtMs.set(budget.limit, wallMs);
     const { err, alert = err, flash = err } = this.#terminal;
-    const { hasPrompt, canConfirm } = this.#route;
+    const [hasPrompt, canConfirm] = [this.#route.hasPrompt(), this.#route.canConfirm];
     const command = this.#toCommand(budget);
     if (hasPrompt) flash(`flyball: ${budget.limit} denied a call; ${PRESS}\n`, 'warn');
     if (!endsWithRun(budget)) (hasPrompt ? err : alert)(`flyball: to allow more: ${command}\n`, 'warn');
@@ -87,9 +90,9 @@ export class TopUpGuide {
   }
 
   /** Call after a budget was changed. Returns the confirmation of a top-up, or undefined for another change. */
-  changed({ kind, by, bucket }: BudgetAction, { units, left }: BudgetDone): string | undefined {
+  changed({ kind, by, bucket }: BudgetAction, { units, limit, left }: BudgetDone): string | undefined {
     this.#suggestedAtMs.clear();
-    this.#onLow(undefined);
+    if (left >= LOW_FRACTION * limit) this.#onLow(undefined);
     if (kind !== 'add') return undefined;
     const { unit = 'Requests', label } = partsOfRule(bucket.ruleId);
     const [added, remaining] = [units, left].map((steps) => describeAmount(unit, steps));

@@ -68,6 +68,16 @@ it.each([
   expect(step.summary()).toMatch(/Flyball: .* in 1 call, 0 denied/);
 });
 
+it('a run that a helper script left in the background continues until its step ends', async () => {
+  // The second run ends after the first has had many chances to notice that the helper has exited.
+  const step =
+    startStep(`(${RUN} sh -c 'touch started; until [ -e last ]; do sleep 0.05; done; echo survived' &
+    until [ -e started ]; do sleep 0.05; done)
+    flyball run -- node --eval 'setTimeout(() => {}, 500)'
+    touch last; until [ -s summary.md ]; do sleep 0.05; done`);
+  expect((await step.finished).out).toContain('survived');
+});
+
 it('an agent gets the signal once, and its exit code is kept', async () => {
   const step = startStep(`exec ${RUN} node saving.mjs`);
   await step.printed('ready');

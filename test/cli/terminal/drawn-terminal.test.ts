@@ -23,7 +23,7 @@ it('draws a warning over the top rows without moving the cursor, and strips its 
   terminal.flash('the budget is\nalmost \x1b\x07used up\n', 'warn');
   terminal.end();
   expect(written).toEqual([
-    '\x1b7\x1b[0;7m\x1b[1;1Hthe budget is almost\x1b[2;1Hused up             \x1b8\x1b]9;the budget is almost used up\x07\x07',
+    '\x1b7\x1b[0;7m\x1b[1;1Hthe budget is       \x1b[2;1Halmost used up      \x1b8\x1b]9;the budget is almost used up\x07\x07',
   ]);
 });
 

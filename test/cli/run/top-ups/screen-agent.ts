@@ -1,7 +1,9 @@
-// A full-screen agent that is driven by single keys, and suspends itself as Claude Code and Codex do.
+// A full-screen agent that is driven by single keys, and suspends itself as Claude Code and Codex do. Its argument
+// selects another behaviour: `stops-alone` and `keeps-running` on Ctrl-Z, or `call-once` and exit.
 
 import { spawnSync } from 'node:child_process';
 
+const [mode] = process.argv.slice(2);
 let calls = 0;
 
 const show = (line: string): boolean => process.stdout.write(`${line}\n`);
@@ -34,11 +36,13 @@ const KEYS: Readonly<Record<string, () => unknown>> = {
     show(`own top-up: ${spawnSync('flyball', words, { input: '00000-00000\n' }).status}`);
   },
   '\x1a': () => {
-    process.stdin.setRawMode(false).pause();
-    process.kill(0, 'SIGTSTP');
+    if (mode !== 'keeps-running') process.stdin.setRawMode(false).pause();
+    process.kill(mode === 'stops-alone' ? process.pid : 0, 'SIGTSTP');
   },
 };
 
+if (mode === 'call-once') await call().then(() => process.exit());
+if (mode === 'keeps-running') process.on('SIGTSTP', () => undefined);
 process.on('SIGCONT', () => {
   process.stdin.setRawMode(true).resume();
   redraw('agent resumed');

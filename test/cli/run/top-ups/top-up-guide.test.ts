@@ -24,7 +24,7 @@ function usedUp(changes: Partial<Violation> = {}): Denial {
 function remedyOf(denial: Denial, call = CALL, route = {}) {
   const terminal = { err: () => undefined };
   const guide = new TopUpGuide(
-    { flags: '', canConfirm: true, hasPrompt: true, ...route },
+    { flags: '', canConfirm: true, hasPrompt: () => true, ...route },
     terminal,
     () => undefined,
   );

@@ -16,7 +16,7 @@ async function enter(window: TerminalWindow, line: string): Promise<void> {
 }
 
 /** Starts a run in an interactive shell. Each call costs just over $0.25. */
-async function startRun(flags: string, toLine = (run: string) => run) {
+async function startRun(flags: string, toLine = (run: string) => run, agent = AGENT) {
   const provider = await createProvider({ behaviour: { outputTokens: 25_000 } });
   const folder = createFolder();
   const tmux = await startTmux(folder.pathOf('tmux'), folder.path, {
@@ -30,7 +30,7 @@ async function startRun(flags: string, toLine = (run: string) => run) {
   });
   const openShell = () => tmux.open('exec bash --norc', 240);
   const window = await openShell();
-  await enter(window, toLine(`flyball run --port 0 --health-port 0 --agent coder ${flags} -- ${AGENT}`));
+  await enter(window, toLine(`flyball run --port 0 --health-port 0 --agent coder ${flags} -- ${agent}`));
   const start = await window.waitFor(/agent ready under \d+\./);
   let calls = 0;
   /** Resolves to the status and message that the agent shows. */
@@ -83,7 +83,11 @@ it('the warning at 80 % is drawn over the running agent, and is not repeated aft
 
 it('the command in the denial works in another terminal, and makes the run show its code again', async () => {
   // A script cannot lend its terminal, so the denial does not offer Ctrl-Z.
-  const { window, call, spend, openShell } = await startRun('--budget 0.3', (run) => `sh -c '${run}; exit'`);
+  const { window, call, spend, openShell } = await startRun(
+    '--budget 0.3',
+    // The first run leaves a saved key of the same budget.
+    (run) => `flyball run --budget 1 --pod other -- ${AGENT} call-once; sh -c '${run}; exit'`,
+  );
   await window.type('l');
   const [, command = ''] = /add to the budget: run "(.*)" in another terminal/.exec(await spend()) ?? [];
   const other = await openShell();
@@ -104,11 +108,11 @@ it("an agent cannot top up by command, nor by typing an earlier prompt's code or
   await window.press('Enter');
   await window.waitFor('agent resumed');
   await openPrompt();
-  for (const [at, code] of ['', earlier].entries()) {
+  for (const [at, code] of ['', earlier, /use the code (\S+)/.exec(start)?.[1]].entries()) {
     await enter(window, `2 ${code}`);
     await window.waitFor(new RegExp(`(nothing was added.*){${at + 1}}\n> *$`, 'ms'));
   }
-  await enter(window, `2 ${/use the code (\S+)/.exec(start)?.[1]}`);
+  await window.press('Enter');
   await window.waitFor(/^(?!.*nothing was added).*agent resumed/s);
   expect(await call()).toMatch(/^429 /);
 });
@@ -146,4 +150,20 @@ it('SIGTERM during the prompt ends the suspended agent, and the run prints its s
   await openPrompt();
   await enter(await openShell(), `kill ${pid}`);
   expect(await window.waitFor(/exit \d+/)).toMatch(/usage summary.*exit 143/s);
+});
+
+it.each(['stops-alone', 'keeps-running'])('the prompt opens for an agent that %s on Ctrl-Z', async (mode) => {
+  const { window, call, spend, openPrompt } = await startRun('--budget 0.3', undefined, `${AGENT} ${mode}`);
+  await spend();
+  await enter(window, `2 ${await openPrompt()}`);
+  await window.waitFor('agent resumed');
+  expect(await call()).toBe('200');
+});
+
+it('Ctrl-Z opens the prompt again after a top-up that was too small', async () => {
+  const { window, spend, openPrompt } = await startRun('--budget 0.3');
+  await spend();
+  await enter(window, `0.01 ${await openPrompt()}`);
+  await window.waitFor('agent resumed');
+  expect(await openPrompt()).toHaveLength(5);
 });
