@@ -153,6 +153,7 @@ const BAD_REQUEST: DenialForm = { ...NOT_RETRIED, status: 400 };
 export const OPENCLAW: Client = {
   name: 'OpenClaw',
   commands: ['openclaw'],
+  ignoresCtrlZ: true,
   ownHosts: ['api.github.com'],
   envFiles: ['.env', '~/.openclaw/.env'],
   denials: { DEFERRED: NOT_OF_BILLING, EXHAUSTED: NOT_OF_BILLING, FORBIDDEN: NOT_OF_AUTHENTICATION },

@@ -50,6 +50,7 @@ const TERMINAL_SITUATIONS = {
   run: 'a run',
   otherStarts: 'started in other ways',
   needServer: 'commands that need the server',
+  topUp: 'the budget ends',
   after: 'alone again',
   twoRuns: 'two runs at once',
 } as const;

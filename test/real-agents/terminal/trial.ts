@@ -9,6 +9,7 @@ import { type Counts, countedIn, servedBy } from '../capture/trial.ts';
 import type { TerminalAgent } from './agents.ts';
 import { type RunSummary, runLine, type Session, startSession } from './session.ts';
 import { toShellLine } from './tmux.ts';
+import { ignoresCtrlZ, playTopUp } from './top-up.ts';
 import { lastQuestionOf, startWorkstation, type Workstation } from './workstation.ts';
 
 /** `failures` is empty on success. */
@@ -23,7 +24,7 @@ type Runs = Readonly<Record<string, RunSummary | undefined>>;
 type Step = {
   readonly situation: TerminalSituation;
   /** The cell of the table if the step succeeds. */
-  readonly success: string;
+  readonly success: string | ((agent: TerminalAgent) => string);
   /** Whether the agent has what the step needs. By default, it has. */
   readonly applies?: (agent: TerminalAgent) => boolean;
   /** Rejects if the agent does not respond, or does something that it must not. */
@@ -94,6 +95,11 @@ const STEPS: readonly Step[] = [
       return {};
     },
   },
+  {
+    situation: 'topUp',
+    success: (agent) => (ignoresCtrlZ(agent) ? 'topped up in another terminal' : 'topped up with Ctrl-Z'),
+    play: (workstation) => playTopUp(workstation).then(() => ({})),
+  },
   { situation: 'after', success: 'works', play: (workstation) => usePlain(workstation, 'after') },
   {
     situation: 'twoRuns',
@@ -124,7 +130,8 @@ export async function tryTerminal(agent: TerminalAgent, installed: string): Prom
         (runs) => judge(workstation, runs, before),
         (error: Error) => [error.message],
       );
-    cells[situation] = skipped ?? (failures.length > 0 ? 'FAILED' : success);
+    const cell = typeof success === 'string' ? success : success(agent);
+    cells[situation] = skipped ?? (failures.length > 0 ? 'FAILED' : cell);
     if (failures.length > 0) break;
   }
   await workstation.close();
