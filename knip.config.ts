@@ -42,7 +42,6 @@ export default {
     },
   },
   ignoreDependencies: [
-    'node',
     '@biomejs/biome',
     '@bufbuild/buf',
     '@bufbuild/protoc-gen-es',
@@ -52,6 +51,7 @@ export default {
     ...Object.keys(bundled.dependencies),
   ],
   ignoreBinaries: [
+    'flyball',
     'make',
     'kubectl',
     'helm',
