@@ -130,12 +130,15 @@ export async function tryTerminal(agent: TerminalAgent, installed: string): Prom
         (runs) => judge(workstation, runs, before),
         (error: Error) => [error.message],
       );
-    const cell = typeof success === 'string' ? success : success(agent);
-    cells[situation] = skipped ?? (failures.length > 0 ? 'FAILED' : cell);
+    cells[situation] = skipped ?? (failures.length > 0 ? 'FAILED' : toCell(success, agent));
     if (failures.length > 0) break;
   }
   await workstation.close();
   return { cells, failures };
+}
+
+function toCell(success: Step['success'], agent: TerminalAgent): string {
+  return typeof success === 'string' ? success : success(agent);
 }
 
 function startRun(workstation: Workstation, name: string): Promise<Session> {
