@@ -156,7 +156,7 @@ describe('two concurrent runs', () => {
     const both = [start(), start()];
     await Promise.all(both.map((running) => running.printed('ready')));
     const said = await Promise.any(both.map((running) => running.said('flyball top --url')));
-    const [, url = ''] = /uses port \d+: flyball top --url (\S+)\n/.exec(said) ?? [];
+    const [, url = ''] = /to watch this run: flyball top --url (\S+)\n/.exec(said) ?? [];
     expect(await (await fetch(`${url}/v1/top`)).json()).toMatchObject({ revision: 1 });
     for (const running of both) running.process.kill('SIGTERM');
     const ends = await Promise.all(both.map((running) => running.finished));
