@@ -225,7 +225,7 @@ function adviceOf(denial: Denial): string {
     case 'INVALID':
       return 'Correct the request before sending it again.';
     case 'UNAUTHENTICATED':
-      return "Repeating it does not help: correct the identity first.";
+      return 'Repeating it does not help: correct the identity first.';
     case 'UPSTREAM_FAILED':
       return upstreamAdvice(denial.reason);
   }

@@ -57,7 +57,7 @@ describe('toMessage', () => {
     [
       'UNAUTHENTICATED',
       'IDENTITY_INVALID',
-      "The identity of the caller is missing or inconsistent. The call was not executed. Repeating it does not help: correct the identity first.",
+      'The identity of the caller is missing or inconsistent. The call was not executed. Repeating it does not help: correct the identity first.',
     ],
     [
       'UPSTREAM_FAILED',
