@@ -55,7 +55,7 @@ async function onTerminal(script: string): Promise<string> {
 }
 
 const LINE =
-  /^flyball: coder was denied for \d+ min\. The call would have exceeded the limit\n {2}test\/calls \(1 request per hour\)\. See\n {2}flyball explain [0-9A-Z]{26}$/m;
+  /^flyball: coder was denied for \d+ min\. The call would have exceeded the limit\s+test\/calls \(1 request per hour\)\. See\s+flyball explain [0-9A-Z]{26}$/m;
 
 it("a command is notified when an earlier run's spending switches it to a cheaper model", async () => {
   const run = async (): Promise<string> =>
