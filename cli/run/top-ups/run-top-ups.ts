@@ -3,6 +3,7 @@
 import { resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { BudgetSearch } from '../../../core/budgets/budget-search.ts';
+import { attempt } from '../../../core/common/attempt.ts';
 import type { Sidecar } from '../../../sidecar/start/sidecar.ts';
 import type { Terminal } from '../../command/command.ts';
 import { toShellWord } from '../../command/shell-word.ts';
@@ -38,7 +39,8 @@ export function openTopUps(
     const request = {
       budget,
       budgets,
-      foundEarlier: budgets.find(budget),
+      // This runs in an event handler, which must not throw if the saved usage cannot be read.
+      foundEarlier: attempt(() => budgets.find(budget)) ?? { rules: [], buckets: [] },
       needsCode: confirmation === 'code',
     };
     return async (prompt) => (await import('./top-up-dialog.ts')).askForTopUp(request, prompt);
