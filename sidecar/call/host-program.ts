@@ -56,7 +56,7 @@ export type LimitedCall = {
   readonly agent: string;
   readonly tool: string;
   readonly outcome: DecisionOutcome;
-  /** Why the call was denied or, if it has a `host`, why its upstream failed. Undefined if neither happened. */
+  /** Why the call was denied or, if it has a `host`, why its upstream failed. Absent for other calls. */
   readonly cause: CauseFacts | undefined;
   /** The limit or policy that decided. Undefined if no policy did. */
   readonly binding: Binding | undefined;

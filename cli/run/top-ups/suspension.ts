@@ -52,7 +52,7 @@ export class Suspension {
   commandPid: number | undefined;
   #dialog: Dialog | undefined;
   #isListening = false;
-  /** Ends the open dialog. Undefined if none is open. */
+  /** Ends the dialog. Set only while a dialog is open. */
   #open: AbortController | undefined;
   readonly #onSuspend = (): void => void this.#borrow();
   /** Some commands stop only themselves on Ctrl-Z, as Node's readline does. */
