@@ -17,6 +17,7 @@ export default {
         'examples/**/main.ts',
         'examples/agents/*.ts',
         'bench/*.ts',
+        'bench/churn/generator.ts',
         'bench/proof/main.ts',
         'bench/soak/main.ts',
         'bench/apis/sample-upstream.ts',

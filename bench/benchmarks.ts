@@ -19,7 +19,17 @@ export const SIDECAR = [
   'page',
   'page-agents',
 ];
-const CONTROL = ['asks', 'shared-calls', 'policy-change', 'growth', 'stop', 'sidecars', 'tasks', 'history'];
+const CONTROL = [
+  'asks',
+  'shared-calls',
+  'policy-change',
+  'growth',
+  'stop',
+  'sidecars',
+  'churn',
+  'tasks',
+  'history',
+];
 const CLUSTER = ['cluster', 'crowd'];
 
 export const ALL = [...SIDECAR, ...CONTROL, ...CLUSTER, 'runaways'];

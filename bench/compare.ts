@@ -3,28 +3,16 @@
 // Run: make bench-compare BASE=COMMIT [ONLY='proxy streams'] [RUNS=5]. BASE may also be the folder of a built checkout.
 
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { ALL, SIDECAR } from './benchmarks.ts';
+import { checkOut, ROOT } from './checkout.ts';
 import { toRange } from './fresh-starts.ts';
 import { median } from './percentile.ts';
 import { printTable } from './report.ts';
 
-const ROOT = fileURLToPath(new URL('..', import.meta.url));
-
 /** The values of each ratio, one for each run. */
 type Ratios = Map<string, number[]>;
-
-/** Builds a commit in an empty folder. */
-function checkOut(commit: string, folder: string): void {
-  const archive = join(folder, 'source.tar');
-  execFileSync('git', ['archive', '--output', archive, commit], { cwd: ROOT });
-  execFileSync('tar', ['-xf', archive], { cwd: folder });
-  execFileSync('make', ['build'], { cwd: folder });
-  execFileSync(join(folder, 'node_modules/.bin/tsc'), ['-b', 'bench'], { cwd: folder });
-}
 
 /** Runs a benchmark once, if the checkout has it, and adds the printed ratios to `ratios`. */
 function run(folder: string, name: string, ratios: Ratios): void {
@@ -74,11 +62,7 @@ if (base === '' || !/^[1-9]\d*$/.test(runs) || named.some((name) => !ALL.include
   console.error(`usage: make bench-compare BASE=COMMIT [RUNS=5] [ONLY='NAME ...'], names: ${ALL.join(' ')}`);
   process.exit(2);
 }
-const isBuilt = existsSync(join(base, 'dist/bench'));
-const folder = isBuilt ? resolve(base) : mkdtempSync(join(tmpdir(), 'flyball-base-'));
-try {
-  if (!isBuilt) checkOut(base, folder);
-  for (const name of named.length > 0 ? named : SIDECAR) compare(folder, name, Number(runs));
-} finally {
-  if (!isBuilt) rmSync(folder, { recursive: true });
-}
+const folder = checkOut(base);
+if (!existsSync(join(folder, 'dist/bench')))
+  execFileSync(join(folder, 'node_modules/.bin/tsc'), ['-b', 'bench'], { cwd: folder });
+for (const name of named.length > 0 ? named : SIDECAR) compare(folder, name, Number(runs));

@@ -1,8 +1,10 @@
 // Runs many sidecars in this process. Each has its decision logic and its control plane client, but no proxy.
 
 import { execFileSync } from 'node:child_process';
+import { setTimeout as pause } from 'node:timers/promises';
 import type { Call } from '../core/call/call.ts';
-import { createRequestCost } from '../core/call/cost.ts';
+import { createRequestCost, NOTHING } from '../core/call/cost.ts';
+import { UNIT_INDEX, VECTOR_LENGTH } from '../core/call/unit.ts';
 import { NO_HOLD } from '../core/chain/hold-policy.ts';
 import type { FinalDecision } from '../core/decide/decision.ts';
 import type { PolicySet } from '../core/policy/plan.ts';
@@ -26,6 +28,9 @@ const AT_ONCE = 50;
 /** The interval of the timer that starts the calls that are due. */
 const PACE_MS = 10;
 const MAX_LATE_MS = 30;
+
+/** How often a sidecar that is shutting down checks whether its calls have ended. */
+const CLOSE_POLL_MS = 100;
 
 /** The bounds of a real sidecar, shares included, reduced so that thousands of sidecars fit in one process. */
 const BOUNDS = { ...DECIDER_BOUNDS, maxBuckets: 64, maxKeysPerAgent: 64, maxChains: 64 };
@@ -51,6 +56,13 @@ const CALL: Call = {
   args: undefined,
 };
 
+/** The cost of every call, in micro-dollars: one cent. */
+export const CALL_MICROS = 10_000;
+
+const COST = Array.from(createRequestCost(), (amount, at) =>
+  at < NOTHING && at % VECTOR_LENGTH === UNIT_INDEX.USD ? CALL_MICROS : amount,
+);
+
 /** A log that discards everything. */
 export const SILENT: Log = {
   debug: () => undefined,
@@ -71,19 +83,23 @@ export function planPolicies(load: PolicyLoad, revision: number): Generator<unde
 /** A simulated sidecar. */
 export class FleetSidecar {
   /** Call counts. `alone` counts the calls that were allowed or denied without waiting for an owner. */
-  readonly counts = { made: 0, allowed: 0, alone: 0 };
+  readonly counts = { made: 0, allowed: 0, denied: 0, alone: 0 };
   /** The time at which the sidecar received a stop order, or undefined while it has none. */
   stoppedAtMs: number | undefined;
   readonly #name: string;
+  readonly #agent: string;
   readonly #plane: ControlPlane;
   readonly #governor: Governor;
+  /** The calls that have not ended yet. */
+  #openCalls = 0;
 
-  /** `address` is a control replica's address. */
-  constructor(name: string, address: string) {
+  /** `name` is the pod's name. `address` has the addresses of one or more control replicas. */
+  constructor(name: string, address: string | readonly string[], agent = name) {
     this.#name = name;
+    this.#agent = agent;
     this.#plane = new ControlPlane({
-      control: { addresses: [address], isEncrypted: false },
-      workload: { tenant: 'default', agent: name, agents: undefined, user: undefined, pod: name },
+      control: { addresses: [address].flat(), isEncrypted: false },
+      workload: { tenant: 'default', agent, agents: undefined, user: undefined, pod: name },
       settings,
       version: '0.0.0',
       clock,
@@ -110,17 +126,21 @@ export class FleetSidecar {
   /** Makes a call that lasts `lastsMs`. Resolves when the call is decided. */
   async call(change: Partial<Call>, lastsMs: number): Promise<FinalDecision['kind']> {
     this.counts.made += 1;
-    const decision = await this.#decide({ ...CALL, agent: this.#name, pod: this.#name, ...change });
-    if (decision.kind === 'allow') {
-      this.counts.allowed += 1;
-      const end = (): boolean => this.#governor.settle(decision.reservation, undefined);
-      if (lastsMs === 0) end();
-      else setTimeout(end, lastsMs);
-    }
+    this.#openCalls += 1;
+    const decision = await this.#decide({ ...CALL, agent: this.#agent, pod: this.#name, ...change });
+    const end = (): void => {
+      if (decision.kind === 'allow') this.#governor.settle(decision.reservation, undefined);
+      this.#openCalls -= 1;
+    };
+    this.counts[decision.kind === 'allow' ? 'allowed' : 'denied'] += 1;
+    if (decision.kind === 'allow' && lastsMs > 0) setTimeout(end, lastsMs);
+    else end();
     return decision.kind;
   }
 
+  /** Waits for the open calls to end, and then shuts down as a real sidecar does. */
   async close(): Promise<void> {
+    while (this.#openCalls > 0) await pause(CLOSE_POLL_MS);
     await this.#plane.close();
     this.#governor.close();
   }
@@ -128,7 +148,7 @@ export class FleetSidecar {
   #decide(call: Call): Promise<FinalDecision> | FinalDecision {
     const request = {
       call,
-      cost: createRequestCost(),
+      cost: COST,
       metering: 'complete',
       hold: NO_HOLD,
       callerHash: () => 1,
@@ -163,21 +183,28 @@ export async function startFleet(address: string, count: number): Promise<readon
   return sidecars;
 }
 
-/**
- * Makes calls from random sidecars until the returned function is called. If this process falls behind, it skips the
- * missed calls.
- */
+/** Makes calls from random sidecars until the returned function is called. */
 export function keepCalling(
   sidecars: readonly FleetSidecar[],
   { callsPerSecond, lastsMs, next }: Habit,
 ): () => void {
+  return repeat(callsPerSecond * sidecars.length, () => {
+    void sidecars[Math.floor(Math.random() * sidecars.length)]?.call(next(), lastsMs);
+  });
+}
+
+/**
+ * Runs `action` at this rate until the returned function is called. If this process falls behind by more than
+ * `maxLateMs`, it skips the missed runs.
+ */
+export function repeat(perSecond: number, action: () => void, maxLateMs = MAX_LATE_MS): () => void {
   let lookedMs = performance.now();
   let due = 0;
   const timer = setInterval(() => {
     const nowMs = performance.now();
-    due += (Math.min(nowMs - lookedMs, MAX_LATE_MS) / 1_000) * callsPerSecond * sidecars.length;
+    due += (Math.min(nowMs - lookedMs, maxLateMs) / 1_000) * perSecond;
     lookedMs = nowMs;
-    for (; due >= 1; due--) void sidecars[Math.floor(Math.random() * sidecars.length)]?.call(next(), lastsMs);
+    for (; due >= 1; due--) action();
   }, PACE_MS);
   return () => clearInterval(timer);
 }

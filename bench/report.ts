@@ -17,3 +17,9 @@ export function printTable(headings: readonly string[], rows: readonly (readonly
 export function printRatio(name: string, value: number): void {
   console.log(`ratio ${name} ${value.toFixed(2)}`);
 }
+
+/** Prints whether a requirement holds. If it does not, the process will exit with 1. */
+export function printCheck(holds: boolean, description: string): void {
+  console.log(`${holds ? 'ok    ' : 'FAILED'} ${description}`);
+  if (!holds) process.exitCode = 1;
+}

@@ -1,13 +1,15 @@
 // How much load does a sidecar put on its control replica and on etcd?
 //
-// Connects many sidecars, each with its own stream, first idle and then with the traffic patterns below. They share one
-// core, so they may make fewer calls than a pattern specifies: compare only rows with similar `calls/s`.
+// Connects many sidecars, each with its own stream, first idle and then with the traffic patterns below. Sidecars are
+// replaced throughout. They share one core, so they may make fewer calls than a pattern specifies: compare only rows
+// with similar `calls/s`.
 // Run: npm run build, then npx --no-install node bench/sidecars.ts [COUNT...]
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { type FleetSidecar, type Habit, keepCalling, startFleet } from './fleet.ts';
+import { ChurningFleet } from './churning-fleet.ts';
+import type { Habit } from './fleet.ts';
 import { type Control, startControl } from './peers/control.ts';
-import { SUBJECT_CORE } from './pinned-process.ts';
+import { pinLoad, SUBJECT_CORE } from './pinned-process.ts';
 import { printTable } from './report.ts';
 
 const COUNTS = process.argv.length > 2 ? process.argv.slice(2).map(Number) : [200, 500, 2_000];
@@ -20,6 +22,9 @@ const MEASURE_MS = 5_000;
 const HOT_SHARE = 3;
 const HOT_WANTED = 10;
 const KEYS = 4;
+
+/** The fraction of the sidecars that is replaced each second. */
+const CHURN = 0.002;
 
 const KIB = 1_024;
 
@@ -70,26 +75,22 @@ spec:
 }
 
 /** Reads the figures that need no request to the replica. */
-function readAtOnce(control: Control, sidecars: readonly FleetSidecar[]) {
-  const sum = (what: keyof FleetSidecar['counts']): number =>
-    sidecars.reduce((total, { counts }) => total + counts[what], 0);
+function readAtOnce(control: Control, fleet: ChurningFleet) {
   const { user, system } = process.cpuUsage();
   return {
     atMs: performance.now(),
     cpuMicros: control.cpuMicros(),
     loadMicros: user + system,
-    made: sum('made'),
-    allowed: sum('allowed'),
-    alone: sum('alone'),
+    ...fleet.counts,
   };
 }
 
 /** A busy replica responds seconds late, so its counters are measured over their own interval. */
-async function measure(control: Control, sidecars: readonly FleetSidecar[]) {
+async function measure(control: Control, fleet: ChurningFleet, count: number) {
   const countedBefore = await control.counts();
-  const before = readAtOnce(control, sidecars);
+  const before = readAtOnce(control, fleet);
   await pause(MEASURE_MS);
-  const after = readAtOnce(control, sidecars);
+  const after = readAtOnce(control, fleet);
   const counted = await control.counts();
   const countedSeconds = (performance.now() - before.atMs) / 1_000;
   const perSecond = (what: keyof typeof after): number =>
@@ -99,8 +100,8 @@ async function measure(control: Control, sidecars: readonly FleetSidecar[]) {
     allowed: perSecond('allowed'),
     alone: perSecond('alone'),
     cpuPercent: perSecond('cpuMicros') / 10_000,
-    microsEach: perSecond('cpuMicros') / sidecars.length,
-    reportsEach: (counted.reports - countedBefore.reports) / countedSeconds / sidecars.length,
+    microsEach: perSecond('cpuMicros') / count,
+    reportsEach: (counted.reports - countedBefore.reports) / countedSeconds / count,
     etcdWrites: (counted.etcdWrites - countedBefore.etcdWrites) / countedSeconds,
     loadPercent: perSecond('loadMicros') / 10_000,
   };
@@ -109,13 +110,14 @@ async function measure(control: Control, sidecars: readonly FleetSidecar[]) {
 async function measureCount(count: number): Promise<void> {
   const control = await startControl(SUBJECT_CORE, policiesFor(count));
   const emptyBytes = control.residentBytes();
-  const sidecars = await startFleet(control.address, count);
+  pinLoad();
+  const fleet = new ChurningFleet('agent', [control.address]);
+  await fleet.start(count);
   const rows: string[][] = [];
   for (const { name, ...habit } of PHASES) {
-    const stop = keepCalling(sidecars, habit);
+    fleet.run(habit, CHURN * count);
     await pause(SETTLE_MS);
-    const found = await measure(control, sidecars);
-    stop();
+    const found = await measure(control, fleet, count);
     rows.push([
       name,
       ...[found.calls, found.allowed, found.alone].map((calls) => calls.toFixed(0)),
@@ -134,7 +136,7 @@ async function measureCount(count: number): Promise<void> {
     ],
     rows,
   );
-  await Promise.all(sidecars.map((sidecar) => sidecar.close()));
+  await fleet.close();
   await control.stop();
 }
 

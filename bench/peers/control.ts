@@ -73,7 +73,7 @@ export async function startControl(core: number, policies: string): Promise<Cont
 }
 
 /** The sum of all series whose names begin with `name`. */
-async function readMetric(url: string, name: string): Promise<number> {
+export async function readMetric(url: string, name: string): Promise<number> {
   // Do not reuse connections: the server may close an idle one just as the next request is sent.
   const text = await (await fetch(url, { headers: { connection: 'close' } })).text();
   const values = text

@@ -28,6 +28,19 @@ bench-compare: build-bench ## benchmark this tree and BASE=COMMIT alternately, f
 bench-control: build-bench etcd ## benchmark the control plane, with up to 2,000 sidecars
 	$(NODE) bench/main.ts control
 
+.PHONY: bench-churn
+bench-churn: build etcd ## check the books, etcd and memory while sidecars come and go; SIDECARS=10000 CHURN=20 MINUTES=30 CALL_EVERY=60, optionally BUDGET=DOLLARS
+	$(NODE) bench/churn.ts --sidecars $(or $(SIDECARS),10000) --churn $(or $(CHURN),20) --minutes $(or $(MINUTES),30) \
+	  --call-every $(or $(CALL_EVERY),60) $(if $(BUDGET),--budget $(BUDGET))
+
+.PHONY: bench-pod-bytes
+bench-pod-bytes: build etcd ## compare the bytes that a pod's life writes to etcd in two fleets; SIDECARS='1000 10000'
+	$(NODE) bench/pod-bytes.ts $(SIDECARS)
+
+.PHONY: bench-owner-cpu
+bench-owner-cpu: build etcd ## compare the owner's CPU per busy sidecar with that of BASE=COMMIT; SIDECARS=2000
+	$(NODE) bench/owner-cpu.ts '$(BASE)' $(SIDECARS)
+
 .PHONY: bench-runaways
 bench-runaways: build-bench ## measure the calls and dollars that each kind of runaway wastes, and the overhead of detection
 	$(NODE) bench/main.ts runaways

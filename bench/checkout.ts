@@ -1,0 +1,29 @@
+// Provides a built checkout of another commit, to compare this one with.
+
+import { execFileSync } from 'node:child_process';
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
+
+/** The folder of this checkout. */
+export const ROOT = fileURLToPath(new URL('..', import.meta.url));
+
+/** Creates a folder that is removed when this process exits. */
+export function temporaryFolder(): string {
+  const folder = mkdtempSync(join(tmpdir(), 'flyball-bench-'));
+  // Retry, because a process that was just killed may still write to the folder.
+  process.once('exit', () => rmSync(folder, { recursive: true, force: true, maxRetries: 3 }));
+  return folder;
+}
+
+/** Returns the folder of a built checkout. `base` is such a folder, or a commit to build in a temporary one. */
+export function checkOut(base: string): string {
+  if (existsSync(join(base, 'dist/bundle'))) return resolve(base);
+  const folder = temporaryFolder();
+  const archive = join(folder, 'source.tar');
+  execFileSync('git', ['archive', '--output', archive, base], { cwd: ROOT });
+  execFileSync('tar', ['-xf', archive], { cwd: folder });
+  execFileSync('make', ['build'], { cwd: folder });
+  return folder;
+}
