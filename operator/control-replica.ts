@@ -28,7 +28,8 @@ import { WRITE_OFFS_PREFIX } from './shards/shard-store.ts';
 import { WriteOffRecorder } from './shards/write-off-recorder.ts';
 import { type SharesView, toSharesView } from './shares-view.ts';
 import { type ForgetReply, type ForgetRequest, forgetSidecar } from './sidecars/forget-sidecar.ts';
-import { FORGOTTEN_PREFIX, sweepRegisters, toForgotten } from './sidecars/register-layout.ts';
+import { FORGOTTEN_PREFIX, toForgotten } from './sidecars/register-layout.ts';
+import { RegisterMirror } from './sidecars/register-mirror.ts';
 import { RegisterReconciler } from './sidecars/register-reconciler.ts';
 import { SidecarRegister } from './sidecars/sidecar-register.ts';
 import { SidecarServer } from './sidecars/sidecar-server.ts';
@@ -61,6 +62,8 @@ export class ControlReplica implements ClaimUser {
   readonly pageSource: PageSource;
   /** Collects the data behind `pageSource`. Close it separately, after the sidecar streams have ended. */
   readonly pageData: PageData;
+  /** The sidecar registers of all replicas. */
+  readonly registers: RegisterMirror;
   #pruneAtMs = 0;
   #stopWorkers: readonly (() => void)[] = [];
   readonly #options: ControlReplicaOptions;
@@ -77,11 +80,6 @@ export class ControlReplica implements ClaimUser {
   #sweeper: NodeJS.Timeout | undefined;
   /** The health of the store at the last sweep. */
   #storeKind: StoreHealth['kind'] = 'well';
-  /**
-   * Replicas that have left but still have sidecar entries in the store. Each maps to the time when its departure was
-   * first noticed.
-   */
-  #departed: ReadonlyMap<string, number> = new Map();
   /** Sidecar instances that a user or a replica has declared dead. */
   #forgotten: readonly string[] = [];
   #stopWatching: (() => void) | undefined;
@@ -97,13 +95,8 @@ export class ControlReplica implements ClaimUser {
       replica,
       registered: (sidecar) => this.sidecarServer.resume(sidecar),
     });
-    this.#reconciler = new RegisterReconciler({
-      store,
-      clock,
-      register: this.#register,
-      isMember: (name) => this.#isMember(name),
-      markDead: (sidecar) => this.sidecarServer.markDead(sidecar),
-    });
+    this.registers = new RegisterMirror(store);
+    this.#reconciler = this.#createReconciler();
     this.#shards = this.#createShards();
     this.notices = new ReplicaNotices(options, this.#shards);
     this.stops = new ReplicaStops(store, clock, options);
@@ -177,6 +170,7 @@ export class ControlReplica implements ClaimUser {
     await this.#register.close();
     // Reconcile once more: the other replicas may not know yet which sidecars disconnected last.
     await this.#reconciler.reconcile();
+    this.registers.close();
   }
 
   /** A snapshot of the replica's state. */
@@ -265,6 +259,16 @@ export class ControlReplica implements ClaimUser {
     this.sidecarServer.setOwners(cluster);
   }
 
+  #createReconciler(): RegisterReconciler {
+    return new RegisterReconciler({
+      ...this.#options,
+      register: this.#register,
+      mirror: this.registers,
+      isMember: (name) => this.#isMember(name),
+      markDead: (sidecar) => this.sidecarServer.markDead(sidecar),
+    });
+  }
+
   #createShards(): OwnedShards {
     const { store, clock, log, metrics, budgetShares, concurrencyShares, clusters, hubLink } = this.#options;
     return new OwnedShards({
@@ -348,11 +352,7 @@ export class ControlReplica implements ClaimUser {
     this.#dropForgotten();
     try {
       await this.#reconciler.reconcile();
-      // Only the publisher deletes the sidecar registers of departed replicas. It must first have saved the sidecars
-      // that it adopted from those registers.
-      if (!this.policyFlow.publisher.isActive || !this.#register.hasSavedMissing) return;
-      const isMember = (name: string): boolean => this.#isMember(name);
-      this.#departed = await sweepRegisters(store, isMember, this.#departed, clock.nowMs());
+      if (this.policyFlow.publisher.isActive) await this.#reconciler.deleteDeparted();
     } catch (error) {
       log.debug('failed to reconcile the sidecar registers', { error });
     }

@@ -30,6 +30,7 @@ import { readAuditLog } from './registry/audit-log.ts';
 import type { ControlReplicaOptions } from './replica-options.ts';
 import { observeReplica, type ReplicaState, toReadiness } from './replica-state.ts';
 import { ControlServer } from './sidecars/control-server.ts';
+import type { RegisterMirror } from './sidecars/register-mirror.ts';
 import type { SidecarAccess } from './sidecars/sidecar-access.ts';
 import type { Store } from './store/store.ts';
 
@@ -80,6 +81,8 @@ export type RunningReplica = {
   readonly pagePort: number | undefined;
   /** A snapshot of the replica's state. */
   readonly state: ReplicaState;
+  /** The sidecar registers of all replicas. */
+  readonly registers: Pick<RegisterMirror, 'entries' | 'revision'>;
   readonly pageSource: PageSource;
   readonly admin: ReplicaAdmin;
   readonly ownedLimits: LimitsSource;
@@ -168,6 +171,7 @@ async function start(
     address,
     healthPort: health.port,
     approvalPort,
+    registers: replica.registers,
     pageSource: replica.pageSource,
     admin: replica.admin,
     ownedLimits: replica.ownedLimits,

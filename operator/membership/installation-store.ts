@@ -12,6 +12,7 @@ import type {
   StoreChange,
   StoreHealth,
   StoreLease,
+  StoreUpdate,
   WriteCondition,
   Written,
 } from '../store/store.ts';
@@ -89,13 +90,11 @@ export class InstallationStore implements Store {
   }
 
   watch(prefix: string, changed: (reading: Reading) => void): () => void {
-    if (this.#state === 'open') return this.#store.watch(prefix, changed);
-    let stop = (): void => void this.#waiting.delete(start);
-    const start = (): void => {
-      stop = this.#store.watch(prefix, changed);
-    };
-    this.#waiting.add(start);
-    return () => stop();
+    return this.#watchWhenOpen(() => this.#store.watch(prefix, changed));
+  }
+
+  watchUpdates(prefix: string, updated: (update: StoreUpdate) => void): () => void {
+    return this.#watchWhenOpen(() => this.#store.watchUpdates(prefix, updated));
   }
 
   close(): Promise<void> {
@@ -108,6 +107,16 @@ export class InstallationStore implements Store {
     if (this.#state === 'unchecked') await this.#check();
     if (this.#state === 'open') return call();
     throw new Problem('UNAVAILABLE', this.#problem ?? 'the store is closed');
+  }
+
+  #watchWhenOpen(watch: () => () => void): () => void {
+    if (this.#state === 'open') return watch();
+    let stop = (): void => void this.#waiting.delete(start);
+    const start = (): void => {
+      stop = watch();
+    };
+    this.#waiting.add(start);
+    return () => stop();
   }
 
   /** Checks who owns the store. Concurrent callers share one check. */

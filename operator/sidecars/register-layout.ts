@@ -1,22 +1,26 @@
 // The keys of the sidecar register, under /flyball/v1/agents/. One read returns all of them:
 //
-//   REPLICA/07             a few dozen of the replica's connected or missing sidecars; only that replica writes it
+//   REPLICA/1234           one connected or missing sidecar of the replica; only that replica writes it
 //   forgotten/INSTANCE/    a user or a replica has declared this sidecar dead; it is unregistered until it reconnects
 //
 // A `forgotten` key looks like the entry of a replica that has left, and is deleted in the same way.
+//
+// Versions up to 0.4 store many sidecars in each of the entries 00 to 63. They read every entry as a list of sidecars,
+// and continue to use any number that they find in their own register. So an entry is still a list under a number, and
+// replicas of both kinds can run together, or replace each other under one name.
 
 import { parseJsonText } from '../../core/common/json-text.ts';
 import { LEASE_MEMORY_MS } from '../../core/lease/protocol/safety.ts';
 import type { AppliedLabels } from '../../lib/wire/pod-labels.ts';
 import type { PodTraffic } from '../../lib/wire/pod-traffic.ts';
-import { KEY_PREFIX, type Reading, type Store, type StoreChange, type StoreEntry } from '../store/store.ts';
-import { toWriteParts } from '../store/write-parts.ts';
+import { KEY_PREFIX, type Store, type StoreEntry } from '../store/store.ts';
 import type { SidecarIdentity } from './sidecar-hello.ts';
 
-const ROOT = `${KEY_PREFIX}v1/agents/`;
+/** The prefix of the registers of all replicas. */
+export const REGISTERS_PREFIX = `${KEY_PREFIX}v1/agents/`;
 
 /** The prefix of the keys that declare sidecars dead; see `toForgotten`. */
-export const FORGOTTEN_PREFIX = `${ROOT}forgotten/`;
+export const FORGOTTEN_PREFIX = `${REGISTERS_PREFIX}forgotten/`;
 
 /**
  * How long a departed replica's register is kept. Other members adopt its sidecars much earlier. Versions without
@@ -45,7 +49,7 @@ export type StoredSidecar = RegisteredSidecar & {
 
 /** Returns the key prefix under which a replica registers its sidecars. */
 export function registerPrefix(replica: string): string {
-  return `${ROOT}${replica}/`;
+  return `${REGISTERS_PREFIX}${replica}/`;
 }
 
 /** The key that declares a sidecar instance dead. */
@@ -54,14 +58,44 @@ export function forgottenKey(instance: string): string {
 }
 
 /** The sidecar instances that were declared dead. */
-export function toForgotten({ entries }: Reading): readonly string[] {
-  return entries.flatMap(({ key }) =>
-    key.startsWith(FORGOTTEN_PREFIX) && key.endsWith('/') ? [key.slice(FORGOTTEN_PREFIX.length, -1)] : [],
-  );
+export function toForgotten({
+  entries,
+}: {
+  readonly entries: readonly Pick<StoreEntry, 'key'>[];
+}): readonly string[] {
+  return entries
+    .filter(({ key }) => key.startsWith(FORGOTTEN_PREFIX) && key.endsWith('/'))
+    .map(({ key }) => key.slice(FORGOTTEN_PREFIX.length, -1));
+}
+
+/** A parsed key below REGISTERS_PREFIX. */
+export type RegisterEntry = {
+  readonly key: string;
+  readonly replica: string;
+  /** Empty for a key that lists no sidecars, or that no replica wrote. */
+  readonly sidecars: readonly StoredSidecar[];
+};
+
+export function readEntry({ key, value }: StoreEntry): RegisterEntry {
+  const list = value === '' ? [] : parseJsonText(value);
+  return {
+    key,
+    replica: key.slice(REGISTERS_PREFIX.length, key.lastIndexOf('/')),
+    sidecars: Array.isArray(list) ? list.filter((each) => typeof each?.instance === 'string') : [],
+  };
 }
 
 /** Sidecars grouped by the replica that registered them. A replica may appear several times. */
 export type Registers = readonly (readonly [replica: string, sidecars: readonly StoredSidecar[]])[];
+
+/** Returns the sidecars of these entries, except forgotten ones. */
+export function toRegisters(entries: readonly RegisterEntry[]): Registers {
+  const forgotten = new Set(toForgotten({ entries }));
+  return entries.map(({ replica, sidecars }) => [
+    replica,
+    sidecars.filter(({ instance }) => !forgotten.has(instance)),
+  ]);
+}
 
 /**
  * Reads the sidecars of all replicas, except forgotten ones.
@@ -69,57 +103,5 @@ export type Registers = readonly (readonly [replica: string, sidecars: readonly 
  * @throws If the store operation fails.
  */
 export async function readRegisters(store: Pick<Store, 'read'>): Promise<Registers> {
-  const reading = await store.read(ROOT);
-  const forgotten = new Set(toForgotten(reading));
-  return reading.entries.map((entry) => [
-    replicaOf(entry),
-    readPart(entry).filter(({ instance }) => !forgotten.has(instance)),
-  ]);
-}
-
-/** Watches the registers of all replicas; `toSidecars` parses the result. Returns a function that stops the watch. */
-export function watchRegister(store: Pick<Store, 'watch'>, changed: (register: Reading) => void): () => void {
-  return store.watch(ROOT, changed);
-}
-
-/** Parses what `watchRegister` delivered. */
-export function toSidecars(reading: Reading): readonly RegisteredSidecar[] {
-  const forgotten = new Set(toForgotten(reading));
-  return reading.entries.flatMap(readPart).filter(({ instance }) => !forgotten.has(instance));
-}
-
-/** Parses one entry; empty for an entry that no replica wrote. */
-export function readPart({ value }: StoreEntry): readonly StoredSidecar[] {
-  const sidecars = parseJsonText(value);
-  return Array.isArray(sidecars) ? sidecars.filter((each) => typeof each?.instance === 'string') : [];
-}
-
-/**
- * Deletes the registers of replicas that left long ago. Returns the departed replicas, each with the time when its
- * departure was first noticed. Pass the result as `gone` in the next call.
- *
- * @throws If the store operation fails.
- */
-export async function sweepRegisters(
-  store: Pick<Store, 'read' | 'write'>,
-  isMember: (replica: string) => boolean,
-  gone: ReadonlyMap<string, number>,
-  nowMs: number,
-): Promise<ReadonlyMap<string, number>> {
-  const { entries } = await store.read(ROOT);
-  const absent = new Map<string, number>();
-  const old: StoreChange[] = [];
-  for (const entry of entries) {
-    const replica = replicaOf(entry);
-    if (isMember(replica)) continue;
-    const sinceMs = gone.get(replica) ?? nowMs;
-    absent.set(replica, sinceMs);
-    if (nowMs - sinceMs > REMEMBERED_MS) old.push({ kind: 'delete', key: entry.key });
-  }
-  for (const part of toWriteParts(old)) await store.write([], part);
-  return absent;
-}
-
-function replicaOf({ key }: StoreEntry): string {
-  return key.slice(ROOT.length, key.lastIndexOf('/'));
+  return toRegisters((await store.read(REGISTERS_PREFIX)).entries.map(readEntry));
 }

@@ -4,10 +4,18 @@
 // knows that a sidecar is dead, the others must learn it.
 
 import type { Clock } from '../../lib/runtime/clock.ts';
-import type { Store } from '../store/store.ts';
+import type { Store, StoreChange } from '../store/store.ts';
 import { toWriteParts } from '../store/write-parts.ts';
 import { type KnownSidecar, toKnownSidecars } from './known-sidecar.ts';
-import { forgottenKey, MISSED_MS, REMEMBERED_MS, readRegisters } from './register-layout.ts';
+import {
+  forgottenKey,
+  MISSED_MS,
+  REMEMBERED_MS,
+  type Registers,
+  readRegisters,
+  toRegisters,
+} from './register-layout.ts';
+import type { RegisterMirror } from './register-mirror.ts';
 import { nameOf } from './sidecar-hello.ts';
 import type { SidecarRegister } from './sidecar-register.ts';
 
@@ -15,6 +23,7 @@ export type ReconcilerOptions = {
   readonly store: Pick<Store, 'read' | 'write'>;
   readonly clock: Clock;
   readonly register: SidecarRegister;
+  readonly mirror: Pick<RegisterMirror, 'entries' | 'revision'>;
   isMember(replica: string): boolean;
   /** Called for a sidecar that is certainly dead. */
   markDead(instance: string): void;
@@ -32,6 +41,15 @@ export class RegisterReconciler {
    * in a register.
    */
   readonly #ended = new Map<string, number>();
+  /**
+   * Replicas that have left but still have entries in the store. Each maps to the time when its departure was first
+   * noticed.
+   */
+  #departed: ReadonlyMap<string, number> = new Map();
+  /** The newest read of `expected`. Never rejects. */
+  #lastRead: Promise<unknown> = Promise.resolve();
+  /** The read of `expected` that has not begun yet. */
+  #nextRead: Promise<ReadonlySet<string>> | undefined;
 
   constructor(options: ReconcilerOptions) {
     this.#options = options;
@@ -46,11 +64,15 @@ export class RegisterReconciler {
    * Returns the instances that may have grants or shares from an earlier owner. They are all added to this replica's
    * register, so an owner can stop waiting for a sidecar as soon as the register drops it.
    */
-  async expected(): Promise<ReadonlySet<string>> {
-    const known = await this.#read();
-    this.#adopt(known);
-    const instances = known.map(({ sidecar }) => sidecar.instance);
-    return new Set(instances.filter((instance) => this.#options.register.has(instance)));
+  expected(): Promise<ReadonlySet<string>> {
+    // A replica acquires dozens of shards at once, so they share reads. A read that has already begun is not shared,
+    // because it may miss a sidecar to which the previous owner has granted something since.
+    this.#nextRead ??= this.#lastRead.then(() => {
+      this.#nextRead = undefined;
+      return this.#readExpected();
+    });
+    this.#lastRead = this.#nextRead.catch(() => undefined);
+    return this.#nextRead;
   }
 
   /**
@@ -58,25 +80,57 @@ export class RegisterReconciler {
    * have missed. Call it every few seconds.
    */
   async reconcile(): Promise<void> {
-    const known = await this.#read();
+    const { store, register, mirror, clock } = this.#options;
+    if (mirror.revision === 0) return;
+    register.repair(mirror.entries);
+    const known = this.#toKnown(toRegisters([...mirror.entries.values()]));
     const unconnected = known.filter(({ connectedTo }) => connectedTo.length === 0);
     this.#adopt(unconnected);
-    const { store, register, clock } = this.#options;
     const ended = unconnected.filter(
       ({ sidecar: { instance } }) => this.#ended.has(instance) && !register.has(instance),
     );
     for (const { sidecar } of ended) this.ended(sidecar.instance);
     for (const [instance, atMs] of this.#ended)
       if (clock.nowMs() - atMs > REMEMBERED_MS) this.#ended.delete(instance);
+    const connected = Map.groupBy(
+      ended.length === 0 ? [] : known.filter(({ connectedTo }) => connectedTo.length > 0),
+      ({ sidecar }) => nameOf(sidecar),
+    );
     const notices = ended
-      .filter((each) => this.#mayNotify(each, known))
+      .filter((each) => this.#mayNotify(each, connected.get(nameOf(each.sidecar)) ?? []))
       .map(({ sidecar }) => ({ kind: 'put', key: forgottenKey(sidecar.instance), value: '' }) as const);
     for (const part of toWriteParts(notices)) await store.write([], part);
   }
 
-  async #read(): Promise<readonly KnownSidecar[]> {
-    const { store, clock, isMember } = this.#options;
-    return toKnownSidecars(await readRegisters(store), isMember, clock.wallMs());
+  /**
+   * Deletes the entries of replicas that left long ago. Call it on one replica, immediately after `reconcile`. An entry
+   * stays until this replica has saved the sidecars that it adopted from it.
+   */
+  async deleteDeparted(): Promise<void> {
+    const { store, register, mirror, clock, isMember } = this.#options;
+    const nowMs = clock.nowMs();
+    const departed = new Map<string, number>();
+    const old: StoreChange[] = [];
+    for (const { key, replica, sidecars } of mirror.entries.values()) {
+      if (isMember(replica)) continue;
+      const sinceMs = departed.getOrInsert(replica, this.#departed.get(replica) ?? nowMs);
+      if (nowMs - sinceMs > REMEMBERED_MS && !sidecars.some(({ instance }) => register.isUnsaved(instance)))
+        old.push({ kind: 'delete', key });
+    }
+    this.#departed = departed;
+    for (const part of toWriteParts(old)) await store.write([], part);
+  }
+
+  async #readExpected(): Promise<ReadonlySet<string>> {
+    const { store, register } = this.#options;
+    const known = this.#toKnown(await readRegisters(store));
+    this.#adopt(known);
+    return new Set(known.map(({ sidecar }) => sidecar.instance).filter((instance) => register.has(instance)));
+  }
+
+  #toKnown(registers: Registers): readonly KnownSidecar[] {
+    const { clock, isMember } = this.#options;
+    return toKnownSidecars(registers, isMember, clock.wallMs());
   }
 
   #adopt(known: readonly KnownSidecar[]): void {
@@ -93,11 +147,8 @@ export class RegisterReconciler {
    * allowances. So the result is false while the successor is disconnected from any member that still lists the old
    * instance.
    */
-  #mayNotify({ sidecar, listedBy }: KnownSidecar, known: readonly KnownSidecar[]): boolean {
+  #mayNotify({ listedBy }: KnownSidecar, successors: readonly KnownSidecar[]): boolean {
     const members = listedBy.filter(this.#options.isMember);
-    if (members.length === 0) return true;
-    return known
-      .filter((each) => each.connectedTo.length > 0 && nameOf(each.sidecar) === nameOf(sidecar))
-      .every(({ connectedTo }) => members.every((member) => connectedTo.includes(member)));
+    return successors.every(({ connectedTo }) => members.every((member) => connectedTo.includes(member)));
   }
 }

@@ -1,5 +1,5 @@
-// A replica's register of connected and missing sidecars, saved in the store. One entry holds dozens of sidecars, so
-// thousands of sidecars need only a few writes.
+// A replica's register of connected and missing sidecars, saved in the store. Each sidecar has its own entry, so a
+// change costs the same in a fleet of any size.
 //
 // Owners never grant anything to an unregistered sidecar. So the register shows a new owner which sidecars must report
 // before it knows the usage.
@@ -17,14 +17,17 @@ import {
   forgottenKey,
   MISSED_MS,
   type RegisteredSidecar,
-  readPart,
+  readEntry,
   registerPrefix,
   type StoredSidecar,
 } from './register-layout.ts';
 import { nameOf, type SidecarIdentity } from './sidecar-hello.ts';
 
-/** The number of store entries of one replica. */
-const PARTS = 64;
+/** The number of a register's first entry. Versions up to 0.4 add sidecars to the entries 00 to 63. */
+const FIRST_ENTRY = 100;
+
+/** The maximum number of entries in one batch. A new sidecar waits for at most one batch before its own. */
+const BATCH_ENTRIES = 480;
 
 /** The pause between two writes. Changes in that time are batched. */
 const GAP_MS = 100;
@@ -37,15 +40,15 @@ export type MissingSidecar = RegisteredSidecar & { readonly missingMs: number };
 
 type Registration = {
   sidecar: RegisteredSidecar;
-  /**
-   * The index of the sidecar's store entry. Entries are assigned round-robin, so that sidecars cannot make one too
-   * large.
-   */
-  readonly part: number;
+  /** The key of its entry; undefined until its first write begins. */
+  key: string | undefined;
   /** When it disconnected; undefined while it is connected. */
   leftMs: number | undefined;
   isSaved: boolean;
 };
+
+/** A registration to save, or the key of an entry to delete. */
+type PendingWrite = Registration | string;
 
 export type RegisterOptions = {
   readonly store: Store;
@@ -67,10 +70,13 @@ export class SidecarRegister {
   readonly #instances = new Map<string, Set<string>>();
   /** The names of recently removed instances, which a write-off may need a few seconds later. */
   readonly #removed = new BoundedMap<string>(1_024);
-  readonly #changed = new Set<number>();
+  /** Connected sidecars that wait to be registered. They are written first. */
+  readonly #urgent = new Set<Registration>();
+  /** All pending writes, in order. An entry is deleted only after the writes that replace it. */
+  #pending = new Set<PendingWrite>();
   /** Instances that were declared dead. */
   #forgotten: ReadonlySet<string> = new Set();
-  #added = 0;
+  #nextEntry = FIRST_ENTRY;
   #isResumed = false;
   #isClosed = false;
   #writing: Promise<void> | undefined;
@@ -96,15 +102,17 @@ export class SidecarRegister {
   add(sidecar: SidecarIdentity): void {
     const { instance } = sidecar;
     const known = this.#registrations.get(instance);
-    const { isSaved, part } = known ?? { isSaved: false, part: this.#added++ % PARTS };
     const { traffic, appliedLabels } = known?.sidecar ?? {};
     const reported = { ...(traffic && { traffic }), ...(appliedLabels && { appliedLabels }) };
     const registered = { ...sidecar, problem: '', ...reported };
-    this.#set({ sidecar: registered, part, leftMs: undefined, isSaved });
-    if (isSaved) this.#options.registered(instance);
     // The sidecar may have received newer policies before it reconnected, and does not report those again.
     const isAsSaved = known?.leftMs === undefined && known?.sidecar.revision === sidecar.revision;
-    if (!isSaved || !isAsSaved) this.#change(part);
+    const registration = known ?? this.#create(registered, undefined);
+    registration.sidecar = registered;
+    registration.leftMs = undefined;
+    if (registration.isSaved) this.#options.registered(instance);
+    else this.#urgent.add(registration);
+    if (!registration.isSaved || !isAsSaved) this.#enqueue(registration);
   }
 
   /**
@@ -113,9 +121,7 @@ export class SidecarRegister {
    */
   adopt(sidecar: RegisteredSidecar, missingMs: number): void {
     if (this.has(sidecar.instance) || this.#forgotten.has(sidecar.instance)) return;
-    const part = this.#added++ % PARTS;
-    this.#set({ sidecar, part, leftMs: this.#options.clock.nowMs() - missingMs, isSaved: false });
-    this.#change(part);
+    this.#enqueue(this.#create(sidecar, this.#options.clock.nowMs() - missingMs));
   }
 
   /** True if the sidecar is connected or missing. */
@@ -123,9 +129,18 @@ export class SidecarRegister {
     return this.#registrations.has(instance);
   }
 
-  /** True if every missing sidecar is saved in the store. */
-  get hasSavedMissing(): boolean {
-    return [...this.#registrations.values()].every(({ leftMs, isSaved }) => isSaved || leftMs === undefined);
+  /** True if the sidecar is connected or missing, but is not in this replica's stored register yet. */
+  isUnsaved(instance: string): boolean {
+    return this.#registrations.get(instance)?.isSaved === false;
+  }
+
+  /**
+   * Writes the entries again that are not among `stored`. They are lost if etcd was restored, or if this replica was
+   * disconnected for so long that its register was deleted.
+   */
+  repair(stored: Pick<ReadonlySet<string>, 'has'>): void {
+    for (const registration of this.#registrations.values())
+      if (registration.key !== undefined && !stored.has(registration.key)) this.#enqueue(registration);
   }
 
   /** Time since the sidecar was last seen; 0 if it is not missing. */
@@ -180,7 +195,7 @@ export class SidecarRegister {
     const registration = this.#registrations.get(instance);
     if (registration === undefined) return;
     registration.sidecar = { ...registration.sidecar, revision, problem };
-    this.#change(registration.part);
+    this.#enqueue(registration);
   }
 
   /** Records the pod traffic that the sidecar reported. */
@@ -192,7 +207,7 @@ export class SidecarRegister {
     )
       return;
     registration.sidecar = { ...registration.sidecar, traffic };
-    this.#change(registration.part);
+    this.#enqueue(registration);
   }
 
   /** Records the labels that the sidecar has applied, unless newer ones are known. */
@@ -201,7 +216,7 @@ export class SidecarRegister {
     const knownAtMs = registration?.sidecar.appliedLabels?.changedAtMs ?? -1;
     if (registration === undefined || appliedLabels.changedAtMs <= knownAtMs) return;
     registration.sidecar = { ...registration.sidecar, appliedLabels };
-    this.#change(registration.part);
+    this.#enqueue(registration);
   }
 
   /** Marks the sidecar as disconnected. */
@@ -209,7 +224,7 @@ export class SidecarRegister {
     const registration = this.#registrations.get(instance);
     if (registration === undefined) return;
     registration.leftMs = this.#options.clock.nowMs();
-    this.#change(registration.part);
+    this.#enqueue(registration);
   }
 
   /**
@@ -218,11 +233,12 @@ export class SidecarRegister {
    */
   setForgotten(instances: readonly string[]): readonly string[] {
     this.#forgotten = new Set(instances);
-    const alive = [...this.#registrations.values()].filter((registration) =>
-      this.#isWronglyForgotten(registration),
-    );
-    for (const { part } of alive) this.#change(part);
-    return instances.filter((instance) => !alive.some(({ sidecar }) => sidecar.instance === instance));
+    return instances.filter((instance) => {
+      const registration = this.#registrations.get(instance);
+      if (registration === undefined || registration.leftMs !== undefined) return true;
+      this.#enqueue(registration);
+      return false;
+    });
   }
 
   /** Removes a sidecar that is dead or no longer holds any leases. */
@@ -234,7 +250,9 @@ export class SidecarRegister {
     this.#removed.set(instance, name);
     this.#instances.get(name)?.delete(instance);
     if (this.#instances.get(name)?.size === 0) this.#instances.delete(name);
-    this.#change(registration.part);
+    this.#urgent.delete(registration);
+    this.#pending.delete(registration);
+    if (registration.key !== undefined) this.#enqueue(registration.key);
   }
 
   /**
@@ -256,66 +274,73 @@ export class SidecarRegister {
     await this.#writing;
   }
 
-  #set(registration: Registration): void {
-    const { instance } = registration.sidecar;
-    const name = nameOf(registration.sidecar);
-    this.#registrations.set(instance, registration);
-    this.#instances.set(name, (this.#instances.get(name) ?? new Set()).add(instance));
+  #create(sidecar: RegisteredSidecar, leftMs: number | undefined): Registration {
+    const registration = { sidecar, key: undefined, leftMs, isSaved: false };
+    this.#registrations.set(sidecar.instance, registration);
+    this.#instances.getOrInsert(nameOf(sidecar), new Set()).add(sidecar.instance);
+    return registration;
   }
 
-  #change(part: number): void {
-    this.#changed.add(part);
+  #enqueue(write: PendingWrite): void {
+    this.#pending.add(write);
     this.#writing ??= this.#writeAll();
   }
 
   async #writeAll(): Promise<void> {
-    while ((this.#changed.size > 0 || !this.#isResumed) && !this.#isClosed) {
-      const parts = [...this.#changed];
-      this.#changed.clear();
+    while ((this.#pending.size > 0 || !this.#isResumed) && !this.#isClosed) {
       try {
-        await this.#write(parts);
-        await pause(GAP_MS, undefined, { ref: false });
+        if (!this.#isResumed) await this.#resume();
+        const count = await this.#writeBatch();
+        if (count < BATCH_ENTRIES) await pause(GAP_MS, undefined, { ref: false });
       } catch (error) {
         // Do not warn about an unavailable store: the replica already logs that once.
         const isUnavailable = toProblem(error).code === 'UNAVAILABLE';
         this.#options.log[isUnavailable ? 'debug' : 'warn']('failed to register sidecars', { error });
-        for (const part of parts) this.#changed.add(part);
         await pause(RETRY_MS, undefined, { ref: false });
       }
     }
     this.#writing = undefined;
   }
 
-  async #write(parts: readonly number[]): Promise<void> {
-    if (!this.#isResumed) await this.#resume();
-    const byPart = new Map(parts.map((part) => [part, [] as Registration[]]));
-    for (const registration of this.#registrations.values())
-      byPart.get(registration.part)?.push(registration);
-    const written = [...byPart.values()].flat();
-    await this.#writer.write([
-      ...written.filter((registration) => this.#isWronglyForgotten(registration)).map(toNoLongerForgotten),
-      ...[...byPart].map(([part, registrations]) => this.#toChange(part, registrations)),
-    ]);
-    for (const registration of written) {
-      if (registration.isSaved) continue;
-      registration.isSaved = true;
-      this.#options.registered(registration.sidecar.instance);
+  /** Resolves to the number of entries written. If it rejects, they are pending again. */
+  async #writeBatch(): Promise<number> {
+    const batch = new Set<PendingWrite>();
+    for (const queue of [this.#urgent, this.#pending])
+      for (const write of queue) {
+        if (batch.size === BATCH_ENTRIES) break;
+        batch.add(write);
+      }
+    for (const write of batch) this.#pending.delete(write);
+    try {
+      await this.#writer.write([...batch].flatMap((write) => this.#toChanges(write)));
+    } catch (error) {
+      const needed = [...batch].filter((write) => typeof write === 'string' || this.#isCurrent(write));
+      this.#pending = new Set([...needed, ...this.#pending]);
+      throw error;
     }
+    for (const write of batch) if (typeof write !== 'string') this.#markSaved(write);
+    return batch.size;
   }
 
-  #isWronglyForgotten({ sidecar, leftMs }: Registration): boolean {
-    return leftMs === undefined && this.#forgotten.has(sidecar.instance);
+  #markSaved(registration: Registration): void {
+    if (registration.isSaved || !this.#isCurrent(registration)) return;
+    registration.isSaved = true;
+    this.#urgent.delete(registration);
+    this.#options.registered(registration.sidecar.instance);
   }
 
-  #toChange(part: number, registrations: readonly Registration[]): StoreChange {
-    const key = this.#prefix + String(part).padStart(2, '0');
-    return registrations.length === 0
-      ? { kind: 'delete', key }
-      : {
-          kind: 'put',
-          key,
-          value: JSON.stringify(registrations.map((registration) => this.#toStored(registration))),
-        };
+  /** False once the registration was removed, even if its sidecar has registered again. */
+  #isCurrent(registration: Registration): boolean {
+    return this.#registrations.get(registration.sidecar.instance) === registration;
+  }
+
+  #toChanges(write: PendingWrite): readonly StoreChange[] {
+    if (typeof write === 'string') return [{ kind: 'delete', key: write }];
+    const { instance } = write.sidecar;
+    write.key ??= this.#prefix + this.#nextEntry++;
+    const put = { kind: 'put', key: write.key, value: JSON.stringify([this.#toStored(write)]) } as const;
+    const isWronglyForgotten = write.leftMs === undefined && this.#forgotten.has(instance);
+    return isWronglyForgotten ? [{ kind: 'delete', key: forgottenKey(instance) }, put] : [put];
   }
 
   #toStored({ sidecar, leftMs }: Registration): StoredSidecar {
@@ -326,22 +351,24 @@ export class SidecarRegister {
   /** Loads the entries of this replica's earlier run, whose sidecars may reconnect. */
   async #resume(): Promise<void> {
     const entries = this.#writer.resume(await this.#options.store.read(this.#prefix));
-    const { nowMs, wallMs } = readClock(this.#options.clock);
-    for (const entry of entries) {
-      const part = Number(entry.key.slice(this.#prefix.length));
-      for (const { lastSeenAtMs, ...sidecar } of readPart(entry)) {
-        const isHere = this.#registrations.has(sidecar.instance);
-        const leftMs = nowMs - Math.max(0, wallMs - (lastSeenAtMs ?? wallMs));
-        if (!isHere) this.#set({ sidecar, part, leftMs, isSaved: true });
-        // Rewrite the entry. Sidecars that have reconnected now belong to a new entry, and the others must be marked as
-        // disconnected.
-        if (isHere || lastSeenAtMs === undefined) this.#changed.add(part);
-      }
+    for (const { key, sidecars } of entries.map(readEntry)) {
+      const number = Number(key.slice(this.#prefix.length));
+      if (Number.isSafeInteger(number)) this.#nextEntry = Math.max(this.#nextEntry, number + 1);
+      // An entry is replaced if it lists several sidecars, or a sidecar that has already reconnected.
+      const isKept = sidecars.length === 1 && !sidecars.some(({ instance }) => this.has(instance));
+      for (const sidecar of sidecars) this.#resumeSidecar(sidecar, isKept ? key : undefined);
+      if (!isKept) this.#pending.add(key);
     }
     this.#isResumed = true;
   }
-}
 
-function toNoLongerForgotten({ sidecar }: Registration): StoreChange {
-  return { kind: 'delete', key: forgottenKey(sidecar.instance) };
+  #resumeSidecar({ lastSeenAtMs, ...sidecar }: StoredSidecar, key: string | undefined): void {
+    if (this.has(sidecar.instance)) return;
+    const { nowMs, wallMs } = readClock(this.#options.clock);
+    const registration = this.#create(sidecar, nowMs - Math.max(0, wallMs - (lastSeenAtMs ?? wallMs)));
+    registration.key = key;
+    registration.isSaved = true;
+    // A sidecar that was connected must be marked as disconnected.
+    if (key === undefined || lastSeenAtMs === undefined) this.#pending.add(registration);
+  }
 }

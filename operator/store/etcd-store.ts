@@ -6,16 +6,18 @@ import { Problem } from '../../lib/runtime/problem.ts';
 import { type CallTerms, type EtcdAddress, EtcdClient } from './etcd-client.ts';
 import { type EtcdLease, grantLease } from './etcd-lease.ts';
 import { rangeOf, readRange } from './etcd-range.ts';
-import { EtcdWatcher } from './etcd-watcher.ts';
+import { EtcdWatcher, type EtcdWatcherOptions } from './etcd-watcher.ts';
 import {
   KEY_PREFIX,
   type Reading,
   type Store,
   type StoreChange,
   type StoreHealth,
+  type StoreUpdate,
   type WriteCondition,
   type Written,
 } from './store.ts';
+import { toReadings } from './to-readings.ts';
 
 /** The maximum time that a caller waits for etcd. */
 const DEADLINE_MS = 4_000;
@@ -47,9 +49,8 @@ export function createEtcdStore({ address, clock, historyMs = HISTORY_MS }: Etcd
     leases: new EtcdClient(address),
   };
   const upkeep = new EtcdUpkeep({ client: clients.reads, terms: READ, clock, historyMs, root });
-  const watchers = new Set<EtcdWatcher>();
+  const watches = new EtcdWatches({ ...clients, readTerms: READ });
   const leases = new Set<EtcdLease>();
-  let isClosed = false;
   const store: Store = {
     get health() {
       return upkeep.health;
@@ -61,24 +62,60 @@ export function createEtcdStore({ address, clock, historyMs = HISTORY_MS }: Etcd
       leases.add(lease);
       return lease;
     },
-    watch: (prefix, changed) => {
-      if (isClosed) throw new Problem('UNAVAILABLE', 'the store is closed');
-      const watcher = new EtcdWatcher({ ...clients, readTerms: READ }, prefix, changed);
-      watchers.add(watcher);
-      return () => {
-        watchers.delete(watcher);
-        watcher.stop();
-      };
-    },
+    watch: (prefix, changed) => watches.watch(prefix, changed),
+    watchUpdates: (prefix, updated) => watches.watchUpdates(prefix, updated),
     close: async () => {
-      isClosed = true;
       upkeep.stop();
-      for (const watcher of watchers) watcher.stop();
+      watches.close();
       for (const lease of leases) lease.abandon();
       for (const client of Object.values(clients)) client.close();
     },
   };
   return root === KEY_PREFIX ? store : withPrefix(store, root);
+}
+
+/** The running watches of a store. */
+class EtcdWatches {
+  readonly #options: EtcdWatcherOptions;
+  readonly #watchers = new Set<EtcdWatcher>();
+  #isClosed = false;
+
+  constructor(options: EtcdWatcherOptions) {
+    this.#options = options;
+  }
+
+  /** See `Store.watch`. */
+  watch(prefix: string, changed: (reading: Reading) => void): () => void {
+    // A reading is delivered later than its update, and the watch may be stopped in between.
+    const deliver = (reading: Reading): void => {
+      if (!watcher.isStopped) changed(reading);
+    };
+    const watcher = this.#start(prefix, toReadings(deliver));
+    return () => this.#stop(watcher);
+  }
+
+  /** See `Store.watchUpdates`. */
+  watchUpdates(prefix: string, updated: (update: StoreUpdate) => void): () => void {
+    const watcher = this.#start(prefix, updated);
+    return () => this.#stop(watcher);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const watcher of this.#watchers) this.#stop(watcher);
+  }
+
+  #start(prefix: string, updated: (update: StoreUpdate) => void): EtcdWatcher {
+    if (this.#isClosed) throw new Problem('UNAVAILABLE', 'the store is closed');
+    const watcher = new EtcdWatcher(this.#options, prefix, updated);
+    this.#watchers.add(watcher);
+    return watcher;
+  }
+
+  #stop(watcher: EtcdWatcher): void {
+    this.#watchers.delete(watcher);
+    watcher.stop();
+  }
 }
 
 async function write(
@@ -216,9 +253,10 @@ function withPrefix(store: Store, prefix: string): Store {
     ...each,
     key: toStored(each.key),
   });
+  const fromStoredKey = (key: string): string => KEY_PREFIX + key.slice(prefix.length);
   const fromStored = ({ revision, entries }: Reading): Reading => ({
     revision,
-    entries: entries.map((entry) => ({ ...entry, key: KEY_PREFIX + entry.key.slice(prefix.length) })),
+    entries: entries.map((entry) => ({ ...entry, key: fromStoredKey(entry.key) })),
   });
   return {
     get health() {
@@ -228,6 +266,10 @@ function withPrefix(store: Store, prefix: string): Store {
     write: (conditions, changes) => store.write(conditions.map(move), changes.map(move)),
     lease: (ttlMs, lost) => store.lease(ttlMs, lost),
     watch: (key, changed) => store.watch(toStored(key), (reading) => changed(fromStored(reading))),
+    watchUpdates: (key, updated) =>
+      store.watchUpdates(toStored(key), (update) =>
+        updated({ ...update, ...fromStored(update), deleted: update.deleted.map(fromStoredKey) }),
+      ),
     close: () => store.close(),
   };
 }

@@ -3,10 +3,9 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import type { IDuplexStream, IEvent, IWatchRequest, IWatchResponse } from 'etcd3';
-import { oncePerTick } from '../once-per-tick.ts';
 import type { CallTerms, EtcdClient } from './etcd-client.ts';
 import { rangeOf, readRange, toEntry } from './etcd-range.ts';
-import type { Reading, StoreEntry } from './store.ts';
+import type { StoreUpdate } from './store.ts';
 
 /** The timing of a watch. */
 export type EtcdWatcherPace = {
@@ -38,22 +37,20 @@ export type EtcdWatcherOptions = {
 export class EtcdWatcher {
   readonly #options: EtcdWatcherOptions;
   readonly #prefix: string;
-  readonly #changed: (reading: Reading) => void;
+  readonly #updated: (update: StoreUpdate) => void;
   readonly #stopped = new AbortController();
-  readonly #entries = new Map<string, StoreEntry>();
-  /** The revision of the entries; 0 before the first list. */
+  /** The revision of the last update; 0 before the first list. */
   #revision = 0;
-  readonly #notify = oncePerTick(() => {
-    if (this.#stopped.signal.aborted) return;
-    const entries = [...this.#entries.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
-    this.#changed({ revision: this.#revision, entries });
-  });
 
-  constructor(options: EtcdWatcherOptions, prefix: string, changed: (reading: Reading) => void) {
+  constructor(options: EtcdWatcherOptions, prefix: string, updated: (update: StoreUpdate) => void) {
     this.#options = options;
     this.#prefix = prefix;
-    this.#changed = changed;
+    this.#updated = updated;
     void this.#run();
+  }
+
+  get isStopped(): boolean {
+    return this.#stopped.signal.aborted;
   }
 
   stop(): void {
@@ -62,7 +59,7 @@ export class EtcdWatcher {
 
   async #run(): Promise<void> {
     let failures = 0;
-    while (!this.#stopped.signal.aborted) {
+    while (!this.isStopped) {
       const startMs = performance.now();
       const isHealthy = await this.#keepUp().catch(() => false);
       // Reset the backoff, or occasional failures would raise it to the maximum and delay stops by that much.
@@ -77,7 +74,7 @@ export class EtcdWatcher {
   /** Lists and watches. Resolves to whether the watch stayed healthy until the next relist was due. */
   async #keepUp(): Promise<boolean> {
     const { reads, watches, readTerms } = this.#options;
-    this.#list(await readRange(reads, readTerms, this.#prefix));
+    this.#deliver({ ...(await readRange(reads, readTerms, this.#prefix)), isComplete: true, deleted: [] });
     const opened = await watches.call(readTerms, async (etcd) => ({
       etcd,
       stream: await etcd.watches.watch(),
@@ -87,16 +84,9 @@ export class EtcdWatcher {
     return isHealthy;
   }
 
-  #list({ revision, entries }: Reading): void {
-    const isKnown =
-      this.#revision > 0 &&
-      this.#revision <= revision &&
-      entries.length === this.#entries.size &&
-      entries.every(({ key, modRevision }) => this.#entries.get(key)?.modRevision === modRevision);
-    this.#entries.clear();
-    for (const entry of entries) this.#entries.set(entry.key, entry);
-    this.#revision = revision;
-    if (!isKnown) this.#notify();
+  #deliver(update: StoreUpdate): void {
+    this.#revision = update.revision;
+    if (!this.isStopped) this.#updated(update);
   }
 
   /** Handles events until the watch fails (false) or the next relist is due (true). */
@@ -130,7 +120,7 @@ export class EtcdWatcher {
       // revision, so the stream would look dead on an idle etcd.
       stream.write({ create_request: { ...rangeOf(this.#prefix), start_revision: this.#revision } });
       // The watcher may have been stopped while the stream was being created.
-      if (this.#stopped.signal.aborted) stop();
+      if (this.isStopped) stop();
     });
   }
 
@@ -140,14 +130,15 @@ export class EtcdWatcher {
    */
   #applyEvents(events: readonly IEvent[]): void {
     const unknown = events.filter(({ kv }) => Number(kv.mod_revision) > this.#revision);
-    if (unknown.length === 0) return;
-    for (const { type, kv } of unknown) {
-      const entry = toEntry(kv);
-      if (type === 'Delete') this.#entries.delete(entry.key);
-      else this.#entries.set(entry.key, entry);
+    const last = unknown.at(-1);
+    if (last === undefined) return;
+    const newest = [...new Map(unknown.map((event) => [event.kv.key.toString(), event]))];
+    this.#deliver({
       // The revision in the response header may be ahead of its events.
-      this.#revision = Math.max(this.#revision, entry.modRevision);
-    }
-    this.#notify();
+      revision: Number(last.kv.mod_revision),
+      isComplete: false,
+      entries: newest.flatMap(([, { type, kv }]) => (type === 'Delete' ? [] : toEntry(kv))),
+      deleted: newest.flatMap(([key, { type }]) => (type === 'Delete' ? key : [])),
+    });
   }
 }

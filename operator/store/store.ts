@@ -64,6 +64,15 @@ export interface StoreLease {
 /** A snapshot of all entries under a prefix at one revision, sorted by key. */
 export type Reading = { readonly revision: number; readonly entries: readonly StoreEntry[] };
 
+/** What a watch has learned since its last update. No key occurs twice, and the keys are in no particular order. */
+export type StoreUpdate = {
+  readonly revision: number;
+  /** True if `entries` has all keys under the prefix, and replaces everything that was delivered before. */
+  readonly isComplete: boolean;
+  readonly entries: readonly StoreEntry[];
+  readonly deleted: readonly string[];
+};
+
 /** The last known health of the store. */
 export type StoreHealth =
   | { readonly kind: 'well' }
@@ -115,6 +124,11 @@ export interface Store {
    * back before it has returned, or after it was stopped. Returns a function that stops the watch.
    */
   watch(prefix: string, changed: (reading: Reading) => void): () => void;
+  /**
+   * Like `watch`, but delivers only the keys that have changed. Use it for a prefix with many keys. The first update is
+   * complete, and any later one may be.
+   */
+  watchUpdates(prefix: string, updated: (update: StoreUpdate) => void): () => void;
   /** Stops all watches and keepalives. Leases that were not revoked expire. */
   close(): Promise<void>;
 }

@@ -8,9 +8,9 @@ import { OutageExchange } from '../../clusters/outage-exchange.ts';
 import { LimitExchange } from '../../page/limit-exchange.ts';
 import type { RegistryState } from '../../registry/registry.ts';
 import type { ReplicaState } from '../../replica-state.ts';
-import { toSidecars, watchRegister } from '../../sidecars/register-layout.ts';
+import { toRegisters } from '../../sidecars/register-layout.ts';
 import type { RunningReplica } from '../../start-replica.ts';
-import type { Reading, Store } from '../../store/store.ts';
+import type { Store } from '../../store/store.ts';
 import { repeat } from '../api/repeat.ts';
 import { type AgentPod, byNamespace } from '../pods/agent-pod.ts';
 import { newestTraffic } from '../pods/bypassing-calls.ts';
@@ -30,17 +30,21 @@ const CLOSE_GRACE_MS = 5_000;
 /** How often a replica syncs its hub outage state with the other replicas. */
 const OUTAGE_SHARE_MS = 2_000;
 
-type StatusParts = Omit<ClusterViewerOptions, 'state' | 'hub'> &
+type StatusParts = Omit<ClusterViewerOptions, 'state' | 'hub' | 'registers'> &
   Omit<StatusWriterOptions, 'view'> & {
     readonly store: Store;
-    readonly replica: Pick<RunningReplica, 'ownedLimits' | 'state'>;
+    readonly replica: Pick<RunningReplica, 'ownedLimits' | 'registers' | 'state'>;
   };
 
 /** Keeps every status up to date until the lifecycle stops. Writes only while this replica is the publisher. */
 export function startStatus({ replica, ...options }: StatusParts, lifecycle: Lifecycle): void {
   const hub = watchHub({ ...options, replica }, lifecycle);
-  const viewer = new ClusterViewer({ ...options, hub, state: () => replica.state });
-  lifecycle.onStop('cluster view', () => viewer.close(), 0);
+  const viewer = new ClusterViewer({
+    ...options,
+    hub,
+    registers: replica.registers,
+    state: () => replica.state,
+  });
   const writer = new StatusWriter({ ...options, view: () => viewer.view });
   lifecycle.onStop('status writer', () => writer.close(), CLOSE_GRACE_MS);
   const fullest = new LimitExchange({
@@ -80,28 +84,23 @@ type ClusterViewerOptions = {
   readonly policies: Pick<ClusterPolicies, 'isSynced' | 'isWatching' | 'resources' | 'version'>;
   readonly watch: Pick<ClusterWatch, 'isSynced' | 'isWatching' | 'namespaceLabels' | 'pods' | 'version'>;
   readonly warnings: Pick<PolicyWarnings, 'find' | 'version'>;
-  readonly store: Pick<Store, 'watch'>;
+  readonly registers: RunningReplica['registers'];
   readonly clock: Pick<Clock, 'wallMs'>;
   state(): Pick<ReplicaState, 'isPublisher' | 'registry'> & Ownerships;
 };
 
-/** Builds the cluster view for policy statuses. It watches the sidecar register from construction until `close`. */
+/** Builds the cluster view for policy statuses. */
 export class ClusterViewer {
   readonly #options: ClusterViewerOptions;
   readonly #revisions = new RevisionLog();
   readonly #ownerless = new OwnerlessShards();
   readonly #labels = new SidecarLabels();
-  readonly #stop: () => void;
-  #register: Reading | undefined;
   /** The pods that are starting in the last view. */
   #starting: readonly RunningPod[] = [];
   #last: { readonly version: string; readonly view: ClusterView } | undefined;
 
   constructor(options: ClusterViewerOptions) {
     this.#options = options;
-    this.#stop = watchRegister(options.store, (register) => {
-      this.#register = register;
-    });
   }
 
   /**
@@ -109,25 +108,25 @@ export class ClusterViewer {
    * synced yet.
    */
   get view(): ClusterView | undefined {
-    const { policies, watch, warnings, state } = this.#options;
+    const { policies, watch, warnings, registers, state } = this.#options;
     const { isPublisher, registry, ...ownerships } = state();
     const ownerless = this.#ownerless.find(ownerships);
     const isKnown = policies.isSynced && watch.isSynced;
-    if (!isPublisher || !isKnown || registry === undefined || this.#register === undefined) return undefined;
+    if (!isPublisher || !isKnown || registry === undefined || registers.revision === 0) return undefined;
     this.#revisions.record(registry);
     const hub = this.#options.hub?.();
     const version = [
       policies.version,
       watch.version,
       warnings.version,
-      this.#register.revision,
+      registers.revision,
       this.#revisions.newest,
       ...ownerless,
       ...(hub?.problems ?? []),
     ].join();
     const wallMs = this.#options.clock.wallMs();
     if (this.#last?.version !== version || this.#starting.some(({ startup }) => !isStarting(startup, wallMs)))
-      this.#last = { version, view: { ...this.#build(this.#register, ownerless), hub } };
+      this.#last = { version, view: { ...this.#build(ownerless), hub } };
     return this.#last.view;
   }
 
@@ -137,14 +136,10 @@ export class ClusterViewer {
     return policies.isWatching && watch.isWatching && state().isMember ? this.view : undefined;
   }
 
-  close(): void {
-    this.#stop();
-  }
-
-  #build(register: Reading, ownerless: ReadonlySet<number>): ClusterView {
-    const { policies, watch, warnings } = this.#options;
+  #build(ownerless: ReadonlySet<number>): ClusterView {
+    const { policies, watch, warnings, registers } = this.#options;
     const enforced = new Map<string, number>();
-    const sidecars = toSidecars(register);
+    const sidecars = toRegisters([...registers.entries.values()]).flatMap(([, listed]) => listed);
     const traffic = newestTraffic(sidecars, ({ podUid }) => podUid);
     const lags = this.#labels.findLags(sidecars, watch.pods.values(), watch.namespaceLabels);
     // Use the highest revision, because a dead replica's entry may be outdated and sidecars never return to older

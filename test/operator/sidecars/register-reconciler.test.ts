@@ -2,14 +2,16 @@ import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import {
   FORGOTTEN_PREFIX,
   MISSED_MS,
+  REGISTERS_PREFIX,
+  REMEMBERED_MS,
   readRegisters,
   registerPrefix,
-  sweepRegisters,
   toForgotten,
 } from '../../../operator/sidecars/register-layout.ts';
+import { RegisterMirror } from '../../../operator/sidecars/register-mirror.ts';
 import { RegisterReconciler } from '../../../operator/sidecars/register-reconciler.ts';
 import { SidecarRegister } from '../../../operator/sidecars/sidecar-register.ts';
-import type { Store } from '../../../operator/store/store.ts';
+import { deleteUnchanged, type Store } from '../../../operator/store/store.ts';
 import { createFakeClock, type FakeClock } from '../../lib/runtime/fake-clock.ts';
 import { until } from '../../sidecar/until.ts';
 import { SILENT } from '../../silent-log.ts';
@@ -43,15 +45,23 @@ beforeEach(() => {
 
 const isMember = (replica: string): boolean => members.has(replica);
 
-function join(replica: string) {
+async function join(replica: string, through = store) {
   members.add(replica);
-  const register = new SidecarRegister({ store, clock, log: SILENT, replica, registered: () => undefined });
+  const register = new SidecarRegister({
+    store: through,
+    clock,
+    log: SILENT,
+    replica,
+    registered: () => undefined,
+  });
   const markDead = (instance: string): void => {
     register.remove(instance);
     reconciler.ended(instance);
   };
+  const mirror = new RegisterMirror(store);
   const reconciler: RegisterReconciler = new RegisterReconciler({
-    store,
+    store: through,
+    mirror,
     clock,
     register,
     isMember,
@@ -59,6 +69,7 @@ function join(replica: string) {
   });
   onTestFinished(() => register.close());
   register.begin();
+  await until(() => mirror.revision, Boolean);
   return { register, reconciler, markDead, expected: async () => [...(await reconciler.expected())] };
 }
 
@@ -78,16 +89,16 @@ describe('a disconnected sidecar', () => {
   it('stays registered for one day, however often replicas are replaced', async () => {
     await list('gone', FAR);
     for (const name of ['a', 'b', 'c']) {
-      const { register, reconciler } = join(name);
+      const { register, reconciler } = await join(name);
       await reconciler.reconcile();
       await savedBy(name);
-      const gone = await sweepRegisters(store, isMember, new Map(), clock.nowMs());
+      await reconciler.deleteDeparted();
       clock.advance(MISSED_MS / 3);
-      await sweepRegisters(store, isMember, gone, clock.nowMs());
+      await reconciler.deleteDeparted();
       await register.close();
       members.delete(name);
     }
-    const { register, expected } = join('d');
+    const { register, expected } = await join('d');
     expect([await expected(), register.sweep()]).toEqual([['far'], []]);
     clock.advance(1);
     expect([register.sweep(), await expected()]).toEqual([['far'], []]);
@@ -96,19 +107,19 @@ describe('a disconnected sidecar', () => {
   it('stays registered after an outage of any length if it was connected when the outage began', async () => {
     await list('gone', FAR);
     clock.advance(2 * MISSED_MS);
-    expect(await join('a').expected()).toEqual(['far']);
+    expect(await (await join('a')).expected()).toEqual(['far']);
   });
 
   it('keeps its disconnection time across a replica restart', async () => {
     await list('a', { ...FAR, lastSeenAtMs: clock.wallMs() - HOUR_MS });
-    const { register } = join('a');
+    const { register } = await join('a');
     await until(() => register.has('far'), Boolean);
     expect(register.missingMs('far')).toBe(HOUR_MS);
   });
 
   it('is not declared dead when a sidecar with its name connects from another machine', async () => {
     await list('gone', FAR);
-    const { register, expected } = join('a');
+    const { register, expected } = await join('a');
     register.add(sidecarOf('namesake', 'pod', 'elsewhere'));
     expect(await expected()).toContain('far');
     clock.advance(HOUR_MS);
@@ -119,16 +130,16 @@ describe('a disconnected sidecar', () => {
 describe('a sidecar that has exited', () => {
   it('is not awaited by any replica, despite stale records from a departed replica', async () => {
     await list('gone', FAR);
-    const { reconciler, markDead, expected } = join('a');
+    const { reconciler, markDead, expected } = await join('a');
     markDead('far');
     expect(await expected()).toEqual([]);
     await reconciler.reconcile();
-    expect(await join('b').expected()).toEqual([]);
+    expect(await (await join('b')).expected()).toEqual([]);
   });
 
   it('is not awaited if its replacement connected first', async () => {
     await list('gone', FAR);
-    const { register, expected } = join('a');
+    const { register, expected } = await join('a');
     register.add(sidecarOf('next', 'pod', 'here'));
     expect(await expected()).not.toContain('far');
   });
@@ -137,7 +148,7 @@ describe('a sidecar that has exited', () => {
     const [missing, next] = [{ ...FAR, lastSeenAtMs: clock.wallMs() }, sidecarOf('next', 'pod', 'here')];
     members.add('b');
     await list('b', missing);
-    const { register, reconciler } = join('a');
+    const { register, reconciler } = await join('a');
     register.add(next);
     await savedBy('a');
     await reconciler.reconcile();
@@ -146,4 +157,63 @@ describe('a sidecar that has exited', () => {
     await reconciler.reconcile();
     expect(await forgotten()).toEqual(['far']);
   });
+});
+
+describe("a departed replica's register", () => {
+  const replicas = async () => (await readRegisters(store)).map(([name]) => name);
+
+  it('is deleted after ten minutes', async () => {
+    await list('gone', FAR);
+    const { reconciler } = await join('a');
+    await reconciler.deleteDeparted();
+    clock.advance(REMEMBERED_MS);
+    await reconciler.deleteDeparted();
+    expect(await replicas()).toEqual(['gone']);
+    clock.advance(1);
+    await reconciler.deleteDeparted();
+    expect(await replicas()).toEqual([]);
+  });
+
+  it('keeps only those entries whose adopted sidecars are not saved yet', async () => {
+    await list('gone', FAR);
+    await list('empty');
+    const { register, reconciler } = await join('a');
+    await register.close();
+    await reconciler.reconcile();
+    await reconciler.deleteDeparted();
+    clock.advance(REMEMBERED_MS + 1);
+    await reconciler.deleteDeparted();
+    expect(await replicas()).toEqual(['gone']);
+  });
+
+  it('is written again if the replica returns', async () => {
+    const { register, reconciler } = await join('a');
+    register.add(sidecarOf('one'));
+    await savedBy('a');
+    const { entries } = await store.read(registerPrefix('a'));
+    await deleteUnchanged(store, entries);
+    await reconciler.reconcile();
+    expect((await savedBy('a')).flatMap(([, sidecars]) => sidecars)).toMatchObject([{ instance: 'one' }]);
+  });
+});
+
+it('shards that are acquired together share one read, but none uses a read that began earlier', async () => {
+  const reads: PromiseWithResolvers<void>[] = [];
+  const { expected } = await join('a', {
+    ...store,
+    read: async (prefix) => {
+      const reading = await store.read(prefix);
+      if (prefix !== REGISTERS_PREFIX) return reading;
+      reads.push(Promise.withResolvers());
+      await reads.at(-1)?.promise;
+      return reading;
+    },
+  });
+  const early = [expected(), expected()];
+  await until(() => reads[0], Boolean);
+  await list('gone', FAR);
+  const late = [expected(), expected()];
+  reads[0]?.resolve();
+  (await until(() => reads[1], Boolean))?.resolve();
+  expect([await Promise.all([...early, ...late]), reads.length]).toEqual([[[], [], ['far'], ['far']], 2]);
 });

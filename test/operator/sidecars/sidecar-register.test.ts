@@ -1,13 +1,12 @@
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { hashString } from '../../../core/common/hash-string.ts';
-import { LEASE_MEMORY_MS } from '../../../core/lease/protocol/safety.ts';
 import { createClock } from '../../../lib/runtime/clock.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
 import {
   forgottenKey,
   MISSED_MS,
   readRegisters,
+  registerPrefix,
   type StoredSidecar,
-  sweepRegisters,
 } from '../../../operator/sidecars/register-layout.ts';
 import { SidecarRegister } from '../../../operator/sidecars/sidecar-register.ts';
 import type { Store } from '../../../operator/store/store.ts';
@@ -162,33 +161,79 @@ it('registers thousands of simultaneous sidecars in a few writes', async () => {
     () => registered.length,
     (count) => count === 2_000,
   );
-  expect(writes).toBeLessThanOrEqual(2);
+  expect(writes).toBeLessThanOrEqual(20);
 });
 
-it('sidecars cannot choose instance ids that make a register entry too large to write', async () => {
+it("writes as many bytes for a sidecar's life among 5,000 others as among 50", async () => {
+  const bytesAmong = async (count: number): Promise<number> => {
+    let bytes = 0;
+    const { register, registered } = open(`replica ${count}`, {
+      ...store,
+      write: (conditions, changes) => {
+        bytes += JSON.stringify(changes).length;
+        return store.write(conditions, changes);
+      },
+    });
+    for (let i = 0; i < count; i++) register.add(sidecarOf(`run ${i}`));
+    await until(() => registered.length === count, Boolean);
+    bytes = 0;
+    const job = async () => (await stored()).find(({ instance }) => instance === 'job');
+    register.add(sidecarOf('job'));
+    await until(job, Boolean);
+    register.applied('job', 7, '');
+    await until(job, (found) => found?.revision === 7);
+    register.remove('job');
+    await until(job, (found) => found === undefined);
+    return bytes;
+  };
+  const few = await bytesAmong(50);
+  expect(await bytesAmong(5_000)).toBeLessThan(1.1 * few);
+});
+
+it('registers a new sidecar before a backlog of other changes', async () => {
   const { register, registered } = open('a');
-  const chosen = Array.from({ length: 30_000 }, (_, i) => `run ${i}`).filter(
-    (run) => hashString(run) % 64 === 0,
-  );
-  const long = '\u20ac'.repeat(256);
-  for (const instance of chosen)
-    register.add({ ...sidecarOf(instance, 'x', long), agent: long, version: long, lineage: long });
-  await until(
-    () => registered.length,
-    (count) => count === chosen.length,
-  );
+  for (let i = 0; i < 2_000; i++) register.adopt({ ...sidecarOf(`run ${i}`), problem: '' }, 0);
+  register.add(sidecarOf('new'));
+  expect(await until(() => registered[0], Boolean)).toBe('new');
 });
 
-it("a departed replica's list of registered sidecars is deleted after ten minutes", async () => {
-  const { register } = open('gone');
+it('leaves no entry of a sidecar that was removed during a write without a response', async () => {
+  let isFailing = true;
+  const { register, registered } = open('a', {
+    ...store,
+    write: async (conditions, changes) => {
+      const written = await store.write(conditions, changes);
+      register.remove('one');
+      if (!isFailing) return written;
+      isFailing = false;
+      throw new Problem('EXHAUSTED', 'the response was lost');
+    },
+  });
   register.add(sidecarOf('one'));
-  await until(known, (found) => found.length === 1);
-  await register.close();
-  const sweep = (gone: ReadonlyMap<string, number>, nowMs: number) =>
-    sweepRegisters(store, (replica) => replica !== 'gone', gone, nowMs);
-  const gone = await sweep(new Map(), 5);
-  await sweep(gone, LEASE_MEMORY_MS + 5);
-  expect(await known()).toEqual(['one']);
-  await sweep(gone, LEASE_MEMORY_MS + 6);
-  expect(await known()).toEqual([]);
+  register.add(sidecarOf('two'));
+  await until(() => registered.length, Boolean);
+  expect([registered, await known()]).toEqual([['two'], ['two']]);
+});
+
+it('splits the entries of version 0.4, and lists every sidecar after each write', async () => {
+  const instances = Array.from({ length: 600 }, (_, i) => `run ${i}`).sort();
+  for (const [key, part] of Map.groupBy(instances, (_, i) => `${registerPrefix('a')}0${i % 3}`)) {
+    const value = JSON.stringify(part.map((instance) => sidecarOf(instance)));
+    await store.write([], [{ kind: 'put', key, value }]);
+  }
+  const listed: number[] = [];
+  const { register } = open('a', {
+    ...store,
+    write: async (conditions, changes) => {
+      const written = await store.write(conditions, changes);
+      listed.push(new Set(await known()).size);
+      return written;
+    },
+  });
+  register.add(sidecarOf('run 7'));
+  await until(
+    () => readRegisters(store),
+    (registers) => registers.every(([, sidecars]) => sidecars.length <= 1),
+  );
+  expect([await known(), Math.min(...listed), register.missing.length]).toEqual([instances, 600, 599]);
 });

@@ -13,6 +13,7 @@ import {
   type EtcdWatcherPace,
 } from '../../../operator/store/etcd-watcher.ts';
 import type { Reading, Store } from '../../../operator/store/store.ts';
+import { toReadings } from '../../../operator/store/to-readings.ts';
 import { startRelay } from '../../sidecar/front-ends/grpc/relay.ts';
 import { until } from '../../sidecar/until.ts';
 import { type Etcd, startEtcd } from './etcd.ts';
@@ -150,7 +151,7 @@ describe('the store on a single-node etcd', () => {
     const watcher = new EtcdWatcher(
       { reads: connect(etcd.url), watches: far, readTerms: TERMS, pace },
       '/cut/',
-      (reading) => seen.push(reading),
+      toReadings((reading) => seen.push(reading)),
     );
     onTestFinished(() => watcher.stop());
     await put(store, '/cut/a', '2');
@@ -188,7 +189,7 @@ describe('the store on a single-node etcd', () => {
     const watcher = new EtcdWatcher(
       { reads: client, watches, readTerms: TERMS, pace },
       '/quiet/',
-      (reading) => seen.push(reading),
+      toReadings((reading) => seen.push(reading)),
     );
     onTestFinished(() => watcher.stop());
     await until(
@@ -231,7 +232,7 @@ describe('the store on a single-node etcd', () => {
         readTerms: TERMS,
       },
       '/compacted/',
-      (reading) => seen.push(reading),
+      toReadings((reading) => seen.push(reading)),
     );
     onTestFinished(() => watcher.stop());
     await until(

@@ -11,6 +11,7 @@ import {
   type Store,
   type StoreChange,
   type StoreEntry,
+  type StoreUpdate,
   type WriteCondition,
   type Written,
 } from '../../../operator/store/store.ts';
@@ -22,6 +23,15 @@ export function createMemoryStore(clock: Clock, keys = new MemoryKeys()): Store 
   let isClosed = false;
   const open = (): void => {
     if (isClosed) throw new Problem('UNAVAILABLE', 'the store is closed');
+  };
+  const track = (start: () => () => void): (() => void) => {
+    open();
+    const stop = start();
+    watchers.add(stop);
+    return () => {
+      watchers.delete(stop);
+      stop();
+    };
   };
   return {
     health: { kind: 'well' },
@@ -52,15 +62,8 @@ export function createMemoryStore(clock: Clock, keys = new MemoryKeys()): Store 
         },
       };
     },
-    watch: (prefix, changed) => {
-      open();
-      const stop = watch(keys, prefix, changed);
-      watchers.add(stop);
-      return () => {
-        watchers.delete(stop);
-        stop();
-      };
-    },
+    watch: (prefix, changed) => track(() => watch(keys, prefix, changed)),
+    watchUpdates: (prefix, updated) => track(() => watchUpdates(keys, prefix, updated)),
     close: async () => {
       isClosed = true;
       for (const stop of watchers) stop();
@@ -79,6 +82,21 @@ function watch(keys: MemoryKeys, prefix: string, changed: (reading: Reading) => 
   notify();
   const stopListening = keys.listen((written) => {
     if (written.some((key) => key.startsWith(prefix))) notify();
+  });
+  return () => {
+    isWatching = false;
+    stopListening();
+  };
+}
+
+/** Delivers each update before the writer continues. */
+function watchUpdates(keys: MemoryKeys, prefix: string, updated: (update: StoreUpdate) => void): () => void {
+  let isWatching = true;
+  const deliver = (update: StoreUpdate): void => queueMicrotask(() => isWatching && updated(update));
+  deliver({ ...keys.read(prefix), isComplete: true, deleted: [] });
+  const stopListening = keys.listen((written) => {
+    const watched = written.filter((key) => key.startsWith(prefix));
+    if (watched.length > 0) deliver(keys.toUpdate(watched));
   });
   return () => {
     isWatching = false;
@@ -117,6 +135,13 @@ export class MemoryKeys {
   read(prefix: string): Reading {
     const entries = [...this.#entries.values()].filter(({ key }) => key.startsWith(prefix));
     return { revision: this.#revision, entries: entries.sort((a, b) => (a.key < b.key ? -1 : 1)) };
+  }
+
+  /** The current state of these keys. */
+  toUpdate(keys: readonly string[]): StoreUpdate {
+    const entries = keys.flatMap((key) => this.#entries.get(key) ?? []);
+    const deleted = keys.filter((key) => !this.#entries.has(key));
+    return { revision: this.#revision, isComplete: false, entries, deleted };
   }
 
   write(conditions: readonly WriteCondition[], changes: readonly StoreChange[]): Written {

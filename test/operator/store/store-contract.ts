@@ -6,6 +6,7 @@ import {
   type Reading,
   type Store,
   type StoreLease,
+  type StoreUpdate,
 } from '../../../operator/store/store.ts';
 import { until } from '../../sidecar/until.ts';
 import type { StoreWorld } from './store-worlds.ts';
@@ -151,6 +152,27 @@ export function describeStore(name: string, create: () => Promise<StoreWorld>): 
       expect(seen.map(({ revision }) => revision)).toEqual(
         seen.map(({ revision }) => revision).toSorted((a, b) => a - b),
       );
+    });
+
+    it('sends the initial keys as one update, and then only the keys that change', async () => {
+      const [store, other, key] = [open(), open(), keys()];
+      await put(store, key('a'), '1');
+      await put(store, key('b'), '2');
+      const seen: StoreUpdate[] = [];
+      onTestFinished(store.watchUpdates(key(''), (update) => seen.push(update)));
+      await until(() => seen.length, Boolean);
+      await other.write(
+        [],
+        [
+          { kind: 'delete', key: key('a') },
+          { kind: 'put', key: key('c'), value: '3' },
+        ],
+      );
+      await until(() => seen[1], Boolean);
+      expect(seen.map((update) => [update.isComplete, valuesOf(update), update.deleted])).toEqual([
+        [true, ['1', '2'], []],
+        [false, ['3'], [key('a')]],
+      ]);
     });
 
     it('keeps the keys of a lease until it is revoked', async () => {

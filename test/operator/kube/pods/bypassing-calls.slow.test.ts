@@ -2,7 +2,6 @@
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
-import { createClock } from '../../../../lib/runtime/clock.ts';
 import { conditionOf } from '../../../../operator/kube/api/resource.ts';
 import { readAgentPod } from '../../../../operator/kube/pods/agent-pod.ts';
 import { newestTraffic } from '../../../../operator/kube/pods/bypassing-calls.ts';
@@ -12,7 +11,6 @@ import { createFolder } from '../../../folder.ts';
 import { call, startControlled } from '../../../sidecar/control/controlled.ts';
 import { policyOf } from '../../../sidecar/governed.ts';
 import { ControlWorld, type WorldReplica } from '../../control-world.ts';
-import { createMemoryStore } from '../../store/memory-store.ts';
 import { allow, readPolicy } from '../sample-policies.ts';
 
 const POLICIES = policyOf(['{name: calls, unit: Requests, rates: [{limit: 600, window: 1m}]}']);
@@ -37,7 +35,7 @@ function createPodState() {
  * Returns a policy's `Enforced` condition for one pod, as this replica would write it. Without tokens, the uid of a
  * sidecar's pod is empty.
  */
-function watchCondition(world: ControlWorld, replica: WorldReplica, uid = ''): () => string {
+function watchCondition(replica: WorldReplica, uid = ''): () => string {
   const pod = readAgentPod({
     metadata: { namespace: 'agents', name: 'a', uid, labels: { app: 'coder' } },
     spec: { initContainers: [{ name: 'flyball' }] },
@@ -54,10 +52,9 @@ function watchCondition(world: ControlWorld, replica: WorldReplica, uid = ''): (
       namespaceLabels: new Map(),
       pods: new Map([['agents/a', pod]]),
     },
-    store: createMemoryStore(createClock(), world.keys),
+    registers: replica.registers,
     state: () => replica.state,
   });
-  onTestFinished(() => viewer.close());
   return () => {
     const { view } = viewer;
     if (view === undefined) return 'it does not publish';
@@ -86,13 +83,13 @@ it('CallsPastSidecar survives a publisher failover and clears automatically', as
   const sidecar = await startControlled([first.address], { settings, workload });
   const said =
     /^False CallsPastSidecar: 1 of 1 pods make calls that bypass their sidecar.*agents\/a.*anthropic at 160.79.104.10:443/;
-  await expect.poll(watchCondition(world, first), PATIENCE).toMatch(said);
+  await expect.poll(watchCondition(first), PATIENCE).toMatch(said);
   // A new pod of the same name, as in a StatefulSet.
-  await expect.poll(watchCondition(world, first, 'another'), PATIENCE).toMatch(/^True/);
+  await expect.poll(watchCondition(first, 'another'), PATIENCE).toMatch(/^True/);
 
   const second = await world.start(POLICIES);
   await expect.poll(() => trafficAt(second), PATIENCE).toMatchObject([{ past: PAST }]);
-  const condition = watchCondition(world, second);
+  const condition = watchCondition(second);
   await first.close();
   await expect.poll(condition, PATIENCE).not.toBe('it does not publish');
   expect(condition()).toMatch(said);
@@ -124,10 +121,10 @@ it('a pod running Claude Code through the sidecar is not reported as connecting 
 });
 
 it('a sidecar outside a pod monitors and reports nothing', async () => {
-  const { world, first } = await startWorld();
+  const { first } = await startWorld();
   const sidecar = await startControlled([first.address], { workload });
   await expect.poll(() => trafficAt(first), PATIENCE).toEqual([undefined]);
-  await expect.poll(watchCondition(world, first), PATIENCE).toMatch(/^True Enforced/);
+  await expect.poll(watchCondition(first), PATIENCE).toMatch(/^True Enforced/);
   expect(await sidecar.metrics()).not.toMatch(/^flyball_pod_sockets_visible/m);
 });
 

@@ -9,6 +9,7 @@ import { ClusterViewer } from '../../../../operator/kube/status/start-status.ts'
 import { StatusWriter } from '../../../../operator/kube/status/status-writer.ts';
 import { toUninstalledStatus } from '../../../../operator/kube/status/uninstalled-status.ts';
 import type { RegistryState } from '../../../../operator/registry/registry.ts';
+import { RegisterMirror } from '../../../../operator/sidecars/register-mirror.ts';
 import type { Store } from '../../../../operator/store/store.ts';
 import { createFakeClock, type FakeClock } from '../../../lib/runtime/fake-clock.ts';
 import { until } from '../../../sidecar/until.ts';
@@ -41,7 +42,7 @@ beforeEach(() => {
     warnings: { version: '', find: () => ({ names: [], expired: [] }) },
     policies,
     watch,
-    store,
+    registers: new RegisterMirror(store),
     clock,
     state: () => ({ ...ownedBut(), isPublisher, isMember, registry: active() }),
   });
@@ -49,7 +50,6 @@ beforeEach(() => {
 });
 afterEach(async () => {
   await Promise.all(writers.splice(0).map((writer) => writer.close()));
-  viewer.close();
   watch.close();
   policies.close();
   await store.close();
@@ -241,12 +241,11 @@ describe('the cluster view used to confirm statuses', () => {
       warnings: { version: '', find: () => ({ names: [], expired: [] }) },
       policies,
       watch: pods,
-      store,
+      registers: new RegisterMirror(store),
       clock,
       state,
     });
     onTestFinished(() => pods.close());
-    onTestFinished(() => other.close());
     await until(() => other.currentView, Boolean);
     broken.before = () => {
       throw new Problem('UNAVAILABLE', 'the list timed out');
