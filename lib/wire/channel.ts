@@ -9,6 +9,7 @@ import { MAX_RESPONSE_BYTES } from './policies-message.ts';
 
 export const CHANNEL_OPTIONS = {
   // A replica is considered unavailable if it is silent for the keepalive time plus the keepalive timeout.
+  // Replicas rely on these pings too: see operator/sidecars/silence-watch.ts.
   'grpc.keepalive_time_ms': 10_000,
   'grpc.keepalive_timeout_ms': 5_000,
   'grpc.max_receive_message_length': MAX_RESPONSE_BYTES,

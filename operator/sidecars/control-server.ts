@@ -7,6 +7,7 @@ import { type ConnectionInjector, Server, ServerCredentials } from '@grpc/grpc-j
 import { listen } from '../../lib/runtime/listen.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import type { HostPort } from '../../lib/runtime/setting-parsers.ts';
+import { PROCESS_TIMERS } from '../../lib/runtime/timers.ts';
 import { MAX_DRAW_BYTES } from '../../lib/wire/draw-message.ts';
 import { MAX_REQUEST_BYTES } from '../../lib/wire/report-message.ts';
 import { addService } from '../../lib/wire/service-definition.ts';
@@ -15,6 +16,7 @@ import { type DrawServer, serveDraw } from '../clusters/draw-server.ts';
 import type { SidecarAccess } from './sidecar-access.ts';
 import type { SidecarServer } from './sidecar-server.ts';
 import type { ConnectCall } from './sidecar-stream.ts';
+import { SilenceWatch } from './silence-watch.ts';
 
 /** The maximum number of connections. Each sidecar takes a file descriptor and tens of kilobytes. */
 const MAX_CONNECTIONS = 20_000;
@@ -25,9 +27,11 @@ const MAX_CONNECTIONS = 20_000;
  */
 const MAX_STREAMS = 100;
 
-/** A connection is dead after the keepalive interval plus the timeout without a response. */
-const KEEPALIVE_MS = 10_000;
-const KEEPALIVE_TIMEOUT_MS = 5_000;
+/**
+ * A hub pings its clusters, which send nothing between their requests. Sidecars send pings themselves, so a replica
+ * only watches for their silence.
+ */
+const HUB_KEEPALIVE = { 'grpc.keepalive_time_ms': 10_000, 'grpc.keepalive_timeout_ms': 5_000 };
 
 /** Connections without a stream are closed after this time. */
 const MAX_IDLE_MS = 30_000;
@@ -40,6 +44,8 @@ export class ControlServer {
   readonly #server: Server;
   readonly #injector: ConnectionInjector;
   readonly #sockets = new Set<Socket>();
+  /** Undefined at a hub. */
+  readonly #silence: SilenceWatch | undefined;
   readonly #sidecarServer: SidecarServer;
   readonly #access: SidecarAccess;
   readonly #listener: NetServer;
@@ -48,11 +54,11 @@ export class ControlServer {
   /** With `draws` it serves clusters instead of sidecars. */
   constructor(sidecarServer: SidecarServer, access: SidecarAccess, draws: DrawServer | undefined) {
     this.#isHub = draws !== undefined;
+    this.#silence = this.#isHub ? undefined : new SilenceWatch(this.#sockets, PROCESS_TIMERS);
     this.#server = new Server({
       'grpc.max_concurrent_streams': MAX_STREAMS,
       'grpc.max_receive_message_length': this.#isHub ? MAX_DRAW_BYTES : MAX_REQUEST_BYTES,
-      'grpc.keepalive_time_ms': KEEPALIVE_MS,
-      'grpc.keepalive_timeout_ms': KEEPALIVE_TIMEOUT_MS,
+      ...(this.#isHub && HUB_KEEPALIVE),
       'grpc.max_connection_idle_ms': MAX_IDLE_MS,
       'grpc.enable_channelz': 0,
     });
@@ -79,6 +85,7 @@ export class ControlServer {
   /** Ends every stream with a status, then closes every connection. */
   async close(): Promise<void> {
     const closed = new Promise((resolve) => this.#listener.close(resolve));
+    this.#silence?.close();
     this.#sidecarServer.close();
     this.#injector.drain(LAST_MESSAGES_MS);
     await Promise.race([closed, pause(LAST_MESSAGES_MS, undefined, { ref: false })]);

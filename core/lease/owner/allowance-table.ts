@@ -28,6 +28,8 @@ type Entry = {
   allowance: number;
   /** The replies that the sidecar may have applied. Any of them could be its current one. */
   sent: SentReply[];
+  /** The key under which the sidecar is in `#checks`; Infinity if it is not. */
+  checkAtMs: number;
 };
 
 /** Tracks fallback allowances by sidecar. Sidecar ids are arbitrary strings chosen by the owner. */
@@ -48,7 +50,12 @@ export class AllowanceTable {
    * message.
    */
   #removed = 0;
-  /** No reply expires before this time. */
+  /**
+   * The connected sidecars, by the time at which to check them next. That time is a multiple of DISCONNECTION_STEP_MS,
+   * and less than one step after their first reply expires. So a sweep need not visit the other sidecars.
+   */
+  readonly #checks = new Map<number, Set<string>>();
+  /** No check is due before this time. */
   #nextSweepMs = Number.POSITIVE_INFINITY;
 
   /**
@@ -147,7 +154,7 @@ export class AllowanceTable {
       allowance: Math.max(allowance, merged?.allowance ?? 0),
       untilMs,
     });
-    this.#nextSweepMs = Math.min(this.#nextSweepMs, untilMs);
+    this.#checkBy(id, entry, untilMs);
     return { session: entry.session, number: entry.answered, part: allowance, goodMs: validityMs };
   }
 
@@ -155,14 +162,25 @@ export class AllowanceTable {
   sweep(nowMs: number): void {
     if (nowMs < this.#nextSweepMs) return;
     this.#nextSweepMs = Number.POSITIVE_INFINITY;
-    for (const [id, entry] of this.#entries) this.#updateDisconnected(id, entry, nowMs);
-    this.#nextSweepMs = Math.max(this.#nextSweepMs, nowMs + DISCONNECTION_STEP_MS);
+    for (const [atMs, ids] of this.#checks) {
+      if (atMs > nowMs) {
+        this.#nextSweepMs = Math.min(this.#nextSweepMs, atMs);
+        continue;
+      }
+      this.#checks.delete(atMs);
+      for (const id of ids) {
+        const entry = this.#entryOf(id);
+        entry.checkAtMs = Number.POSITIVE_INFINITY;
+        this.#updateDisconnected(id, entry, nowMs);
+      }
+    }
   }
 
   remove(id: string): void {
     this.#sum -= this.allowanceOf(id);
     this.#removed += this.allowanceOf(id);
     this.#addInUse(id, -this.allowanceOf(id));
+    this.#cancelCheck(id);
     this.#entries.delete(id);
     this.#disconnectedSinceMs.delete(id);
   }
@@ -173,7 +191,13 @@ export class AllowanceTable {
     const again = Math.min(allowance, this.#removed);
     this.#removed -= again;
     this.#inherited += allowance - again;
-    const entry = { session: -1, answered: acked, allowance: 0, sent: [] };
+    const entry = {
+      session: -1,
+      answered: acked,
+      allowance: 0,
+      sent: [],
+      checkAtMs: Number.POSITIVE_INFINITY,
+    };
     this.#entries.set(id, entry);
     return entry;
   }
@@ -185,11 +209,26 @@ export class AllowanceTable {
     return entry;
   }
 
+  /** Makes sure that the sidecar is checked when `untilMs` has passed. An earlier check schedules the next one. */
+  #checkBy(id: string, entry: Entry, untilMs: number): void {
+    const atMs = DISCONNECTION_STEP_MS * Math.ceil(untilMs / DISCONNECTION_STEP_MS);
+    if (atMs >= entry.checkAtMs) return;
+    this.#cancelCheck(id);
+    entry.checkAtMs = atMs;
+    this.#checks.getOrInsertComputed(atMs, () => new Set()).add(id);
+    this.#nextSweepMs = Math.min(this.#nextSweepMs, atMs);
+  }
+
+  #cancelCheck(id: string): void {
+    this.#checks.get(this.#entries.get(id)?.checkAtMs ?? Number.POSITIVE_INFINITY)?.delete(id);
+  }
+
   /** Re-evaluates whether the sidecar counts as disconnected. Returns true if it does. */
-  #updateDisconnected(id: string, { sent, allowance }: Entry, nowMs: number): boolean {
+  #updateDisconnected(id: string, entry: Entry, nowMs: number): boolean {
+    const { sent, allowance } = entry;
     const untilMs = sent.reduce((first, each) => Math.min(first, each.untilMs), Number.POSITIVE_INFINITY);
     const isDisconnected = untilMs <= nowMs;
-    if (!isDisconnected) this.#nextSweepMs = Math.min(this.#nextSweepMs, untilMs);
+    if (!isDisconnected) this.#checkBy(id, entry, untilMs);
     if (isDisconnected === this.#disconnectedSinceMs.has(id)) return isDisconnected;
     if (isDisconnected)
       this.#disconnectedSinceMs.set(id, DISCONNECTION_STEP_MS * Math.floor(untilMs / DISCONNECTION_STEP_MS));

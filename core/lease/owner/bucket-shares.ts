@@ -218,7 +218,7 @@ export class BucketShares implements BucketStatus {
     this.free.charge(units);
   }
 
-  /** Sets aside the allowances of sidecars that are now disconnected. Call it every DISCONNECTION_SWEEP_MS. */
+  /** Sets aside the allowances of sidecars that are now disconnected. For a rate, call it every DISCONNECTION_SWEEP_MS. */
   sweep(nowMs: number): void {
     this.allowances.sweep(nowMs);
     if (this.#oldLeases.sweep(nowMs)) this.#updateFree(0, nowMs);
@@ -231,6 +231,7 @@ export class BucketShares implements BucketStatus {
 
   /** Closes these accounts if no state would be lost. Returns whether they were closed. */
   close(nowMs: number): boolean {
+    this.sweep(nowMs);
     if (this.#accounts.size > 0 || !this.#oldLeases.isEmpty) return false;
     this.#advance(nowMs);
     // Keep the accounts while units are set aside, because reopening them would lose that amount. A full bucket is

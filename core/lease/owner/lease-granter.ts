@@ -316,12 +316,12 @@ export class LeaseGranter {
 
   /**
    * Returns how many units a call must leave in the bucket for other sidecars. The more the calling sidecar has used
-   * recently, the more it must leave.
+   * recently, the more it must leave. Always 0 for a budget, which does not refill.
    */
   #forOthers(account: ShareAccount, units: number, nowMs: number): number {
     const { accounts, leased, limitShares } = this.#bucket;
     const [limit, isInRounds] = [this.#limit, this.#rounds !== undefined];
-    if (accounts.size < 2 || (limit.queues && !isInRounds)) return 0;
+    if (limit.isBudget || accounts.size < 2 || (limit.queues && !isInRounds)) return 0;
     const { fraction, exponent, heldFraction, refillMs } = this.#tuning.forOthers;
     const usedFraction = this.#toFraction(this.#parties.countedUnits(account.id, nowMs));
     const wanted = fraction * refilledIn(limit, nowMs - limitShares.emptyAtMs) * usedFraction ** exponent;

@@ -47,6 +47,8 @@ export class LimitShares {
    * 0 if no sidecar is missing.
    */
   missingFraction: number;
+  /** The number of sidecars that have reported to the shard, as of the last `sweep`. */
+  #reported = 0;
   readonly #members = new Map<string, Member>();
   #rule: LimitRule;
   #limit: SharedLimit;
@@ -134,7 +136,8 @@ export class LimitShares {
 
   /** How long a reply is valid. */
   validityMs(isIdle: boolean): number {
-    if (isIdle) return IDLE_VALIDITY_MS;
+    const isRelaxed = this.#limit.isBudget && this.#reported > this.owner.tuning.shares.manySidecars;
+    if (isIdle || isRelaxed) return IDLE_VALIDITY_MS;
     const forAllMs = this.owner.tuning.shares.validityPerSidecarMs * this.#members.size;
     return Math.max(this.#limit.validityMs, Math.min(MAX_VALIDITY_MS, forAllMs));
   }
@@ -217,8 +220,13 @@ export class LimitShares {
       .map(([id]) => id);
   }
 
-  /** Lowers the fraction of the limit that is assumed for missing sidecars. See `Takeover.missingFraction`. */
-  lowerMissingFraction(reported: number, nowMs: number): void {
+  /**
+   * Detects disconnected sidecars, and lowers the fraction of the limit that is assumed for missing ones (see
+   * `Takeover.missingFraction`). `reported` counts the sidecars that have reported.
+   */
+  sweep(reported: number, nowMs: number): void {
+    this.#reported = reported;
+    this.allowances.sweep(nowMs);
     if (!this.owner.takeover.hasMissing) return;
     const fraction = this.owner.takeover.missingFraction(this.#rule, reported, nowMs);
     this.#isChanged ||= fraction < this.missingFraction;

@@ -12,7 +12,33 @@ import { ReserveRequests } from './reserve-requests.ts';
  * The sessions that have a reply to send, either now or after the next save. Tracking them avoids scanning thousands of
  * sessions on every report.
  */
-export type PendingSessions = Set<OwnerSession>;
+export class PendingSessions {
+  /** The sessions that may be able to send a reply now. */
+  readonly ready = new Set<OwnerSession>();
+  /** The sessions that wait for a save. After a takeover or a recall, that can be all of them. */
+  readonly #waiting = new Set<OwnerSession>();
+
+  add(session: OwnerSession): void {
+    this.ready.add(session);
+  }
+
+  /** Sets the session aside until the next `retry`, or until it is added again. */
+  defer(session: OwnerSession): void {
+    this.#waiting.add(session);
+  }
+
+  /** Call this when a write has ended, or none is needed any more. */
+  retry(): void {
+    if (this.#waiting.size === 0) return;
+    for (const session of this.#waiting) this.ready.add(session);
+    this.#waiting.clear();
+  }
+
+  delete(session: OwnerSession): void {
+    this.ready.delete(session);
+    this.#waiting.delete(session);
+  }
+}
 
 /**
  * The buckets that a finished call used. `version` is the version of the saved usage at the time the call was settled.
@@ -104,11 +130,12 @@ export class OwnerSession {
     from: Pick<OwnerReply, 'shard' | 'epoch' | 'spreads' | 'leasesSlots'>,
     findShares: (sidecar: string) => ShareReplies | undefined,
   ): OwnerReply | undefined {
-    if (this.#unsavedEnds.size === 0) this.#pending.delete(this);
+    this.#pending.delete(this);
+    if (this.#unsavedEnds.size > 0) this.#pending.defer(this);
     const hasReplies = this.#replies.length + this.#ended.length > 0;
     if (!this.#mustAdopt && !this.#mustSendShares && !hasReplies) return undefined;
     const shares = this.#mustSendShares && !this.#mustAdopt ? findShares(this.sidecar) : NO_SHARE_REPLIES;
-    if (shares === undefined) this.#pending.add(this);
+    if (shares === undefined) this.#pending.defer(this);
     if (shares === undefined && !hasReplies) return undefined;
     const inReplyTo = this.#mustAdopt ? 0 : this.seq;
     this.#mustAdopt = false;

@@ -132,6 +132,11 @@ export class ReserveGrants {
     return saved;
   }
 
+  /** Whether any usage had to be saved at the last `consumeSaved`. */
+  get isUsageDue(): boolean {
+    return this.#due !== undefined;
+  }
+
   /** See `ShardOwner.takeDueUsage`. */
   takeDueUsage(): DueUsage | undefined {
     if (this.#isSaving || this.#due === undefined) return undefined;

@@ -20,7 +20,7 @@ import { ChunkHolder, toDrawn } from './chunk-holder.ts';
 import { ChunkLedger } from './chunk-ledger.ts';
 import { findOutstanding } from './outstanding.ts';
 import type { OwnerContext } from './owner-context.ts';
-import { OwnerSession, type PendingSessions } from './owner-session.ts';
+import { OwnerSession, PendingSessions } from './owner-session.ts';
 import { ReserveGrants } from './reserve-grants.ts';
 import { ReserveHandler } from './reserve-handler.ts';
 import type { RequestCount } from './reserve-requests.ts';
@@ -59,7 +59,7 @@ export class ShardOwner {
   readonly #supportsShares: boolean;
   readonly #leasesSlots: boolean;
   readonly #sessions = new Map<string, OwnerSession>();
-  readonly #pending: PendingSessions = new Set();
+  readonly #pending = new PendingSessions();
   readonly #takeover: Takeover;
   /** The budget shares that an earlier owner leased to sidecars that have not reported yet, keyed by sidecar. */
   readonly #inherited = new Map<string, readonly ShareRecord[]>();
@@ -332,8 +332,7 @@ export class ShardOwner {
       spreads: this.#supportsShares,
       ...(this.#leasesSlots && { leasesSlots: true as const }),
     };
-    // Iterate over a copy: sessions that must keep waiting add themselves again.
-    for (const session of [...this.#pending]) {
+    for (const session of this.#pending.ready) {
       const reply = session.takeReply(from, (sidecar) => this.#takeShareReplies(sidecar, nowMs));
       if (reply !== undefined) replies.set(session.sidecar, reply);
     }
@@ -352,6 +351,7 @@ export class ShardOwner {
   /** Call this after the write has succeeded. */
   usageSaved(due: DueUsage, nowMs: number): void {
     this.#grants.usageSaved(due);
+    this.#pending.retry();
     this.#decideAndReply(nowMs);
   }
 
@@ -361,6 +361,7 @@ export class ShardOwner {
    */
   usageSaveFailed(nowMs: number): void {
     this.#handler.usageSaveFailed(nowMs);
+    this.#pending.retry();
     this.#decideAndReply(nowMs);
   }
 
@@ -410,11 +411,13 @@ export class ShardOwner {
 
   /** Expires overrides and ends elapsed periods. True if a period may have ended. */
   #setWallClock(nowMs: number, wallMs: number): boolean {
-    const isNewPeriod = wallMs >= this.#decider.wallClock.nextResetWallMs;
-    const { policySet } = this.#decider;
+    const { policySet, wallClock } = this.#decider;
+    const { nextResetWallMs } = wallClock;
+    const isNewPeriod = wallMs >= nextResetWallMs;
     this.#decider.setWallClock(nowMs, wallMs);
     if (this.#decider.policySet !== policySet) this.#applyToShares(nowMs);
-    if (isNewPeriod) this.#shares.sweep(this.#sessions.size, nowMs);
+    // Periods also change if the wall clock is set back.
+    if (isNewPeriod || wallClock.nextResetWallMs !== nextResetWallMs) this.#shares.sweepBudgets(nowMs);
     return isNewPeriod;
   }
 
@@ -480,7 +483,9 @@ export class ShardOwner {
   #queueReplies(nowMs: number): void {
     const seqOf = (sidecar: string): number => this.#sessions.get(sidecar)?.seq ?? 0;
     const saved = this.#grants.consumeSaved(seqOf, nowMs);
-    for (const session of this.#pending)
+    // A refund can make a write unnecessary.
+    if (!this.#grants.isUsageDue) this.#pending.retry();
+    for (const session of this.#pending.ready)
       session.acknowledge(
         ({ rows: slots, version }) => this.#decider.durable?.isUnsaved(slots, version) === true,
       );

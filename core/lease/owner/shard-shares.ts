@@ -91,6 +91,10 @@ export class ShardShares {
   /** Removed rules, retained while any sidecar has a share of them, because a rule may be added again. */
   readonly #retired = new Map<string, LimitShares>();
   readonly #buckets = new Map<BucketIndex, BucketShares>();
+  /** The buckets of rates. Only they need regular sweeps, because a budget sets nothing aside for a silent sidecar. */
+  #rateBuckets = new Set<BucketShares>();
+  /** Includes every bucket without accounts. */
+  readonly #closable = new Set<BucketShares>();
   /** For each limit without keys, its single bucket. */
   readonly #onlyBuckets = new WeakMap<LimitShares, BucketShares>();
   /** When a share of an overflow bucket was last reported. */
@@ -147,6 +151,8 @@ export class ShardShares {
   apply(rules: readonly LimitRule[], nowMs: number): void {
     this.#replaceLimits(rules);
     const changed = new Set([...this.#buckets.values()].filter((bucket) => bucket.reshape(nowMs)));
+    this.#rateBuckets = new Set(this.#buckets.values().filter(({ free }) => !free.limit.isBudget));
+    this.sweepBudgets(nowMs);
     for (const [sidecar, { buckets }] of this.#accounts)
       for (const bucket of buckets.values())
         if (changed.has(bucket)) this.#notify(sidecar).dueBuckets.add(bucket);
@@ -175,6 +181,7 @@ export class ShardShares {
 
   /** See `LeaseGranter.recallAll`. */
   recallAll(row: BucketIndex, nowMs: number): boolean {
+    this.#buckets.get(row)?.allowances.sweep(nowMs);
     const isRecalled = this.#buckets.get(row)?.granter.recallAll(nowMs) === true;
     if (isRecalled) this.notifyHolders(row);
     return isRecalled;
@@ -279,7 +286,10 @@ export class ShardShares {
     const account = this.#accounts.get(sidecar);
     if (account === undefined) return;
     this.#accounts.delete(sidecar);
-    for (const bucket of account.buckets.values()) bucket.removeSidecar(sidecar, death, nowMs);
+    for (const bucket of account.buckets.values()) {
+      bucket.removeSidecar(sidecar, death, nowMs);
+      this.#closable.add(bucket);
+    }
     for (const bucket of account.oldLeases)
       if (this.#buckets.get(bucket.free.row) === bucket)
         bucket.addOldLease(sidecar, NO_EXTERNAL_UNITS.oldLeases, nowMs);
@@ -293,12 +303,16 @@ export class ShardShares {
   sweep(reported: number, nowMs: number): void {
     this.#sweptMs = nowMs;
     for (const limitShares of this.#limits?.values() ?? []) {
-      limitShares.allowances.sweep(nowMs);
-      limitShares.lowerMissingFraction(reported, nowMs);
+      limitShares.sweep(reported, nowMs);
       this.#notifyChanged(limitShares);
     }
-    for (const bucket of this.#buckets.values()) bucket.sweep(nowMs);
+    for (const bucket of this.#rateBuckets) bucket.sweep(nowMs);
     if (nowMs >= this.#closedMs + this.#owner.tuning.shard.closeMs) this.#close(nowMs);
+  }
+
+  /** Charges the shares of budgets to their new periods. Call it whenever a period may have changed. */
+  sweepBudgets(nowMs: number): void {
+    for (const bucket of this.#buckets.values()) if (!this.#rateBuckets.has(bucket)) bucket.sweep(nowMs);
   }
 
   get #version(): number {
@@ -333,8 +347,13 @@ export class ShardShares {
 
   #close(nowMs: number): void {
     this.#closedMs = nowMs;
-    for (const [row, bucket] of this.#buckets) {
-      if (this.#isOverflowing(bucket) || !bucket.close(nowMs)) continue;
+    for (const bucket of this.#closable) {
+      const { row } = bucket.free;
+      const isUnused = bucket.accounts.size === 0 && this.#buckets.get(row) === bucket;
+      if (isUnused && (this.#isOverflowing(bucket) || !bucket.close(nowMs))) continue;
+      this.#closable.delete(bucket);
+      if (!isUnused) continue;
+      this.#rateBuckets.delete(bucket);
       this.#buckets.delete(row);
       this.#onlyBuckets.delete(bucket.limitShares);
       this.#ownerBuckets.unpin(row);
@@ -361,8 +380,10 @@ export class ShardShares {
     const isOpen = known !== undefined && this.#buckets.get(known.free.row) === known;
     const bucket = isOpen ? known : named && this.#find(named.rule, toFullCall(named.call), nowMs);
     if (bucket === undefined) return;
-    if (report.isOver) buckets.delete(number);
-    else buckets.set(number, bucket);
+    if (report.isOver) {
+      buckets.delete(number);
+      this.#closable.add(bucket);
+    } else buckets.set(number, bucket);
     // Several shares of one sidecar may map to the same overflow bucket.
     if (this.#ownerBuckets.tables.keys.isOverflow(bucket.free.row)) {
       bucket.charge(report.refilled - report.refilledKnown + Math.max(0, -report.level), nowMs);
@@ -496,6 +517,8 @@ export class ShardShares {
     );
     this.#ownerBuckets.pin(row);
     this.#buckets.set(row, bucket);
+    this.#closable.add(bucket);
+    if (!bucket.free.limit.isBudget) this.#rateBuckets.add(bucket);
     if (limitShares.rule.per.length === 0) this.#onlyBuckets.set(limitShares, bucket);
     return bucket;
   }

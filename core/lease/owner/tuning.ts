@@ -48,6 +48,12 @@ export const OWNER_TUNING = {
     fewSidecars: 32,
     /** Reply validity grows by this much per sidecar, which keeps renewals at 200 reports per second in total. */
     validityPerSidecarMs: 15,
+    /**
+     * With more sidecars than this in a shard, all replies about its budgets are valid as long as those to an idle
+     * sidecar. That cuts the renewals to a third. In return, a sidecar without an owner waits longer before it can spend
+     * its whole share.
+     */
+    manySidecars: 1_000,
     /** Maximum number of unacknowledged replies that are tracked separately. Further ones are merged. */
     maxUnacknowledged: 32,
     /** Recent usage is averaged over this multiple of the time that the bucket takes to fill. */

@@ -51,8 +51,8 @@ export const ROUNDING = 1e-9;
 
 /**
  * A reply is valid for the bucket's fill time, clamped to [MIN_VALIDITY_MS, MAX_VALIDITY_MS], or for IDLE_VALIDITY_MS
- * if the sidecar is idle. The sidecar uses its allowance only after the reply expires. The minimum leaves room for the
- * detection delays below.
+ * if the sidecar is idle or the reply is about a budget of many sidecars. The sidecar uses its allowance only after the
+ * reply expires. The minimum leaves room for the detection delays below.
  */
 export const MIN_VALIDITY_MS = 1_500;
 export const MAX_VALIDITY_MS = 10_000;
@@ -110,13 +110,13 @@ export const UNREPORTED_FRACTION = 1 / 64;
 
 /**
  * The fill time assumed for a budget. It must be long enough that budgets count as slow limits, so that their replies
- * are valid for MAX_VALIDITY_MS.
+ * are valid for at least MAX_VALIDITY_MS.
  */
 export const BUDGET_FILL_MS = 360_000;
 
 /**
- * Once its reply expires, a sidecar can spend its whole share without reporting. That happens 2 s after it is
- * considered disconnected; this margin is those 2 s minus clock drift.
+ * Once its reply expires, a sidecar can spend its whole share without reporting. That happens at least 2 s after
+ * it is considered disconnected; this margin is those 2 s minus clock drift.
  */
 export const BUDGET_MARGIN_MS = 1_900;
 

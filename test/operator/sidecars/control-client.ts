@@ -31,7 +31,11 @@ export class ControlClient {
   readonly ended: Promise<StatusObject>;
 
   constructor(address: string, { metadata = new Metadata(), channel = PLAIN } = {}) {
-    const options = { 'grpc.use_local_subchannel_pool': 1, ...channel.options };
+    const options = {
+      'grpc.use_local_subchannel_pool': 1,
+      'grpc.keepalive_time_ms': 10_000,
+      ...channel.options,
+    };
     this.#client = new Client(address, channel.credentials, options);
     const { path, requestSerialize, responseDeserialize } = toDefinition(ControlService.method.connect);
     this.#call = this.#client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize, metadata);
