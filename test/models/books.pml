@@ -3,10 +3,12 @@
  *
  * Checked for every order of events: calls never use more than the budget. Once an owner has reconciled and all is
  * reported, it has charged exactly what calls used, what is leased and what it has written off. That becomes "at most"
- * if somebody spent units and never reported them. A graceful change of owner writes nothing off.
+ * if somebody spent units and never reported them. A graceful change of owner writes nothing off, whenever the sidecar
+ * shuts down. After a crash, the units that the sidecar released at its shutdown are not written off either.
  *
  * The model has one sidecar with a share and one granted call, which reserves 2 units and uses 1. A neighbour takes free
- * units and leaves. A report arrives at once or never. Leases and grants may be in transit when the owner ends.
+ * units and leaves. A report arrives at once or never. Leases and grants may be in transit when the owner ends. The
+ * replicas keep a sidecar's last report, so every later owner receives it, even if an earlier one has applied it.
  *
  * Left out: periods, restores, restarts of the sidecar, and the order of messages, which ask.pml and share.pml cover.
  */
@@ -20,6 +22,10 @@
 #define RUNNING_UNREPORTED 3  /* a sidecar does not report the reservation of a running call to a new owner */
 #define RETURNED_UNREPORTED 4 /* the units of a sidecar that never reports are returned */
 #define AHEAD_UNLISTED 5      /* what was saved ahead is not written off */
+#define LAST_REPORT_DROPPED 6 /* a last report that finds no owner is dropped */
+#define RELEASED_TWICE 7      /* released units are returned although the saved record has no mark of their share */
+#define CLOSED_UNSAVED 8      /* released units are given to others while the saved record still has the mark */
+#define RELEASED_UNUSED 9     /* after a crash, released units stay unconfirmed */
 
 #define LIMIT 5
 #define OWNERS 3
@@ -29,11 +35,11 @@ byte spent;
 /* ---- The store ---- */
 
 short savedUsed, savedSettled, savedMark;
-bit isFinal;
+bit isFinal, savedHasMark = 1;
 
 /* ---- The owner ---- */
 
-bit hasOwner = 1, isReported = 1, isReconciled = 1, isExact;
+bit hasOwner = 1, isReported = 1, isReconciled = 1, isExact, hasMark = 1;
 byte owners = 1;
 short charged, leased, open, unconfirmed, mark, writtenOff;
 
@@ -41,23 +47,25 @@ short charged, leased, open, unconfirmed, mark, writtenOff;
 
 mtype = { NONE, GRANTED, RUNNING, ENDED, OVER };
 mtype call = NONE;
-bit isInherited, isDead, inTransit;
-short level, returned, total; /* `total`: what its calls were charged, as it reports that */
+bit isInherited, isDead, hasLeft, inTransit;
+short level, returned, released, total; /* `total`: what its calls were charged, as it reports that */
 
 /* ---- What the assertions need to know ---- */
 
 bit hasCrashed, hasUnreported;
+short before;
 
 inline save(ahead) {
   savedUsed = charged + ahead;
   savedSettled = charged - leased - open - unconfirmed;
-  savedMark = mark
+  savedMark = mark;
+  savedHasMark = hasMark
 }
 
 inline charge(units) {
   charged = charged + units;
   if
-  :: charged > savedUsed -> save(1)
+  :: charged > savedUsed || (savedHasMark && !hasMark && FAULT != CLOSED_UNSAVED) -> save(1)
   :: else
   fi
 }
@@ -66,6 +74,15 @@ inline use() {
   spent++;
   printf("... uses a unit, %d in all\n", spent);
   assert(spent <= LIMIT)
+}
+
+/* The first report of a marked share accounts for `units`. An exact record has nothing else unconfirmed. */
+inline confirm(units) {
+  unconfirmed = unconfirmed - (units);
+  if
+  :: unconfirmed < 0 || isExact -> charged = charged - unconfirmed; unconfirmed = 0
+  :: else
+  fi
 }
 
 inline endOwner() {
@@ -130,6 +147,42 @@ end:
        use()
      }
   :: d_step { !isDead && !hasOwner -> printf("sidecar: dies\n"); isDead = 1 }
+  :: d_step {
+       !isDead && call != GRANTED && call != RUNNING ->
+       printf("sidecar: shuts down, and releases %d units\n", level);
+       isDead = 1; hasLeft = 1; released = level; level = 0
+     }
+  :: d_step {
+       hasOwner && isReported && hasLeft && hasMark ->
+       printf("owner %d: takes the last report in its session\n", owners);
+       if
+       :: call == ENDED -> call = OVER; charged--; open = 0
+       :: else
+       fi;
+       charged = charged - returned - released - inTransit;
+       leased = 0; hasMark = 0
+     }
+  :: d_step {
+       hasOwner && !isReported && hasLeft && FAULT != LAST_REPORT_DROPPED ->
+       printf("owner %d: takes a last report that was meant for an earlier owner\n", owners);
+       call = OVER;
+       before = unconfirmed;
+       if
+       :: hasMark && FAULT == RELEASED_UNUSED -> confirm(total - mark)
+       :: (hasMark || FAULT == RELEASED_TWICE) && FAULT != RELEASED_UNUSED ->
+          confirm(released + total - mark);
+          charged = charged - released
+       :: else
+       fi;
+       assert(!hasMark || unconfirmed == 0 || unconfirmed <= before - released - (total - mark));
+       before = 0; isReported = 1; hasMark = 0;
+       charge(0)
+     }
+  :: d_step {
+       hasOwner && isReconciled && hasLeft && !hasMark ->
+       assert(charged <= spent + writtenOff);
+       assert(hasUnreported || charged == spent + writtenOff)
+     }
   :: d_step { hasOwner && owners < OWNERS -> printf("owner %d: dies\n", owners); hasCrashed = 1; endOwner() }
   :: d_step {
        hasOwner && owners < OWNERS ->
@@ -146,6 +199,7 @@ end:
        charged = savedUsed;
        unconfirmed = savedUsed - savedSettled;
        mark = savedMark;
+       hasMark = savedHasMark;
        isExact = isFinal;
        isFinal = isFinal && FAULT == FINAL_REUSED
      }
@@ -157,21 +211,18 @@ end:
        :: call == ENDED || (call == RUNNING && FAULT == RUNNING_UNREPORTED) -> call = OVER
        :: else
        fi;
-       unconfirmed = unconfirmed - (level + total - mark);
-       if
-       :: unconfirmed < 0 -> charged = charged - unconfirmed; unconfirmed = 0
-       :: else
-       fi;
+       confirm(level + total - mark);
        isReported = 1; leased = level; mark = total; returned = 0;
        charge(0)
      }
   :: d_step {
-       hasOwner && !isReconciled && (isReported || isDead) ->
+       hasOwner && !isReconciled && (isReported || (isDead && (!hasLeft || FAULT == LAST_REPORT_DROPPED))) ->
        printf("owner %d: reconciles %d units\n", owners, unconfirmed);
        if
-       :: isExact && (isReported || FAULT == RETURNED_UNREPORTED) -> charged = charged - unconfirmed
+       :: isExact && FAULT == RETURNED_UNREPORTED -> charged = charged - unconfirmed
        :: else -> writtenOff = writtenOff + (FAULT == AHEAD_UNLISTED -> 0 : unconfirmed)
        fi;
+       assert(hasCrashed || !hasLeft || writtenOff == 0);
        unconfirmed = 0; isReconciled = 1;
        save(0)
      }
