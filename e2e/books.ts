@@ -13,8 +13,8 @@ export type Books = {
   /** Usage according to the provider. */
   readonly metered: number;
   /**
-   * Write-offs in `budget history` for sidecars that exited without reporting. Those sidecars may have spent part of
-   * the amount.
+   * Write-offs in `budget history` for sidecars that exited without reporting, or whose reports a restore has undone.
+   * Those sidecars may have spent part of the amount.
    */
   readonly writtenOffForSidecars: number;
   /** All other write-offs. */
@@ -91,7 +91,7 @@ export class Auditor {
       .flatMap((line): HistoryRow[] => (line === '' ? [] : [JSON.parse(line)]))
       .filter(({ act }) => act.kind === 'write-off' && partsOfRule(act.bucket.ruleId).limit === this.#limit);
     const isOfSidecar = ({ act: { cause = 'sidecar-lost' } }: HistoryRow): boolean =>
-      cause.startsWith('sidecar-');
+      cause.startsWith('sidecar-') || cause === 'restore';
     const sumOf = (rows: readonly HistoryRow[]): number =>
       rows.reduce((sum, { result }) => sum + result.units, 0);
     return {

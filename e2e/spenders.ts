@@ -66,6 +66,25 @@ export class Spenders {
     return this.#audit(failedBefore);
   }
 
+  /**
+   * Runs one short-lived agent after another during an operation. Resolves to their number once all have ended, and
+   * counts their failed calls.
+   */
+  async amongJobs(operation: () => Promise<unknown>): Promise<number> {
+    const pods = (...flags: readonly string[]) => this.#pods('job-name=short', ...flags);
+    const count = async (phase: string) => (await pods(`--field-selector=status.phase${phase}`)).length;
+    await this.#flyball.apply('spender-jobs.yaml');
+    await expect.poll(() => count('=Succeeded'), PATIENCE).toBeGreaterThan(0);
+    await operation();
+    // A parallelism of 0 would delete the running pod, and its log with it. An orphan runs to its end.
+    await this.#flyball.kubectl('delete', 'job/short', '-n', 'bank', '--cascade=orphan');
+    await expect.poll(() => count('!=Succeeded'), PATIENCE).toBe(0);
+    const ended = await pods();
+    for (const pod of ended) await this.#follow(pod);
+    await this.#flyball.kubectl('delete', 'pods', '-n', 'bank', '-l', 'job-name=short');
+    return ended.length;
+  }
+
   /** Spends quickly until the small budget denies every pod's calls, then audits the budgets. */
   async exhaustSmallBudget(): Promise<Cost> {
     const failedBefore = this.#failedCalls;
@@ -77,10 +96,8 @@ export class Spenders {
 
   /** Call before the pods on a node are evicted, so that their failed calls count. Resolves once they have ended. */
   async followPodsOn(node: string): Promise<void> {
-    for (const pod of await this.#pods(`--field-selector=spec.nodeName=${node}`)) {
-      const log = await this.#flyball.kubectl('logs', pod, '-n', 'bank', '-c', 'agent', '--follow');
-      this.#states.set(pod, JSON.parse(log.trimEnd().split('\n').at(-1) ?? ''));
-    }
+    for (const pod of await this.#pods('app=spender', `--field-selector=spec.nodeName=${node}`))
+      await this.#follow(pod);
   }
 
   /** The name of the operator that owns both budgets. */
@@ -109,6 +126,12 @@ export class Spenders {
     return (await this.#flyball.meter()).accounts[`spender-${budget}`]?.costMicros ?? 0;
   }
 
+  /** Reads a pod's final state from its log. Resolves once the agent has ended. */
+  async #follow(pod: string): Promise<void> {
+    const log = await this.#flyball.kubectl('logs', pod, '-n', 'bank', '-c', 'agent', '--follow');
+    this.#states.set(pod, JSON.parse(log.trimEnd().split('\n').at(-1) ?? ''));
+  }
+
   async #untilReady(): Promise<void> {
     await this.#flyball.kubectl('rollout', 'status', 'deployment/spender', '-n', 'bank', '--timeout=3m');
   }
@@ -123,9 +146,9 @@ export class Spenders {
     await expect.poll(hasRisen, PATIENCE).toBe(true);
   }
 
-  async #pods(...flags: readonly string[]): Promise<string[]> {
+  async #pods(selector: string, ...flags: readonly string[]): Promise<string[]> {
     const path = 'jsonpath={.items[*].metadata.name}';
-    return (await this.#flyball.kubectl('get', 'pods', '-n', 'bank', '-o', path, ...flags))
+    return (await this.#flyball.kubectl('get', 'pods', '-n', 'bank', '-l', selector, '-o', path, ...flags))
       .split(' ')
       .filter(Boolean);
   }
@@ -137,7 +160,7 @@ export class Spenders {
       this.#states.set(pod, state);
       return state;
     };
-    return Promise.all((await this.#pods()).map(set));
+    return Promise.all((await this.#pods('app=spender')).map(set));
   }
 }
 

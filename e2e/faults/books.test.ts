@@ -1,5 +1,6 @@
-// `make e2e-books`: routine operations on two nodes, under load, checked against the provider's meter. It prints the
-// table of docs/kubernetes/production.md#what-operations-cost. Each test builds on the previous ones.
+// `make e2e-books`: routine operations on two nodes, under load and while the pods of a Job start and end, checked
+// against the provider's meter. It prints the table of docs/kubernetes/production.md#what-operations-cost. Each test
+// builds on the previous ones.
 
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -24,8 +25,8 @@ const SPENT_PERCENT = 5;
 const folder = mkdtempSync(join(tmpdir(), 'flyball-backup-'));
 const FILE = { 'flyball.backup': join(folder, 'flyball.backup') };
 const table = [
-  '| operation | failed calls | written off, of $20,000 | of $20 | of both, really spent | unexplained |',
-  '|---|--:|--:|--:|--:|--:|',
+  '| operation | pods of the Job | failed calls | written off, of $20,000 | of $20 | of both, really spent | unexplained |',
+  '|---|--:|--:|--:|--:|--:|--:|',
 ];
 
 let flyball: Installation;
@@ -71,7 +72,7 @@ const writtenOffOf = (books: Books): number => books.writtenOffForSidecars + boo
 const reallySpentOf = (books: Books): number =>
   books.metered + writtenOffOf(books) + unexplainedOf(books) - books.used;
 
-function addRow(operation: string, { large, small, failedCalls }: Cost): void {
+function addRow(operation: string, pods: number, { large, small, failedCalls }: Cost): void {
   const amounts = [
     writtenOffOf(large),
     writtenOffOf(small),
@@ -79,16 +80,16 @@ function addRow(operation: string, { large, small, failedCalls }: Cost): void {
     Math.abs(unexplainedOf(large)) + Math.abs(unexplainedOf(small)),
   ];
   const dollars = amounts.map((micros) => (micros === 0 ? '0' : `$${(micros / 1e6).toFixed(2)}`));
-  table.push(`| ${[operation, failedCalls, ...dollars].join(' | ')} |`);
+  table.push(`| ${[operation, pods, failedCalls, ...dollars].join(' | ')} |`);
 }
 
 /** Runs an operation under load. Fails if a limit was exceeded, or if the books do not balance afterwards. */
 async function measure(name: string, operation: () => Promise<unknown>): Promise<Cost> {
+  let pods = 0;
   const cost = await spenders.during(async () => {
-    await operation();
-    await untilInstallationReady();
+    pods = await spenders.amongJobs(() => operation().then(untilInstallationReady));
   });
-  addRow(name, cost);
+  addRow(name, pods, cost);
   expectBalanced(cost);
   return cost;
 }
@@ -137,8 +138,9 @@ describe('budget accounting under faults', { timeout: 600_000 }, () => {
     ['SIGKILL of the operator that owns the budgets', killOwner],
     ['`helm upgrade`', () => flyball.install('resources.requests.cpu=90m')],
     ['`helm rollback`', rollBack],
-  ])('writes off at most five minutes of usage after: %s', async (name, operation) => {
+  ])('writes off no share, and at most five minutes of usage after: %s', async (name, operation) => {
     const { large, small } = await measure(name, operation);
+    expect([large.writtenOffForSidecars, small.writtenOffForSidecars]).toEqual([0, 0]);
     expect(Math.max(large.writtenOffOtherwise, small.writtenOffOtherwise)).toBeLessThanOrEqual(
       MAX_ROUTINE_COST,
     );

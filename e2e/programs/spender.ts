@@ -3,6 +3,8 @@
 //
 // Tests control it on port 8081: `/rate/N` sets the calls per second under each budget, and `/rate/0` responds once no
 // call is open. The response is a SpenderState, which is also the last line of the log.
+//
+// With AGENT_SECONDS, it is a Job's agent: it uses only the budgets, and exits after that time.
 
 import { createServer } from 'node:http';
 
@@ -18,6 +20,8 @@ const BUDGET_CALLS: readonly Call[] = [
 ];
 const RATE_CALL: Call = { limit: 'rate', model: 'claude-opus-4-5', tokens: 1 };
 const RATE_INTERVAL_MS = 500;
+
+const SECONDS = process.env.AGENT_SECONDS;
 
 const state: SpenderState = { failed: 0, isExhausted: false };
 const open = new Set<Promise<void>>();
@@ -63,7 +67,7 @@ async function setRate(perSecond: number): Promise<string> {
   if (perSecond === 0) await Promise.all(open);
   else
     timers = [
-      repeat(RATE_CALL, RATE_INTERVAL_MS),
+      ...(SECONDS === undefined ? [repeat(RATE_CALL, RATE_INTERVAL_MS)] : []),
       ...BUDGET_CALLS.map((call) => repeat(call, 1_000 / perSecond)),
     ];
   return JSON.stringify(state);
@@ -73,8 +77,13 @@ const server = createServer(async ({ url = '' }, response) => {
   response.end(await setRate(Number(url.split('/').at(-1))));
 }).listen(8081);
 
-process.once('SIGTERM', async () => {
+async function stop(): Promise<void> {
   server.close();
   print(await setRate(0));
-});
-await setRate(Number(process.env.AGENT_CALLS_PER_S));
+}
+
+process.once('SIGTERM', stop);
+if (SECONDS !== undefined) setTimeout(stop, 1_000 * Number(SECONDS));
+// A pod that starts while no operator runs has no sidecar, and its calls would not be under any budget.
+const isGoverned = process.env.ANTHROPIC_BASE_URL?.includes('provider.models.svc') === false;
+await setRate(isGoverned || SECONDS === undefined ? Number(process.env.AGENT_CALLS_PER_S) : 0);
