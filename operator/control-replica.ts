@@ -23,6 +23,7 @@ import { PolicyFlow } from './policy-flow.ts';
 import { createReplicaAdmin } from './replica-admin.ts';
 import type { ControlReplicaOptions } from './replica-options.ts';
 import type { ReplicaState } from './replica-state.ts';
+import { LastReports } from './shards/last-reports.ts';
 import { OwnedShards } from './shards/owned-shards.ts';
 import { WRITE_OFFS_PREFIX } from './shards/shard-store.ts';
 import { WriteOffRecorder } from './shards/write-off-recorder.ts';
@@ -60,7 +61,7 @@ export class ControlReplica implements ClaimUser {
   readonly admin: ReplicaAdmin;
   /** Web UI data, aggregated across all replicas. */
   readonly pageSource: PageSource;
-  /** Collects the data behind `pageSource`. Close it separately, after the sidecar streams have ended. */
+  /** Collects the data behind `pageSource`. */
   readonly pageData: PageData;
   /** The sidecar registers of all replicas. */
   readonly registers: RegisterMirror;
@@ -68,6 +69,7 @@ export class ControlReplica implements ClaimUser {
   #stopWorkers: readonly (() => void)[] = [];
   readonly #options: ControlReplicaOptions;
   readonly #shards: OwnedShards;
+  readonly #lastReports: LastReports;
   readonly #register: SidecarRegister;
   readonly #reconciler: RegisterReconciler;
   readonly #tasks: SharedTasks;
@@ -97,6 +99,7 @@ export class ControlReplica implements ClaimUser {
     });
     this.registers = new RegisterMirror(store);
     this.#reconciler = this.#createReconciler();
+    this.#lastReports = new LastReports(options);
     this.#shards = this.#createShards();
     this.notices = new ReplicaNotices(options, this.#shards);
     this.stops = new ReplicaStops(store, clock, options);
@@ -152,6 +155,7 @@ export class ControlReplica implements ClaimUser {
     this.#stopWorkers = [
       startBudgetWorker({ ...working, register: this.budgets }),
       startCorrectionWorker(working),
+      this.#lastReports.deliver(working.ownedShard),
     ];
     this.#sweeper = setInterval(() => void this.#sweep(), SWEEP_MS);
   }
@@ -171,6 +175,15 @@ export class ControlReplica implements ClaimUser {
     // Reconcile once more: the other replicas may not know yet which sidecars disconnected last.
     await this.#reconciler.reconcile();
     this.registers.close();
+  }
+
+  /**
+   * Saves what sidecars have sent last. Call it after their streams have ended.
+   *
+   * @throws If the store operation fails.
+   */
+  async flush(): Promise<void> {
+    await Promise.all([this.#lastReports.close(), this.pageData.close()]);
   }
 
   /** A snapshot of the replica's state. */
@@ -284,6 +297,7 @@ export class ControlReplica implements ClaimUser {
       findSidecars: () => this.#reconciler.expected(),
       send: (sidecar, reply) => this.sidecarServer.send(sidecar, reply),
       writeOffs: this.#createWriteOffs(),
+      lastReports: this.#lastReports,
     });
   }
 

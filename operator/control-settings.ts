@@ -76,7 +76,7 @@ export const CONTROL_SETTINGS = {
     env: 'FLYBALL_BUDGET_SHARES',
     parser: oneOf(BUDGET_SHARES),
     default: 'by-use',
-    doc: 'How much of a budget sidecars lease. by-use: each leases at most an hour of its own usage, or five calls. large: together they lease a quarter of the remainder, which lasts longer in an outage but costs more when a sidecar is lost. Use the same value on all replicas.',
+    doc: 'How much of a budget sidecars lease. by-use: each leases at most what it used in the last hour, or five calls. by-pace: the same, but its first hour is extrapolated. large: together they lease a quarter of the remainder, which lasts longer in an outage but costs more when a sidecar is lost. Use the same value on all replicas.',
   },
   concurrencyShares: {
     flag: '--concurrency-shares',

@@ -92,8 +92,8 @@ export type RunningReplica = {
   close(): Promise<void>;
 };
 
-/** Time to release shards and save their usage. */
-const LEAVE_GRACE_MS = 5_000;
+/** Time to release shards and save their usage, which may have tens of thousands of keys. */
+const LEAVE_GRACE_MS = 20_000;
 const CLOSE_GRACE_MS = 2_000;
 
 /**
@@ -106,7 +106,7 @@ export async function startReplica(settings: ReplicaSettings, parts: ReplicaPart
   lifecycle.onStop('clock', watchClock(createClock(), parts.log), 0);
   lifecycle.onStop('store', () => parts.store.close(), CLOSE_GRACE_MS);
   const close = async (): Promise<void> => {
-    for (const { name, error } of await lifecycle.stop(LEAVE_GRACE_MS + 2 * CLOSE_GRACE_MS))
+    for (const { name, error } of await lifecycle.stop(LEAVE_GRACE_MS + 3 * CLOSE_GRACE_MS))
       parts.log.error('shutdown failed', { name, error });
   };
   try {
@@ -163,7 +163,7 @@ async function start(
   const server = new ControlServer(replica.sidecarServer, access, replica.drawServer);
   const port = await server.listen(settings.listen);
   // Keep serving sidecars until other replicas have taken over this replica's shards.
-  lifecycle.onStop('control server', () => server.close().then(replica.pageData.close), CLOSE_GRACE_MS);
+  lifecycle.onStop('control server', () => server.close().then(() => replica.flush()), 2 * CLOSE_GRACE_MS);
   const address = toAddress(settings.advertise ?? settings.listen, port);
   replica.join({ address, healthPort: health.port });
   lifecycle.onStop('replica', () => replica.leave(), LEAVE_GRACE_MS);

@@ -48,8 +48,9 @@ priorityClassName: ''
 hostNetwork: false
 
 # How much of a budget is leased to sidecars: see docs/kubernetes/guarantees.md#shares-of-budgets. by-use: each sidecar
-# gets at most one hour of its usage, or five calls. large: all sidecars together get a quarter of the remaining budget.
-# [by-use|large]
+# gets at most what it used in the last hour, or five calls. by-pace: the same, but its first hour is extrapolated. large:
+# all sidecars together get a quarter of the remaining budget.
+# [by-use|by-pace|large]
 budgetShares: by-use
 
 # The hub, which owns budgets with scope AllClusters: see docs/guides/teams-and-clusters.md#one-budget-over-several-clusters.

@@ -7,6 +7,7 @@ import { BOOKS } from '../approvals/etcd-approval-store.ts';
 import { OUTAGES_PREFIX } from '../clusters/outage-exchange.ts';
 import { CLUSTER_PREFIX, readCluster } from '../membership/cluster-layout.ts';
 import { HEAD_KEY, readHead } from '../registry/registry-layout.ts';
+import { LAST_REPORTS_PREFIX } from '../shards/last-reports.ts';
 import { AWAITED_PREFIX } from '../shards/shard-draws.ts';
 import { SHARE_RECORDS_PREFIX } from '../shards/share-record-table.ts';
 import { parseJsonMap } from '../store/json-map.ts';
@@ -34,6 +35,7 @@ const TRANSIENT = [
   CLUSTER_PREFIX,
   `${KEY_PREFIX}v1/page/`,
   SHARE_RECORDS_PREFIX,
+  LAST_REPORTS_PREFIX,
   BOOKS,
   AWAITED_PREFIX,
   OUTAGES_PREFIX,

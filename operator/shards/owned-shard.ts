@@ -25,6 +25,7 @@ import type { ControlMetrics } from '../metrics.ts';
 import { oncePerTick } from '../once-per-tick.ts';
 import type { Store } from '../store/store.ts';
 import { readCorrections } from './correction-queue.ts';
+import type { QueuedReport } from './last-reports.ts';
 import { type HubPlace, ShardDraws } from './shard-draws.ts';
 import { type BookEntries, type ExactState, ShardStore } from './shard-store.ts';
 import type { Ownership } from './usage-table.ts';
@@ -63,7 +64,7 @@ export type ShardState = 'loading' | 'serving' | 'broken' | 'over';
 export type LedgerState = { readonly spend: readonly ClusterSpend[]; readonly awaited: Awaited };
 
 /**
- * An empty usage update. It is needed because a correction's entry must be deleted even if the correction changes
+ * An empty usage update. It is needed because a queued entry must be deleted even if it changes
  * nothing, for example after its period has ended.
  */
 const NO_USAGE = { forgotten: [], records: [] };
@@ -95,8 +96,8 @@ export class OwnedShard {
   readonly #flushSoon = oncePerTick(() => this.#flush());
   /** The losses to be saved by the next write, or by the write in progress. */
   #losses: readonly BudgetLoss[] = [];
-  /** The keys of corrections that have been applied but not yet deleted from the queue. */
-  readonly #corrected = new Set<string>();
+  /** The keys of corrections and last reports that have been applied, but not yet deleted from their queues. */
+  readonly #applied = new Set<string>();
   #policySet: PolicySet | undefined;
   #owner: ShardOwner | undefined;
   #state: ShardState = 'loading';
@@ -179,12 +180,26 @@ export class OwnedShard {
     // The sidecar resends a report that is dropped here.
     if (this.#owner === undefined) {
       if (this.#state === 'loading' && this.#early.length < MAX_EARLY) this.#early.push([sidecar, report]);
-    } else if (this.#mayGrant || report.leaving) {
-      // Accept the report of a sidecar that is shutting down even if granting is unsafe: the sidecar cannot resend it,
-      // and needs no reply.
+    } else if (this.#mayGrant) {
       this.#owner.applyReport(sidecar, report, this.#options.clock.nowMs());
       this.#flushSoon();
     }
+  }
+
+  /** Applies a sidecar's last report, if possible. Returns false if the next owner may need it. */
+  handleLastReport(sidecar: string, report: SidecarReport): boolean {
+    if (this.#owner === undefined || this.#owner.revision < 0) return false;
+    // Apply it even if granting is unsafe: it needs no reply, and this replica may win the shard back.
+    this.#owner.applyReport(sidecar, report, this.#options.clock.nowMs());
+    this.#flushSoon();
+    return this.#mayGrant;
+  }
+
+  /** Applies last reports from etcd. The next write deletes them. */
+  applyLastReports(queued: readonly QueuedReport[]): void {
+    for (const { key, sidecar, report } of queued)
+      if (report === undefined || this.handleLastReport(sidecar, report)) this.#applied.add(key);
+    this.#flushSoon();
   }
 
   /** Records that the sidecar knows about this owner, and has never sent a reserve request to this shard. */
@@ -227,7 +242,7 @@ export class OwnedShard {
     const owner = this.#owner;
     // The read must begin after every earlier deletion, including those by `ShardStore.begin`. Otherwise an entry could
     // be applied twice.
-    if (owner === undefined || owner.revision < 0 || this.#corrected.size > 0) return;
+    if (owner === undefined || owner.revision < 0 || this.#applied.size > 0) return;
     const queued = await readCorrections(store, shard);
     if (owner !== this.#owner || !this.#mayGrant) return;
     const { nowMs, wallMs } = readClock(clock);
@@ -235,7 +250,7 @@ export class OwnedShard {
     owner.wake(nowMs, wallMs);
     for (const { key, corrections } of queued) {
       for (const correction of corrections) owner.correct(correction, nowMs);
-      this.#corrected.add(key);
+      this.#applied.add(key);
     }
     this.#flushSoon();
   }
@@ -364,11 +379,11 @@ export class OwnedShard {
     }
   }
 
-  /** Returns all write-offs and corrections that have not been saved yet. */
+  /** Returns all write-offs and queued entries that have not been saved yet. */
   #takeEntries(owner: ShardOwner): BookEntries {
     const { writeOffs, clock } = this.#options;
     this.#losses = [...this.#losses, ...writeOffs.prepare(owner.takeLosses(clock.nowMs()))];
-    return { losses: this.#losses, corrected: [...this.#corrected] };
+    return { losses: this.#losses, applied: [...this.#applied] };
   }
 
   /** Saves the leased shares. Returns undefined if no write is due. */
@@ -397,14 +412,14 @@ export class OwnedShard {
    * write.
    */
   #save(owner: ShardOwner, due: DueUsage | undefined): Promise<void> | undefined {
-    if (due === undefined && this.#corrected.size === 0) return undefined;
+    if (due === undefined && this.#applied.size === 0) return undefined;
     const { clock, metrics } = this.#options;
     const entries = this.#takeEntries(owner);
     return this.#store
       .save(due ?? NO_USAGE, entries)
       .then(() => {
         this.#losses = [];
-        for (const key of entries.corrected) this.#corrected.delete(key);
+        for (const key of entries.applied) this.#applied.delete(key);
         metrics.useWrites.at({ outcome: 'saved' }).add(1);
         if (due !== undefined) owner.usageSaved(due, clock.nowMs());
       })

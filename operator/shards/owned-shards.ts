@@ -11,13 +11,14 @@ import { type LimitRule, toRules } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import type { KeyStatus } from '../../core/view/limit-status.ts';
 import type { LimitsSource } from '../../core/view/limit-view.ts';
+import type { LastReports } from './last-reports.ts';
 import { type LedgerState, OwnedShard, type OwnedShardOptions } from './owned-shard.ts';
 import type { ExactState } from './shard-store.ts';
 
 export type OwnedShardsOptions = Omit<
   OwnedShardOptions,
   'shard' | 'epoch' | 'supportsShares' | 'bucketsElsewhere' | 'unsaved'
->;
+> & { readonly lastReports: Pick<LastReports, 'keep'> };
 
 /** A lost shard that is not reacquired within this time is assumed to belong to another replica. */
 const UNSAVED_MS = 60_000;
@@ -150,11 +151,13 @@ export class OwnedShards implements LimitsSource {
     ).unref();
   }
 
-  /** Passes a report to its shard. Returns false if this replica does not own the shard. */
+  /** Passes a report to its shard. Returns false if the sidecar must send it to another replica. */
   handleReport(sidecar: string, report: SidecarReport): boolean {
     const owned = this.#shards.get(report.shard);
-    owned?.handleReport(sidecar, report);
-    return owned !== undefined;
+    if (!report.leaving) owned?.handleReport(sidecar, report);
+    else if (owned?.handleLastReport(sidecar, report) !== true)
+      this.#options.lastReports.keep(sidecar, report);
+    return report.leaving || owned !== undefined;
   }
 
   /**

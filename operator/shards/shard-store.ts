@@ -15,8 +15,8 @@ export const WRITE_OFFS_PREFIX = `${KEY_PREFIX}v1/budgets/write-offs/`;
 /** Records that must be written atomically with the usage that includes them. */
 export type BookEntries = {
   readonly losses: readonly BudgetLoss[];
-  /** The keys of the queued corrections that were applied. */
-  readonly corrected: readonly string[];
+  /** The keys of the queued corrections and last reports that were applied. */
+  readonly applied: readonly string[];
 };
 
 /** The exact state of an owner that has stopped granting. */
@@ -81,7 +81,7 @@ export class ShardStore {
   }
 }
 
-function toWrites({ losses, corrected }: BookEntries): StoreChange[] {
+function toWrites({ losses, applied }: BookEntries): StoreChange[] {
   const listings = losses
     .flatMap(({ writeOffs }) => writeOffs)
     .map(
@@ -91,5 +91,5 @@ function toWrites({ losses, corrected }: BookEntries): StoreChange[] {
         value: JSON.stringify(each),
       }),
     );
-  return [...listings, ...corrected.map((key): StoreChange => ({ kind: 'delete', key }))];
+  return [...listings, ...applied.map((key): StoreChange => ({ kind: 'delete', key }))];
 }

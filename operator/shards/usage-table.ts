@@ -28,13 +28,13 @@ export type Ownership = { readonly shard: number; readonly epoch: number };
 export type SavedShard = Pick<OwnerStart, 'saved' | 'isFirst' | 'handedOver'>;
 
 /**
- * The maximum number of changes that an owner saves on release: about seventy writes. The shard is not served
+ * The maximum number of changes that an owner saves on release: about 270 writes. The shard is not served
  * meanwhile.
  */
-const MAX_LAST_CHANGES = 8_192;
+const MAX_LAST_CHANGES = 32_768;
 
-/** The size limit of a handover, which leaves room in the write for its keys and fencing conditions. */
-const MAX_HANDOVER_BYTES = MAX_WRITE_BYTES - 4_096;
+/** The size limit of a record or a handover, which leaves room in the write for its keys and fencing conditions. */
+const MAX_VALUE_BYTES = MAX_WRITE_BYTES - 4_096;
 
 /**
  * Reads the saved usage of a shard without owning it.
@@ -112,7 +112,7 @@ export class UsageTable {
    */
   async handOver(records: readonly UsageRecord[]): Promise<void> {
     const value = records.map(writeRecord).join('\n');
-    if (Buffer.byteLength(value) > MAX_HANDOVER_BYTES) return;
+    if (Buffer.byteLength(value) > MAX_VALUE_BYTES) return;
     await this.#writer.write([{ kind: 'put', key: this.#handoverKey, value }]);
   }
 
@@ -144,9 +144,13 @@ export class UsageTable {
   }
 }
 
-/** Serializes a record. A budget that never resets ends at Infinity, which JSON cannot represent. */
-function writeRecord({ periodEndMs, ...record }: UsageRecord): string {
-  return JSON.stringify(Number.isFinite(periodEndMs) ? { ...record, periodEndMs } : record);
+/** Serializes a record, without its marks if they do not fit into a write. */
+function writeRecord(whole: UsageRecord): string {
+  const { periodEndMs, ...record } = whole;
+  // A budget that never resets ends at Infinity, which JSON cannot represent.
+  const value = JSON.stringify(Number.isFinite(periodEndMs) ? { ...record, periodEndMs } : record);
+  if (record.books?.marks === undefined || Buffer.byteLength(value) <= MAX_VALUE_BYTES) return value;
+  return writeRecord({ ...whole, books: { ...record.books, marks: undefined, isComplete: undefined } });
 }
 
 const KINDS: readonly unknown[] = ['key', 'overflow', 'last-resort'] satisfies BucketName['kind'][];

@@ -2,6 +2,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { policyLabel } from '../../core/denial/denial.ts';
+import type { SidecarReport } from '../../core/lease/protocol/reserve-messages.ts';
 import { shardOf } from '../../core/lease/protocol/shard.ts';
 import type { ShareHolder } from '../../core/lease/sidecar/share-holder.ts';
 import { SidecarShares } from '../../core/lease/sidecar/sidecar-shares.ts';
@@ -62,6 +63,9 @@ type PolicyConsumer = Pick<Governor, 'active' | 'views' | 'sharesOf'>;
 
 /** How long startup waits for the first policies if none were saved. Until they arrive, every call is denied. */
 const START_TIMEOUT_MS = 5_000;
+
+/** How long a sidecar with shares of budgets tries to deliver its last report. */
+export const LEAVE_MS = 5_000;
 
 /** The control plane client. It does not connect until `start` is called. */
 export class ControlPlane {
@@ -202,14 +206,26 @@ export class ControlPlane {
     return `flyball resume ${flags} --control ${healthPort === 0 ? 'URL' : `http://127.0.0.1:${healthPort}`}`;
   }
 
-  /** Notifies the control plane that this sidecar is leaving. Every call must have ended. Never rejects. */
+  /**
+   * Notifies the control plane that this sidecar is leaving. With shares of budgets, it waits up to LEAVE_MS for a
+   * replica. Every call must have ended. Never rejects.
+   */
   async close(): Promise<void> {
     clearTimeout(this.#startTimer);
     this.#policies?.close();
+    const { holdsBudgets } = this.#owners;
+    const takeReports = (): readonly SidecarReport[] => {
+      this.usage.close();
+      return this.#owners.leave();
+    };
+    const isReported = await this.#link?.leave(takeReports, holdsBudgets ? LEAVE_MS : 0);
+    if (holdsBudgets && !isReported)
+      this.#options.log.warn(
+        'no control replica received the last report: shares of budgets may be written off',
+      );
     this.usage.close();
-    this.#owners.leave();
+    this.#owners.close();
     await Promise.all([
-      this.#link?.close(),
       this.#saved?.close(),
       this.#stops.close(),
       this.sent.close(),

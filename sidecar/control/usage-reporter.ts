@@ -67,6 +67,7 @@ export class UsageReporter {
 
   /** Sends the remaining usage; call it before closing the streams. The usage is lost if no replica is connected. */
   close(): void {
+    if (!this.#life.isOpen) return;
     clearTimeout(this.#timer);
     this.#source?.activity();
     const last = this.#outbox.last(this.#clock.wallMs());

@@ -102,9 +102,9 @@ async function openControl(
   if (control === undefined) return undefined;
   if (state !== undefined) lifecycle.onStop('state lock', lockState(state), 0);
   // Load the gRPC library only when needed, to save memory.
-  const { ControlPlane } = await import('../control/control-plane.ts');
+  const { ControlPlane, LEAVE_MS } = await import('../control/control-plane.ts');
   const plane = new ControlPlane({ control, settings, workload, version, clock, log, ...callbacks });
-  lifecycle.onStop('control plane', () => plane.close(), CLOSE_GRACE_MS);
+  lifecycle.onStop('control plane', () => plane.close(), LEAVE_MS + CLOSE_GRACE_MS);
   return plane;
 }
 

@@ -224,7 +224,7 @@ const openSockets: OpenSockets = async (context, start) =>
   new (await import('../front-ends/websocket/sockets.ts')).Sockets(context, start);
 
 async function stop({ grace }: SidecarSettings, { log }: SidecarParts, lifecycle: Lifecycle): Promise<void> {
-  for (const { name, error } of await lifecycle.stop(grace + 2 * CLOSE_GRACE_MS))
+  for (const { name, error } of await lifecycle.stop(grace + 4 * CLOSE_GRACE_MS))
     log.error('failed to stop a component', { name, error });
 }
 

@@ -58,6 +58,8 @@ export class BucketShares implements BucketStatus {
   readonly #openedMs: number;
   #headroom: Headroom;
   #leased = 0;
+  /** The sum of `report.open` over all accounts. */
+  #open = 0;
   /** `#allowancesInUse` as of the last `#updateFree`. */
   #allowancesAside = 0;
   /** The current period of a budget. */
@@ -85,6 +87,11 @@ export class BucketShares implements BucketStatus {
 
   get leased(): number {
     return this.#leased;
+  }
+
+  /** The sum of `unsettledOf` over all accounts. */
+  get unsettled(): number {
+    return this.#leased + this.#open;
   }
 
   get missingByUsage(): number {
@@ -145,7 +152,7 @@ export class BucketShares implements BucketStatus {
     // The last report of the earlier share has not arrived, so its units may have been spent.
     if (report.bucket > number) this.removeSidecar(id, 'permanent', nowMs, `${id} share ${number}`);
     this.#advance(nowMs);
-    const account = this.#accounts.get(id) ?? this.#openAccount(id, report, nowMs);
+    const account = this.#accounts.get(id) ?? this.#openAccount(id, this.#beforeRelease(id, report), nowMs);
     // Ignore a late report from an earlier session, which would roll back the totals.
     if (report.session < account.report.session) return 0;
     this.limitShares.countReport(nowMs);
@@ -346,13 +353,27 @@ export class BucketShares implements BucketStatus {
   }
 
   /**
+   * Returns a share as it was just before its sidecar shut down, if the released units are certainly still charged. The
+   * mark proves that: an owner that closes a share gives its units to nobody until the mark is deleted.
+   */
+  #beforeRelease(id: string, report: ShareReport): ShareReport {
+    const released = Math.min(report.released ?? 0, report.returned);
+    if (released === 0 || !this.limitShares.owner.books.hasMark(this.free.row, id, report)) return report;
+    return { ...report, level: report.level + released, returned: report.returned - released };
+  }
+
+  /**
    * Opens an account when a share is first reported to this owner. The share may contain units that an earlier owner
    * leased.
    */
   #openAccount(id: string, report: ShareReport, nowMs: number): ShareAccount {
     const { owner, isSizedByUsage: isSizedByUse, allowances: equalAllowances } = this.limitShares;
     const sidecarUnits = Math.max(0, report.level);
-    const usage = { held: sidecarUnits + report.spentUnknown, used: spentOf(report) - report.refunded };
+    const usage = {
+      held: sidecarUnits + report.spentUnknown,
+      used: spentOf(report) - report.refunded,
+      isExtrapolated: owner.takeover.budgetShares === 'by-pace',
+    };
     const account = {
       id,
       recentUsage: new FadingSum(),
@@ -368,6 +389,11 @@ export class BucketShares implements BucketStatus {
       denied: NOT_DENIED,
     };
     this.#accounts.set(id, account);
+    this.#open += report.open ?? 0;
+    // Save a mark of a new share before it gets any units, so that the next owner can apply its last report.
+    const isNew = this.#limit.isBudget && report.leasedTotal === 0;
+    if (isNew && this.#accounts.size <= owner.tuning.budgets.maxMarks)
+      owner.decider.durable?.rewrite(this.free.row);
     const sinceMs = equalAllowances.inUseOf(id)?.sinceMs ?? this.limitShares.missingSinceMs(nowMs);
     this.allowances.report(id, report, report.part + sidecarUnits > 0 ? sinceMs : undefined, nowMs);
     this.#setLeased(account, sidecarUnits);
@@ -406,6 +432,7 @@ export class BucketShares implements BucketStatus {
     const settled = used - (report.open ?? 0) + (before.open ?? 0);
     if (this.#limit.isBudget) this.limitShares.owner.decider.durable?.countUsage(this.free.row, settled);
     this.granter.returned(id, returned, nowMs);
+    this.#open += (report.open ?? 0) - (before.open ?? 0);
     account.report = report;
     account.frozen = 0;
     this.#setLeased(account, account.leasedTotal - report.leasedTotal + report.level);
@@ -474,6 +501,7 @@ export class BucketShares implements BucketStatus {
   #closeAccount(account: ShareAccount, nowMs: number): void {
     this.inheritance.leave(account.id, account.leased);
     this.#setLeased(account, 0);
+    this.#open -= account.report.open ?? 0;
     this.allowances.remove(account.id);
     this.granter.forget(account, nowMs);
     this.#accounts.delete(account.id);

@@ -1,6 +1,6 @@
 // Tracks one sidecar's hourly usage of a budget. This determines the size of its share, and therefore how much is lost
-// if the sidecar dies. Invariant: once the sidecar has used the budget for an hour, the result is at most its usage in
-// the last hour. Before that, the rest of the hour is extrapolated, but only from a sustained rate.
+// if the sidecar dies. Invariant: the result is at most its usage in the last hour, so a lost share never costs more
+// than its sidecar has spent. With `isExtrapolated`, the rest of the first hour is added, but only from a sustained rate.
 
 import { HOUR_MS } from '../../history/hour-sum.ts';
 import { SLACK } from '../protocol/safety.ts';
@@ -8,9 +8,9 @@ import type { OwnerTuning } from './tuning.ts';
 
 /**
  * How budget shares are sized. With `large`, a sidecar gets its fraction of the leasable units. With `by-use`, that
- * amount is also capped at `HourlyUsage.largestShare`.
+ * amount is also capped at `HourlyUsage.largestShare`. `by-pace` is the same, but extrapolates a sidecar's first hour.
  */
-export const BUDGET_SHARES = ['by-use', 'large'] as const;
+export const BUDGET_SHARES = ['by-use', 'by-pace', 'large'] as const;
 export type BudgetShares = (typeof BUDGET_SHARES)[number];
 
 /** A sample of the cumulative usage before `atMs`. */
@@ -18,6 +18,7 @@ type Mark = { readonly atMs: number; readonly total: number };
 
 export class HourlyUsage {
   readonly #tuning: OwnerTuning['budgets'];
+  readonly #isExtrapolated: boolean;
   readonly #sinceMs: number;
   /** Oldest first. */
   #marks: Mark[] = [];
@@ -28,11 +29,16 @@ export class HourlyUsage {
    * `used` is the holder's total usage, and is assumed to be spread evenly up to now. Both are 0 for a new holder.
    */
   constructor(
-    { held, used }: { readonly held: number; readonly used: number },
+    {
+      held,
+      used,
+      isExtrapolated,
+    }: { readonly held: number; readonly used: number; readonly isExtrapolated: boolean },
     tuning: OwnerTuning['budgets'],
     nowMs: number,
   ) {
     this.#tuning = tuning;
+    this.#isExtrapolated = isExtrapolated;
     const hourly = SLACK * held;
     const units = Math.min(hourly, used);
     const ageMs = units > 0 ? (HOUR_MS * units) / hourly : 0;
@@ -68,7 +74,9 @@ export class HourlyUsage {
   #unitsOfHour(typical: number, nowMs: number): number {
     const used = Math.max(0, this.#total - this.#markAfter(nowMs - HOUR_MS, nowMs).total);
     const missingMs = this.#sinceMs + HOUR_MS - nowMs;
-    return missingMs > 0 ? used + missingMs * this.#sustainedPerMs(typical, nowMs) : used;
+    return this.#isExtrapolated && missingMs > 0
+      ? used + missingMs * this.#sustainedPerMs(typical, nowMs)
+      : used;
   }
 
   /**

@@ -2,7 +2,7 @@
 // the bucket is nearly full, the shares hold most of it. As it empties, the units gather at the owner. Invariants:
 // - A lease takes only free units, and none while calls wait for them or the sidecar is disconnected.
 // - A target share is at most the sidecar's fraction of the leasable units. For a rate, that fraction is its allowance.
-// - A share of a budget is lost with its sidecar, so under `by-use` it is also bounded by what that sidecar uses.
+// - A share of a budget is lost with its sidecar, so except under `large` it is also bounded by what that sidecar uses.
 
 import type { Call } from '../../call/call.ts';
 import { HALF_OF_RATE } from '../protocol/safety.ts';

@@ -55,7 +55,7 @@ export class LeasedChunk {
     this.#usedAtMs = nowMs;
     const level = context.tables.buckets.levelOf(row) + this.#shares;
     this.#usage = new HourlyUsage(
-      { held: Math.max(0, level), used: this.#counted },
+      { held: Math.max(0, level), used: this.#counted, isExtrapolated: true },
       context.tuning.budgets,
       nowMs,
     );

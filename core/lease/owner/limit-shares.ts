@@ -99,7 +99,7 @@ export class LimitShares {
 
   /** True if each share is bounded by the usage of its sidecar. */
   get isSizedByUsage(): boolean {
-    return this.#limit.isBudget && this.owner.takeover.budgetShares === 'by-use';
+    return this.#limit.isBudget && this.owner.takeover.budgetShares !== 'large';
   }
 
   /** The time at which the limit's buckets are assumed to have been empty; -Infinity if their levels were known. */

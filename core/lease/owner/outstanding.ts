@@ -4,16 +4,15 @@ import type { BucketIndex } from '../../bucket/bucket-shape.ts';
 import type { Decider } from '../../decide/decider.ts';
 import type { BucketShares } from './bucket-shares.ts';
 import type { ShareAccount } from './lease-granter.ts';
-import type { OwnerSession } from './owner-session.ts';
-import { budgetChargesOf } from './reserve-requests.ts';
+import { budgetChargesOf, type OpenRequest } from './reserve-requests.ts';
 import type { Outstanding } from './shard-books.ts';
-import { toMark, unsettledOf } from './share-mark.ts';
+import { toMark } from './share-mark.ts';
 
 /** The components of an owner that track outstanding units. */
 type Accounts = {
   readonly decider: Decider;
   readonly shares: { readonly buckets: ReadonlyMap<BucketIndex, BucketShares> };
-  readonly sessions: ReadonlyMap<string, OwnerSession>;
+  readonly granted: Iterable<OpenRequest>;
 };
 
 /**
@@ -27,13 +26,14 @@ export function findOutstanding(accounts: Accounts): (row: BucketIndex) => Outst
     // There may be thousands of open requests, so they are read at most once.
     if (buckets.isOpen(row)) granted ??= sumGrants(accounts);
     const grants = granted?.get(row) ?? new Map<string, number>();
-    const shares = accounts.shares.buckets.get(row)?.accounts ?? new Map<string, ShareAccount>();
-    let units = 0;
+    const bucket = accounts.shares.buckets.get(row);
+    const shares = bucket?.accounts ?? new Map<string, ShareAccount>();
+    let units = bucket?.unsettled ?? 0;
     for (const reserved of grants.values()) units += reserved;
-    for (const account of shares.values()) units += unsettledOf(account);
     return {
       units,
-      marks: Array.from(shares.values(), (account) => toMark(account, grants.get(account.id) ?? 0)),
+      markCount: shares.size,
+      marks: () => Array.from(shares.values(), (account) => toMark(account, grants.get(account.id) ?? 0)),
       // A sidecar accounts for its grants only if it has a share and reports the `settled` field.
       isComplete: [...grants.keys()].every((sidecar) => shares.get(sidecar)?.report.settled !== undefined),
     };
@@ -41,13 +41,15 @@ export function findOutstanding(accounts: Accounts): (row: BucketIndex) => Outst
 }
 
 /** The units of open grants, by budget and sidecar. */
-function sumGrants({ decider, sessions }: Accounts): ReadonlyMap<BucketIndex, ReadonlyMap<string, number>> {
+function sumGrants({
+  decider,
+  granted: requests,
+}: Accounts): ReadonlyMap<BucketIndex, ReadonlyMap<string, number>> {
   const granted = new Map<BucketIndex, Map<string, number>>();
-  for (const [sidecar, { requests }] of sessions)
-    for (const open of requests.open.values())
-      for (const { row, units } of budgetChargesOf(open, decider)) {
-        const bySidecar = granted.getOrInsertComputed(row, () => new Map());
-        bySidecar.set(sidecar, (bySidecar.get(sidecar) ?? 0) + units);
-      }
+  for (const open of requests)
+    for (const { row, units } of budgetChargesOf(open, decider)) {
+      const bySidecar = granted.getOrInsertComputed(row, () => new Map());
+      bySidecar.set(open.sidecar, (bySidecar.get(open.sidecar) ?? 0) + units);
+    }
   return granted;
 }

@@ -3,8 +3,9 @@
 //
 //   charged = settled + open reservations + leased + unconfirmed
 //
-// Each sidecar's first report confirms what it holds, and what it has used since its mark. Once all have reported, the
-// rest is written off. It returns to the budget instead if it is certainly unspent.
+// Each sidecar's first report confirms what it holds, and what it has used since its mark. If the record is exact, the
+// rest of that mark's units is certainly unspent, and returns to the budget. What remains once all sidecars have
+// reported is written off.
 //
 // Example: an owner saved 150, of which 40 were settled. A sidecar held 100, and had settled 40. Then the owner crashed.
 //
@@ -29,6 +30,8 @@ export class Reconciliation {
    * report.
    */
   notBeforeMs = Number.NEGATIVE_INFINITY;
+  /** The units that a restore has set aside. They return to the budget unless sidecars report them. */
+  readonly margin: number;
   /** The saved share snapshots (marks) that no report has confirmed yet, by sidecar. */
   readonly #marks: Map<string, ShareMark>;
   /**
@@ -36,15 +39,14 @@ export class Reconciliation {
    * after the record was saved.
    */
   readonly #hasAllMarks: boolean;
-  readonly #margin: number;
   /** The cause to record when writing off units that cannot be attributed to a sidecar. */
   readonly #cause: WriteOffCause;
   #units: number;
   /**
-   * Whether all unconfirmed units are known to be unspent. This requires that the owner that saved the record could
+   * Whether each mark states exactly what its share had. This requires that the owner that saved the record could
    * account for every unit, and that no other owner has served the shard since.
    */
-  #isExact: boolean;
+  readonly #isExact: boolean;
   /**
    * Units used by shares that are not in the saved record. They may already have been counted, so they never cause a
    * charge.
@@ -61,7 +63,7 @@ export class Reconciliation {
     this.#units = Math.max(0, used - books.settled);
     this.#marks = new Map(books.marks?.map((mark) => [mark[0], mark]));
     this.#hasAllMarks = books.marks !== undefined;
-    this.#margin = books.margin ?? 0;
+    this.margin = books.margin ?? 0;
     this.#cause = (books.restored ?? books.margin) === undefined ? 'owner-change' : 'restore';
     this.#isExact = isFinal && books.isComplete === true;
   }
@@ -70,13 +72,24 @@ export class Reconciliation {
     return Math.max(0, this.#units - this.#claimed);
   }
 
-  /** The state that the next owner needs to continue the reconciliation. */
-  get books(): Omit<SavedBooks, 'settled'> {
-    return {
-      marks: this.#hasAllMarks ? [...this.#marks.values()] : undefined,
-      isComplete: this.#isExact || undefined,
-      margin: this.#margin || undefined,
-    };
+  /** The number of shares that no report has confirmed yet. Infinity if the saved record did not list them. */
+  get markCount(): number {
+    return this.#hasAllMarks ? this.#marks.size : Number.POSITIVE_INFINITY;
+  }
+
+  /** The marks of those shares, for the next owner. */
+  get marks(): readonly ShareMark[] {
+    return [...this.#marks.values()];
+  }
+
+  /** Whether `marks` account exactly for all unconfirmed units. */
+  get isComplete(): boolean {
+    return this.#isExact && this.#units <= heldIn(this.marks);
+  }
+
+  /** True if a sidecar's last report could still confirm a share. */
+  get hasMarks(): boolean {
+    return this.#marks.size > 0;
   }
 
   /** True if this share existed when the record was written. */
@@ -84,15 +97,20 @@ export class Reconciliation {
     return this.#marks.get(sidecar)?.[1] === bucket;
   }
 
-  /** Applies the first report of a share. Returns how many of the reported units were never charged. */
-  confirm(sidecar: string, report: ShareReport): number {
-    const [, , settledBefore = 0] = this.#marks.get(sidecar) ?? [];
+  /**
+   * Applies the first report of a share. Returns how many of the reported units were never charged, or a negative number
+   * for units that return to the budget. `mayReturn` is false if the report may understate the usage in this period.
+   */
+  confirm(sidecar: string, report: ShareReport, mayReturn: boolean): number {
+    const [, , settledBefore = 0, held = 0] = this.#marks.get(sidecar) ?? [];
     const open = report.open ?? 0;
     if (this.hasMark(sidecar, report)) {
       this.#marks.delete(sidecar);
-      // A closed share omits granted calls that are still running, so the result is no longer exact.
-      if (report.isOver) this.#isExact = false;
-      return this.#deduct(report.level + open + settledOf(report) - settledBefore);
+      const units = report.level + open + settledOf(report) - settledBefore;
+      if (!this.#isExact) return this.#deduct(units);
+      // A share that was closed before the shutdown omits granted calls that were still running.
+      const isComplete = mayReturn && (!report.isOver || report.released !== undefined);
+      return units - this.#take(isComplete ? held : Math.min(held, units));
     }
     // An earlier owner may already have closed this share, if its acknowledgement never reached the sidecar.
     if (report.isOver) return 0;
@@ -107,30 +125,22 @@ export class Reconciliation {
     this.#units += mark[3];
   }
 
-  /** Marks the remainder as possibly spent, so that it is written off instead of returned. */
-  markInexact(): void {
-    this.#isExact = false;
-  }
-
   /** Removes the share of a sidecar that died without reporting. Returns how many of its `units` are unconfirmed. */
   removeLost(sidecar: string, units: number): number {
+    const mark = this.#marks.get(sidecar);
     // The sidecar's share was closed and settled after `units` were last saved.
-    if (!this.#marks.delete(sidecar) && this.#hasAllMarks) return 0;
-    this.#isExact = false;
-    const lost = Math.min(units, this.#units);
-    this.#units -= lost;
-    return lost;
+    if (mark === undefined && this.#hasAllMarks) return 0;
+    this.#marks.delete(sidecar);
+    return this.#take(this.#isExact && mark !== undefined ? mark[3] : units);
   }
 
   /** Splits the unconfirmed units into returned and written-off amounts. Call it once no sidecar is missing. */
   close(): { readonly returned: number; readonly remainders: readonly Remainder[] } {
-    const marks = [...this.#marks.values()];
-    const isUnspent = this.#isExact && marks.length === 0;
-    const returned = isUnspent ? this.unconfirmed : Math.min(this.unconfirmed, this.#margin);
-    const leased = marks.reduce((sum, mark) => sum + mark[3], 0);
+    const { marks } = this;
+    const returned = Math.min(this.unconfirmed, this.margin);
     const rest = this.unconfirmed - returned;
     const isRestart = this.#resumed > 0;
-    const ofSidecars = Math.min(rest, Math.max(0, leased - this.#resumed));
+    const ofSidecars = Math.min(rest, Math.max(0, heldIn(marks) - this.#resumed));
     const holder = marks.length === 1 ? marks[0]?.[0] : undefined;
     return {
       returned,
@@ -141,9 +151,19 @@ export class Reconciliation {
     };
   }
 
+  /** Confirms `units`, and returns how many of them exceed the unconfirmed units. */
   #deduct(units: number): number {
-    const uncovered = Math.max(0, units - this.#units);
-    this.#units -= units - uncovered;
-    return uncovered;
+    return units - this.#take(units);
   }
+
+  /** Removes up to `units` from the unconfirmed units, and returns the number removed. */
+  #take(units: number): number {
+    const taken = Math.min(units, this.#units);
+    this.#units -= taken;
+    return taken;
+  }
+}
+
+function heldIn(marks: readonly ShareMark[]): number {
+  return marks.reduce((sum, mark) => sum + mark[3], 0);
 }

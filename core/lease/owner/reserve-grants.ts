@@ -33,6 +33,7 @@ export class ReserveGrants {
   readonly #unsaved = new Map<OpenRequest, number>();
   /** Grants in flight, in the order in which they expire. */
   readonly #inFlight: { readonly open: OpenRequest; readonly untilMs: number }[] = [];
+  readonly #open = new Set<OpenRequest>();
   #isSaving = false;
   #due: DueUsage | undefined;
 
@@ -41,6 +42,11 @@ export class ReserveGrants {
     this.#manyRecords = tuning.shard.manyRecords;
     this.#shares = shares;
     this.#books = books;
+  }
+
+  /** The granted requests that have not ended. */
+  get open(): ReadonlySet<OpenRequest> {
+    return this.#open;
   }
 
   /** Records that the decider has allowed a request. */
@@ -62,6 +68,7 @@ export class ReserveGrants {
       chain,
       answer: { kind: 'granted', ...given, asOf: 0, limits, outputCap: cap?.tokens, shadow },
     };
+    this.#open.add(open);
     this.#unsaved.set(open, this.#decider.durable?.version ?? 0);
   }
 
@@ -102,6 +109,7 @@ export class ReserveGrants {
 
   /** Settles a request that has ended. If `used` is undefined, the call is charged as reserved. */
   end(open: OpenRequest, used: readonly number[] | undefined, nowMs: number): void {
+    this.#open.delete(open);
     this.#unsaved.delete(open);
     this.release(open, nowMs);
     const { state } = open;

@@ -32,7 +32,9 @@ export type KeyLoss = Loss & {
 /** The known leased and reserved units of one budget. */
 export type Outstanding = {
   readonly units: number;
-  readonly marks: readonly ShareMark[];
+  /** The number of shares, and a function that builds their marks. There may be too many to save. */
+  readonly markCount: number;
+  marks(): readonly ShareMark[];
   /** True if all of these units belong to shares, so that sidecars will report them. */
   readonly isComplete: boolean;
 };
@@ -71,11 +73,13 @@ export class ShardBooks {
    * shares of missing sidecars.
    */
   readonly #unbooked = new Set<BucketIndex>();
-  /** The shares of sidecars that died without reporting. They are kept here until the policies are known. */
-  readonly #lostShares: ShareRecord[] = [];
+  /** The shares of sidecars that ended without reporting, by sidecar. They are written off at `#lastReportsByMs`. */
+  readonly #lostShares = new Map<string, readonly ShareRecord[]>();
   readonly #losses = new Map<BucketIndex, { readonly period: Period; readonly losses: Loss[] }>();
   #reconciledMs: number;
   #notBeforeMs = Number.NEGATIVE_INFINITY;
+  /** By this time, other replicas have delivered the last reports of the sidecars that are known to have ended. */
+  #lastReportsByMs: number;
 
   constructor(decider: Decider, takeover: Takeover, { saved, isFinal }: OwnerStart) {
     this.#decider = decider;
@@ -84,6 +88,7 @@ export class ShardBooks {
     this.#takeover = takeover;
     this.#isFinal = isFinal === true;
     this.#reconciledMs = takeover.startedAtMs;
+    this.#lastReportsByMs = takeover.startedAtMs + REPORT_TIMEOUT_MS;
     const budgets = saved.filter(({ periodEndMs }) => periodEndMs > 0);
     this.#unopened = Map.groupBy(budgets, ({ ruleId }) => ruleId);
   }
@@ -98,7 +103,11 @@ export class ShardBooks {
       this.#unopened.delete(ruleId);
       for (const record of records) this.#openRecord(record, nowMs);
     }
-    this.#writeOffLostShares(nowMs);
+  }
+
+  /** True if the saved record has a mark of this share that no report has confirmed. */
+  hasMark(row: BucketIndex, sidecar: string, report: ShareReport): boolean {
+    return this.#reconciliationOf(row)?.hasMark(sidecar, report) === true;
   }
 
   /**
@@ -111,17 +120,19 @@ export class ShardBooks {
     const [unspent, open] = [Math.max(0, report.level), report.open ?? 0];
     // A share has no period until it receives its first reply.
     const isOfPeriod = report.periodEndMs === 0 || report.periodEndMs === buckets.periodEndMs(row);
-    if (!isOfPeriod && reconciliation?.hasMark(sidecar, report) !== true)
-      return unspent + report.spentUnknown;
+    if (!isOfPeriod && !this.hasMark(row, sidecar, report)) return unspent + report.spentUnknown;
     if (this.#unbooked.has(row) && reconciliation === undefined) return 0;
     // The hub has already charged everything that a restored cluster had leased. Open calls are charged regardless,
     // since they may be refunded.
     if (reconciliation === undefined) return (buckets.drawn.has(row) ? 0 : unspent) + open;
     // A refund for a call from the previous period must not increase the current period's budget.
-    if (buckets.wallMs(nowMs - report.refundAgeMs) < periodStartMs(buckets, row, nowMs))
-      reconciliation.markInexact();
-    const uncovered = reconciliation.confirm(sidecar, report);
+    const mayReturn = buckets.wallMs(nowMs - report.refundAgeMs) >= periodStartMs(buckets, row, nowMs);
+    const uncovered = reconciliation.confirm(sidecar, report, mayReturn);
     this.#show(row);
+    if (uncovered < 0) {
+      this.#return(row, -uncovered, nowMs);
+      return 0;
+    }
     // Finished calls must not put the budget into debt here. After a restore, a percentage of the budget is assumed to
     // be spent, and that may already include these calls.
     return Math.min(uncovered, Math.max(0, buckets.levelOf(row)) + unspent + open);
@@ -131,7 +142,7 @@ export class ShardBooks {
   awaitRestart(row: BucketIndex, mark: ShareMark, nowMs: number): void {
     const reconciliation =
       this.#reconciliationOf(row) ??
-      this.#add(row, new Reconciliation(0, { settled: 0, marks: [] }, false), `restart ${mark[0]}`);
+      this.#add(row, new Reconciliation(0, NOTHING_UNCONFIRMED, true), `restart ${mark[0]}`);
     reconciliation.addRestarting(mark);
     reconciliation.notBeforeMs = Math.max(reconciliation.notBeforeMs, nowMs + REPORT_TIMEOUT_MS);
     this.#show(row);
@@ -149,15 +160,23 @@ export class ShardBooks {
   }
 
   /**
-   * Writes off the shares of a sidecar that died without reporting to this owner. An earlier owner leased those shares.
+   * Records that a sidecar ended without reporting to this owner. Its `shares`, which an earlier owner leased, are
+   * written off unless its last report arrives soon.
    */
-  writeOffShares(shares: readonly ShareRecord[], nowMs: number): void {
-    this.#lostShares.push(...shares);
-    if (this.#decider.policySet !== undefined) this.#writeOffLostShares(nowMs);
+  awaitLastReport(sidecar: string, shares: readonly ShareRecord[], nowMs: number): void {
+    if (shares.length > 0) this.#lostShares.set(sidecar, shares);
+    this.#lastReportsByMs = nowMs + REPORT_TIMEOUT_MS;
+  }
+
+  /** Records that the sidecar's last report has been applied. */
+  lastReportApplied(sidecar: string): void {
+    this.#lostShares.delete(sidecar);
   }
 
   #writeOffLostShares(nowMs: number): void {
-    for (const { sidecar, bucket, periodEndMs, units: unspent } of this.#lostShares.splice(0)) {
+    const shares = [...this.#lostShares.values()].flat();
+    this.#lostShares.clear();
+    for (const { sidecar, bucket, periodEndMs, units: unspent } of shares) {
       const row = this.#decider.budgets.find(bucket, nowMs);
       // A share whose period has ended needs no write-off.
       if (typeof row === 'string' || this.#tables.buckets.periodEndMs(row) !== periodEndMs) continue;
@@ -171,20 +190,22 @@ export class ShardBooks {
   /** Gives sidecars time to report before any reconciliation is closed. */
   postpone(nowMs: number): void {
     this.#notBeforeMs = nowMs + REPORT_TIMEOUT_MS;
+    this.#lastReportsByMs = this.#notBeforeMs;
   }
 
-  /** Closes the reconciliations for which no more sidecar reports are expected. Returns whether it closed any. */
+  /**
+   * Closes the reconciliations for which no more sidecar reports are expected. Returns whether it may have returned or
+   * written off any units.
+   */
   reconcile(nowMs: number): boolean {
-    if (nowMs < this.#reconciledMs + RECONCILE_MS) return false;
+    if (nowMs < this.#reconciledMs + RECONCILE_MS || this.#decider.policySet === undefined) return false;
     if (nowMs > this.#reconciledMs + PAUSE_MS) this.postpone(nowMs);
     this.#reconciledMs = nowMs;
-    if (this.#takeover.hasMissing || nowMs < this.#notBeforeMs) return false;
-    this.#unbooked.clear();
-    const { size } = this.#open;
-    for (const [row, { reconciliation, occasion }] of this.#open)
-      if (this.#reconciliationOf(row) !== undefined && nowMs >= reconciliation.notBeforeMs)
-        this.#close(row, reconciliation, occasion, nowMs);
-    return this.#open.size < size;
+    const hasLost = this.#lostShares.size > 0;
+    if (hasLost && nowMs < this.#lastReportsByMs) return false;
+    this.#writeOffLostShares(nowMs);
+    const mayClose = !this.#takeover.hasMissing && nowMs >= this.#notBeforeMs;
+    return (mayClose && this.#closeDue(nowMs)) || hasLost;
   }
 
   /** Consumes the losses that have not been published yet. */
@@ -208,15 +229,23 @@ export class ShardBooks {
   toSaved(row: BucketIndex, outstanding: Outstanding, maxMarks: number): SavedBooks | undefined {
     if (this.#unbooked.has(row)) return undefined;
     const reconciliation = this.#reconciliationOf(row);
-    const { marks: inherited, isComplete, margin } = reconciliation?.books ?? NOTHING_UNCONFIRMED;
-    const marks = inherited && [...inherited, ...outstanding.marks];
-    const hasMarks = marks !== undefined && marks.length <= maxMarks;
+    const hasMarks = outstanding.markCount + (reconciliation?.markCount ?? 0) <= maxMarks;
     return {
       settled: Math.max(0, this.#chargedOf(row) - outstanding.units - (reconciliation?.unconfirmed ?? 0)),
-      marks: hasMarks ? marks : undefined,
-      isComplete: (hasMarks && outstanding.isComplete && isComplete) || undefined,
-      margin,
+      marks: hasMarks ? [...(reconciliation?.marks ?? []), ...outstanding.marks()] : undefined,
+      isComplete: (hasMarks && outstanding.isComplete && reconciliation?.isComplete !== false) || undefined,
+      margin: reconciliation?.margin || undefined,
     };
+  }
+
+  /** True if `record` has only settled usage, and the store has the same. */
+  isSaved(row: BucketIndex, record: UsageRecord): boolean {
+    const isSame = (other: Pick<UsageRecord, 'used' | 'periodEndMs' | 'books'> | undefined): boolean =>
+      other?.used === record.used &&
+      other.periodEndMs === record.periodEndMs &&
+      other.books?.settled === record.used &&
+      other.books.marks?.length === 0;
+    return isSame(record) && isSame(this.#durable.savedOf(row)) && !this.#durable.isUnsaved([row]);
   }
 
   #openRecord(record: UsageRecord, nowMs: number): void {
@@ -253,15 +282,32 @@ export class ShardBooks {
     return undefined;
   }
 
+  /** Returns whether it closed any reconciliation. */
+  #closeDue(nowMs: number): boolean {
+    this.#unbooked.clear();
+    const { size } = this.#open;
+    for (const [row, { reconciliation, occasion }] of this.#open) {
+      const awaitsLastReport = reconciliation.hasMarks && nowMs < this.#lastReportsByMs;
+      const isDue = nowMs >= reconciliation.notBeforeMs && !awaitsLastReport;
+      if (this.#reconciliationOf(row) !== undefined && isDue)
+        this.#close(row, reconciliation, occasion, nowMs);
+    }
+    return this.#open.size < size;
+  }
+
   #close(row: BucketIndex, reconciliation: Reconciliation, occasion: string, nowMs: number): void {
     const { returned, remainders } = reconciliation.close();
     this.#open.delete(row);
     this.#show(row);
-    returnLeased(this.#tables.buckets, row, returned);
-    if (returned > 0) this.#tables.freed(row, nowMs);
+    this.#return(row, returned, nowMs);
     for (const remainder of remainders)
       this.writeOff(row, { ...remainder, occasion: `${occasion} ${remainder.cause}` });
     this.#durable.rewrite(row);
+  }
+
+  #return(row: BucketIndex, units: number, nowMs: number): void {
+    returnLeased(this.#tables.buckets, row, units);
+    if (units > 0) this.#tables.freed(row, nowMs);
   }
 
   /** Status views show unconfirmed units as remaining, just as they do leased units. */
@@ -289,4 +335,4 @@ export class ShardBooks {
   }
 }
 
-const NOTHING_UNCONFIRMED: Omit<SavedBooks, 'settled'> = { marks: [], isComplete: true };
+const NOTHING_UNCONFIRMED: SavedBooks = { settled: 0, marks: [], isComplete: true };

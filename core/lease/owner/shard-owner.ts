@@ -1,6 +1,7 @@
 // The owner of one shard: it processes reports from sidecars and produces the replies. Start reading here. It passes
 // reserve requests to `ReserveHandler`, and reports about shares to `ShardShares` and `SlotLeases`. Invariants:
-// - Only reports of this epoch and of the adopted session are applied: each at most once, in ascending order.
+// - Only reports of this epoch and of the adopted session are applied: each at most once, in ascending order. The
+//   exception is a sidecar's last report, which cannot be repeated in a new session.
 // - A sidecar gets only units that were already deducted from their bucket and, for slow limits, persisted.
 //
 // For a change of owner, read takeover.ts, limit-shares.ts, bucket-shares.ts and free-units.ts, in that order.
@@ -8,6 +9,7 @@
 import type { BucketIndex } from '../../bucket/bucket-shape.ts';
 import type { BudgetAction, BudgetResult } from '../../budgets/budget-action.ts';
 import type { Correction } from '../../budgets/correction.ts';
+import { BoundedMap } from '../../common/bounded-map.ts';
 import { Decider } from '../../decide/decider.ts';
 import type { BucketName, DueUsage, UsageRecord } from '../../key/durable-usage.ts';
 import type { Trust } from '../../key/key.ts';
@@ -42,6 +44,9 @@ export type SidecarAtOwner = {
 /** Bounds for all shards of a replica together. docs/reference/control-plane.md#bounds-on-keys-and-buffers lists the memory that they need. */
 const BOUNDS = { maxBuckets: 163_840, maxKeysPerAgent: 131_072, maxChains: 0 };
 
+/** How many last reports from earlier epochs are remembered. One that is applied again only charges a rate twice. */
+const MAX_DEPARTED = 16_384;
+
 /** All shared limits of one shard. Callers pass the time, and for budgets also the wall clock. */
 export class ShardOwner {
   /** Receives chunks of multi-cluster budgets from the hub. An owner at the hub leases chunks out instead. */
@@ -63,6 +68,8 @@ export class ShardOwner {
   readonly #takeover: Takeover;
   /** The budget shares that an earlier owner leased to sidecars that have not reported yet, keyed by sidecar. */
   readonly #inherited = new Map<string, readonly ShareRecord[]>();
+  /** The sidecars whose last report was meant for an earlier owner, and has been applied. */
+  readonly #departed = new BoundedMap<true>(MAX_DEPARTED);
   readonly #books: ShardBooks;
   #wokenAtMs: number;
   #revision = -1;
@@ -184,9 +191,15 @@ export class ShardOwner {
 
   /**
    * Applies a sidecar's report. A report with the wrong epoch or session is not applied, and the reply gives the
-   * sidecar the correct values.
+   * sidecar the correct values. A last report (`leaving`) is applied in any case, so call `apply` first.
    */
   applyReport(sidecar: string, report: SidecarReport, nowMs: number): void {
+    if (report.leaving && !this.#continuesSession(sidecar, report))
+      this.#applyOnlyReport(sidecar, report, nowMs);
+    else this.#applyInSession(sidecar, report, nowMs);
+  }
+
+  #applyInSession(sidecar: string, report: SidecarReport, nowMs: number): void {
     const session = this.#sessionOf(sidecar, nowMs);
     if (report.epoch !== this.#epoch || report.session !== session.number) {
       session.adopt();
@@ -232,7 +245,7 @@ export class ShardOwner {
     this.#slots.removeSidecar(sidecar, nowMs);
     const inherited = this.#inherited.get(sidecar) ?? [];
     const lost = inherited.filter((share) => !isResumed(share, death));
-    this.#books.writeOffShares(lost, nowMs);
+    if (this.#takeover.isMissing(sidecar)) this.#books.awaitLastReport(sidecar, lost, nowMs);
     // The sidecar's next process may not have reported yet.
     if (lost.length < inherited.length) this.#books.postpone(nowMs);
     this.#markReported(sidecar, nowMs);
@@ -365,10 +378,20 @@ export class ShardOwner {
     this.#decideAndReply(nowMs);
   }
 
-  /** The exact usage of slow limits and budgets, to save when the ownership ends gracefully. */
+  /**
+   * The exact usage of slow limits and budgets, to save when the ownership ends gracefully. Omits the budgets whose
+   * saved record is exact already.
+   */
   exactUsage(nowMs: number): DueUsage | undefined {
     const exact = this.#decider.durable?.exact(nowMs);
-    return exact && this.#withBooks(exact, true);
+    if (exact === undefined) return undefined;
+    const { records, rows } = this.#withBooks(exact, true);
+    const isChanged = records.map((record, at) => !this.#books.isSaved(rows[at] as BucketIndex, record));
+    return {
+      ...exact,
+      records: records.filter((_, at) => isChanged[at]),
+      rows: rows.filter((_, at) => isChanged[at]),
+    };
   }
 
   /**
@@ -384,7 +407,7 @@ export class ShardOwner {
   #withBooks(due: DueUsage, isFinal: boolean): DueUsage {
     const { buckets } = this.#decider.ownerBuckets.tables;
     const { maxMarks, maxFinalMarks } = this.#tuning.budgets;
-    const outstandingOf = findOutstanding(this.accounts);
+    const outstandingOf = findOutstanding({ ...this.accounts, granted: this.#grants.open });
     const records = due.records.map((record, at) => {
       const row = due.rows[at] as BucketIndex;
       if (!buckets.isBudget(row)) return record;
@@ -443,6 +466,28 @@ export class ShardOwner {
     this.#shares.report(sidecar, report, nowMs);
     // The inherited shares have accounts now, and must not be written off twice.
     if (report.shares.length > 0) this.#inherited.delete(sidecar);
+  }
+
+  /** Whether this owner has applied an earlier report of the same session. */
+  #continuesSession(sidecar: string, { epoch, session: number }: SidecarReport): boolean {
+    const session = this.#sessions.get(sidecar);
+    return epoch === this.#epoch && number === session?.number && session.seq > 0;
+  }
+
+  /**
+   * Applies the last report of a sidecar that has not reported to this owner. Its requests are ignored: earlier owners
+   * granted them, and the totals of the shares include their usage.
+   */
+  #applyOnlyReport(sidecar: string, { epoch, shares }: SidecarReport, nowMs: number): void {
+    const isRemoved = epoch === this.#epoch && !this.#sessions.has(sidecar);
+    if (isRemoved || this.#departed.has(sidecar)) return;
+    this.#departed.set(sidecar, true);
+    this.#catchUp(nowMs);
+    const closed = shares.filter(({ isOver }) => isOver);
+    if (this.#supportsShares) this.#shares.report(sidecar, { equalParts: [], shares: closed }, nowMs);
+    this.#books.lastReportApplied(sidecar);
+    this.#markReported(sidecar, nowMs);
+    this.removeSidecar(sidecar, nowMs, 'permanent');
   }
 
   #sessionOf(sidecar: string, nowMs: number): OwnerSession {

@@ -101,6 +101,10 @@ export class Takeover {
     return this.#missing.size > 0;
   }
 
+  isMissing(sidecar: string): boolean {
+    return this.#missing.has(sidecar);
+  }
+
   /**
    * Records that the sidecar has reported everything that it received from earlier owners. Returns true if it was the
    * last missing sidecar.

@@ -114,7 +114,7 @@ export const OWNER_TUNING = {
      * owner's final write.
      */
     maxMarks: 128,
-    maxFinalMarks: 4_096,
+    maxFinalMarks: 16_384,
   },
   recall: {
     /** The maximum time that a call waits for recalled units. */

@@ -127,7 +127,10 @@ export type SidecarReport = ShareReports & {
    * each. The owner then knows all concurrency slots in use. Reporting those calls may take several reports.
    */
   readonly toldRunning: boolean;
-  /** Whether the sidecar is shutting down. It holds no shares and sends no more requests. */
+  /**
+   * True in the sidecar's last report, which closes all its shares. That report may reach an owner of any later epoch,
+   * and may reach several.
+   */
   readonly leaving: boolean;
 };
 

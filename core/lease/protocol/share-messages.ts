@@ -95,6 +95,11 @@ export type ShareReport = AllowanceReport & {
   readonly persists: boolean;
   /** Whether the sidecar has closed the share and returned all its units. */
   readonly isOver: boolean;
+  /**
+   * For a budget, in a sidecar's last report: the part of `returned` that the share still held at the shutdown. If it is
+   * set, `settled` includes all calls. Older sidecar versions do not send it.
+   */
+  readonly released?: number | undefined;
 };
 
 /** The owner's reply about the share of one bucket. */

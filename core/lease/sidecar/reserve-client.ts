@@ -88,7 +88,6 @@ export class ReserveClient {
   /** The requests that received a reply since the last report, and the deadline for acknowledging them to the owner. */
   readonly #decided: number[] = [];
   #decidedDueMs = Number.POSITIVE_INFINITY;
-  #isLeaving = false;
 
   /** `shares` are this sidecar's shares in the same shard. */
   constructor(shard: number, shares?: ShareHolder) {
@@ -127,9 +126,7 @@ export class ReserveClient {
     // The request was never sent, so do not queue a completion. Such completions would pile up while the owner is
     // unavailable.
     if (open.request.id > this.#lastSent) return;
-    const isUrgent = !open.isGranted || this.#shares?.canWait(open.wanted, used) !== true;
-    const end = { id: open.request.id, used: beyond(used, open.charged) };
-    this.#ends.set(end.id, { open, over: { used }, end, sentMs: DUE, isUrgent });
+    this.#queueEnd(open, used);
   }
 
   /** Reports what a running call has used so far, and what to keep reserved for it. */
@@ -166,12 +163,28 @@ export class ReserveClient {
 
   /** Consumes the report to send now; undefined if none is due. `revision` is the active policy revision. */
   takeReport(revision: number, nowMs: number): SidecarReport | undefined {
-    if (nowMs < this.nextReportMs) return undefined;
+    return nowMs < this.nextReportMs ? undefined : this.#buildReport(revision, false, nowMs);
+  }
+
+  /**
+   * Closes all shares, and returns the sidecar's last report. It repeats everything that is unacknowledged, and its
+   * totals include all calls, so any later owner can apply it. Every call must have ended.
+   */
+  takeLastReport(revision: number, nowMs: number): SidecarReport {
+    for (const open of this.#waiting.values())
+      if (open.over !== undefined) this.#queueEnd(open, open.over.used);
+    this.repeat();
+    return this.#buildReport(revision, true, nowMs);
+  }
+
+  #buildReport(revision: number, leaving: boolean, nowMs: number): SidecarReport {
     this.#seq += 1;
     for (const [seq, sentMs] of this.#sentMs) if (sentMs + GRANT_MS <= nowMs) this.#sentMs.delete(seq);
     this.#sentMs.set(this.#seq, nowMs);
     this.#lastReportMs = nowMs;
+    // Order matters: taking the completions adds their calls to the totals of the shares.
     const ends = this.#takeEnds(nowMs);
+    if (leaving) this.#shares?.leave(nowMs);
     const { equalParts = [], shares = [], slotShares } = this.#shares?.takeReports(nowMs) ?? {};
     const topUps = this.#takeTopUps(slotShares !== undefined);
     const decided = this.#decided.splice(0, REPORT_BOUNDS.decided);
@@ -200,7 +213,7 @@ export class ReserveClient {
       ...(slotShares && { slotShares }),
       // Requests for calls that were already running are sent first.
       toldRunning: firstOf(this.#waiting)?.request.isRunning !== true,
-      leaving: this.#isLeaving,
+      leaving,
     };
   }
 
@@ -278,11 +291,10 @@ export class ReserveClient {
     this.#sentMs.clear();
   }
 
-  /** Makes the next report announce that the sidecar is shutting down. Every call must have ended. */
-  leave(): void {
-    this.#isLeaving = true;
-    this.#pace.reset();
-    this.#decidedDueMs = DUE;
+  #queueEnd(open: SentRequest, used: CostVector | undefined): void {
+    const isUrgent = !open.isGranted || this.#shares?.canWait(open.wanted, used) !== true;
+    const end = { id: open.request.id, used: beyond(used, open.charged) };
+    this.#ends.set(end.id, { open, over: { used }, end, sentMs: DUE, isUrgent });
   }
 
   #add(
@@ -359,6 +371,7 @@ export class ReserveClient {
     for (const open of known) {
       const continues = open.over === undefined || hasMore(open.over, open.charged);
       open.tally?.changeOwner(open.over, continues, nowMs);
+      if (open.charged === undefined && continues) this.#shares?.openFor(open.wanted, nowMs);
       if (continues) this.#add(open, open.charged !== undefined);
     }
   }

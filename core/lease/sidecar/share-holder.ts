@@ -154,6 +154,24 @@ export class ShareHolder {
   }
 
   /**
+   * Opens the budget shares of a request that was made before the owner's first reply. A later owner can account for a
+   * granted call only through a share.
+   */
+  openFor(
+    { rules, call: shared, cost }: Pick<ReserveRequest, 'rules' | 'call' | 'cost'>,
+    nowMs: number,
+  ): void {
+    for (const id of rules) {
+      const equal = this.#limits.get(id);
+      if (equal?.limit.isBudget !== true) continue;
+      const [{ rule }, call] = [equal, toFullCall(shared)];
+      const row = this.#tables.keys.rowOf(rule, call, nowMs);
+      if (this.#tables.shares[row] === undefined)
+        this.open({ rule, row, call }, false, nowMs)?.count(unitsOf(rule, cost), nowMs);
+    }
+  }
+
+  /**
    * Returns the time at which the call can be decided locally while the owner is unavailable. Returns Infinity if the
    * call should not wait for a local decision.
    */
@@ -275,9 +293,9 @@ export class ShareHolder {
     this.#isOn = supportsShares;
   }
 
-  /** Closes all shares. Their units go back with the next report. */
+  /** Closes all shares. Their units go back with the next report. Every call must have been counted. */
   leave(nowMs: number): void {
-    for (const share of this.all) this.#close(share, nowMs);
+    for (const share of this.all) this.#close(share, nowMs, true);
     this.#setLimits(
       Array.from(this.#limits.values(), ({ rule }) => new EqualAllowance(rule, this.#context, nowMs)),
     );
@@ -391,9 +409,9 @@ export class ShareHolder {
     return this.#tables.buckets.isOpen(row);
   }
 
-  #close(share: Share, nowMs: number): void {
+  #close(share: Share, nowMs: number, isLeaving = false): void {
     const { number, row, of } = share.name;
-    this.#closing.set(number, { report: share.close(nowMs), sentMs: Number.NEGATIVE_INFINITY });
+    this.#closing.set(number, { report: share.close(nowMs, isLeaving), sentMs: Number.NEGATIVE_INFINITY });
     this.#tables.shares[row] = undefined;
     if (this.#extra.delete(share)) return;
     this.#shares.delete(number);

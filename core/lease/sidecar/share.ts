@@ -348,10 +348,11 @@ export class Share {
     );
   }
 
-  /** Closes the share and returns its last report. */
-  close(nowMs: number): ShareReport {
+  /** Closes the share and returns its last report. `isLeaving` is true if the sidecar is shutting down. */
+  close(nowMs: number, isLeaving: boolean): ShareReport {
+    const released = isLeaving && this.#limit.isBudget && { released: Math.max(0, this.levelAt(nowMs)) };
     this.drain(nowMs);
-    const report = { ...this.#toReport(nowMs), of: this.name.of, isOver: true };
+    const report = { ...this.#toReport(nowMs), of: this.name.of, isOver: true, ...released };
     endShare(this.#context.buckets, this.name.row, this.#rule.shape);
     this.#context.statuses.setElsewhere(this.name.row, undefined);
     return report;

@@ -1,13 +1,15 @@
 // The streams from one sidecar to all control replicas. It connects to the configured addresses first, and then to
 // those that the replicas announce.
 
-import type { OwnerReply } from '../../../core/lease/protocol/reserve-messages.ts';
+import { setTimeout as pause } from 'node:timers/promises';
+import type { OwnerReply, SidecarReport } from '../../../core/lease/protocol/reserve-messages.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { Log, LogFields } from '../../../lib/runtime/log.ts';
 import type { Problem } from '../../../lib/runtime/problem.ts';
 import { type AppliedLabels, toAppliedMessage } from '../../../lib/wire/pod-labels.ts';
 import { type PolicyRevision, readPolicies } from '../../../lib/wire/policies-message.ts';
 import { readReply } from '../../../lib/wire/reply-message.ts';
+import { toReportMessage } from '../../../lib/wire/report-message.ts';
 import type { ApprovalReply } from '../../../proto/gen/flyball/v1/approval_pb.ts';
 import type {
   Labels,
@@ -20,7 +22,7 @@ import type { TaskStoreReply } from '../../../proto/gen/flyball/v1/task_store_pb
 import type { AppliedPolicies } from '../control-policies.ts';
 import type { StreamAccess } from './control-access.ts';
 import { type LinkContext, type LinkVerdict, type ReplicaConnection, ReplicaLink } from './replica-link.ts';
-import type { ControlMessage, Hello, ReplicaStream } from './replica-stream.ts';
+import { CLOSE_TIMEOUT_MS, type ControlMessage, type Hello, type ReplicaStream } from './replica-stream.ts';
 
 /** Receives the messages of the control plane. */
 export type ControlListener = {
@@ -87,6 +89,9 @@ type OwnerTable = {
  */
 const CONNECT_JITTER_MS = 1_000;
 
+/** How often a sidecar that is shutting down checks for a connected replica. */
+const LEAVE_POLL_MS = 50;
+
 const FOREIGN = 'control replica uses another registry and is ignored: restart this sidecar to switch to it';
 const FOREIGN_TO_SAVED =
   'control replica uses another registry and is ignored: to switch to it, delete the saved policies file and restart this sidecar, or replace its pod';
@@ -151,6 +156,45 @@ export class ControlLink {
   /** Closes every stream once its replica has received what was sent. Never rejects. */
   async close(): Promise<void> {
     await Promise.all([...this.#links.values()].map((link) => link.close()));
+  }
+
+  /**
+   * Sends the sidecar's last reports to every connected replica, and closes the streams. Reconnects and sends them again
+   * until a replica has read them, for up to `waitMs`. `takeReports` is called once, and only if a replica is connected.
+   * Resolves to whether a replica has read them. Never rejects.
+   */
+  async leave(takeReports: () => readonly SidecarReport[], waitMs: number): Promise<boolean> {
+    const { clock } = this.#options;
+    const untilMs = clock.nowMs() + waitMs;
+    let reports: readonly SidecarReport[] | undefined;
+    for (const link of this.#links.values()) link.shortenBackoff(0);
+    do {
+      if (this.streams.length > 0) {
+        reports ??= takeReports();
+        if (await this.#closeWith(reports, untilMs - clock.nowMs())) return true;
+        for (const link of this.#links.values()) link.connect(Math.random() * CONNECT_JITTER_MS);
+      }
+      if (clock.nowMs() < untilMs) await pause(LEAVE_POLL_MS);
+    } while (clock.nowMs() < untilMs);
+    await this.close();
+    return false;
+  }
+
+  /** Closes every stream after the reports. Waits up to `waitMs` for the first replica, and briefly for the others. */
+  async #closeWith(reports: readonly SidecarReport[], waitMs: number): Promise<boolean> {
+    const { streams } = this;
+    for (const value of reports.map(toReportMessage))
+      for (const stream of streams) stream.send({ message: { case: 'report', value } });
+    const closed = this.close();
+    const hasRead = await Promise.all(
+      streams.map(async (stream) => {
+        const isRead = await stream.close(Math.max(waitMs, CLOSE_TIMEOUT_MS));
+        if (isRead) for (const other of streams) void other.close();
+        return isRead;
+      }),
+    );
+    await closed;
+    return hasRead.includes(true);
   }
 
   #add(address: string, delayMs: number): void {

@@ -1,7 +1,7 @@
 // One stream to one control plane replica, from the connection attempt until it closes.
 
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
-import { Client, type ClientDuplexStream, type StatusObject } from '@grpc/grpc-js';
+import { Client, type ClientDuplexStream, status as Status, type StatusObject } from '@grpc/grpc-js';
 import { toConnectionError } from '../../../lib/runtime/grpc-connection-error.ts';
 import { Problem, toProblem } from '../../../lib/runtime/problem.ts';
 import { CHANNEL_OPTIONS } from '../../../lib/wire/channel.ts';
@@ -39,8 +39,8 @@ export type ReplicaStreamListener = {
 /** The timeout for connecting and receiving the welcome message. */
 const WELCOME_TIMEOUT_MS = 5_000;
 
-/** How long `close` waits for the stream to end. */
-const CLOSE_TIMEOUT_MS = 1_000;
+/** How long `close` waits for the stream to end, by default. */
+export const CLOSE_TIMEOUT_MS = 1_000;
 
 const CONNECT = toDefinition(ControlService.method.connect);
 
@@ -55,7 +55,8 @@ export class ReplicaStream {
   reportEveryMs = 0;
   readonly #listener: ReplicaStreamListener;
   readonly #call: ClientDuplexStream<Received<typeof ConnectRequestSchema>, ConnectResponse>;
-  readonly #ended: Promise<void>;
+  /** Resolves to whether the replica ended the stream normally, which it does after it has read everything. */
+  readonly #ended: Promise<boolean>;
   /** Cancels the call if the replica takes too long. */
   #timeout: NodeJS.Timeout | undefined;
   #isWelcome = false;
@@ -78,7 +79,7 @@ export class ReplicaStream {
       call.on('status', (status: StatusObject) => {
         client.close();
         this.#end(status);
-        resolve();
+        resolve(status.code === Status.OK);
       });
     });
     this.#cancelAfter(WELCOME_TIMEOUT_MS, new Problem('TIMEOUT', 'the replica is not responding'));
@@ -95,12 +96,15 @@ export class ReplicaStream {
     if (this.#call.writable) this.#call.write({ message: create(ConnectRequestSchema, request) });
   }
 
-  /** Closes the stream once the replica has received what was sent, or after a second. Never rejects. */
-  close(): Promise<void> {
+  /**
+   * Closes the stream. Resolves to true once the replica has read what was sent, or to false after an error or the
+   * timeout. A second call replaces the timeout. Never rejects.
+   */
+  close(timeoutMs = CLOSE_TIMEOUT_MS): Promise<boolean> {
     this.#isClosed = true;
     this.#call.end();
-    this.#cancelAfter(CLOSE_TIMEOUT_MS);
-    return this.#ended;
+    this.#cancelAfter(timeoutMs);
+    return this.#ended.finally(() => clearTimeout(this.#timeout));
   }
 
   /** Ends the stream because a message could not be handled. */

@@ -2,8 +2,8 @@
 // batched.
 
 import type { DecideRequest } from '../../../core/chain/decide-request.ts';
-import type { OwnerReply } from '../../../core/lease/protocol/reserve-messages.ts';
-import { SHARDS, shardOf } from '../../../core/lease/protocol/shard.ts';
+import type { OwnerReply, SidecarReport } from '../../../core/lease/protocol/reserve-messages.ts';
+import { shardOf } from '../../../core/lease/protocol/shard.ts';
 import type { ShareHolder } from '../../../core/lease/sidecar/share-holder.ts';
 import { SIDECAR_TUNING } from '../../../core/lease/sidecar/tuning.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
@@ -39,7 +39,7 @@ export class OwnerClient implements SharedLimits {
   readonly #options: OwnerClientOptions;
   readonly #shardClients = new Map<number, ShardClient>();
   readonly #waiting = new Set<ReservingCall>();
-  #hasLeft = false;
+  #isClosed = false;
   #sending: NodeJS.Immediate | undefined;
   #reporter: NodeJS.Timeout | undefined;
   #checker: NodeJS.Timeout | undefined;
@@ -103,21 +103,26 @@ export class OwnerClient implements SharedLimits {
     this.#sendSoon();
   }
 
-  /** Notifies every owner, even unused ones, that this sidecar is leaving. Every call must have ended. */
-  leave(): void {
-    const notified = new Set([undefined, ...this.shards.map(this.#options.streamOf)]);
-    for (let shard = 0; shard < SHARDS; shard++) {
-      const stream = this.#options.streamOf(shard);
-      if (!notified.has(stream)) this.#clientOf(shard);
-      notified.add(stream);
-    }
-    const shardClients = [...this.#shardClients.values()];
-    // As soon as one replica learns that this sidecar is leaving, all owners reassign its fallback allowances. If no
-    // replica is connected, keep the allowances for the next start.
-    if (shardClients.some(({ isConnected }) => isConnected))
-      for (const shardClient of shardClients) shardClient.leave(this.#options.clock.nowMs());
-    this.#send();
-    this.#hasLeft = true;
+  /** Whether budget units would be written off if no replica received the last reports. */
+  get holdsBudgets(): boolean {
+    const shares = [...this.#shardClients.values()].flatMap((client) => client.shares?.all ?? []);
+    return shares.some(({ equal }) => equal.limit.isBudget);
+  }
+
+  /**
+   * Gives up all shares and allowances, and returns the last reports. There is at least one, which tells a replica that
+   * this sidecar has shut down. Every call must have ended.
+   */
+  leave(): readonly SidecarReport[] {
+    if (this.#shardClients.size === 0) this.#clientOf(0);
+    this.close();
+    const { revision, clock } = this.#options;
+    return Array.from(this.#shardClients.values(), (client) => client.leave(revision(), clock.nowMs()));
+  }
+
+  /** Stops reporting. Without `leave`, the saved shares and allowances remain for the next start. */
+  close(): void {
+    this.#isClosed = true;
     clearImmediate(this.#sending);
     clearTimeout(this.#reporter);
     clearTimeout(this.#checker);
@@ -163,7 +168,7 @@ export class OwnerClient implements SharedLimits {
 
   #send(): void {
     this.#sending = undefined;
-    if (this.#hasLeft) return;
+    if (this.#isClosed) return;
     const nowMs = this.#options.clock.nowMs();
     let nextMs = Number.POSITIVE_INFINITY;
     for (const shardClient of this.#shardClients.values()) {

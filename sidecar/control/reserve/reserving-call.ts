@@ -42,9 +42,17 @@ type ShardRequest = ShardRules & {
    */
   state: 'pending' | 'granted' | 'alone';
   grantedMs: number;
+  /** True once the owner has missed the request's deadline. */
+  isLate?: boolean;
   /** The denial that Shadow rules would have caused if they were enforced. It refers to the last granted request. */
   shadow?: Denial | undefined;
 };
+
+/**
+ * A call that cannot be decided without its owner waits for this much of an outage. That covers a takeover after a
+ * crash, and a restart of etcd.
+ */
+const GAP_MS = 20_000;
 
 /** The reserve requests of one call. The constructor sends them. */
 export class ReservingCall implements SharedGrant {
@@ -111,12 +119,21 @@ export class ReservingCall implements SharedGrant {
     const isLate = nowMs >= shardClient.deadlineMs(this.#sinceMs, this.#holdMs);
     if (!isLate && !shardClient.isLost(nowMs)) return;
     // Do not mark the owner as unavailable if it has announced a hold, even though this call cannot wait that long.
-    if (isLate && nowMs >= shardClient.heldUntilMs) shardClient.gaveUp();
+    if (isLate && nowMs >= shardClient.heldUntilMs) shardClient.gaveUp(nowMs);
+    part.isLate ||= isLate;
     const localAtMs = Math.max(
       ...rules.map((rule) => (mayEnforceAlone(rule) ? nowMs : shardClient.localAtMs(rule, request, nowMs))),
     );
     if (localAtMs <= nowMs) this.#continueWithout(part, true);
-    else if (isLate && localAtMs > lastMs) this.#continueWithout(part, false);
+    else if (isLate && localAtMs > lastMs && !this.#waitsForOwner(part, nowMs))
+      this.#continueWithout(part, false);
+  }
+
+  /** Whether the outage may still be a gap of seconds, and both the client and the limits allow the wait. */
+  #waitsForOwner({ shardClient, rules }: ShardRequest, nowMs: number): boolean {
+    const { hold } = this.#options.request;
+    const waitMs = Math.min(GAP_MS, longestHoldMs(hold), ...rules.map(({ maxEndWaitMs }) => maxEndWaitMs));
+    return nowMs < Math.min(this.#sinceMs + waitMs, shardClient.silentSinceMs + GAP_MS);
   }
 
   #start({ shardClient, rules }: ShardRules): ShardRequest {
@@ -168,6 +185,16 @@ export class ReservingCall implements SharedGrant {
   #handleReply(part: ShardRequest, reply: ReserveReply): void {
     this.#heldMs = Math.max(this.#heldMs, reply.heldMs);
     if (reply.kind === 'refused') {
+      // The owner could not save the grant during the outage that made it late. It may be able to now.
+      if (
+        reply.reason === 'STATE_NOT_SAVED' &&
+        part.isLate &&
+        this.#waitsForOwner(part, this.#clock.nowMs())
+      ) {
+        part.isLate = false;
+        this.#sendRequest(part, 0);
+        return;
+      }
       const isShadow = part.rules.every(({ shadow }) => shadow);
       // A denial that names no limit means that this sidecar's policies are outdated. Do not enforce the removed limit
       // locally, because that would bypass the current limits.

@@ -2,7 +2,11 @@
 
 import type { CostVector } from '../../../core/call/unit.ts';
 import type { DecideRequest } from '../../../core/chain/decide-request.ts';
-import type { OwnerReply, ReserveReply } from '../../../core/lease/protocol/reserve-messages.ts';
+import type {
+  OwnerReply,
+  ReserveReply,
+  SidecarReport,
+} from '../../../core/lease/protocol/reserve-messages.ts';
 import { type NewRequest, ReserveClient } from '../../../core/lease/sidecar/reserve-client.ts';
 import type { ShareHolder } from '../../../core/lease/sidecar/share-holder.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
@@ -28,6 +32,8 @@ export class ShardClient {
   #missingSinceMs: number | undefined;
   /** Whether a request has timed out on the current stream. */
   #hasTimedOut = false;
+  /** The time at which the owner was first missed since its last reply. */
+  #silentSinceMs: number | undefined;
   #lastSeenMs = Number.NEGATIVE_INFINITY;
   #heldUntilMs = Number.NEGATIVE_INFINITY;
 
@@ -37,6 +43,7 @@ export class ShardClient {
     this.shares = shares;
     this.#notify = notify;
     this.#missingSinceMs = nowMs;
+    this.#silentSinceMs = nowMs;
   }
 
   /** Whether there is a stream to the owner. */
@@ -59,6 +66,11 @@ export class ShardClient {
     const fromMs =
       this.#missingSinceMs === undefined ? sinceMs + holdMs : Math.max(sinceMs, this.#missingSinceMs);
     return fromMs + OWNER_TIMEOUT_MS;
+  }
+
+  /** When the current outage began; Infinity if the owner has replied since. */
+  get silentSinceMs(): number {
+    return this.#silentSinceMs ?? Number.POSITIVE_INFINITY;
   }
 
   /**
@@ -105,13 +117,15 @@ export class ShardClient {
   }
 
   /** Records that a request has timed out. */
-  gaveUp(): void {
+  gaveUp(nowMs: number): void {
+    this.#silentSinceMs ??= nowMs - OWNER_TIMEOUT_MS;
     this.#hasTimedOut = this.#stream !== undefined;
   }
 
   /** Handles a message from the owner. */
   handleReply(reply: OwnerReply, nowMs: number): void {
     this.#hasTimedOut = false;
+    this.#silentSinceMs = undefined;
     this.#lastSeenMs = nowMs;
     if (reply.holdsMs !== undefined) this.#heldUntilMs = nowMs + reply.holdsMs + OWNER_TIMEOUT_MS;
     for (const answer of this.#client.applyReply(reply, nowMs)) {
@@ -131,6 +145,7 @@ export class ShardClient {
     this.#heldUntilMs = Number.NEGATIVE_INFINITY;
     this.#hasTimedOut = false;
     this.#missingSinceMs = stream === undefined ? nowMs : undefined;
+    this.#silentSinceMs ??= this.#missingSinceMs;
     this.shares?.markInDoubt();
     if (stream !== undefined) this.#client.repeat();
   }
@@ -157,9 +172,8 @@ export class ShardClient {
     this.#client.resumeAfterSuspend();
   }
 
-  /** Announces that the sidecar is shutting down. Every call must have ended. */
-  leave(nowMs: number): void {
-    this.shares?.leave(nowMs);
-    this.#client.leave();
+  /** Closes all shares, and returns the last report. Every call must have ended. */
+  leave(revision: number, nowMs: number): SidecarReport {
+    return this.#client.takeLastReport(revision, nowMs);
   }
 }

@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { createChoices } from '../../../scripts/corpus/random.ts';
 import { booksOf } from './books.ts';
+import { keepReplacing } from './churn.ts';
 import { createBudget, HOUR_MS, MINUTE_MS } from './figures.ts';
 import { excessOf } from './meter.ts';
 import { SharedWorld } from './shared-world.ts';
@@ -10,13 +11,19 @@ const CENT = 10_000;
 const NETWORKS = [undefined, { lost: 20, doubled: 20, late: 20 }, { lost: 100, doubled: 50, late: 50 }];
 
 /**
- * Starts sidecars whose calls reserve more than they use and run for up to 8 s. `rest` ends all calls and clears all
- * faults.
+ * Starts sidecars whose calls reserve more than they use and run for up to 8 s. Three stay, and `jobs` more are replaced
+ * all the time. `rest` ends all calls and clears all faults.
  */
-function startFleet(seed: number, { limit = 20_000e6, faults = NETWORKS[0], perS = 2, writeMs = 0 } = {}) {
+function startFleet(
+  seed: number,
+  { limit = 20_000e6, faults = NETWORKS[0], perS = 2, writeMs = 0, jobs = 0 } = {},
+) {
   const { between, pick } = createChoices(seed);
   const rule = createBudget(limit, { per: ['user'] });
-  const world = new SharedWorld({ seed, rule, sidecars: 3, faults, writeMs });
+  const world = new SharedWorld({ seed, rule, sidecars: 3 + jobs, faults, writeMs });
+  const replaced = [...world.sidecars.keys()].slice(3);
+  const churn = () => (jobs > 0 ? keepReplacing(world, replaced, 4_000) : () => undefined);
+  let stopChurn = churn();
   let isCalling = true;
   const wish = () => {
     const used = between(1, 2 * CENT);
@@ -30,9 +37,11 @@ function startFleet(seed: number, { limit = 20_000e6, faults = NETWORKS[0], perS
   for (const at of world.sidecars.keys()) world.keepCalling(at, perS, () => (isCalling ? wish() : undefined));
   const rest = () => {
     isCalling = false;
+    stopChurn();
     for (const at of world.sidecars.keys()) world.heal(at);
     world.run(45_000);
     isCalling = true;
+    stopChurn = churn();
     return booksOf(world);
   };
   return { world, rule, rest };
@@ -92,21 +101,21 @@ function assertBooks(
       faults: NETWORKS[between(0, 2)],
       perS: pick([0.2, 2]),
       writeMs: pick([0, 20, 300]),
+      jobs: 3,
     };
     const { world, rule, rest } = startFleet(seed, options);
-    // A call that is granted before its sidecar has any share cannot be accounted for by the next owner.
-    world.run(15_000);
     const story = [JSON.stringify(options)];
     for (let series = 0; series < 4; series++) {
       for (let left = between(1, 3); left > 0; left--) {
         world.run(pick([between(0, 2_000), between(0, 40_000)]));
         const [name, strike] = pick(Object.entries(faults));
         story.push(`${world.nowMs} ms: ${name}`);
-        strike(world, between(0, 2));
+        strike(world, between(0, 5));
       }
       world.run(between(0, 20_000));
       for (const books of rest()) check(books, story.join('\n'));
     }
+    expect(world.exits).toBeGreaterThan(0);
     expect(excessOf(rule, world.calls)).toBe(0);
   });
   fc.assert(property, { numRuns: 8 });

@@ -1,8 +1,9 @@
-// Random worlds with every fault that a limit must withstand.
+// Random worlds with every fault that a limit must withstand. Sidecars start and end throughout.
 
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { createChoices } from '../../../scripts/corpus/random.ts';
 import { ruleOf } from '../policy/planned-rules.ts';
+import { keepReplacing } from './churn.ts';
 import { createBudget, createRate, createSlots, HOUR_MS, MINUTE_MS } from './figures.ts';
 import { HubWorld } from './hub-world.ts';
 import { SharedWorld, type WorldOptions } from './shared-world.ts';
@@ -50,6 +51,7 @@ export function runFaultyWorld(
     world.keepCalling(at, mostPerS, () =>
       between(1, 100) <= habit.percent ? { user: habit.user } : undefined,
     );
+  const stopChurn = keepReplacing(world, [...habits.keys()], 20_000);
   let hasOwner = true;
   const changeOwner = (end: () => void): void => {
     if (hasOwner) end();
@@ -83,6 +85,7 @@ export function runFaultyWorld(
     meddle?.(world);
     strike(at);
   }
+  stopChurn();
   if (!hasOwner) world.startOwner();
   for (const at of habits.keys()) world.heal(at);
   world.run(20_000);
@@ -108,6 +111,7 @@ export function runFaultySlots(seed: number, options: Pick<WorldOptions, 'transc
     world.keepCalling(at, max / 2, () =>
       between(1, 100) <= habit.percent ? { user: habit.user, lastsMs: between(1, 6_000) } : undefined,
     );
+  const stopChurn = keepReplacing(world, [...habits.keys()], 20_000);
   const deaths = habits.map((): number[] => []);
   let hasOwner = true;
   const changeOwner = (): void => {
@@ -130,6 +134,7 @@ export function runFaultySlots(seed: number, options: Pick<WorldOptions, 'transc
     world.run(between(200, 20_000));
     pick(faults)(between(0, sidecars - 1));
   }
+  stopChurn();
   for (const habit of habits) habit.percent = 0;
   for (const at of habits.keys()) world.heal(at);
   if (!hasOwner) changeOwner();
@@ -146,6 +151,7 @@ export function runFaultyClusters(seed: number, options: Pick<WorldOptions, 'tra
   for (const cluster of world.clusters)
     for (const at of [0, 1])
       cluster.keepCalling(at, pick([0.2, 3]), () => ({ units: 150, used: between(50, 150), lastsMs: 100 }));
+  for (const cluster of world.clusters) keepReplacing(cluster, [0, 1], 20_000);
   const isHubRestored = between(0, 1) === 0;
   const backups = [world.records];
   const faults: readonly ((at: number) => unknown)[] = [

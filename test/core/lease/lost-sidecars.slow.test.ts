@@ -27,14 +27,14 @@ function lose(world: SharedWorld): number {
   world.kill(0);
   world.run(25_000);
   world.bury(0);
-  world.run(1_000);
+  world.run(11_000);
   return world.lost.reduce((sum, { units }) => sum + units / CENT, 0);
 }
 
-describe('the write-off for a lost sidecar is at most an hour of its usage or five calls', () => {
+describe('the write-off for a lost sidecar is at most what it used in the last hour, or five calls', () => {
   it.each([
-    ['three calls every 10 s, for 20 s', { gapMs: 3_333, calls: 6, lastsMs: 20_000 }, 1_080],
-    ['three calls every 10 s, for five minutes', { gapMs: 3_333, calls: 90, lastsMs: 5 * MINUTE_MS }, 1_080],
+    ['three calls every 10 s, for 20 s', { gapMs: 3_333, calls: 6, lastsMs: 20_000 }, 6],
+    ['three calls every 10 s, for five minutes', { gapMs: 3_333, calls: 90, lastsMs: 5 * MINUTE_MS }, 90],
     ['a call a minute, for 70 minutes', { gapMs: MINUTE_MS, calls: 70, lastsMs: 70 * MINUTE_MS }, 60],
     [
       'one call every ten minutes, just after the second call',
@@ -57,7 +57,7 @@ describe('the write-off for a lost sidecar is at most an hour of its usage or fi
     const world = connect();
     callEvery(world, 10_000, 30, { units: 20 * CENT, used: CENT, lastsMs: 5_000 });
     world.run(5 * MINUTE_MS);
-    expect(lose(world)).toBeLessThanOrEqual(360);
+    expect(lose(world)).toBeLessThanOrEqual(5 * 20);
   });
 
   it('even just after an owner change', () => {
@@ -67,7 +67,16 @@ describe('the write-off for a lost sidecar is at most an hour of its usage or fi
     world.killOwner();
     world.startOwner();
     world.run(MINUTE_MS);
-    expect(lose(world)).toBeLessThanOrEqual(360);
+    expect(lose(world)).toBeLessThanOrEqual(40);
+  });
+
+  it('except with budgetShares set to by-pace, where a young sidecar has up to an hour at its pace', () => {
+    const world = connect({ budgetShares: 'by-pace' });
+    callEvery(world, 2_000, 30);
+    world.run(MINUTE_MS);
+    const cents = lose(world);
+    expect(cents).toBeGreaterThan(900);
+    expect(cents).toBeLessThanOrEqual(1_800);
   });
 
   it('except with budgetShares set to large, where the write-off is at least an eighth of the budget', () => {
@@ -78,7 +87,7 @@ describe('the write-off for a lost sidecar is at most an hour of its usage or fi
   });
 });
 
-describe('a steadily busy sidecar keeps allowing calls for half an hour without an owner', () => {
+describe('a steadily busy sidecar keeps allowing calls without an owner for half of its age, up to half an hour', () => {
   it.each([
     ['one call every 2 s, for a minute', 2_000, MINUTE_MS, false],
     ['one call every 10 s, for five minutes', 10_000, 5 * MINUTE_MS, false],
@@ -95,7 +104,7 @@ describe('a steadily busy sidecar keeps allowing calls for half an hour without 
       world.run(15_000);
     }
     world.killOwner();
-    const calls = world.run(HOUR_MS / 2);
+    const calls = world.run(Math.min(busyMs, HOUR_MS) / 2);
     expect(calls.length).toBeGreaterThan(5);
     expect(allowedOf(calls)).toEqual(calls);
   });

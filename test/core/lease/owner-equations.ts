@@ -47,14 +47,16 @@ function grantedUnits({ sessions, decider }: ShardOwner['accounts']): ReadonlyMa
   return units;
 }
 
-function assertAccounts({ accounts, leased, inheritance }: BucketShares): void {
-  let sum = 0;
+function assertAccounts({ accounts, leased, unsettled, inheritance }: BucketShares): void {
+  let [sum, open] = [0, 0];
   for (const account of accounts.values()) {
     const held = account.leasedTotal - account.report.leasedTotal + account.report.level;
     assertEqual('bucket-shares.ts: leased = leases in transit + report.level', account.leased, held);
     sum += account.leased;
+    open += account.report.open ?? 0;
   }
   assertEqual('bucket-shares.ts: leased = the sum over all accounts', leased, sum);
+  assertEqual('bucket-shares.ts: unsettled = leased + open calls', unsettled, sum + open);
   const { charged, brought, room, refilled } = inheritance;
   assertAtMost('inheritance.ts: brought - room ≤ charged', brought - room, charged);
   assertAtMost('inheritance.ts: refilled ≤ charged', refilled, charged);

@@ -10,7 +10,7 @@ import { ShardOwner } from '../../../core/lease/owner/shard-owner.ts';
 import { isSlotShare, type ShareRecord, type SidecarDeath } from '../../../core/lease/owner/share-record.ts';
 import type { OwnerStart } from '../../../core/lease/owner/takeover.ts';
 import type { OwnerTuning } from '../../../core/lease/owner/tuning.ts';
-import type { OwnerReply } from '../../../core/lease/protocol/reserve-messages.ts';
+import type { OwnerReply, SidecarReport } from '../../../core/lease/protocol/reserve-messages.ts';
 import type { SavedShares } from '../../../core/lease/sidecar/share-holder.ts';
 import type { SidecarTuning } from '../../../core/lease/sidecar/tuning.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
@@ -101,6 +101,8 @@ export class SharedWorld {
   readonly old = new Set<number>();
   /** The write-offs that owners have recorded. */
   readonly lost: KeyLoss[] = [];
+  /** The number of sidecars that have shut down cleanly. */
+  exits = 0;
   reports = 0;
   writeMs: number;
   /** How far the wall clock of the owner is ahead. */
@@ -114,6 +116,8 @@ export class SharedWorld {
   readonly #saved = new Map<string, UsageRecord>();
   /** Processes that are not known to be dead, and where they run. */
   readonly #register = new Map<string, number>();
+  /** The last reports that replicas keep, by process. */
+  readonly #lastReports = new Map<string, SidecarReport>();
   /** The arrival time of the last message in each direction of each link. */
   readonly #arrivesMs = new Map<number, number>();
   readonly #cluster: WorldOptions['cluster'];
@@ -173,7 +177,8 @@ export class SharedWorld {
   call(at: number, wish: Wish = {}): void {
     const { user = UNKNOWN, units = 1, used = units, lastsMs = 0, by, prefersHold, usedSoFar } = wish;
     const sidecar = this.#sidecar(at);
-    if (sidecar.isDead) return;
+    if (sidecar.isDead || sidecar.isDraining) return;
+    sidecar.openCalls += 1;
     const { unit } = this.#rule;
     const cameMs = this.nowMs;
     const hash = this.choices.between(0, 1e9);
@@ -204,11 +209,15 @@ export class SharedWorld {
         waitMs: denial?.waitMs,
         remaining: denial?.violations.map(({ remaining }) => remaining),
       });
-      if (end === undefined) return;
+      if (end === undefined) {
+        sidecar.openCalls -= 1;
+        return;
+      }
       if (usedSoFar !== undefined)
         this.agenda.at(this.nowMs + 1_000, () => topUp?.(amounts({ [unit]: usedSoFar })));
       const ended = this.auditor.allowed(sidecar, { call, reserved: units, used, isLocal }, this.nowMs);
       this.agenda.at(this.nowMs + lastsMs, () => {
+        sidecar.openCalls -= 1;
         ended();
         end(amounts({ [unit]: used }));
       });
@@ -255,6 +264,29 @@ export class SharedWorld {
   restart(at: number): void {
     this.kill(at);
     this.start(at, this.#sidecar(at).kept);
+  }
+
+  /**
+   * Shuts the sidecar down cleanly once its calls have ended, and starts a new one. Its last report reaches another
+   * replica, even if it does not reach the owner.
+   */
+  replace(at: number, sidecar = this.#sidecar(at)): void {
+    if (sidecar.isDead) return;
+    sidecar.isDraining = true;
+    if (sidecar.openCalls > 0) {
+      this.agenda.at(this.nowMs + 20, () => this.replace(at, sidecar));
+      return;
+    }
+    const [{ instance }, report, owner] = [sidecar, sidecar.leave(), this.#owner];
+    this.exits += 1;
+    this.#transcript?.add(this.nowMs, `sidecar ${at} shuts down`);
+    this.#send(at, 'up', () => this.#applyLastReport(owner, instance, report));
+    this.#lastReports.set(instance, report);
+    this.#deliver(instance, report);
+    // Without an owner, replicas forget a sidecar before its report is applied. That is an exception for rates.
+    if (owner === undefined && this.#rule.shape.calendar !== undefined) this.#register.delete(instance);
+    else if (this.#register.has(instance)) this.#register.set(instance, -1);
+    this.start(at, undefined);
   }
 
   /** Starts a new sidecar process. Once it reports, the owner knows that all earlier ones are dead. */
@@ -362,6 +394,7 @@ export class SharedWorld {
       this.nowMs,
     );
     for (const [at, sidecar] of this.sidecars.entries()) this.#connect(at, sidecar, owner);
+    for (const [instance, report] of this.#lastReports) this.#deliver(instance, report);
     this.#serveAt(this.nowMs);
   }
 
@@ -400,6 +433,24 @@ export class SharedWorld {
       if (place === at && instance !== sidecar.instance) this.#bury(instance);
     this.#register.set(sidecar.instance, at);
     sidecar.connect();
+  }
+
+  /** Passes a kept report to the current owner. A slow replica may queue it again for the next one. */
+  #deliver(instance: string, report: SidecarReport): void {
+    const owner = this.#owner;
+    if (owner === undefined) return;
+    this.agenda.at(this.nowMs + this.choices.between(100, 1_000), () =>
+      this.#applyLastReport(owner, instance, report),
+    );
+    this.agenda.at(this.nowMs + 3_000, () => {
+      if (owner === this.#owner && this.#happens(800)) this.#lastReports.delete(instance);
+    });
+  }
+
+  #applyLastReport(owner: ShardOwner | undefined, instance: string, report: SidecarReport): void {
+    if (owner === undefined || owner !== this.#owner) return;
+    owner.applyReport(instance, report, this.nowMs);
+    this.#bury(instance, 'permanent');
   }
 
   #bury(instance: string, death?: SidecarDeath): void {

@@ -18,7 +18,7 @@ import type { SidecarTuning } from '../../../core/lease/sidecar/tuning.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { Priorities } from '../../../core/policy/priority.ts';
 import type { HeldCall } from '../../../core/queue/hold-queue.ts';
-import { readReport } from '../../../lib/wire/report-message.ts';
+import { readReport, toReportMessage } from '../../../lib/wire/report-message.ts';
 import type { ShardReport } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
 import { WaitingCall } from '../../../sidecar/call/waiting-call.ts';
 import { ReservingCall } from '../../../sidecar/control/reserve/reserving-call.ts';
@@ -72,6 +72,10 @@ export class SimulatedSidecar {
   /** The `warnAt` thresholds that have triggered a warning. */
   readonly warnings: number[] = [];
   isDead = false;
+  /** True once the sidecar accepts no more calls, because it is about to shut down. */
+  isDraining = false;
+  /** The calls that are waiting or running. */
+  openCalls = 0;
   readonly shares: ShareHolder;
   readonly #start: SidecarStart;
   readonly #decider: Decider<SidecarShares>;
@@ -129,6 +133,14 @@ export class SimulatedSidecar {
 
   disconnect(): void {
     this.#shardClient.connect(undefined, this.#nowMs);
+  }
+
+  /** Shuts down, and returns the last report as a replica reads it. */
+  leave(): SidecarReport {
+    this.isDead = true;
+    const report = this.#shardClient.leave(this.#decider.policySet?.revision ?? 0, this.#nowMs);
+    this.#start.onStep();
+    return readReport(toReportMessage(report));
   }
 
   take(reply: OwnerReply): void {

@@ -91,12 +91,12 @@ describe("a shard's saved usage", () => {
   });
 
   it('is saved exactly at shutdown for a bounded number of keys, smallest limits first', async () => {
-    const many = Array.from({ length: 9_000 }, (_, i) => recordOf(`user ${i}`, 1));
+    const many = Array.from({ length: 33_000 }, (_, i) => recordOf(`user ${i}`, 1));
     const table = own();
-    await table.save({ forgotten: [], records: [recordOf('user 8999', 2)] });
+    await table.save({ forgotten: [], records: [recordOf('user 32999', 2)] });
     await table.saveLast({ forgotten: [], records: [...many, { ...recordOf('team', 7), ruleId: 'few' }] });
     const used = byUser((await own().load(9)).saved);
-    expect([used.team, used['user 0'], used['user 8999']]).toEqual([7, 1, 2]);
+    expect([used.team, used['user 0'], used['user 32999']]).toEqual([7, 1, 2]);
   });
 
   it('is handed over completely or not at all', async () => {

@@ -1,0 +1,94 @@
+// Real sidecars shut down while their budget has no owner.
+
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { preferredOwner, shardOf } from '../../../core/lease/protocol/shard.ts';
+import { createClock } from '../../../lib/runtime/clock.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
+import { LAST_REPORTS_PREFIX } from '../../../operator/shards/last-reports.ts';
+import { readSavedUsage } from '../../../operator/shards/usage-table.ts';
+import type { Store } from '../../../operator/store/store.ts';
+import { call, readiness, startControlled } from '../../sidecar/control/controlled.ts';
+import { policyOf } from '../../sidecar/governed.ts';
+import { until } from '../../sidecar/until.ts';
+import { ControlWorld } from '../control-world.ts';
+import { createMemoryStore } from '../store/memory-store.ts';
+
+const SHARD = shardOf({ namespace: 'default', policy: 'test' });
+const POLICY = policyOf(['{name: all, per: [], unit: Requests, budget: {limit: 1000000, period: Total}}']);
+const NAMES = preferredOwner(SHARD, ['one', 'two']) === 'one' ? ['one', 'two'] : ['two', 'one'];
+const CALLS = 20;
+const clock = createClock();
+
+let world: ControlWorld;
+beforeEach(() => {
+  world = new ControlWorld();
+});
+afterEach(() => world.close());
+
+/** A store whose writes fail while `link.isDown` is set. */
+function createLinkedStore(link: { isDown: boolean }): Store {
+  const store = createMemoryStore(clock, world.keys);
+  const write: Store['write'] = (...given) =>
+    link.isDown ? Promise.reject(new Problem('UNAVAILABLE', 'etcd is away')) : store.write(...given);
+  return { ...store, write };
+}
+
+/** Starts a sidecar, which connects to all `addresses` and makes its calls. */
+async function startSpender(addresses: readonly string[]) {
+  const sidecar = await startControlled(addresses);
+  const connected = `${addresses.length} of ${addresses.length} control replicas are connected.`;
+  await until(
+    () => readiness(sidecar),
+    ({ details }) => details.control === connected,
+  );
+  for (let calls = 0; calls < CALLS; calls++) expect((await call(sidecar)).status).toBe(200);
+  return sidecar;
+}
+
+/** Resolves to the settled units, write-offs included, once the saved record has no shares and the queue is empty. */
+async function untilSettled(): Promise<number | undefined> {
+  const store = createMemoryStore(clock, world.keys);
+  const [record] = await until(
+    () => readSavedUsage(store, SHARD),
+    ([saved]) => saved?.books?.marks?.length === 0,
+  );
+  await until(
+    () => world.keys.read(LAST_REPORTS_PREFIX).entries,
+    ({ length }) => length === 0,
+  );
+  return record?.books?.settled;
+}
+
+it('the next owner gets the last report of a sidecar that shut down while etcd was away', async () => {
+  const link = { isDown: false };
+  const owner = await world.start(POLICY, { settings: { name: NAMES[0] as string } });
+  const other = await world.start(POLICY, {
+    store: createLinkedStore(link),
+    settings: { name: NAMES[1] as string },
+  });
+  const sidecar = await startSpender([owner.address, other.address]);
+  link.isDown = true;
+  await owner.close();
+  await sidecar.close();
+  link.isDown = false;
+  expect(await untilSettled()).toBe(CALLS);
+});
+
+it('a sidecar that shuts down waits for its only replica to restart', async () => {
+  const first = await world.start(POLICY);
+  const sidecar = await startSpender([first.address]);
+  await first.close();
+  const closed = sidecar.close();
+  const listen = { host: '127.0.0.1', port: Number(first.address.split(':').at(-1)) };
+  await world.start(POLICY, { settings: { listen } });
+  await closed;
+  expect(await untilSettled()).toBe(CALLS);
+});
+
+it('an invalid entry in the queue is deleted', async () => {
+  const key = `${LAST_REPORTS_PREFIX}${String(SHARD).padStart(2, '0')}/x`;
+  world.keys.write([], [{ kind: 'put', key, value: 'not a report' }]);
+  await world.start(POLICY);
+  const read = () => world.keys.read(LAST_REPORTS_PREFIX).entries;
+  expect(await until(read, ({ length }) => length === 0)).toEqual([]);
+});
