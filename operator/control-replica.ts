@@ -5,10 +5,12 @@ import type { LimitRule } from '../core/policy/plan.ts';
 import type { LimitsSource } from '../core/view/limit-view.ts';
 import type { ReplicaAdmin } from '../lib/admin/admin.ts';
 import { readClock } from '../lib/runtime/clock.ts';
+import type { Log } from '../lib/runtime/log.ts';
 import type { PageSource } from '../web/server/page-source.ts';
 import { VERDICTS_PREFIX } from './approvals/etcd-approval-store.ts';
 import { ReplicaApprovals } from './approvals/replica-approvals.ts';
-import { ACTIONS_PREFIX, BudgetRegister } from './budgets/budget-register.ts';
+import { pruneBudgetHistory } from './budgets/budget-pruning.ts';
+import { BudgetRegister } from './budgets/budget-register.ts';
 import { startBudgetWorker } from './budgets/budget-worker.ts';
 import type { DrawServer } from './clusters/draw-server.ts';
 import { ReplicaHistory } from './history/replica-history.ts';
@@ -25,7 +27,6 @@ import type { ControlReplicaOptions } from './replica-options.ts';
 import type { ReplicaState } from './replica-state.ts';
 import { LastReports } from './shards/last-reports.ts';
 import { OwnedShards } from './shards/owned-shards.ts';
-import { WRITE_OFFS_PREFIX } from './shards/shard-store.ts';
 import { WriteOffRecorder } from './shards/write-off-recorder.ts';
 import { type SharesView, toSharesView } from './shares-view.ts';
 import { type ForgetReply, type ForgetRequest, forgetSidecar } from './sidecars/forget-sidecar.ts';
@@ -70,6 +71,7 @@ export class ControlReplica implements ClaimUser {
   readonly #options: ControlReplicaOptions;
   readonly #shards: OwnedShards;
   readonly #lastReports: LastReports;
+  readonly #writeOffs: WriteOffRecorder;
   readonly #register: SidecarRegister;
   readonly #reconciler: RegisterReconciler;
   readonly #tasks: SharedTasks;
@@ -100,6 +102,7 @@ export class ControlReplica implements ClaimUser {
     this.registers = new RegisterMirror(store);
     this.#reconciler = this.#createReconciler();
     this.#lastReports = new LastReports(options);
+    this.#writeOffs = this.#createWriteOffs();
     this.#shards = this.#createShards();
     this.notices = new ReplicaNotices(options, this.#shards);
     this.stops = new ReplicaStops(store, clock, options);
@@ -170,7 +173,7 @@ export class ControlReplica implements ClaimUser {
     this.#stopWatching?.();
     for (const stop of this.#stopWorkers) stop();
     await this.policyFlow.publisher.close();
-    await this.#membership?.leave();
+    await this.#membership?.leave().finally(() => this.#writeOffs.flush());
     await this.#register.close();
     // Reconcile once more: the other replicas may not know yet which sidecars disconnected last.
     await this.#reconciler.reconcile();
@@ -296,8 +299,8 @@ export class ControlReplica implements ClaimUser {
       safeUntilMs: () => this.#membership?.safeUntilMs ?? 0,
       findSidecars: () => this.#reconciler.expected(),
       send: (sidecar, reply) => this.sidecarServer.send(sidecar, reply),
-      writeOffs: this.#createWriteOffs(),
       lastReports: this.#lastReports,
+      writeOffs: this.#writeOffs,
     });
   }
 
@@ -357,7 +360,7 @@ export class ControlReplica implements ClaimUser {
     this.jobs.refresh().catch((error: unknown) => log.debug('failed to read the open jobs', { error }));
     if (this.policyFlow.publisher.isActive && clock.nowMs() >= this.#pruneAtMs) {
       this.#pruneAtMs = clock.nowMs() + PRUNE_MS;
-      Promise.all([pruneHistories(store), this.jobs.prune()]).catch((error: unknown) =>
+      Promise.all([pruneHistories(store, log), this.jobs.prune()]).catch((error: unknown) =>
         log.debug('failed to delete old records', { error }),
       );
     }
@@ -381,10 +384,11 @@ export class ControlReplica implements ClaimUser {
  *
  * @throws If the store operation fails.
  */
-export async function pruneHistories(store: Store): Promise<void> {
-  for (const prefix of [VERDICTS_PREFIX, ACTIONS_PREFIX, WRITE_OFFS_PREFIX, NOTICES_PREFIX]) {
+export async function pruneHistories(store: Store, log: Log): Promise<void> {
+  for (const prefix of [VERDICTS_PREFIX, NOTICES_PREFIX]) {
     const { entries } = await store.read(prefix);
     const old = entries.toSorted((a, b) => b.modRevision - a.modRevision).slice(MAX_RECORDS);
     await deleteUnchanged(store, old);
   }
+  await pruneBudgetHistory(store, MAX_RECORDS, log);
 }

@@ -7,6 +7,7 @@ import type { LimitRule } from '../core/policy/plan.ts';
 import type { ReplicaAdmin } from '../lib/admin/admin.ts';
 import type { ApprovalKeeper } from '../lib/admin/approval-keeper.ts';
 import type { BudgetRegister } from './budgets/budget-register.ts';
+import { refundIncident } from './budgets/incident-refund.ts';
 import type { SharedJobs } from './late/shared-jobs.ts';
 import type { ControlReplicaOptions } from './replica-options.ts';
 import { readSavedUsage } from './shards/usage-table.ts';
@@ -29,7 +30,12 @@ type Stores = {
 export function createReplicaAdmin(
   replica: Stores,
   history: HistoryReader,
-  { store, log, onAdminEvent }: Pick<ControlReplicaOptions, 'store' | 'log' | 'onAdminEvent'>,
+  {
+    store,
+    clock,
+    log,
+    onAdminEvent,
+  }: Pick<ControlReplicaOptions, 'store' | 'clock' | 'log' | 'onAdminEvent'>,
 ): ReplicaAdmin {
   const { stops, budgets } = replica;
   const { keeper } = replica.approvals;
@@ -61,6 +67,8 @@ export function createReplicaAdmin(
     },
     budgetHistory: () => budgets.history(),
     changeBudget: (action) => budgets.act(action),
+    refund: (request, rights = { reads: 'all', acts: 'all' }) =>
+      refundIncident(request, { ...rights, register: budgets, clock, rules: replica.budgetRules }),
     usage: (query) => history.query(query),
     openJobs: () => replica.jobs.list(),
     agents: (namespace) => replica.pageData.agents(namespace),

@@ -1,4 +1,4 @@
-// The arguments, logic and output of `budget add`, `reset`, `undo` and `history`.
+// The arguments of `budget`, and the logic and output of `budget add`, `reset` and `undo`.
 
 import { randomBytes } from 'node:crypto';
 import { ACTION_ID, type BudgetChange, isDone } from '../../core/budgets/budget-action.ts';
@@ -9,7 +9,6 @@ import {
   type FoundBudgets,
   isNamed,
 } from '../../core/budgets/budget-search.ts';
-import { isWriteOff } from '../../core/budgets/write-off.ts';
 import { KEY_PARTS } from '../../core/call/call.ts';
 import { isCustomPart } from '../../core/call/custom-parts.ts';
 import type { BucketName } from '../../core/key/durable-usage.ts';
@@ -19,19 +18,11 @@ import { toPrintable } from '../../lib/runtime/printable.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { boolean, type SettingParser, string } from '../../lib/runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../lib/runtime/settings.ts';
-import { EXIT, type Terminal } from '../command/command.ts';
-import { outStyle } from '../command/output-style.ts';
-import { tableLines } from '../terminal/table.ts';
-import {
-  describeDone,
-  describeFailure,
-  HISTORY_HEAD,
-  toBucketArguments,
-  toGiveBacks,
-  toHistoryRow,
-  withoutProcess,
-} from './budget-words.ts';
-import type { BudgetAdmin } from './machine-budgets.ts';
+import { EXIT } from '../command/command.ts';
+import { describeDone, describeFailure, toBucketArguments, withoutProcess } from './budget-words.ts';
+import { listHistory } from './history.ts';
+import type { BudgetActor } from './machine-budgets.ts';
+import { runRefund } from './refund.ts';
 
 const keyFlag = (part: string) => ({
   flag: `--${part}`,
@@ -85,32 +76,32 @@ type Flags = SettingsOf<typeof BUDGET_FLAGS>;
 
 const CONTROL_PLANE = 'in the control plane';
 
-const FORMS = { add: 'add LIMIT AMOUNT', reset: 'reset LIMIT', undo: 'undo LIMIT ID', history: 'history' };
+const FORMS = {
+  add: 'add LIMIT AMOUNT',
+  reset: 'reset LIMIT',
+  undo: 'undo LIMIT ID',
+  history: 'history',
+  refund: 'refund INCIDENT',
+};
 
 /** Returns the command's usage lines. `place` contains the flags to append to each line. */
 export function toUsage(place: string): string[] {
-  return Object.values(FORMS).map((form) => `budget ${form}${form === 'history' ? '' : ' [KEY]'} ${place}`);
+  return Object.values(FORMS).map(
+    (form) => `budget ${form}${form.includes('LIMIT') ? ' [KEY]' : ''} ${place}`,
+  );
 }
 
 export const BUDGET_DESCRIPTION =
   'Changes a budget for one key until the period ends, without editing the policy. add adds AMOUNT, in the unit of the limit;\n' +
   'reset restores the full limit; undo reverts the unspent part of an add or a reset. LIMIT is a limit name,\n' +
-  'POLICY/LIMIT or NAMESPACE/POLICY/LIMIT. KEY is as many of --agent, --user, --session, --key and so on as identify one key. See docs/guides/limits-and-budgets.md#one-time-top-up.';
+  'POLICY/LIMIT or NAMESPACE/POLICY/LIMIT. KEY is as many of --agent, --user, --session, --key and so on as identify one key. See docs/guides/limits-and-budgets.md#one-time-top-up.\n' +
+  'refund returns all write-offs of one incident in a control plane, each at most once. history shows the id of each incident.';
 
-/** The parsed arguments. `value` is the amount for `add`, and the id for `undo`. */
+/** The parsed arguments. `value` is the amount for `add`, and the id for `undo` and `refund`. */
 export type BudgetArguments = {
   readonly verb: keyof typeof FORMS;
   readonly limit: string;
   readonly value: string;
-};
-
-/** The context of a budget command: the calling user, the budget API and the terminal. */
-export type BudgetActor = {
-  readonly by: string;
-  readonly admin: BudgetAdmin;
-  readonly terminal: Terminal;
-  /** Builds the full command line for these arguments. */
-  toCommand(words: string): string;
 };
 
 /**
@@ -118,14 +109,19 @@ export type BudgetActor = {
  *
  * @throws Problem (INVALID) if the arguments do not match any usage line.
  */
-export function readBudgetArguments(words: readonly string[], { id, reason = '' }: Flags): BudgetArguments {
-  const [word, limit = '', value = ''] = words;
+export function readBudgetArguments(words: readonly string[], flags: Flags): BudgetArguments {
+  const { id, reason = '' } = flags;
+  const [word, ...rest] = words;
+  const [limit = '', value = ''] = word === 'refund' ? ['', ...rest] : rest;
   const verb = (Object.keys(FORMS) as BudgetArguments['verb'][]).find((known) => known === word);
   if (verb === undefined) throw new Problem('INVALID', `expected one of: ${Object.values(FORMS).join(', ')}`);
   if (words.length !== FORMS[verb].split(' ').length)
     throw new Problem('INVALID', `usage: budget ${FORMS[verb]}`);
+  if (verb === 'refund') checkRefundFlags(flags);
   if (
-    [id, verb === 'undo' ? value : undefined].some((given) => given !== undefined && !ACTION_ID.test(given))
+    [id, verb === 'undo' || verb === 'refund' ? value : undefined].some(
+      (given) => given !== undefined && !ACTION_ID.test(given),
+    )
   )
     throw new Problem('INVALID', 'invalid id: must consist of 1 to 64 letters, digits or any of _ . : -');
   if (reason.length > MAX_REASON_LENGTH)
@@ -134,6 +130,16 @@ export function readBudgetArguments(words: readonly string[], { id, reason = '' 
       `--reason must be at most ${MAX_REASON_LENGTH} characters, got ${reason.length}`,
     );
   return { verb, limit, value };
+}
+
+/** Rejects the flags that would seem to narrow a refund. */
+function checkRefundFlags(flags: Flags): void {
+  const name = [...KEY_PARTS, 'key' as const, 'id' as const].find((each) => flags[each] !== undefined);
+  if (name !== undefined)
+    throw new Problem(
+      'INVALID',
+      `refund cannot be combined with --${name}: to refund one key, run its giveBack command from budget history --json`,
+    );
 }
 
 /** Generates a random id for a change made without --id. */
@@ -151,12 +157,14 @@ export async function runBudgetCommand(
   args: BudgetArguments,
   flags: Flags,
 ): Promise<number> {
-  if (args.verb === 'history') return listHistory(actor, flags);
-  const { by, admin, terminal, toCommand } = actor;
+  if (args.verb === 'history') return listHistory(actor, flags.json);
+  const { by, admin, terminal, namespace, toCommand } = actor;
+  const { id = createActionId(), reason = '' } = flags;
+  if (args.verb === 'refund')
+    return runRefund(actor, { incident: args.value, namespace, by, reason }, flags.json);
   const given = KEY_PARTS.flatMap((part) => (flags[part] === undefined ? [] : [[part, flags[part]]]));
   const search = { limit: args.limit, key: Object.fromEntries([...given, ...(flags.key ?? [])]) };
   const bucket = chooseBucket(await admin.findBudgets(search), search);
-  const { id = createActionId(), reason = '' } = flags;
   const action = { ...toChange(args, bucket), id, bucket, by, reason, atMs: Date.now() };
   const result = await admin.changeBudget(action);
   if (flags.json) terminal.out(`${JSON.stringify({ act: action, result })}\n`);
@@ -168,28 +176,6 @@ export async function runBudgetCommand(
   const undo =
     action.kind === 'undo' ? '' : `To revert the unspent amount: ${toCommand(`undo ${words} ${id}`)}\n`;
   if (!flags.json) terminal.out(`${describeDone(action, result)}\n${undo}`);
-  return EXIT.ok;
-}
-
-async function listHistory({ admin, terminal, toCommand }: BudgetActor, { json }: Flags): Promise<number> {
-  const records = await admin.budgetHistory();
-  const rules = records.some(isWriteOff) ? (await admin.findBudgets({ limit: '', key: {} })).rules : [];
-  const commands = new Map(
-    Array.from(toGiveBacks(records, Date.now(), rules), ([id, words]) => [id, toCommand(words)]),
-  );
-  const shape = { head: HISTORY_HEAD, words: HISTORY_HEAD.length };
-  const lines = json
-    ? records.map((record) => JSON.stringify({ ...record, giveBack: commands.get(record.act.id) }))
-    : [
-        ...tableLines(shape, records.map(toHistoryRow), outStyle(terminal)),
-        // Print the commands below the table, so that they are not wrapped.
-        ...Array.from(
-          commands,
-          ([id, command]) => `To refund ${id}, if no call actually spent it: ${command}`,
-        ),
-      ];
-  if (records.length === 0) terminal.err('no budget changes found\n');
-  else terminal.out(`${lines.join('\n')}\n`);
   return EXIT.ok;
 }
 

@@ -1,24 +1,19 @@
 // Formats messages about budget top-ups and resets.
 
-import {
-  type BudgetAction,
-  type BudgetDone,
-  type BudgetFailure,
-  isDone,
-} from '../../core/budgets/budget-action.ts';
+import type { BudgetAction, BudgetDone, BudgetFailure } from '../../core/budgets/budget-action.ts';
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { toKeyFlags, toSearchWords, valuesOf } from '../../core/budgets/budget-search.ts';
-import { giveBackId, type HistoryRecord, isWriteOff, toGiveBackWords } from '../../core/budgets/write-off.ts';
 import { toPartName } from '../../core/call/part-name.ts';
-import { toTimestamp } from '../../core/common/timestamp.ts';
 import type { BucketName } from '../../core/key/durable-usage.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import { toShownAmount } from '../terminal/shown-amount.ts';
 
-const MAX_LINE = 2_048;
+/** The maximum length of a printed line. */
+export const MAX_LINE = 2_048;
 
-const FAILURES: Readonly<Record<BudgetFailure, string>> = {
+/** The cause of each failure, and its fix. */
+export const FAILURES: Readonly<Record<BudgetFailure, string>> = {
   unknown: 'this budget is no longer active',
   forbidden: 'the limit is 0, which denies all calls: edit the policy',
   overflow:
@@ -42,7 +37,9 @@ export function describeFailure({ bucket, id }: BudgetAction, failure: BudgetFai
 export function describeDone({ bucket, kind, id }: BudgetAction, done: BudgetDone): string {
   const { unit = 'Requests' } = partsOfRule(bucket.ruleId);
   // Amounts that a person has chosen are shown exactly.
-  const [units, limit, extra] = [done.units, done.limit, done.extra].map((steps) => amountOf(bucket, steps));
+  const [units, limit, extra] = [done.units, done.limit, done.extra].map((steps) =>
+    amountOf(bucket.ruleId, steps),
+  );
   const [spent, left] = [done.spent, done.left].map((steps) => toShownAmount(unit, steps));
   const what = { add: `was increased by ${units}`, reset: 'was reset', undo: `was reduced by ${units}` }[
     kind
@@ -76,43 +73,17 @@ export function withoutProcess(bucket: BucketName): { readonly words: string; re
   };
 }
 
-function describeBucket(bucket: BucketName): string {
+/** Names a bucket for people, such as `team/day --agent coder`. */
+export function describeBucket(bucket: BucketName): string {
   const { words, process } = withoutProcess(bucket);
   return words + process;
 }
 
-export const HISTORY_HEAD = ['at', 'by', 'act', 'budget', 'amount', 'id', 'reason'];
-
-/** Converts a history record to a table row. The columns match HISTORY_HEAD. */
-export function toHistoryRow({ act: action, result }: HistoryRecord): string[] {
-  const { atMs, by, bucket, id, reason } = action;
-  const amount = `${amountOf(bucket, isDone(result) ? result.units : 0)} ${partsOfRule(bucket.ruleId).unit}`;
-  const what = action.kind === 'undo' ? `undo ${action.of}` : action.kind;
-  const cells = [toTimestamp(atMs - (atMs % 1_000)), by, what, describeBucket(bucket), amount, id, reason];
-  return cells.map((cell) => toPrintable(cell, MAX_LINE));
+/** Formats an exact amount of a budget with its unit, such as `1.25 USD`. */
+export function describeUnits(ruleId: string, steps: number): string {
+  return `${amountOf(ruleId, steps)} ${partsOfRule(ruleId).unit}`;
 }
 
-/**
- * Returns the command arguments for refunding each write-off, keyed by write-off id. A write-off is skipped if it was
- * already refunded, if its period has ended, or if its budget is not among the active `rules`. A write-off does not
- * affect a budget that has been edited since, even if the budget kept its name.
- */
-export function toGiveBacks(
-  records: readonly HistoryRecord[],
-  wallMs: number,
-  rules: readonly string[],
-): Map<string, string> {
-  const ids = new Set(records.map(({ act: action }) => action.id));
-  const giveBacks = new Map<string, string>();
-  for (const writeOff of records.filter(isWriteOff)) {
-    const words = toGiveBackWords(writeOff);
-    const isCounted = wallMs < writeOff.act.periodEndMs && rules.includes(writeOff.act.bucket.ruleId);
-    if (words !== undefined && isCounted && !ids.has(giveBackId(writeOff)))
-      giveBacks.set(writeOff.act.id, toPrintable(words, MAX_LINE));
-  }
-  return giveBacks;
-}
-
-function amountOf({ ruleId }: BucketName, steps: number): string {
+function amountOf(ruleId: string, steps: number): string {
   return String(toAmountOf(partsOfRule(ruleId).unit ?? 'Requests', steps));
 }

@@ -56,12 +56,13 @@ export const budget = adminCommand({
         '$50 more for researcher today',
       ],
       ['kubectl flyball budget history', 'list changes in all namespaces, newest last'],
+      ['kubectl flyball budget refund 5d41402abc4b', 'refund all write-offs of that incident'],
     ],
     table: {
       ...BUDGET_FLAGS,
       ...namespaceFlags(
-        "The namespace of LIMIT; defaults to the current context's. With history, list only this namespace.",
-        'Look for LIMIT in all namespaces that you can access. This is the default for history.',
+        "The namespace of LIMIT; defaults to the current context's. With history and refund, only this namespace.",
+        'Look for LIMIT in all namespaces that you can access. This is the default for history and refund.',
       ),
     },
   },
@@ -82,8 +83,9 @@ export const budget = adminCommand({
     const toCommand = (typed: string): string => `${program} budget ${typed}${places.join('')}`;
     return at.withAdmin(
       () => machineBudgets(terminal, { state, pid }),
-      (admin) => runBudgetCommand({ by, admin, terminal, toCommand }, { ...args, limit }, settings),
-      args.verb === 'history' ? given : /^([^/]+)\/[^/]*\//.exec(limit)?.[1],
+      (admin) =>
+        runBudgetCommand({ by, admin, terminal, namespace: given, toCommand }, { ...args, limit }, settings),
+      args.verb === 'history' || args.verb === 'refund' ? given : /^([^/]+)\/[^/]*\//.exec(limit)?.[1],
     );
   },
 });

@@ -40,8 +40,19 @@ type BudgetMatches = FoundBudgets & {
 };
 
 /** The budget methods of `Admin`. A local search also reports where the budgets were found. */
-export type BudgetAdmin = Pick<Admin, 'budgetHistory' | 'changeBudget'> & {
+export type BudgetAdmin = Pick<Admin, 'budgetHistory' | 'changeBudget' | 'refund'> & {
   findBudgets(search: BudgetSearch): Promise<FoundBudgets & { readonly place?: string }>;
+};
+
+/** The context of a budget command: the calling user, the budget API and the terminal. */
+export type BudgetActor = {
+  readonly by: string;
+  readonly admin: BudgetAdmin;
+  readonly terminal: Terminal;
+  /** The value of -n. */
+  readonly namespace?: string | undefined;
+  /** Builds the full command line for these arguments. */
+  toCommand(words: string): string;
 };
 
 /**
@@ -80,6 +91,10 @@ export function machineBudgets(terminal: Terminal, { state, pid }: MachineFilter
       last === undefined
         ? { outcome: 'unknown' }
         : ((await last.change(action))[0]?.result ?? { outcome: 'pending' }),
+    refund: () =>
+      Promise.reject(
+        new Problem('INVALID', 'only a control plane has write-offs to refund: pass --control URL'),
+      ),
     budgetHistory: async () => (home === undefined ? [] : wrapErrors(home, () => readBudgetHistory(home))),
   };
 }

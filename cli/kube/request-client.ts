@@ -4,6 +4,7 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
 import { gunzipSync } from 'node:zlib';
+import { readPages } from '../../core/budgets/history-page.ts';
 import {
   ACTIONS,
   type Admin,
@@ -64,8 +65,11 @@ export function requestClient(kubectl: Kubectl, namespace: string | undefined): 
     return parseBody(JSON.parse(json, isRaw ? undefined : printable), input);
   };
   const methods = ACTIONS.map((action) => [action, (input: InputOf<typeof action>) => call(action, input)]);
-  // The cast is safe: each action has a method whose types match its route.
-  return Object.fromEntries(methods) as Admin;
+  return {
+    // The cast is safe: each action has a method whose types match its route.
+    ...(Object.fromEntries(methods) as Admin),
+    budgetHistory: () => readPages((page) => call('budgetHistory', page)),
+  };
 }
 
 async function create(kubectl: Kubectl, name: string, spec: AdminRequestSpec): Promise<void> {

@@ -46,7 +46,7 @@ export type BudgetFigures = {
  * - spent: nothing is left of the amount to undo.
  * - pending: the action is not saved yet, and may still take effect. Retry it with the same id.
  */
-const FAILURES = [
+export const BUDGET_FAILURES = [
   'unknown',
   'forbidden',
   'at-hub',
@@ -57,7 +57,7 @@ const FAILURES = [
   'spent',
   'pending',
 ] as const;
-export type BudgetFailure = (typeof FAILURES)[number];
+export type BudgetFailure = (typeof BUDGET_FAILURES)[number];
 
 /**
  * The result of an action that was applied and saved. The outcome is `repeated` if that had already happened earlier.
@@ -67,8 +67,12 @@ export type BudgetDone = BudgetFigures & { readonly outcome: 'done' | 'repeated'
 
 export type BudgetResult = BudgetDone | { readonly outcome: BudgetFailure };
 
-/** One entry in the budget history. */
-export type BudgetRecord = { readonly act: BudgetAction; readonly result: BudgetResult };
+/** One record of the budget history. `incident` is set if the action is part of the refund of that incident. */
+export type BudgetRecord = {
+  readonly act: BudgetAction;
+  readonly result: BudgetResult;
+  readonly incident?: string | undefined;
+};
 
 /** True if the action is applied and saved. */
 export function isDone(result: BudgetResult): result is BudgetDone {
@@ -91,7 +95,7 @@ export function parseBudgetAction(data: unknown): BudgetAction | undefined {
 export function parseBudgetResult(data: unknown): BudgetResult | undefined {
   if (!isMap(data)) return undefined;
   const { outcome, units, limit, extra, spent, left } = data;
-  const failure = FAILURES.find((known) => known === outcome);
+  const failure = BUDGET_FAILURES.find((known) => known === outcome);
   if (failure !== undefined) return { outcome: failure };
   if (outcome !== 'done' && outcome !== 'repeated') return undefined;
   const isRead =
@@ -107,7 +111,12 @@ export function parseBudgetResult(data: unknown): BudgetResult | undefined {
 export function parseBudgetRecord(data: unknown): BudgetRecord | undefined {
   if (!isMap(data)) return undefined;
   const [action, result] = [parseBudgetAction(data.act), parseBudgetResult(data.result)];
-  return action && result && { act: action, result };
+  return action && result && { act: action, result, ...parseIncident(data) };
+}
+
+/** Parses the optional field `incident` of a record. */
+export function parseIncident({ incident }: Readonly<Record<string, unknown>>): { incident?: string } {
+  return isId(incident) ? { incident } : {};
 }
 
 function parseChange({ kind, units, of }: Readonly<Record<string, unknown>>): BudgetChange | undefined {

@@ -9,6 +9,7 @@ import {
   isDone,
   parseBudgetAction,
   parseBudgetResult,
+  parseIncident,
 } from './budget-action.ts';
 import { partsOfRule } from './budget-name.ts';
 import { toSearchWords } from './budget-search.ts';
@@ -40,6 +41,8 @@ export type WriteOff<Cause extends string = WriteOffCause> = {
     readonly periodEndMs: number;
   };
   readonly result: BudgetDone;
+  /** The id of its incident. It is not stored, and replicas before 0.5 do not report it. */
+  readonly incident?: string | undefined;
 };
 
 /**
@@ -74,7 +77,20 @@ export function parseWriteOff(data: unknown): WriteOff<string> | undefined {
     return undefined;
   // Earlier versions wrote off only the shares of lost sidecars.
   const cause = typeof given === 'string' ? given : 'sidecar-lost';
-  return { act: { ...common, kind: 'write-off', cause, periodEndMs }, result };
+  return { act: { ...common, kind: 'write-off', cause, periodEndMs }, result, ...parseIncident(data) };
+}
+
+/**
+ * Returns why a write-off no longer counts against its budget, or undefined if it still does. `rules` are the ids of
+ * the active budgets. An edit that restarts a budget changes its id, even if the budget keeps its name.
+ */
+export function whyNotCounted(
+  { act: action }: WriteOff<string>,
+  wallMs: number,
+  rules: ReadonlySet<string>,
+): 'expired' | 'unknown' | undefined {
+  if (wallMs >= action.periodEndMs) return 'expired';
+  return rules.has(action.bucket.ruleId) ? undefined : 'unknown';
 }
 
 /** The id of the action that refunds a write-off. It is deterministic, so the amount is refunded at most once. */

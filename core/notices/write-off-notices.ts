@@ -2,6 +2,7 @@
 // time.
 
 import { partsOfRule } from '../budgets/budget-name.ts';
+import { describeKeys, describeReason, toTotals } from '../budgets/incident.ts';
 import { toGiveBackWords, type WriteOff } from '../budgets/write-off.ts';
 import { policyLabel } from '../denial/denial.ts';
 import { describeAmount } from '../page/amount-words.ts';
@@ -10,7 +11,7 @@ import { summarizeByNamespace } from './storm.ts';
 
 const NOTICE_MS = 900_000;
 
-/** The write-offs of one budget in one incident, one per key. `sidecar` is NAMESPACE/NAME. */
+/** The write-offs of one budget in one incident. `sidecar` is NAMESPACE/NAME, if they all concern one sidecar. */
 export type BudgetLoss = {
   readonly sidecar: string | undefined;
   readonly writeOffs: readonly [WriteOff, ...WriteOff[]];
@@ -27,11 +28,11 @@ export function describeLoss(
 ): Pick<Notice, 'cause' | 'wayOut'> {
   const [first] = writeOffs;
   const { label, unit = 'Requests' } = partsOfRule(first.act.bucket.ruleId);
-  const units = writeOffs.reduce((sum, { result }) => sum + result.units, 0);
-  const keys = writeOffs.length > 1 ? ` across ${writeOffs.length} keys` : '';
+  const [{ units = 0, keys: count = 0 } = {}] = toTotals(writeOffs);
+  const keys = count > 1 ? ` across ${describeKeys(count)}` : '';
   const words = mayNameKey && writeOffs.length === 1 ? toGiveBackWords(first) : undefined;
   return {
-    cause: `The budget ${label} counts ${describeAmount(unit, units)} as spent${keys}, because ${first.act.reason}.`,
+    cause: `The budget ${label} counts ${describeAmount(unit, units)} as spent${keys}, because ${describeReason(writeOffs)}.`,
     wayOut:
       words === undefined
         ? toHistoryRemedy(toCommand)
@@ -75,5 +76,5 @@ export class WriteOffNotices {
 }
 
 function toHistoryRemedy(toCommand: ToCommand): string {
-  return `Run \`${toCommand('budget history')}\` to see how to refund the unspent amounts.`;
+  return `Run \`${toCommand('budget history')}\` for the totals, and the command that refunds them.`;
 }

@@ -4,6 +4,7 @@ import type { Approval } from '../approvals/approval.ts';
 import { isDone } from '../budgets/budget-action.ts';
 import { partsOfRule } from '../budgets/budget-name.ts';
 import { namespaceOfBucket, valuesOf } from '../budgets/budget-search.ts';
+import { type BudgetTotal, describeKeys, describeReason, toEntries, toTotals } from '../budgets/incident.ts';
 import type { HistoryRecord } from '../budgets/write-off.ts';
 import { toPartName } from '../call/part-name.ts';
 import { matchesGlob } from '../policy/value/glob.ts';
@@ -24,6 +25,8 @@ type ActionEntry = {
   toLine(): Omit<ActionRow, 'at'>;
 };
 
+type Subject = Pick<ActionEntry, 'namespace' | 'agent'>;
+
 /**
  * Returns the visible actions, newest first and starting at `offset`, and their total count. If `agent` is set, only
  * actions about that agent are included.
@@ -33,24 +36,26 @@ export function toActionRows(
   context: ViewerContext,
   { offset, count, agent }: { readonly offset: number; readonly count: number; readonly agent?: NamedAgent },
 ): { readonly rows: ActionRow[]; readonly total: number } {
-  const isAbout = (entry: ActionEntry): boolean =>
+  const isAbout = (entry: Subject): boolean =>
     agent === undefined ||
     (entry.agent !== undefined &&
       (entry.namespace ?? agent.namespace) === agent.namespace &&
       matchesGlob(entry.agent, agent.name));
+  const isShown = (entry: Subject): boolean => sees(context, entry.namespace) && isAbout(entry);
   const entries = [
     ...history.policies.map(toPolicyEntry),
     ...history.answers.map(toVerdictEntry),
     // Skip top-ups from approvals: the verdict's own row already shows them.
-    ...history.budgets
-      .filter(({ act: action }) => !action.id.startsWith('approval-'))
-      .flatMap(toBudgetEntries),
+    ...toBudgetEntries(
+      history.budgets.filter(({ act: action }) => !action.id.startsWith('approval-')),
+      isShown,
+    ),
     ...history.stops.map((action) => toStopEntry(action, context)),
   ]
     // Validate timestamps. These actions are read from files, and on a single machine an agent can write to those
     // files.
     .filter(({ atMs }) => isTime(atMs))
-    .filter((entry) => sees(context, entry.namespace) && isAbout(entry))
+    .filter(isShown)
     .reverse()
     .sort((a, b) => b.atMs - a.atMs);
   const rows = entries
@@ -94,23 +99,42 @@ function toVerdictEntry({
   return { atMs: answeredMs, namespace, agent, toLine };
 }
 
-function toBudgetEntries({ act: action, result }: HistoryRecord): ActionEntry[] {
-  if (!isDone(result)) return [];
-  const { label, per, unit = 'Requests' } = partsOfRule(action.bucket.ruleId);
-  const values = valuesOf(per, action.bucket.key);
-  const toLine = () => {
-    const [recipient, amount] = [describeKey(values), describeAmount(unit, result.units)];
-    const what = {
-      add: `added ${amount} to the budget for ${recipient}`,
-      reset: `reset the budget for ${recipient}`,
-      undo: `removed ${amount} from the budget for ${recipient}`,
-      'write-off': `wrote off ${amount} from the budget for ${recipient}`,
-    }[action.kind];
-    const author =
-      action.kind === 'write-off' ? { who: 'Flyball', way: 'control plane' } : toAuthor(action.by);
-    return { ...author, what, on: label, reason: action.reason };
+/** An incident or its refund gets one entry for each budget, with the sum of the keys that the viewer can see. */
+function toBudgetEntries(
+  records: readonly HistoryRecord[],
+  isShown: (subject: Subject) => boolean,
+): ActionEntry[] {
+  const shown = records.filter((record) => isDone(record.result) && isShown(subjectOf(record)));
+  return toEntries(shown).flatMap((entry) =>
+    toTotals(entry).map((total) => ({
+      atMs: total.first.act.atMs,
+      ...subjectOf(total.first),
+      toLine: () => ({ ...toBudgetLine(total), reason: describeReason(entry) }),
+    })),
+  );
+}
+
+function subjectOf({ act: { bucket } }: HistoryRecord): Subject {
+  const { agent } = valuesOf(partsOfRule(bucket.ruleId).per, bucket.key);
+  return { namespace: namespaceOfBucket(bucket), agent };
+}
+
+function toBudgetLine({ first, keys, units }: BudgetTotal): Omit<ActionRow, 'at' | 'reason'> {
+  const { kind, by, bucket } = first.act;
+  const { label, per, unit = 'Requests' } = partsOfRule(bucket.ruleId);
+  const recipient = keys > 1 ? describeKeys(keys) : describeKey(valuesOf(per, bucket.key));
+  const amount = describeAmount(unit, units);
+  const what = {
+    add: `${first.incident === undefined ? 'added' : 'refunded'} ${amount} to the budget for ${recipient}`,
+    reset: `reset the budget for ${recipient}`,
+    undo: `removed ${amount} from the budget for ${recipient}`,
+    'write-off': `wrote off ${amount} from the budget for ${recipient}`,
+  }[kind];
+  return {
+    ...(kind === 'write-off' ? { who: 'Flyball', way: 'control plane' } : toAuthor(by)),
+    what,
+    on: label,
   };
-  return [{ atMs: action.atMs, namespace: namespaceOfBucket(action.bucket), agent: values.agent, toLine }];
 }
 
 function toPolicyEntry({ atMs, by, policy, change, revision }: PolicyEdit): ActionEntry {

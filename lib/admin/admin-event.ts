@@ -2,7 +2,8 @@
 // been applied.
 
 import type { Approval } from '../../core/approvals/approval.ts';
-import type { BudgetAction } from '../../core/budgets/budget-action.ts';
+import type { BudgetAction, BudgetRecord } from '../../core/budgets/budget-action.ts';
+import type { BudgetTotal } from '../../core/budgets/incident.ts';
 import type { StopAction } from '../../core/stops/stop-action.ts';
 
 export type AdminEvent =
@@ -10,6 +11,8 @@ export type AdminEvent =
   /** An approval request was opened or decided. */
   | { readonly kind: 'approval'; readonly approval: Approval }
   /** `units` is the amount that was added or revoked. */
-  | { readonly kind: 'budget'; readonly action: BudgetAction; readonly units: number };
+  | { readonly kind: 'budget'; readonly action: BudgetAction; readonly units: number }
+  /** The write-offs of an incident were refunded in one budget. */
+  | { readonly kind: 'refund'; readonly total: BudgetTotal<BudgetRecord> };
 
 export type AdminListener = { readonly onAdminEvent?: ((event: AdminEvent) => void) | undefined };

@@ -16,6 +16,13 @@ import {
 } from '../../core/budgets/budget-action.ts';
 import { parseBucketName } from '../../core/budgets/budget-name.ts';
 import { type BudgetSearch, type FoundBudgets, toSearch } from '../../core/budgets/budget-search.ts';
+import type { HistoryPage } from '../../core/budgets/history-page.ts';
+import {
+  parseRefundRequest,
+  parseRefundTotals,
+  type RefundRequest,
+  type RefundTotal,
+} from '../../core/budgets/refund.ts';
 import { type HistoryRecord, parseWriteOff } from '../../core/budgets/write-off.ts';
 import { parseJsonText } from '../../core/common/json-text.ts';
 import { isMap, listOf, mapOf } from '../../core/common/plain-value.ts';
@@ -23,6 +30,7 @@ import { AMOUNTS } from '../../core/history/hour-sum.ts';
 import { parseHistoryQuery } from '../../core/history/parse-query.ts';
 import type { HistoryQuery, HistoryRow } from '../../core/history/usage-history.ts';
 import { type OpenJob, parseOpenJobs } from '../../core/late/open-job.ts';
+import type { ViewerContext } from '../../core/page/viewer-context.ts';
 import {
   parseAction,
   parseActions,
@@ -73,9 +81,17 @@ export interface Admin {
    * them.
    */
   findBudgets(search: BudgetSearch): Promise<FoundBudgets & { readonly folder?: string }>;
-  /** Lists every applied budget change and every write-off. */
-  budgetHistory(): Promise<readonly HistoryRecord[]>;
+  /** Lists every applied budget change and every write-off. With `page`, it may list only that page. */
+  budgetHistory(page?: HistoryPage): Promise<readonly HistoryRecord[]>;
   changeBudget(action: BudgetAction): Promise<BudgetResult>;
+  /**
+   * Refunds each write-off of an incident, at most once. The result is empty if the incident is not found. `rights`
+   * (not available over HTTP) restricts it to a user's namespaces. Only replicas implement this.
+   */
+  refund(
+    request: RefundRequest,
+    rights?: Pick<ViewerContext, 'reads' | 'acts'>,
+  ): Promise<readonly RefundTotal[]>;
   /** Unordered rows of the usage history. */
   usage(query: HistoryQuery): Promise<readonly HistoryRow[]>;
   /**
@@ -94,6 +110,9 @@ export type StopResult = { readonly outcome: 'done' | 'unchanged' | 'full'; read
 
 /** The admin interface of a replica. It needs no confirmation code, so its `stop` method also lifts stops. */
 export type ReplicaAdmin = Omit<Admin, 'resume'>;
+
+/** The admin interface of `flyball run` and `flyball serve`. */
+export type SidecarAdmin = Omit<Admin, 'agents' | 'refund'>;
 
 export type AdminAction = keyof Admin;
 export type InputOf<Action extends AdminAction> = Parameters<Admin[Action]>[0];
@@ -124,6 +143,9 @@ type Route<Input, Output> = {
    */
   parseBody(body: unknown, input: Input, from?: URL): Output;
 };
+
+const NOT_RECOGNIZED =
+  'the server did not recognize the request: use the same version of flyball on both sides';
 
 export const ROUTES: { readonly [Action in AdminAction]: Route<InputOf<Action>, OutputOf<Action>> } = {
   stops: {
@@ -176,6 +198,10 @@ export const ROUTES: { readonly [Action in AdminAction]: Route<InputOf<Action>, 
   },
   budgetHistory: {
     ...getWithoutInput('/v1/budgets/history', 'budgets'),
+    toPath: (page) => `/v1/budgets/history${page === undefined ? '' : `?${new URLSearchParams(page)}`}`,
+    parseRequest: (query) => ({
+      input: query.has('after') ? { after: query.get('after') ?? '' } : undefined,
+    }),
     isRaw: true,
     parseBody: (body) =>
       listOf(body).flatMap<HistoryRecord>((data) => parseBudgetRecord(data) ?? parseWriteOff(data) ?? []),
@@ -184,9 +210,14 @@ export const ROUTES: { readonly [Action in AdminAction]: Route<InputOf<Action>, 
     ...jsonInQuery('/v1/budget', 'act', parseBudgetAction),
     method: 'POST',
     topic: 'budgets',
-    parseBody: (body) =>
-      parseBudgetResult(body) ??
-      fail('the server did not recognize the request: use the same version of flyball on both sides'),
+    parseBody: (body) => parseBudgetResult(body) ?? fail(NOT_RECOGNIZED),
+  },
+  refund: {
+    ...jsonInQuery('/v1/budgets/refund', 'request', parseRefundRequest),
+    method: 'POST',
+    topic: 'refunds',
+    isRaw: true,
+    parseBody: (body) => parseRefundTotals(body) ?? fail(NOT_RECOGNIZED),
   },
   usage: {
     ...jsonInQuery('/v1/history', 'query', parseHistoryQuery),

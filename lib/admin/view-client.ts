@@ -47,19 +47,19 @@ export function postAction(
 }
 
 /** Like `getView`, but leaves strings unchanged, as is needed to verify their digests or to send them back. */
-export function getRawView(base: URL, path: string): Promise<ViewResponse> {
-  return fetchJson(base, path, (_, value) => value);
+export function getRawView(base: URL, path: string, timeoutMs = TIMEOUT_MS): Promise<ViewResponse> {
+  return fetchJson(base, path, undefined, { timeoutMs });
 }
 
 /** Like `getRawView`, but sends a POST. */
-export function postRawAction(base: URL, path: string): Promise<ViewResponse> {
-  return fetchJson(base, path, (_, value) => value, { method: 'POST' });
+export function postRawAction(base: URL, path: string, timeoutMs = TIMEOUT_MS): Promise<ViewResponse> {
+  return fetchJson(base, path, undefined, { method: 'POST', timeoutMs });
 }
 
 async function fetchJson(
   base: URL,
   path: string,
-  revive: (name: string, value: unknown) => unknown,
+  revive: typeof printable | undefined,
   { timeoutMs = TIMEOUT_MS, ...sent }: SendOptions = {},
 ): Promise<ViewResponse> {
   const signal = AbortSignal.timeout(timeoutMs);

@@ -3,6 +3,8 @@
 //   asked/ID        a pending change. Any replica writes it, and the budget's owner applies it.
 //   acts/ID         the change and its result. Written by that owner, once the budget is saved.
 //   write-offs/ID   units that count as spent as a precaution. Written by that owner, with the budget.
+//
+// A change that is part of the refund of an incident also has the field `incident`.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import {
@@ -12,14 +14,20 @@ import {
   isDone,
   parseBudgetAction,
   parseBudgetRecord,
+  parseIncident,
 } from '../../core/budgets/budget-action.ts';
-import { type HistoryRecord, parseWriteOff } from '../../core/budgets/write-off.ts';
+import { partsOfRule } from '../../core/budgets/budget-name.ts';
+import { type Incident, toIncidents } from '../../core/budgets/incident.ts';
+import { type HistoryRecord, isWriteOff, parseWriteOff } from '../../core/budgets/write-off.ts';
+import { shardOf } from '../../core/lease/protocol/shard.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
+import { digestOf } from '../../lib/wire/digest.ts';
 import { WRITE_OFFS_PREFIX } from '../shards/shard-store.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import {
   isAsRead,
   KEY_PREFIX,
+  MAX_WRITE_CHANGES,
   type Store,
   type StoreChange,
   type StoreEntry,
@@ -34,12 +42,28 @@ export const ACTIONS_PREFIX = `${KEY_PREFIX}v1/budgets/acts/`;
 const WAIT_MS = 3_500;
 const POLL_MS = 20;
 
+/** The most changes that one call of `queue` or `recordResults` accepts. Each change has two keys. */
+export const MAX_BATCH = MAX_WRITE_CHANGES / 2;
+
 /** A budget change that waits for its owner. */
-export type PendingAction = { readonly act: BudgetAction; readonly entry: StoreEntry };
+export type PendingAction = Omit<BudgetRecord, 'result'> & { readonly entry: StoreEntry };
+
+/** A stored change: still `pending`, or with its last result. `entry` holds that result. */
+export type ActionState = { readonly outcome: BudgetResult['outcome']; readonly entry?: StoreEntry };
+
+/** The id of an incident. It is a digest because a user may not be allowed to see the first write-off. */
+function idOf([first]: Incident): string {
+  return digestOf(['incident', first.act.id]).slice(0, 12);
+}
+
+/** The shard whose owner applies this change. */
+export function shardOfAction({ bucket }: BudgetAction): number {
+  return shardOf(partsOfRule(bucket.ruleId));
+}
 
 /** The write that queues a change for the owner of its budget. */
-export function toPendingWrite(action: BudgetAction): StoreChange {
-  return { kind: 'put', key: PENDING_PREFIX + action.id, value: JSON.stringify(action) };
+export function toPendingWrite(action: BudgetAction, incident?: string): StoreChange {
+  return { kind: 'put', key: PENDING_PREFIX + action.id, value: JSON.stringify({ ...action, incident }) };
 }
 
 /**
@@ -89,43 +113,112 @@ export class BudgetRegister {
       this.#store.read(ACTIONS_PREFIX),
       this.#store.read(WRITE_OFFS_PREFIX),
     ]);
-    const records = inOrder(readings.flatMap(({ entries }) => entries)).flatMap<HistoryRecord>(
-      (entry) => toRecord(entry) ?? parseWriteOff(parseJsonMap(entry.value)) ?? [],
-    );
-    return records.filter(({ result }) => isDone(result));
+    const records = inOrder(readings.flatMap(({ entries }) => entries))
+      .map(({ value }) => parseJsonMap(value))
+      .flatMap<HistoryRecord>((data) => parseBudgetRecord(data) ?? parseWriteOff(data) ?? []);
+    const ids = new Map<HistoryRecord, string>();
+    for (const incident of toIncidents(records.filter(isWriteOff))) {
+      const id = idOf(incident);
+      for (const writeOff of incident) ids.set(writeOff, id);
+    }
+    return records
+      .filter(({ result }) => isDone(result))
+      .map((record) => (ids.has(record) ? { ...record, incident: ids.get(record) } : record));
   }
 
-  /** Calls `work` repeatedly while any change is pending. Returns a function that stops this. */
-  whilePending(work: () => Promise<void>): () => void {
-    return whilePending(this.#store, PENDING_PREFIX, work);
+  /** Returns the incident with this id, or undefined if the history does not have it. */
+  async incident(id: string): Promise<Incident | undefined> {
+    const { entries } = await this.#store.read(WRITE_OFFS_PREFIX);
+    return readIncidents(entries).find((incident) => idOf(incident) === id);
+  }
+
+  /** Returns the state of every stored change, by id. */
+  async states(): Promise<Map<string, ActionState>> {
+    // Read in the order in which a change moves, so that none is missed.
+    const { entries: pending } = await this.#store.read(PENDING_PREFIX);
+    const states = new Map<string, ActionState>();
+    for (const entry of (await this.#store.read(ACTIONS_PREFIX)).entries) {
+      const outcome = toRecord(entry)?.result.outcome ?? 'unknown';
+      states.set(entry.key.slice(ACTIONS_PREFIX.length), { outcome, entry });
+    }
+    for (const id of pending.map(({ key }) => key.slice(PENDING_PREFIX.length)))
+      if (states.get(id)?.outcome !== 'done') states.set(id, { outcome: 'pending' });
+    return states;
+  }
+
+  /** Waits until none of these changes is pending, or until the monotonic time `untilMs`. */
+  async waitFor(ids: readonly string[], untilMs: number): Promise<void> {
+    const keys = new Set(ids.map((id) => PENDING_PREFIX + id));
+    while (keys.size > 0 && this.#clock.nowMs() < untilMs) {
+      const { entries } = await this.#store.read(PENDING_PREFIX);
+      const newest = inOrder(entries.filter(({ key }) => keys.has(key))).at(-1);
+      if (newest === undefined) return;
+      // Reading the whole queue is expensive, so poll only the change that is likely to be applied last.
+      while (this.#clock.nowMs() < untilMs && (await this.#read(newest.key)) !== undefined)
+        await pause(5 * POLL_MS);
+    }
+  }
+
+  /**
+   * Queues changes as part of the refund of an incident. Returns false, and queues none, if one of them is pending or
+   * its result has changed since `states` was read.
+   */
+  async queue(
+    actions: readonly BudgetAction[],
+    incident: string,
+    states: ReadonlyMap<string, ActionState>,
+  ): Promise<boolean> {
+    const conditions = actions.flatMap(({ id }) => [
+      isAsRead(PENDING_PREFIX + id, undefined),
+      isAsRead(ACTIONS_PREFIX + id, states.get(id)?.entry),
+    ]);
+    const writes = actions.map((action) => toPendingWrite(action, incident));
+    return (await this.#store.write(conditions, writes)).kind === 'written';
+  }
+
+  /** Calls `work` repeatedly while a change is pending in a shard that `isOwned`. Returns a function that stops this. */
+  whilePending(isOwned: (shard: number) => boolean, work: () => Promise<void>): () => void {
+    const shards = new WeakMap<StoreEntry, number | undefined>();
+    const isDue = (entry: StoreEntry): boolean => {
+      if (!shards.has(entry)) {
+        const action = parseBudgetAction(parseJsonMap(entry.value));
+        shards.set(entry, action && shardOfAction(action));
+      }
+      const shard = shards.get(entry);
+      // Any replica deletes an invalid entry.
+      return shard === undefined || isOwned(shard);
+    };
+    return whilePending(this.#store, PENDING_PREFIX, async ({ entries }) => {
+      if (entries.some(isDue)) await work();
+    });
   }
 
   /** The pending changes, oldest first. Invalid entries are deleted, or every replica would wait for them forever. */
   async pending(): Promise<PendingAction[]> {
     const pending: PendingAction[] = [];
-    for (const entry of inOrder((await this.#store.read(PENDING_PREFIX)).entries)) {
-      const action = parseBudgetAction(parseJsonMap(entry.value));
-      if (action !== undefined) pending.push({ act: action, entry });
+    for (const entry of (await this.#store.read(PENDING_PREFIX)).entries) {
+      const data = parseJsonMap(entry.value);
+      const action = parseBudgetAction(data);
+      if (action !== undefined) pending.push({ act: action, ...parseIncident(data), entry });
       else await this.#store.write([isAsRead(entry.key, entry)], [{ kind: 'delete', key: entry.key }]);
     }
-    return pending;
+    return pending.sort((a, b) => a.entry.modRevision - b.entry.modRevision || a.act.atMs - b.act.atMs);
   }
 
   /**
-   * Records the result of a pending change. Returns false if `fence` does not hold, or another replica recorded it
-   * first.
+   * Records the results of pending changes. Returns false, and records none, if `fence` does not hold or another replica
+   * recorded one first.
    */
-  async recordResult(
-    { act: action, entry }: PendingAction,
-    result: BudgetResult,
+  async recordResults(
+    results: readonly (PendingAction & BudgetRecord)[],
     fence: WriteCondition,
   ): Promise<boolean> {
     const { kind } = await this.#store.write(
-      [fence, isAsRead(entry.key, entry)],
-      [
+      [fence, ...results.map(({ entry }) => isAsRead(entry.key, entry))],
+      results.flatMap(({ entry, ...record }): StoreChange[] => [
         { kind: 'delete', key: entry.key },
-        { kind: 'put', key: ACTIONS_PREFIX + action.id, value: JSON.stringify({ act: action, result }) },
-      ],
+        { kind: 'put', key: ACTIONS_PREFIX + record.act.id, value: JSON.stringify(record) },
+      ]),
     );
     return kind === 'written';
   }
@@ -133,6 +226,11 @@ export class BudgetRegister {
   async #read(key: string): Promise<StoreEntry | undefined> {
     return (await this.#store.read(key)).entries.find((entry) => entry.key === key);
   }
+}
+
+/** Parses stored write-offs into incidents, oldest first. */
+export function readIncidents(entries: readonly StoreEntry[]): Incident[] {
+  return toIncidents(inOrder(entries).flatMap(({ value }) => parseWriteOff(parseJsonMap(value)) ?? []));
 }
 
 function toRecord({ value }: StoreEntry): BudgetRecord | undefined {

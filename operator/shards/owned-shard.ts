@@ -209,27 +209,28 @@ export class OwnedShard {
   }
 
   /**
-   * Resolves once the change is saved. The outcome is `pending` if this replica cannot apply it now, or save it in
-   * time.
+   * Resolves to the results once the changes are saved, or to undefined if this replica cannot apply them now, or save
+   * them in time.
    */
-  async changeBudget(action: BudgetAction): Promise<BudgetResult> {
+  async changeBudgets(actions: readonly BudgetAction[]): Promise<BudgetResult[] | undefined> {
     const { clock } = this.#options;
     const startMs = clock.nowMs();
-    let result: BudgetResult = { outcome: 'pending' };
+    let results: BudgetResult[] | undefined;
     while (this.#owner !== undefined && this.#mayGrant) {
       const { nowMs, wallMs } = readClock(clock);
-      if (result.outcome === 'pending') {
+      if (results === undefined) {
         // The budget's period may have just ended.
         this.#owner.wake(nowMs, wallMs);
-        result = this.#owner.changeBudget(action, nowMs < startMs + OWNER_TUNING.recall.slowWaitMs, nowMs);
+        results = this.#owner.changeBudgets(actions, nowMs < startMs + OWNER_TUNING.recall.slowWaitMs, nowMs);
+        if (results.some(({ outcome }) => outcome === 'pending')) results = undefined;
         this.#flushSoon();
       }
-      if (isDone(result) ? this.#owner.isBudgetSaved(action.bucket, nowMs) : result.outcome !== 'pending')
-        return result;
+      const applied = actions.filter((_, at) => results?.[at] !== undefined && isDone(results[at]));
+      if (results && applied.every(({ bucket }) => this.#owner?.isBudgetSaved(bucket, nowMs))) return results;
       if (nowMs > startMs + 2 * OWNER_TUNING.recall.slowWaitMs) break;
       await pause(ACTION_POLL_MS, undefined, { ref: false });
     }
-    return { outcome: 'pending' };
+    return undefined;
   }
 
   /**

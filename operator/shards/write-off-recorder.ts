@@ -11,6 +11,7 @@ import { toAmountOf } from '../../core/policy/value/amount.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { digestOf } from '../../lib/wire/digest.ts';
+import { Debouncer } from '../debouncer.ts';
 import type { ControlMetrics } from '../metrics.ts';
 
 export type WriteOffOptions = {
@@ -25,6 +26,7 @@ export type WriteOffOptions = {
 
 export class WriteOffRecorder {
   readonly #options: WriteOffOptions;
+  readonly #saved = new Debouncer<BudgetLoss>((losses) => this.#report(losses));
 
   constructor(options: WriteOffOptions) {
     this.#options = options;
@@ -45,25 +47,38 @@ export class WriteOffRecorder {
     });
   }
 
+  /** Counts a saved loss at once, and reports it shortly, together with others of the same budget and cause. */
   announce(loss: BudgetLoss): void {
-    for (const writeOff of loss.writeOffs) this.#report(writeOff, loss.sidecar);
-    this.#options.onLoss(loss);
+    const { cause, bucket } = loss.writeOffs[0].act;
+    const { namespace, policy, limit, unit = 'Requests' } = partsOfRule(bucket.ruleId);
+    const labels = { policy: policyLabel({ namespace, name: policy }), limit, unit, cause };
+    const units = loss.writeOffs.reduce((sum, { result }) => sum + result.units, 0);
+    this.#options.metrics.writtenOff.at(labels).add(Number(toAmountOf(unit, units)));
+    this.#saved.add(`${cause} ${bucket.ruleId}`, loss);
   }
 
-  #report(writeOff: WriteOff, sidecar: string | undefined): void {
-    const { log, metrics, toCommand } = this.#options;
-    const { cause, bucket } = writeOff.act;
-    const { name, namespace, policy, limit, unit = 'Requests' } = partsOfRule(bucket.ruleId);
-    const labels = { policy: policyLabel({ namespace, name: policy }), limit, unit, cause };
-    metrics.writtenOff.at(labels).add(Number(toAmountOf(unit, writeOff.result.units)));
-    const words = toGiveBackWords(writeOff);
+  /** Reports the announced losses now. Call it at shutdown. */
+  flush(): void {
+    this.#saved.flush();
+  }
+
+  #report(losses: readonly BudgetLoss[]): void {
+    const { log, toCommand, onLoss } = this.#options;
+    const [first, ...others] = losses.flatMap(({ writeOffs }) => writeOffs);
+    if (first === undefined) return;
+    const writeOffs = [first, ...others] as const;
+    const sidecars = new Set(losses.map(({ sidecar }) => sidecar));
+    const [sidecar] = sidecars.size === 1 ? sidecars : [];
+    const words = others.length === 0 ? toGiveBackWords(first) : undefined;
     log.warn('wrote off units of a budget: they count as spent', {
-      reason: cause,
+      reason: first.act.cause,
       ...(sidecar !== undefined && { name: sidecar }),
-      limit: name,
-      value: writeOff.result.units,
+      limit: partsOfRule(first.act.bucket.ruleId).name,
+      value: writeOffs.reduce((sum, { result }) => sum + result.units, 0),
+      count: writeOffs.length,
       ...(words !== undefined && { command: toCommand(`budget ${words}`) }),
     });
+    onLoss({ sidecar, writeOffs });
   }
 }
 

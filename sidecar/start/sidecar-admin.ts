@@ -2,7 +2,7 @@
 
 import type { HistoryReader } from '../../core/history/usage-history.ts';
 import type { OpenJob } from '../../core/late/open-job.ts';
-import { type Admin, type AdminAction, adminRoutes } from '../../lib/admin/admin.ts';
+import { type AdminAction, adminRoutes, type SidecarAdmin } from '../../lib/admin/admin.ts';
 import type { ApprovalKeeper } from '../../lib/admin/approval-keeper.ts';
 import type { SidecarAdminRoutes } from '../front-ends/http/admin-routes.ts';
 import type { Confirmation } from '../identity/confirmation.ts';
@@ -35,7 +35,7 @@ export type SidecarAdminParts = {
 export function createSidecarAdmin(
   { stops, keeper, budgets, openJobs }: SidecarAdminParts,
   history: HistoryReader | undefined,
-): Omit<Admin, 'agents'> {
+): SidecarAdmin {
   return {
     stops: () => stops.listStopsNeedingCode(),
     stopHistory: async () => stops.stopFileActions,

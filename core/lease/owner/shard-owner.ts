@@ -273,11 +273,18 @@ export class ShardOwner {
   }
 
   /**
-   * Changes a budget immediately. Use `isBudgetSaved` to check when the change is durable. The outcome `pending` means
+   * Changes budgets immediately. Use `isBudgetSaved` to check when the change is durable. The outcome `pending` means
    * that nothing has changed and the caller should retry shortly. It occurs before the first policies are applied. With
    * `mayWait`, it also occurs during an undo, while sidecars are still returning the affected units.
    */
-  changeBudget(action: BudgetAction, mayWait: boolean, nowMs: number): BudgetResult {
+  changeBudgets(actions: readonly BudgetAction[], mayWait: boolean, nowMs: number): BudgetResult[] {
+    const results = actions.map((action) => this.#changeBudget(action, mayWait, nowMs));
+    // Requests that wait for recalled units may fit now.
+    if (results.some(({ outcome }) => outcome !== 'pending')) this.#decideAndReply(nowMs);
+    return results;
+  }
+
+  #changeBudget(action: BudgetAction, mayWait: boolean, nowMs: number): BudgetResult {
     if (this.#revision < 0) return { outcome: 'pending' };
     const { budgets } = this.#decider;
     const row = budgets.find(action.bucket, nowMs);
@@ -286,8 +293,6 @@ export class ShardOwner {
       return { outcome: 'pending' };
     const result = budgets.change(action, nowMs);
     this.#shares.notifyHolders(row);
-    // Requests that wait for recalled units may fit now.
-    this.#decideAndReply(nowMs);
     return result;
   }
 

@@ -5,6 +5,7 @@
 import type { Approval } from '../../../core/approvals/approval.ts';
 import { partsOfRule } from '../../../core/budgets/budget-name.ts';
 import { namespaceOfBucket, valuesOf } from '../../../core/budgets/budget-search.ts';
+import { describeKeys } from '../../../core/budgets/incident.ts';
 import { toTimestamp } from '../../../core/common/timestamp.ts';
 import { describeKey } from '../../../core/page/activity.ts';
 import { describeAmount } from '../../../core/page/amount-words.ts';
@@ -45,6 +46,8 @@ function describe(event: AdminEvent): PlacedEvent {
       return describeApproval(event.approval);
     case 'budget':
       return describeBudget(event);
+    case 'refund':
+      return describeRefund(event);
   }
 }
 
@@ -86,6 +89,16 @@ function describeBudget({ action, units }: Extract<AdminEvent, { kind: 'budget' 
   }[action.kind];
   const message = `${action.by} ${did}${action.reason && `: ${action.reason}`}`;
   return { namespace: namespaceOfBucket(action.bucket), type: 'Normal', reason, message };
+}
+
+function describeRefund({
+  total: { first, keys, units },
+}: Extract<AdminEvent, { kind: 'refund' }>): PlacedEvent {
+  const { by, reason, bucket } = first.act;
+  const { namespace, label, unit = 'Requests' } = partsOfRule(bucket.ruleId);
+  const refund = `${describeAmount(unit, units)} of incident ${first.incident} to ${describeKeys(keys)} of ${label}`;
+  const message = `${by} refunded ${refund}${reason && `: ${reason}`}`;
+  return { namespace, type: 'Normal', reason: 'BudgetToppedUp', message };
 }
 
 function withoutPeople(parts: Readonly<Record<string, string | undefined>>): Record<string, string> {

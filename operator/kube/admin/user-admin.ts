@@ -6,6 +6,7 @@ import type { VerdictOutcome } from '../../../core/approvals/approval-list.ts';
 import type { BudgetAction } from '../../../core/budgets/budget-action.ts';
 import { partsOfRule } from '../../../core/budgets/budget-name.ts';
 import { type BudgetSearch, type FoundBudgets, isNamed } from '../../../core/budgets/budget-search.ts';
+import { toPage } from '../../../core/budgets/history-page.ts';
 import { MAX_ID_LENGTH } from '../../../core/call/call.ts';
 import type { HistoryQuery } from '../../../core/history/usage-history.ts';
 import { namespaceOfRequest } from '../../../core/page/causes.ts';
@@ -44,12 +45,16 @@ export function userAdmin(whole: ReplicaAdmin, user: Viewer, clock: Pick<Clock, 
     approvalHistory: admin.approvalHistory,
     answer: (given) => recordVerdict(admin, acts, { ...given, by }),
     findBudgets: (search) => findBudgets(whole, reads, search),
-    budgetHistory: admin.budgetHistory,
+    budgetHistory: async (page) => toPage(await admin.budgetHistory(), page),
     changeBudget: async (action) => {
       checkText('the reason', action.reason, MAX_REASON_LENGTH);
       checkRight(acts, partsOfRule(action.bucket.ruleId).namespace);
       if (acts !== 'all') await checkId(whole, action);
       return whole.changeBudget({ ...action, ...signed() });
+    },
+    refund: async (request) => {
+      checkText('the reason', request.reason, MAX_REASON_LENGTH);
+      return whole.refund({ ...request, by }, { reads, acts });
     },
     usage: async (query) => whole.usage(narrowQuery(query, reads)),
     openJobs: admin.openJobs,

@@ -3,7 +3,7 @@
 import type { HistoryReader } from '../../../core/history/usage-history.ts';
 import type { AgentActivity } from '../../../core/page/agent-activity.ts';
 import { isSameTarget } from '../../../core/stops/stop-action.ts';
-import type { Admin } from '../../../lib/admin/admin.ts';
+import type { SidecarAdmin } from '../../../lib/admin/admin.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
 import { LimitSampler } from '../../../web/server/limit-sampler.ts';
@@ -24,7 +24,7 @@ export type OwnPageParts = {
   readonly clock: Clock;
   readonly governor: Governor;
   readonly stops: StopSources;
-  readonly admin: Omit<Admin, 'agents'>;
+  readonly admin: SidecarAdmin;
   readonly edits: PolicyEdits;
   readonly history: HistoryReader;
   activity(): readonly AgentActivity[];

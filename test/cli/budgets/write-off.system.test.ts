@@ -86,13 +86,14 @@ it("a lost sidecar's write-off appears in the log, a notice and the usage histor
     (out) => out !== '',
   );
   expect(history).toMatch(new RegExp(`write-off +test/all +${toUsd(share)} USD .* default/lost is lost`));
-  const command = /no call actually spent it: (flyball .*)/.exec(history)?.[1] ?? 'no command';
+  const refund = /no call actually spent it: flyball (budget refund \w+)/.exec(history)?.[1] ?? 'no command';
+  const { giveBack: command } = JSON.parse(await type('budget history --json')) as { giveBack: string };
   await control.said(
-    `"command":"${command}","limit":"default/test/all","name":"default/lost","reason":"sidecar-lost","value":${share}`,
+    `"command":"${command}","count":1,"limit":"default/test/all","name":"default/lost","reason":"sidecar-lost","value":${share}`,
   );
   await slack.shown(command);
   const giveBack = async () => (await flyball(command.split(' ').slice(1))).out;
-  expect(await giveBack()).toContain(`was increased by ${toUsd(share)}`);
+  expect(await type(refund)).toBe(`test/all: refunded ${toUsd(share)} USD to 1 key\n`);
   expect(await giveBack()).toContain('was already applied');
 
   // The other sidecar never contacts the next owner.

@@ -402,7 +402,7 @@ export class SharedWorld {
   changeBudget(act: BudgetAction, mayWait: boolean): BudgetResult {
     this.auditor.edited();
     this.#serveAt(this.nowMs);
-    return this.#owner?.changeBudget(act, mayWait, this.nowMs) ?? { outcome: 'pending' };
+    return this.#owner?.changeBudgets([act], mayWait, this.nowMs)[0] ?? { outcome: 'pending' };
   }
 
   /** Changes or removes the limit on its owner and on the given sidecars. */

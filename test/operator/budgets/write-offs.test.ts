@@ -1,11 +1,11 @@
 // Tests how shares that are lost with a sidecar appear in the budget history, events and notices.
 
-import { expect, it } from 'vitest';
-import { toGiveBacks } from '../../../cli/budgets/budget-words.ts';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { toRefundable } from '../../../cli/budgets/history.ts';
 import { parseBudgetAction } from '../../../core/budgets/budget-action.ts';
 import { toGiveBackWords } from '../../../core/budgets/write-off.ts';
 import type { KeyLoss } from '../../../core/lease/owner/shard-books.ts';
-import { type BudgetLoss, WriteOffNotices } from '../../../core/notices/write-off-notices.ts';
+import { type BudgetLoss, describeLoss, WriteOffNotices } from '../../../core/notices/write-off-notices.ts';
 import { createInstruments } from '../../../lib/runtime/instruments.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
 import { createTelemetry } from '../../../lib/runtime/telemetry.ts';
@@ -84,7 +84,7 @@ it('a write-off is saved atomically with its usage before it is announced', asyn
   isDown = false;
   await shard.save(due, { losses, applied: [] });
   expect(listed).toEqual(losses);
-  expect(await new BudgetRegister(store, clock).history()).toEqual(writeOffs);
+  expect(await new BudgetRegister(store, clock).history()).toMatchObject(writeOffs);
   const written = keys.read(KEY_PREFIX).entries.filter(({ key }) => key !== claimKey(0));
   expect(new Set(written.map(({ modRevision }) => modRevision)).size).toBe(1);
 });
@@ -107,7 +107,7 @@ it('the history offers no refund command once the period has ended', () => {
   const { writeOffs } = record([lostShare('USD/agent', 'coder')]);
   const rules = writeOffs.map(({ act }) => act.bucket.ruleId);
   const offered = [PERIOD_END_MS - 1, PERIOD_END_MS].map(
-    (wallMs) => toGiveBacks(writeOffs, wallMs, rules).size,
+    (wallMs) => toRefundable(writeOffs, wallMs, rules).size,
   );
   expect(offered).toEqual([1, 0]);
 });
@@ -115,7 +115,7 @@ it('the history offers no refund command once the period has ended', () => {
 it('the history offers no refund command once an edit has reset the budget', () => {
   const { writeOffs } = record([lostShare('USD/agent', 'coder')]);
   const edited = ['RateLimitPolicy/team/money/day/USD/agent/Hour'];
-  expect(toGiveBacks(writeOffs, clock.wallMs(), edited).size).toBe(0);
+  expect(toRefundable(writeOffs, clock.wallMs(), edited).size).toBe(0);
 });
 
 it('the policy gets a Kubernetes event with the refund command', () => {
@@ -153,4 +153,28 @@ it('many lost sidecars produce one notice, which resolves after 15 minutes', () 
     expect.stringContaining('30 budget write-offs occurred in team'),
   ]);
   expect(notices.at(clock.wallMs() + 900_000)).toEqual([]);
+});
+
+it('a burst of write-offs is logged and announced once for each budget and cause', () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const [logged, announced]: [unknown[], BudgetLoss[]] = [[], []];
+  const recorder = new WriteOffRecorder({
+    clock,
+    log: { ...SILENT, warn: (_, fields) => logged.push(fields) },
+    metrics,
+    toCommand,
+    nameOf: (instance) => `team/pod-${instance}`,
+    onLoss: (loss) => announced.push(loss),
+  });
+  for (let pod = 0; pod < 20; pod++) {
+    const shares = ['ann', 'ben'].map((agent) => lostShare('USD/agent', agent, { holder: `${pod}` }));
+    for (const loss of recorder.prepare(shares)) recorder.announce(loss);
+    vi.advanceTimersByTime(1_000);
+  }
+  vi.advanceTimersByTime(1_000);
+  expect(logged).toEqual([{ reason: 'sidecar-lost', limit: 'team/money/day', value: 50e6, count: 40 }]);
+  expect(announced.map((loss) => describeLoss(loss, toCommand).cause)).toEqual([
+    'The budget team/money/day counts $50.00 as spent across 2 keys, because the sidecar team/pod-0 is lost (and 19 more).',
+  ]);
 });

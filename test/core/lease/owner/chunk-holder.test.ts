@@ -291,7 +291,7 @@ describe("a cluster's lease", () => {
       reason: '',
       atMs: world.nowMs,
     } as const;
-    expect(world.owner.changeBudget(action, false, world.nowMs)).toEqual({ outcome: 'at-hub' });
+    expect(world.owner.changeBudgets([action], false, world.nowMs)).toEqual([{ outcome: 'at-hub' }]);
   });
 });
 

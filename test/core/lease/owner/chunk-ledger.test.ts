@@ -158,7 +158,7 @@ describe('a lease from the hub to a cluster', () => {
 
   it('includes top-ups', () => {
     const hub = new Hub([]);
-    hub.owner.changeBudget(budgetAct(NAME, { kind: 'add', units: 50 }), false, 0);
+    hub.owner.changeBudgets([budgetAct(NAME, { kind: 'add', units: 50 })], false, 0);
     expect(hub.draw('eu', lacks(2_000))).toMatchObject({ leasedTotal: 1_050 });
   });
 

@@ -1,5 +1,6 @@
 // `kubectl flyball` for users who may not forward a port: a real API server, with the roles and the webhook of the chart.
 
+import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { Agent } from 'undici';
@@ -12,11 +13,14 @@ import { EtcdApprovalStore } from '../../../../operator/approvals/etcd-approval-
 import { ADMIN_REQUEST } from '../../../../operator/kube/admin/admin-request.ts';
 import { AdminRequests } from '../../../../operator/kube/admin/admin-requests.ts';
 import { startOperator } from '../../../../operator/kube/start-operator.ts';
+import { WRITE_OFFS_PREFIX } from '../../../../operator/shards/shard-store.ts';
 import { createEtcdStore } from '../../../../operator/store/etcd-store.ts';
+import { toWriteParts } from '../../../../operator/store/write-parts.ts';
 import { type Authority, createAuthority } from '../../../certificate.ts';
 import { find, render } from '../../../chart/chart.ts';
 import { type Finished, startFlyball } from '../../../cli/flyball.ts';
 import { createKubectl } from '../../../cli/kubectl.ts';
+import { writeOffOf } from '../../../core/budgets/write-offs.ts';
 import { actionOf } from '../../../core/stops/actions.ts';
 import { createFolder, type Folder } from '../../../folder.ts';
 import { until } from '../../../sidecar/until.ts';
@@ -296,6 +300,34 @@ describe('a namespace admin', () => {
       ({ code }) => code === 0,
     );
     await untilEvent('team-a', 'BudgetToppedUp: maria added $2.50 to team-a/team/all');
+  });
+
+  it("can list and refund their namespace's part of an incident that is too large for one reply", async () => {
+    const limits = [{ name: 'each', unit: 'USD', per: ['agent'], budget: { limit: 9, period: 'Total' } }];
+    const body = { apiVersion: 'flyball.dev/v1alpha1', kind: 'RateLimitPolicy', metadata: { name: 'money' } };
+    const path = '/apis/flyball.dev/v1alpha1/namespaces/team-a/ratelimitpolicies';
+    await server.call({ method: 'POST', path, body: { ...body, spec: { limits } } });
+    const rows = Array.from({ length: 1_001 }, (_, at) =>
+      writeOffOf(randomBytes(6).toString('hex'), {
+        namespace: at === 0 ? 'team-b' : 'team-a',
+        agent: randomBytes(600).toString('base64'),
+      }),
+    );
+    const store = createEtcdStore({ address: { urls: [etcd.url] }, clock: createClock() });
+    const puts = rows.map(
+      (row) => ({ kind: 'put', key: WRITE_OFFS_PREFIX + row.act.id, value: JSON.stringify(row) }) as const,
+    );
+    for (const part of toWriteParts(puts)) await store.write([], part);
+    await store.close();
+    const history = await outputOf('token', 'budget history');
+    expect(history).toMatch(/team-a\/money\/each \(1,000 keys\) +10.00 USD/);
+    expect(history).not.toContain('team-b');
+    const refund = /kubectl flyball (budget refund \w+)/.exec(history)?.[1] ?? 'no command';
+    expect(await plugin('viewer', refund)).toMatchObject({ code: 1, err: expect.stringContaining('denied') });
+    expect(await outputOf('token', refund)).toBe('team-a/money/each: refunded 10.00 USD to 1,000 keys\n');
+    await untilEvent('team-a', 'team-a:lead refunded $10.00 of incident');
+    const records = await outputOf('token', 'budget history --json');
+    expect(records.match(/"incident"/g)).toHaveLength(2_000);
   });
 });
 
