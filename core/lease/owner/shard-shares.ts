@@ -151,7 +151,7 @@ export class ShardShares {
   apply(rules: readonly LimitRule[], nowMs: number): void {
     this.#replaceLimits(rules);
     const changed = new Set([...this.#buckets.values()].filter((bucket) => bucket.reshape(nowMs)));
-    this.#rateBuckets = new Set(this.#buckets.values().filter(({ free }) => !free.limit.isBudget));
+    this.#rateBuckets = new Set([...this.#buckets.values()].filter(({ free }) => !free.limit.isBudget));
     this.sweepBudgets(nowMs);
     for (const [sidecar, { buckets }] of this.#accounts)
       for (const bucket of buckets.values())
