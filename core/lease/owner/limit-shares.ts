@@ -47,8 +47,8 @@ export class LimitShares {
    * 0 if no sidecar is missing.
    */
   missingFraction: number;
-  /** The number of sidecars that have reported to the shard, as of the last `sweep`. */
-  #reported = 0;
+  /** The number of the shard's sidecars, including the missing ones, as of the last `sweep`. */
+  #sidecars: number;
   readonly #members = new Map<string, Member>();
   #rule: LimitRule;
   #limit: SharedLimit;
@@ -68,6 +68,7 @@ export class LimitShares {
   constructor(owner: OwnerContext, rule: LimitRule, hasMissing: boolean) {
     this.owner = owner;
     this.allowances = new AllowanceTable(owner.tuning.shares.maxUnacknowledged);
+    this.#sidecars = owner.takeover.missingCount;
     this.#rule = rule;
     this.#limit = toWidestLimit(rule);
     this.missingFraction = hasMissing && !this.#limit.isBudget ? 1 : 0;
@@ -136,7 +137,7 @@ export class LimitShares {
 
   /** How long a reply is valid. */
   validityMs(isIdle: boolean): number {
-    const isRelaxed = this.#limit.isBudget && this.#reported > this.owner.tuning.shares.manySidecars;
+    const isRelaxed = this.#limit.isBudget && this.#sidecars > this.owner.tuning.shares.manySidecars;
     if (isIdle || isRelaxed) return IDLE_VALIDITY_MS;
     const forAllMs = this.owner.tuning.shares.validityPerSidecarMs * this.#members.size;
     return Math.max(this.#limit.validityMs, Math.min(MAX_VALIDITY_MS, forAllMs));
@@ -225,7 +226,7 @@ export class LimitShares {
    * `Takeover.missingFraction`). `reported` counts the sidecars that have reported.
    */
   sweep(reported: number, nowMs: number): void {
-    this.#reported = reported;
+    this.#sidecars = reported + this.owner.takeover.missingCount;
     this.allowances.sweep(nowMs);
     if (!this.owner.takeover.hasMissing) return;
     const fraction = this.owner.takeover.missingFraction(this.#rule, reported, nowMs);

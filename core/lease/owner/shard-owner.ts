@@ -506,9 +506,8 @@ export class ShardOwner {
 
   /** Extends the reservations of long calls whose sidecars still report. */
   #renew(nowMs: number): void {
-    for (const { lastSeenMs, requests } of this.#sessions.values()) {
-      for (const open of requests.open.values()) this.#grants.renew(open, lastSeenMs, nowMs);
-    }
+    for (const open of this.#grants.open)
+      this.#grants.renew(open, this.#sessions.get(open.sidecar)?.lastSeenMs ?? nowMs, nowMs);
   }
 
   #decideAndReply(nowMs: number): void {

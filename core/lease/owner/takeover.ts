@@ -97,6 +97,10 @@ export class Takeover {
     return this.hasMissing ? this.startedAtMs + REPORT_TIMEOUT_MS : Number.NEGATIVE_INFINITY;
   }
 
+  get missingCount(): number {
+    return this.#missing.size;
+  }
+
   get hasMissing(): boolean {
     return this.#missing.size > 0;
   }

@@ -15,7 +15,7 @@ export const OWNER_TUNING = {
      * The threshold for a large write. While a write with more records is in progress, the usage to save is not
      * recomputed on each report.
      */
-    manyRecords: 1_024,
+    manyRecords: 64,
   },
   requests: {
     /**
