@@ -9,11 +9,10 @@ import { EXIT } from '../command/command.ts';
 import { describeUnits, FAILURES, MAX_LINE } from './budget-words.ts';
 import type { BudgetActor } from './machine-budgets.ts';
 
-const CAUSES: Readonly<Record<Exclude<RefundOutcome, 'done' | 'repeated'>, string>> = {
+const CAUSES: Readonly<Record<Exclude<RefundOutcome, 'done' | 'repeated' | 'pending'>, string>> = {
   ...FAILURES,
   denied: 'permission denied: you may not change this budget',
   conflict: 'other changes were made at the same time: repeat the command',
-  pending: 'the refund is queued, and will be applied once: repeat the command to check',
 };
 
 /**
@@ -54,5 +53,6 @@ function describeTotal({ ruleId, outcome, keys, units }: RefundTotal): string {
   ];
   if (outcome === 'done') return `${label}: refunded ${amount}`;
   if (outcome === 'repeated') return `${label}: already refunded ${amount}`;
+  if (outcome === 'pending') return `${label}: still refunding ${amount}: repeat the command to check`;
   return `${label}: failed to refund ${amount}: ${CAUSES[outcome]}`;
 }

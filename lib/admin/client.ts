@@ -4,7 +4,7 @@ import { Problem } from '../runtime/problem.ts';
 import { ACTIONS, type Admin, type AdminAction, type InputOf, type OutputOf, ROUTES } from './admin.ts';
 import { getRawView, getView, postAction, postRawAction, type ViewResponse } from './view-client.ts';
 
-/** The timeout for usage queries, which take longer than any other view on a large cluster. */
+/** The timeout for usage queries, and for other requests that are slow on a large cluster. */
 const USAGE_TIMEOUT_MS = 60_000;
 
 const ASK_FOR_LESS = 'group by fewer fields, or use a shorter time range';
