@@ -101,11 +101,12 @@ export class AllowanceTable {
    */
   report(
     id: string,
-    { session, acked, part: allowance }: AllowanceReport,
+    { session, acked, part: allowance, isOver }: AllowanceReport & { readonly isOver?: boolean },
     sinceMs: number | undefined,
     nowMs: number,
   ): void {
-    const entry = this.#entries.get(id) ?? this.#add(id, acked, allowance);
+    // An earlier owner may have given a closed share's allowance to another sidecar, so it does not count as inherited.
+    const entry = this.#entries.get(id) ?? this.#add(id, acked, isOver ? 0 : allowance);
     if (session < entry.session) return;
     if (session > entry.session) {
       // Replies from earlier sessions are obsolete. The sidecar's report replaces them.

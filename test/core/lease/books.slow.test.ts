@@ -22,7 +22,7 @@ function startFleet(
   const rule = createBudget(limit, { per: ['user'] });
   const world = new SharedWorld({ seed, rule, sidecars: 3 + jobs, faults, writeMs });
   const replaced = [...world.sidecars.keys()].slice(3);
-  const churn = () => (jobs > 0 ? keepReplacing(world, replaced, 4_000) : () => undefined);
+  const churn = () => keepReplacing(world, replaced, 4_000);
   let stopChurn = churn();
   let isCalling = true;
   const wish = () => {

@@ -6,7 +6,7 @@ import type { SharedWorld } from './shared-world.ts';
  * Replaces one of the sidecars `among` every `everyMs` on average, whatever else happens in the world. Returns a function
  * that stops this.
  */
-export function keepReplacing(world: SharedWorld, among: readonly number[], everyMs: number): () => void {
+export function keepReplacing(world: SharedWorld, among: readonly number[], everyMs = 20_000): () => void {
   const { agenda, choices } = world;
   let isOn = true;
   const next = (): void =>
@@ -15,7 +15,7 @@ export function keepReplacing(world: SharedWorld, among: readonly number[], ever
       world.replace(choices.pick(among));
       next();
     });
-  next();
+  if (among.length > 0) next();
   return () => {
     isOn = false;
   };

@@ -18,7 +18,9 @@ it.each(
 )('%s is never exceeded under message loss, delays, partitions or crashes, and recovers', (_, limit) => {
   fc.assert(
     fc.property(fc.noShrink(fc.nat()), (seed) => {
-      const { world, rule, story, endCalls } = runFaultyWorld(limit, seed);
+      const { world, rule, story, endCalls } = runFaultyWorld(limit, seed, {
+        withoutChurn: REGRESSION_SEEDS.some(([each]) => each === seed),
+      });
       expect(excessOf(rule, world.calls), story.join('\n')).toBe(0);
       world.keepCalling(0, 1, () => ({ user: 'new' }));
       expect(allowedOf(world.run(20_000)).some(({ user }) => user === 'new')).toBe(true);
@@ -43,9 +45,14 @@ it.each(
 )('the accounting for %s covers all spendable units at every step of a run without restarts', (_, limit) => {
   for (const seed of AUDITED_SEEDS)
     for (const meddle of [undefined, drain]) {
-      const { world } = runFaultyWorld(limit, seed, { withoutRestarts: true, meddle });
+      const { world } = runFaultyWorld(limit, seed, { withoutRestarts: true, withoutChurn: true, meddle });
       expect(world.auditor.exception).toBeUndefined();
     }
+});
+
+it("the stale allowance in a repeated last report does not hide a missing sidecar's", () => {
+  const { world } = runFaultyWorld(FAULTY_LIMITS['a rate a second'], 4, { withoutRestarts: true });
+  expect(world.auditor.exception).toBeUndefined();
 });
 
 describe("a missing sidecar's fallback allowance stays set aside", () => {

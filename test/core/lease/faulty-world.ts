@@ -23,6 +23,8 @@ export const FAULTY_LIMITS = {
 type FaultyOptions = Pick<WorldOptions, 'transcript' | 'tuning'> & {
   /** No sidecar restarts, so no exception of the guarantees applies, and the auditor checks the whole run. */
   readonly withoutRestarts?: boolean;
+  /** No sidecar shuts down. Regression seeds need this to repeat the runs in which they failed. */
+  readonly withoutChurn?: boolean;
   /** Called before each fault. */
   readonly meddle?: ((world: SharedWorld) => void) | undefined;
 };
@@ -38,7 +40,7 @@ export function drain(world: SharedWorld): void {
 export function runFaultyWorld(
   limit: LimitRule,
   seed: number,
-  { meddle, withoutRestarts, ...options }: FaultyOptions = {},
+  { meddle, withoutRestarts, withoutChurn, ...options }: FaultyOptions = {},
 ) {
   const { between, pick } = createChoices(seed);
   const rule: LimitRule = { ...limit, per: ['user'], failureMode: 'Closed', maxWaitMs: pick([0, 0, 2_000]) };
@@ -51,7 +53,7 @@ export function runFaultyWorld(
     world.keepCalling(at, mostPerS, () =>
       between(1, 100) <= habit.percent ? { user: habit.user } : undefined,
     );
-  const stopChurn = keepReplacing(world, [...habits.keys()], 20_000);
+  const stopChurn = keepReplacing(world, withoutChurn ? [] : [...habits.keys()]);
   let hasOwner = true;
   const changeOwner = (end: () => void): void => {
     if (hasOwner) end();
@@ -111,7 +113,7 @@ export function runFaultySlots(seed: number, options: Pick<WorldOptions, 'transc
     world.keepCalling(at, max / 2, () =>
       between(1, 100) <= habit.percent ? { user: habit.user, lastsMs: between(1, 6_000) } : undefined,
     );
-  const stopChurn = keepReplacing(world, [...habits.keys()], 20_000);
+  const stopChurn = keepReplacing(world, [...habits.keys()]);
   const deaths = habits.map((): number[] => []);
   let hasOwner = true;
   const changeOwner = (): void => {
@@ -151,7 +153,7 @@ export function runFaultyClusters(seed: number, options: Pick<WorldOptions, 'tra
   for (const cluster of world.clusters)
     for (const at of [0, 1])
       cluster.keepCalling(at, pick([0.2, 3]), () => ({ units: 150, used: between(50, 150), lastsMs: 100 }));
-  for (const cluster of world.clusters) keepReplacing(cluster, [0, 1], 20_000);
+  for (const cluster of world.clusters) keepReplacing(cluster, [0, 1]);
   const isHubRestored = between(0, 1) === 0;
   const backups = [world.records];
   const faults: readonly ((at: number) => unknown)[] = [
