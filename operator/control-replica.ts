@@ -164,11 +164,12 @@ export class ControlReplica implements ClaimUser {
   }
 
   /**
-   * Releases all claims gracefully.
+   * Releases all claims gracefully. If the store is unavailable, it first waits for a few seconds.
    *
    * @throws If the store does not confirm the release.
    */
   async leave(): Promise<void> {
+    await this.#shards.untilSavable();
     clearInterval(this.#sweeper);
     this.#stopWatching?.();
     for (const stop of this.#stopWorkers) stop();

@@ -29,6 +29,7 @@ import { StoredPrices } from './prices/stored-prices.ts';
 import { readAuditLog } from './registry/audit-log.ts';
 import type { ControlReplicaOptions } from './replica-options.ts';
 import { observeReplica, type ReplicaState, toReadiness } from './replica-state.ts';
+import { STORE_WAIT_MS } from './shards/owned-shards.ts';
 import { ControlServer } from './sidecars/control-server.ts';
 import type { RegisterMirror } from './sidecars/register-mirror.ts';
 import type { SidecarAccess } from './sidecars/sidecar-access.ts';
@@ -93,7 +94,7 @@ export type RunningReplica = {
 };
 
 /** Time to release shards and save their usage, which may have tens of thousands of keys. */
-const LEAVE_GRACE_MS = 20_000;
+const LEAVE_GRACE_MS = STORE_WAIT_MS + 12_000;
 const CLOSE_GRACE_MS = 2_000;
 
 /**

@@ -1,5 +1,6 @@
 // The shards that this replica owns.
 
+import { setTimeout as pause } from 'node:timers/promises';
 import type { Trust } from '../../core/key/key.ts';
 import type { SidecarAtOwner } from '../../core/lease/owner/shard-owner.ts';
 import { planShard } from '../../core/lease/owner/shard-rules.ts';
@@ -11,6 +12,7 @@ import { type LimitRule, toRules } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import type { KeyStatus } from '../../core/view/limit-status.ts';
 import type { LimitsSource } from '../../core/view/limit-view.ts';
+import { claimKey } from '../membership/cluster-layout.ts';
 import type { LastReports } from './last-reports.ts';
 import { type LedgerState, OwnedShard, type OwnedShardOptions } from './owned-shard.ts';
 import type { ExactState } from './shard-store.ts';
@@ -22,6 +24,10 @@ export type OwnedShardsOptions = Omit<
 
 /** A lost shard that is not reacquired within this time is assumed to belong to another replica. */
 const UNSAVED_MS = 60_000;
+
+/** How long a shutdown waits for the store, and how often it checks. A drain can evict etcd and a replica together. */
+export const STORE_WAIT_MS = 12_000;
+const STORE_POLL_MS = 200;
 
 /** The active policies, parsed. */
 type Planned = {
@@ -129,6 +135,26 @@ export class OwnedShards implements LimitsSource {
     if (this.#planned === undefined) return;
     const { policies, revision, isPartial } = this.#planned;
     owned.apply({ ...planShard(policies, shard, revision), isPartial });
+  }
+
+  /**
+   * Resolves once the exact usage of the owned budgets can be saved, or after STORE_WAIT_MS. Without it, the next owner
+   * would write off what was saved ahead. Never rejects.
+   */
+  async untilSavable(): Promise<void> {
+    const { store, clock, log, safeUntilMs } = this.#options;
+    const untilMs = clock.nowMs() + STORE_WAIT_MS;
+    const isStoreUp = (): Promise<boolean> =>
+      store.read(claimKey(0)).then(
+        () => clock.nowMs() < safeUntilMs(),
+        () => false,
+      );
+    if (this.rules.every(({ shape }) => shape.calendar === undefined) || (await isStoreUp())) return;
+    log.warn('waiting for etcd, to save the exact usage of budgets before shutting down');
+    // The lease may have expired meanwhile. The usage is then saved when the shards are won back.
+    const isServing = (): boolean =>
+      this.#unsaved.size === 0 && ![...this.states.values()].includes('loading');
+    while (clock.nowMs() < untilMs && !((await isStoreUp()) && isServing())) await pause(STORE_POLL_MS);
   }
 
   /** Releases the shard gracefully. Never rejects. */

@@ -93,6 +93,21 @@ it('an owner whose etcd lease expires keeps its exact count, even if another rep
   expect(await untilBalanced(owner, CALLS)).toEqual([]);
 });
 
+it('an owner that shuts down during a short outage of etcd waits for it, and hands over its exact count', async () => {
+  let failures = 0;
+  const own = createMemoryStore(clock, world.keys);
+  const failing =
+    <Args extends unknown[], Result>(operation: (...given: Args) => Promise<Result>) =>
+    (...given: Args) =>
+      failures-- > 0 ? Promise.reject(new Error('no etcd')) : operation(...given);
+  const { owner, other } = await startFleet({ ...own, read: failing(own.read), write: failing(own.write) });
+  const leftMs = clock.wallMs();
+  failures = 5;
+  await owner.close();
+  expect((await untilReconciled(leftMs))?.books?.settled).toBe(CALLS);
+  expect(await untilBalanced(other, CALLS)).toEqual([]);
+});
+
 it('the amount written off after an owner crashes is bounded by usage, and appears in the history and a metric', async () => {
   const own = createMemoryStore(clock, world.keys);
   const { other, names } = await startFleet(own);
