@@ -1,6 +1,7 @@
 // Lists the agents in a cluster: those with pods, and those without pods that made calls recently, such as a Job
 // between runs.
 
+import type { AgentNames } from '../core/call/agent-names.ts';
 import { toTimestamp } from '../core/common/timestamp.ts';
 import { policyLabel } from '../core/denial/denial.ts';
 import { HOUR_MS, OTHERS } from '../core/history/hour-sum.ts';
@@ -12,14 +13,17 @@ import { type AgentRecord, RECORD_DAYS } from '../lib/admin/agent-record.ts';
 import type { Clock } from '../lib/runtime/clock.ts';
 
 /** An agent pod with its current pod and namespace labels. `owner` is TYPE/NAME. */
-export type RecordedPod = Selectable & {
-  readonly namespace: string;
-  readonly name: string;
-  readonly agent: string;
-  readonly owner: string;
-  readonly isInjected: boolean;
-  readonly hasEnded: boolean;
-};
+export type RecordedPod = Selectable &
+  AgentNames & {
+    readonly namespace: string;
+    readonly name: string;
+    readonly uid: string;
+    /** See `AgentPod.claim`. */
+    readonly claim?: { readonly names: AgentNames } | undefined;
+    readonly owner: string;
+    readonly isInjected: boolean;
+    readonly hasEnded: boolean;
+  };
 
 export type AgentSources = {
   readonly pods: readonly RecordedPod[];

@@ -9,6 +9,7 @@ import type { ApprovalKeeper } from '../lib/admin/approval-keeper.ts';
 import type { BudgetRegister } from './budgets/budget-register.ts';
 import { refundIncident } from './budgets/incident-refund.ts';
 import type { SharedJobs } from './late/shared-jobs.ts';
+import type { PageData } from './page/page-data.ts';
 import type { ControlReplicaOptions } from './replica-options.ts';
 import { readSavedUsage } from './shards/usage-table.ts';
 import type { ReplicaStops } from './stops/replica-stops.ts';
@@ -19,7 +20,7 @@ type Stores = {
   readonly budgets: BudgetRegister;
   readonly jobs: Pick<SharedJobs, 'list'>;
   readonly budgetRules: readonly LimitRule[];
-  readonly pageData: Pick<ReplicaAdmin, 'agents'>;
+  readonly pageData: Pick<PageData, 'agents' | 'matchesRunningAgent'>;
 };
 
 /**
@@ -52,7 +53,12 @@ export function createReplicaAdmin(
         });
         onAdminEvent?.({ kind: 'stop', action });
       }
-      return stops.isUnsaved(action) ? { outcome, unsaved: true } : { outcome };
+      const isUnmatched = action.kind === 'stop' && !replica.pageData.matchesRunningAgent(action.target);
+      return {
+        outcome,
+        ...(stops.isUnsaved(action) && { unsaved: true }),
+        ...(isUnmatched && { unmatched: true }),
+      };
     },
     approvals: () => keeper.list(),
     approvalHistory: () => keeper.history(),

@@ -2,10 +2,13 @@
 
 import { UNKNOWN } from '../../core/call/call.ts';
 import { agentUrl, baseUrls, standardProviders } from '../../lib/agent-env/base-urls.ts';
+import { isInWarmPool } from '../../lib/agent-env/warm-pool.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import type { SettingsOf } from '../../lib/runtime/settings.ts';
 import { SERVER_SETTINGS, serverProblem } from '../../sidecar/front-ends/team/settings.ts';
+import { PoolClaim } from '../../sidecar/identity/pool-claim.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
+import { agentLabels } from '../../sidecar/settings/agent-labels.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import type { Sidecar } from '../../sidecar/start/sidecar.ts';
 import { type Command, EXIT, type Invocation, type Terminal } from '../command/command.ts';
@@ -115,6 +118,7 @@ async function start({
       listsAllAgents: settings.sharedState,
       user: settings.user,
       pod: podName(settings),
+      ...(settings.control && isInWarmPool(agentLabels(settings).labels) && { claim: new PoolClaim() }),
     },
     ports: [{ port: settings.port, healthPort: settings.healthPort }],
     // If a server's output is piped or redirected, it usually goes to a log collector.

@@ -4,6 +4,7 @@ import { toTimestamp } from '../../core/common/timestamp.ts';
 import { namespaceOfStop } from '../../core/page/causes.ts';
 import type { StopTarget } from '../../core/policy/stop-rule.ts';
 import { activeAt, type StopAction, toActionData } from '../../core/stops/stop-action.ts';
+import type { StopResult } from '../../lib/admin/admin.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { boolean } from '../../lib/runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../lib/runtime/settings.ts';
@@ -92,7 +93,7 @@ export const stop = adminCommand({
       () => machineStops(terminal),
       async (admin) => {
         const action: StopAction = { target, ...end, kind: 'stop', by, atMs: Date.now() };
-        await applyStop(admin, action, terminal);
+        const { unmatched } = await applyStop(admin, action, terminal);
         const reach =
           at.kind === 'machine'
             ? 'flyball run, serve and mcp of this user on this machine'
@@ -100,6 +101,7 @@ export const stop = adminCommand({
         terminal.out(
           `${describeStop(action)}\nThis applies to every ${reach}. To undo it: ${toResume(target, program, at)}\n`,
         );
+        if (unmatched) terminal.err(describeUnmatched(at));
         return EXIT.ok;
       },
       namespaceOfStop({ target, by }),
@@ -144,7 +146,7 @@ export const resume = adminCommand({
           untilMs: Number.POSITIVE_INFINITY,
           reason: '',
         };
-        const isLifted = await applyStop(admin, action, terminal);
+        const isLifted = (await applyStop(admin, action, terminal)).outcome === 'done';
         if (isLifted) terminal.out(`lifted the stop on ${describeTarget(target)}\n`);
         else
           terminal.err(
@@ -199,7 +201,7 @@ export const stops = adminCommand({
 });
 
 /**
- * Applies a stop or a resume. Resolves to false if a resume found nothing to lift.
+ * Applies a stop or a resume. The outcome is `unchanged` if a resume found nothing to lift.
  *
  * @throws Problem on failure.
  */
@@ -207,18 +209,25 @@ export async function applyStop(
   admin: StopAdmin,
   action: StopAction,
   { err }: Pick<Terminal, 'err'>,
-): Promise<boolean> {
-  const { outcome, unsaved } = await admin.stop(action);
-  if (outcome === 'full')
+): Promise<StopResult> {
+  const result = await admin.stop(action);
+  if (result.outcome === 'full')
     throw new Problem(
       'EXHAUSTED',
       `the maximum of ${MAX_STOPS} active stops has been reached: lift some, or use a glob to cover several targets`,
     );
-  if (unsaved)
+  if (result.unsaved)
     err(
       'warning: etcd is full, so the stop exists only on this replica, which sends it to all sidecars. Until etcd has free space, keep this replica running and send further stops to it\n',
     );
-  return outcome === 'done';
+  return result;
+}
+
+function describeUnmatched({ kind, control }: Target): string {
+  const agents = kind === 'machine' ? 'agent of a running flyball run or serve' : 'running agent';
+  const top = control === undefined ? 'flyball top' : `flyball top --control ${control.origin}`;
+  const list = kind === 'cluster' ? 'kubectl flyball agents -A' : top;
+  return `warning: this stop matches no ${agents}; it will apply to matching agents that start later\nhint: to check the name, run: ${list}\n`;
 }
 
 /**

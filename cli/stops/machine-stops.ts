@@ -1,8 +1,11 @@
 // Manages this user's local stops, in the stop file and in the running processes that enforce them.
 
+import { listOf, mapOf } from '../../core/common/plain-value.ts';
+import { coversAgent } from '../../core/stops/stop.ts';
 import { hasEffect, isSameTarget, parseActions, type StopAction } from '../../core/stops/stop-action.ts';
 import { type Admin, ROUTES } from '../../lib/admin/admin.ts';
 import { sendAction } from '../../lib/admin/client.ts';
+import { getView } from '../../lib/admin/view-client.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { FullDisk, isOutOfSpace } from '../../lib/state-file/full-disk.ts';
 import { replay, StopFile } from '../../sidecar/steps/stops/stop-file.ts';
@@ -61,11 +64,15 @@ export function machineStops(terminal: Terminal): StopAdmin {
     stop: async (action) => {
       if (action.kind === 'resume') return { outcome: (await resume(action)) ? 'done' : 'unchanged' };
       await append(action);
-      for (const { name } of await findHolders(action, terminal))
+      const [holders, isMatched] = await Promise.all([
+        findHolders(action, terminal),
+        matchesRunningAgent(action, terminal),
+      ]);
+      for (const { name } of holders)
         terminal.err(
           `${name} already has this stop with a later expiry, which still applies unless you run flyball resume\n`,
         );
-      return { outcome: 'done' };
+      return { outcome: 'done', ...(!isMatched && { unmatched: true }) };
     },
   };
 }
@@ -83,4 +90,17 @@ async function findHolders(action: StopAction, { env }: Terminal): Promise<Local
     return fetched.kind === 'answered' && parseActions(fetched.body).some(isLoosened) ? [sidecar] : [];
   });
   return (await Promise.all(found)).flat();
+}
+
+/** Whether a running process has an agent that the stop matches. A process that does not respond is assumed to. */
+async function matchesRunningAgent({ target }: StopAction, { env }: Terminal): Promise<boolean> {
+  const found = findLocalSidecars(env).map(async ({ origin }) => {
+    const [about, top] = await Promise.all([getView(origin, '/v1/about'), getView(origin, '/v1/top')]);
+    if (about.kind !== 'answered' || top.kind !== 'answered') return true;
+    const namespace = String(mapOf(about.body).namespace);
+    return [about.body, ...listOf(mapOf(top.body).agents)].some((view) =>
+      coversAgent(target, { namespace, agent: String(mapOf(view).agent) }),
+    );
+  });
+  return (await Promise.all(found)).includes(true);
 }

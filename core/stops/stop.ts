@@ -1,6 +1,7 @@
 // Matches calls against stops. A stop denies every call of its target, regardless of limits, until it ends or is
 // lifted.
 
+import type { AgentNames } from '../call/agent-names.ts';
 import type { Call } from '../call/call.ts';
 import { toTimestamp } from '../common/timestamp.ts';
 import type { Denial } from '../denial/denial.ts';
@@ -46,6 +47,17 @@ function covers(target: StopTarget, call: Call): boolean {
     (session === undefined || matchesGlob(session, call.session)) &&
     (tool === undefined || matchesTool([tool], call.toolNames)) &&
     coversKeys(target, call.keys)
+  );
+}
+
+/** Whether the target can match calls of this agent. Its user, session, tool and keys are ignored. */
+export function coversAgent(
+  target: StopTarget,
+  { namespace, agent, alias }: AgentNames & { readonly namespace: string },
+): boolean {
+  return (
+    matchesGlob(target.namespace ?? '*', namespace) &&
+    matchesAgent([target.agent ?? '*'], { agent, agentAlias: alias })
   );
 }
 

@@ -1,17 +1,18 @@
 // NetworkPolicies as rules for nftables, for a cluster whose network plugin ignores them. Supports only the features
-// that our own policies use, and throws on anything else.
+// that our own policies and those of agent-sandbox use, and throws on anything else.
 // https://kubernetes.io/docs/concepts/services-networking/network-policies/
 
 import { z } from 'zod';
 
 const labels = z.record(z.string(), z.string()).default({});
 const selector = z.strictObject({ matchLabels: labels });
+const cidr = z.union([z.cidrv4(), z.cidrv6()]);
 const peers = z
   .array(
     z.union([
-      z.strictObject({ podSelector: selector }),
+      z.strictObject({ podSelector: selector, namespaceSelector: selector.optional() }),
       z.strictObject({ namespaceSelector: selector }),
-      z.strictObject({ ipBlock: z.strictObject({ cidr: z.cidrv4() }) }),
+      z.strictObject({ ipBlock: z.strictObject({ cidr, except: z.array(cidr).default([]) }) }),
     ]),
   )
   .optional();
@@ -25,8 +26,8 @@ const policy = z.object({
   spec: z.strictObject({
     podSelector: selector,
     policyTypes: z.array(z.enum(['Ingress', 'Egress'])),
-    ingress: z.array(z.strictObject({ from: peers, ports: z.array(ownPort) })).default([]),
-    egress: z.array(z.strictObject({ to: peers, ports: z.array(port) })).default([]),
+    ingress: z.array(z.strictObject({ from: peers, ports: z.array(ownPort).optional() })).default([]),
+    egress: z.array(z.strictObject({ to: peers, ports: z.array(port).optional() })).default([]),
   }),
 });
 const namespace = z.object({
@@ -108,29 +109,42 @@ function arriving({ spec, status }: Pod, policy: Policy, items: readonly Item[])
   const own = spec.containers.flatMap(({ ports }) => ports);
   const numbers = new Map<unknown, number>(own.map(({ name, containerPort }) => [name, containerPort]));
   return policy.spec.ingress.flatMap(({ from, ports }) =>
-    addressesOf(from, policy, items).flatMap((other) =>
-      ports.map(
-        ({ protocol, port }) =>
-          `ip saddr ${other} ip daddr ${status.podIP} ${protocol} dport ${numbers.get(port) ?? port} return`,
-      ),
+    matchPeers('saddr', from, policy, items).flatMap((peer) =>
+      matchPorts(ports, numbers).map((port) => `${peer} ip daddr ${status.podIP} ${port} return`),
     ),
   );
 }
 
 function leaving({ status }: Pod, policy: Policy, items: readonly Item[]): readonly string[] {
   return policy.spec.egress.flatMap(({ to, ports }) =>
-    addressesOf(to, policy, items).flatMap((other) =>
-      ports.map(
-        ({ protocol, port }) => `ip saddr ${status.podIP} ip daddr ${other} ${protocol} dport ${port} return`,
-      ),
+    matchPeers('daddr', to, policy, items).flatMap((peer) =>
+      matchPorts(ports).map((port) => `ip saddr ${status.podIP} ${peer} ${port} return`),
     ),
   );
 }
 
-function addressesOf(peers: Peers | undefined, policy: Policy, items: readonly Item[]): readonly string[] {
-  if (peers === undefined) return ['0.0.0.0/0'];
-  const blocks = peers.flatMap((peer) => ('ipBlock' in peer ? [peer.ipBlock.cidr] : []));
-  return [...blocks, ...choose(peers, policy, items).map(({ status }) => status.podIP)];
+/** One nftables expression for each port. `numbers` resolves the names of ports. */
+function matchPorts(
+  ports: readonly z.infer<typeof ownPort>[] | undefined,
+  numbers?: ReadonlyMap<unknown, number>,
+): readonly string[] {
+  return ports?.map(({ protocol, port }) => `${protocol} dport ${numbers?.get(port) ?? port}`) ?? [''];
+}
+
+/** One nftables expression for each address or block. IPv6 blocks are skipped, because the cluster has no IPv6. */
+function matchPeers(
+  side: 'saddr' | 'daddr',
+  peers: Peers | undefined,
+  policy: Policy,
+  items: readonly Item[],
+): readonly string[] {
+  if (peers === undefined) return [''];
+  const blocks = peers
+    .flatMap((peer) => ('ipBlock' in peer && !peer.ipBlock.cidr.includes(':') ? [peer.ipBlock] : []))
+    .map(({ cidr, except }) => [cidr, ...except].join(` ip ${side} != `));
+  return [...blocks, ...choose(peers, policy, items).map(({ status }) => status.podIP)].map(
+    (match) => `ip ${side} ${match}`,
+  );
 }
 
 /** The pods that a policy's peers select. */
@@ -139,11 +153,13 @@ function choose(peers: Peers, { metadata: { namespace } }: Policy, items: readon
   const labelsOf = (name: string): Labels =>
     namespaces.find(({ metadata }) => metadata.name === name)?.metadata.labels ?? {};
   const isMeant = ({ metadata }: Pod): boolean =>
-    peers.some((peer) =>
-      'podSelector' in peer
-        ? metadata.namespace === namespace && holds(peer.podSelector, metadata.labels)
-        : 'namespaceSelector' in peer && holds(peer.namespaceSelector, labelsOf(metadata.namespace)),
-    );
+    peers.some((peer) => {
+      if ('ipBlock' in peer) return false;
+      const isInNamespace = peer.namespaceSelector
+        ? holds(peer.namespaceSelector, labelsOf(metadata.namespace))
+        : metadata.namespace === namespace;
+      return isInNamespace && (!('podSelector' in peer) || holds(peer.podSelector, metadata.labels));
+    });
   return items.filter((item) => item.kind === 'Pod').filter((pod) => hasAddress(pod) && isMeant(pod));
 }
 

@@ -105,8 +105,13 @@ export interface Admin {
 /**
  * The result of a stop or resume. `unchanged` means that no stop matched the target of the resume. `full` means that
  * there are too many other stops. `unsaved` means that etcd was full, so only one replica has the stop.
+ * `unmatched` means that the stop applies to no agent that is running now.
  */
-export type StopResult = { readonly outcome: 'done' | 'unchanged' | 'full'; readonly unsaved?: true };
+export type StopResult = {
+  readonly outcome: 'done' | 'unchanged' | 'full';
+  readonly unsaved?: true;
+  readonly unmatched?: true;
+};
 
 /** The admin interface of a replica. It needs no confirmation code, so its `stop` method also lifts stops. */
 export type ReplicaAdmin = Omit<Admin, 'resume'>;
@@ -310,9 +315,9 @@ function postStop(path: string): Route<StopAction, StopResult> {
     method: 'POST',
     topic: 'stops',
     parseBody: (body) => {
-      const { outcome, unsaved } = mapOf(body);
+      const { outcome, unsaved, unmatched } = mapOf(body);
       return outcome === 'done' || outcome === 'unchanged' || outcome === 'full'
-        ? { outcome, ...(unsaved === true && { unsaved }) }
+        ? { outcome, ...(unsaved === true && { unsaved }), ...(unmatched === true && { unmatched }) }
         : fail('the replica did not recognize the request: use the same version of flyball as the replica');
     },
   };

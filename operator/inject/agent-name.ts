@@ -1,16 +1,16 @@
 // Derives the agent name from the pod alone, because the webhook may not read the pod's owners.
 // Per-agent limits are keyed by this name, so it must be the same for all runs of a workload.
 
+import type { AgentNames } from '../../core/call/agent-names.ts';
 import { UNKNOWN } from '../../core/call/call.ts';
 import type { LabelSet } from '../../core/policy/value/selector.ts';
 import type { InjectionSettings } from './injection-settings.ts';
 import type { Pod, PodOwner } from './pod.ts';
 
-/** `alias` is the name of this particular run, if it differs from the agent name. Stops and policies match both. */
-export type AgentNames = { readonly agent: string; readonly alias: string | undefined };
-
 /** The maximum length of an agent name. Kubernetes names may be longer. */
 const MAX_LENGTH = 63;
+
+const RESOURCE_NAME = /^[a-z0-9][a-z0-9.-]{0,252}$/;
 
 /** The template hash labels of Deployments and of Argo Rollouts. */
 const HASH_LABELS = ['pod-template-hash', 'rollouts-pod-template-hash'];
@@ -42,13 +42,27 @@ export function agentNamesOf(
   { metadata }: Pick<Pod, 'metadata'>,
   naming: InjectionSettings['agentNames'],
 ): AgentNames {
-  const owner = metadata?.ownerReferences?.find(({ controller }) => controller === true);
+  const owner = ownerOf(metadata);
   const labels = metadata?.labels ?? {};
   const own = owner === undefined ? (metadata?.name ?? metadata?.generateName) : workloadOf(owner, labels);
   const perRun = toAgentName(own ?? UNKNOWN);
   const stable = naming === 'stable' ? stableNameOf(owner, labels) : undefined;
   const agent = stable ? toAgentName(stable) : perRun;
   return { agent, alias: agent === perRun ? undefined : perRun };
+}
+
+/** The pod's controller. A sandbox from a warm pool is renamed after its claim, like one that the claim created. */
+function ownerOf(metadata: Pod['metadata']): PodOwner | undefined {
+  const owner = metadata?.ownerReferences?.find(({ controller }) => controller === true);
+  const claim = claimOf({ metadata });
+  return owner !== undefined && claim !== undefined ? { ...owner, name: claim } : owner;
+}
+
+/** The name of the SandboxClaim of a pod, or undefined if it has none. */
+export function claimOf({ metadata }: { readonly metadata?: Pod['metadata'] }): string | undefined {
+  const isSandbox = metadata?.ownerReferences?.some(({ kind }) => kind === 'Sandbox');
+  const claim = metadata?.annotations?.['agents.x-k8s.io/claim-name'] ?? '';
+  return isSandbox && RESOURCE_NAME.test(claim) ? claim : undefined;
 }
 
 function toAgentName(name: string): string {

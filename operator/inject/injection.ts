@@ -1,5 +1,6 @@
 // Injects the sidecar: takes a pod, and returns a JSON patch.
 
+import type { AgentNames } from '../../core/call/agent-names.ts';
 import { type LabelSet, NAMESPACE_NAME_LABEL } from '../../core/policy/value/selector.ts';
 import {
   type NamedUpstreams,
@@ -8,7 +9,8 @@ import {
   suggestProvider,
   upstreamProblem,
 } from '../../lib/agent-env/base-urls.ts';
-import { type AgentNames, agentNamesOf } from './agent-name.ts';
+import { isInWarmPool } from '../../lib/agent-env/warm-pool.ts';
+import { agentNamesOf } from './agent-name.ts';
 import { captureAdditions, planCapture } from './capture.ts';
 import { ContainerVariables, type PodChoices, patchContainers, placesOf } from './container-patches.ts';
 import type { InjectionSettings } from './injection-settings.ts';
@@ -18,6 +20,8 @@ import { patchLateContainers } from './late-containers.ts';
 import { type NamespaceBounds, NO_BOUNDS } from './namespace-bounds.ts';
 import type { EnvVariable, Pod } from './pod.ts';
 import {
+  annotationKeysOf,
+  INJECTED_WITH,
   POD_KEYS,
   type PodKeyValues,
   type ReadPodKeys,
@@ -220,6 +224,7 @@ function inject(
       ...annotate(pod, {
         ...(ungoverned.length > 0 && { [UNGOVERNED]: ungoverned.join('; ') }),
         [EVICTABLE]: evictable,
+        ...poolAnnotation(pod),
       }),
       ...led.patch,
       ...resources.patch,
@@ -236,6 +241,12 @@ function inject(
       ...(spec.shareProcessNamespace === true || spec.hostPID === true ? [SHARED_PROCESSES] : []),
     ],
   };
+}
+
+function poolAnnotation({ metadata }: Pod): LabelSet {
+  return isInWarmPool(metadata?.labels ?? {})
+    ? { [INJECTED_WITH]: annotationKeysOf(metadata?.annotations ?? {}).join() }
+    : {};
 }
 
 /** Returns the environment variables that configure the sidecar's agent identity and upstreams. */

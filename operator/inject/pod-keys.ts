@@ -26,6 +26,9 @@ export type PodKey<T = unknown> = {
 
 const PREFIX = 'flyball.dev/';
 
+/** The annotation in which injection lists the `annotationKeysOf` a pod in a warm pool. Its claim may add others. */
+export const INJECTED_WITH = `${PREFIX}injected-with`;
+
 /** Declares the annotation for a sidecar setting, named after the setting's flag. */
 function toAnnotation<T>(row: SettingRow<T> & { readonly flag: string }): PodKey<T> {
   const { flag, parser, default: otherwise = '-', doc } = row;
@@ -195,6 +198,13 @@ export function settingVariables({ metadata }: Pod): EnvVariable[] {
     }),
     ...(log?.kind === 'valid' && log.value ? [{ name: 'FLYBALL_DECISION_LOG', value: STANDARD_OUTPUT }] : []),
   ];
+}
+
+/** The keys of the annotations that configure injection. */
+export function annotationKeysOf(annotations: LabelSet): string[] {
+  return Object.values(POD_KEYS).flatMap(({ key, kind }) =>
+    kind === 'annotation' && key in annotations ? key : [],
+  );
 }
 
 function unknownKey(key: string): string[] {

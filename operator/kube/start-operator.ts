@@ -34,6 +34,7 @@ import { createClusterPage } from './page/cluster-page.ts';
 import { ClusterWatch } from './pods/cluster-watch.ts';
 import { findDead } from './pods/dead-pods.ts';
 import { reportHiddenControl } from './pods/hidden-control.ts';
+import { reportIgnoredAnnotations } from './pods/ignored-annotations.ts';
 import { PodAccess } from './pods/pod-access.ts';
 import { PodIdentities } from './pods/pod-identity.ts';
 import { ClusterPolicies } from './policies/cluster-policies.ts';
@@ -137,6 +138,7 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
   observePolicies(metrics, policies);
   freeDeadPods(replica, watch, foundation);
   reportHiddenControl({ ...foundation, settings, events, watch, state: () => replica.state }, lifecycle);
+  reportIgnoredAnnotations({ events, watch, state: () => replica.state }, lifecycle);
   startStatus({ client, clock, log, events, policies, warnings, watch, store, replica }, lifecycle);
   // The webhooks also stop first, because their handlers need the replica, its store and the watches.
   lifecycle.onStop('webhooks', stopWebhooks, WEBHOOKS_STOP_MS);

@@ -1,5 +1,6 @@
 // Wires up the web UI's data at a replica: receives the reports of sidecars, and responds to other replicas.
 
+import type { StopTarget } from '../../core/policy/stop-rule.ts';
 import type { Admin } from '../../lib/admin/admin.ts';
 import { readUsage } from '../../lib/wire/usage-message.ts';
 import { LimitSampler } from '../../web/server/limit-sampler.ts';
@@ -7,6 +8,8 @@ import type { PageSource } from '../../web/server/page-source.ts';
 import { listAgents } from '../agent-records.ts';
 import type { ReplicaHistory } from '../history/replica-history.ts';
 import type { ControlReplicaOptions } from '../replica-options.ts';
+import type { ReplicaState } from '../replica-state.ts';
+import { matchesRunningAgent, withActiveNames } from '../running-agents.ts';
 import type { OwnedShards } from '../shards/owned-shards.ts';
 import type { SidecarIdentity } from '../sidecars/sidecar-hello.ts';
 import { type SidecarStream, toResponse, type UsageOrActivity } from '../sidecars/sidecar-stream.ts';
@@ -20,6 +23,8 @@ const PACE = { shortestMs: 2_000, msPerSidecar: 3, longestMs: 30_000 };
 export class PageData {
   readonly source: PageSource;
   readonly agents: Admin['agents'];
+  /** Whether a stop on this target applies to any agent that is running now. */
+  readonly matchesRunningAgent: (target: StopTarget) => boolean;
   readonly #history: ReplicaHistory;
   readonly #board = new ActivityBoard();
   readonly #sampler: LimitSampler;
@@ -27,7 +32,7 @@ export class PageData {
   #stopReplying: (() => void) | undefined;
 
   constructor(
-    replica: ShownReplica,
+    replica: ShownReplica & { readonly state: Pick<ReplicaState, 'sidecars'> },
     shards: OwnedShards,
     history: ReplicaHistory,
     options: ControlReplicaOptions,
@@ -40,9 +45,16 @@ export class PageData {
       own: () => this.#sampler.read(),
       members: () => [...(replica.state.cluster?.members.keys() ?? [])],
     });
+    const pods = () => withActiveNames(options.agentPods?.() ?? [], replica.state.sidecars);
+    this.matchesRunningAgent = (target) =>
+      matchesRunningAgent(target, {
+        pods: pods(),
+        sidecars: replica.state.sidecars,
+        activity: this.#board.agents,
+      });
     this.agents = async (namespace) => {
       const live = {
-        pods: options.agentPods?.() ?? [],
+        pods: pods(),
         policies: shards.policies,
         activity: this.#board.agents,
       };

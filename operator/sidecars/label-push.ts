@@ -1,7 +1,7 @@
 // Sends each sidecar the labels of its pod and namespace. The labels come from the replica's existing watches, so no
 // additional watch or request is needed per pod.
 
-import type { PodLabels } from '../../lib/wire/pod-labels.ts';
+import { type PodLabels, toLabelsMessage } from '../../lib/wire/pod-labels.ts';
 import type { SidecarIdentity } from './sidecar-hello.ts';
 import { type SidecarStream, toResponse } from './sidecar-stream.ts';
 
@@ -60,6 +60,6 @@ export class LabelPush {
     const { sent } = follower;
     if (sent?.pod.labels === value.pod.labels && sent.namespace.labels === value.namespace.labels) return;
     follower.sent = value;
-    stream.send(toResponse({ case: 'labels', value }));
+    stream.send(toResponse({ case: 'labels', value: toLabelsMessage(value) }));
   }
 }

@@ -3,6 +3,7 @@
 // because a caller could then keep registering new ones.
 
 import { SharedCapacity } from '../../core/common/member-share.ts';
+import type { PoolClaim } from './pool-claim.ts';
 
 /** Maximum number of unlisted names that one process accepts in its lifetime. */
 export const MAX_UNLISTED_AGENTS = 256;
@@ -18,11 +19,16 @@ const SHARE_USED =
  */
 export class AgentRoster {
   readonly #listed: ReadonlySet<string> | undefined;
+  readonly #claim: PoolClaim | undefined;
   readonly #registered = new Set<string>();
   readonly #names = new SharedCapacity(MAX_UNLISTED_AGENTS);
 
-  /** `listed` is the set of allowed names. If undefined, any name is allowed, up to MAX_UNLISTED_AGENTS. */
-  constructor(listed: ReadonlySet<string> | undefined) {
+  /**
+   * `listed` is the set of allowed names. If undefined, any name is allowed, up to MAX_UNLISTED_AGENTS. The agent of
+   * `claim` is allowed too.
+   */
+  constructor(listed: ReadonlySet<string> | undefined, claim?: PoolClaim) {
+    this.#claim = claim;
     this.#listed = listed;
   }
 
@@ -30,6 +36,7 @@ export class AgentRoster {
    * Returns a message that explains why this agent may not call, or undefined if it may. Does not register the name.
    */
   problemOf(agent: string): string | undefined {
+    if (agent === this.#claim?.names?.agent) return undefined;
     if (this.#listed !== undefined) return this.#listed.has(agent) ? undefined : UNLISTED;
     return this.#registered.has(agent) || this.#names.used < MAX_UNLISTED_AGENTS ? undefined : FULL;
   }

@@ -1,6 +1,7 @@
 // Determines the agent and user of a call, from the process's settings and from the request.
 
 import { type Call, MAX_ID_LENGTH, UNKNOWN } from '../../core/call/call.ts';
+import type { PoolClaim } from './pool-claim.ts';
 
 /** The identity of the process, from its flags or from injection. */
 export type Workload = {
@@ -21,6 +22,8 @@ export type Workload = {
   /** The default user for calls that specify none. If undefined, the user is `unknown`. */
   readonly user: string | undefined;
   readonly pod: string;
+  /** Set if the pod started in a warm pool. The names of its claim replace `agent` and `agentAlias`. */
+  readonly claim?: PoolClaim;
 };
 
 /**
@@ -33,6 +36,10 @@ export function agentOf(
 ): Pick<Call, 'agent' | 'agentAlias' | 'agentListed'> {
   const agent = named ?? workload.agent;
   const isOwn = agent === workload.agent;
+  const claimed = workload.claim?.names;
+  // The base URLs of a claimed pod still contain the name that it had in the pool.
+  if (claimed !== undefined && (isOwn || agent === claimed.agent))
+    return { agent: claimed.agent, agentAlias: claimed.alias, agentListed: true };
   return {
     agent,
     agentAlias: isOwn ? workload.agentAlias : undefined,

@@ -295,7 +295,7 @@ async function shareForCalls(
     ...(await openOtlp(settings, parts, given)),
     workload,
     tools: new ToolMeter(),
-    roster: parts.team?.roster ?? new AgentRoster(workload.agents),
+    roster: parts.team?.roster ?? new AgentRoster(workload.agents, workload.claim),
     remedyOf: parts.remedyOf,
     nextDecisionId: () => ids.next(),
   };

@@ -20,10 +20,11 @@ export async function stop(acting: ActionContext, wanted: Omit<Stop, 'by'>): Pro
   const active = await activeStops(acting);
   const before = active.find(({ target }) => idOfTarget(target, context) === id);
   if (before !== undefined) throw toConflict(acting, before.by, 'stopped it', before.atMs);
-  if ((await source.stop(authorizeStop(context.acts, action, active))).outcome === 'full')
-    throw new Problem('EXHAUSTED', 'Too many stops are active: lift one first.');
+  const { outcome, unmatched } = await source.stop(authorizeStop(context.acts, action, active));
+  if (outcome === 'full') throw new Problem('EXHAUSTED', 'Too many stops are active: lift one first.');
   const undo = toUndoToken({ of: 'stop', id, second: toSecond(action.atMs) });
-  return { message: `Stopped ${describeTarget(action.target)}.`, undo };
+  const note = unmatched ? ' No running agent matches this stop.' : '';
+  return { message: `Stopped ${describeTarget(action.target)}.${note}`, undo };
 }
 
 /** Lifts a stop. If `second` is set, the stop must have been created in that second. */

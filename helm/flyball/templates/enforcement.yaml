@@ -102,6 +102,11 @@ spec:
       c.?targetContainerName.orValue('') != 'flyball' &&
       c.?volumeMounts.orValue([]).all(m, !m.name.matches('^flyball-(keys|identity)') && !variables.state.exists(v, v.name == m.name)))
     message: a debug container may not use the user id of Flyball's sidecar, target it, or mount its volumes
+  # A pod in a warm pool takes its agent name from its own metadata when it is claimed.
+  - expression: >-
+      request.operation != 'UPDATE' || !('agents.x-k8s.io/warm-pool-sandbox' in oldObject.metadata.?labels.orValue({})) ||
+      request.userInfo.username != 'system:serviceaccount:' + request.namespace + ':' + object.spec.serviceAccountName
+    message: a pod in a warm pool may not be updated by its own service account, because it could choose its agent name
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -7,6 +7,7 @@ import { UNGOVERNED } from '../../inject/injection.ts';
 import type { Container, Json, Pod } from '../../inject/pod.ts';
 import { SIDECAR } from '../../inject/sidecar-container.ts';
 import type { Resource } from '../api/resource.ts';
+import { type PodClaim, readPodClaim } from './pod-claim.ts';
 import { type PodRole, readPodRole } from './pod-role.ts';
 import { type PodWorkload, readWorkload } from './pod-workload.ts';
 import { isFinishing, readStartupPeriod, type StartupPeriod } from './sidecar-phase.ts';
@@ -24,6 +25,8 @@ export type AgentPod = {
   readonly role?: PodRole;
   /** The pod's agent and owner. Set only for a pod that has a sidecar, or appears to need one. */
   readonly workload?: PodWorkload | undefined;
+  /** Set only for a pod with a sidecar that was claimed from a warm pool. */
+  readonly claim?: PodClaim | undefined;
   /**
    * True if the pod has started and not ended. A terminating or finishing pod counts as running only if it has no
    * sidecar, because nothing limits such a pod's calls during the grace period.
@@ -48,20 +51,30 @@ export function readAgentPod(resource: Resource): AgentPod {
   const sidecar = initContainerStatuses?.find((each) => each.name === SIDECAR);
   const hasEnded = phase === 'Succeeded' || phase === 'Failed';
   const hasStarted = isInjected ? sidecar?.state?.running !== undefined && !hasEnded : phase === 'Running';
+  const workload = readWorkload(pod);
   return {
     namespace: String(namespace),
     name: String(name),
     uid: String(uid),
     labels: labels ?? {},
     isInjected,
-    ...(isInjected
-      ? { injectedLabels: readInjectedLabels(container, String(namespace)), startup: readStartupPeriod(pod) }
-      : { role: readPodRole(pod) }),
+    ...(isInjected ? readInjected(pod, container, workload?.agent) : { role: readPodRole(pod) }),
     isRunning: hasStarted && (!isInjected || (deletionTimestamp === undefined && !isFinishing(pod))),
     hasEnded,
-    workload: readWorkload(pod),
+    workload,
     ungoverned: annotations?.[UNGOVERNED],
   };
+}
+
+/** Reads the fields that only a pod with a sidecar has. */
+function readInjected(
+  pod: Partial<Pod> & Json<Pick<V1Pod, 'status'>>,
+  sidecar: Container,
+  agent: string | undefined,
+): Pick<AgentPod, 'injectedLabels' | 'startup' | 'claim'> {
+  const injectedLabels = readInjectedLabels(sidecar, String(pod.metadata?.namespace));
+  const claim = readPodClaim(pod, { agent, labels: injectedLabels.labels });
+  return { injectedLabels, startup: readStartupPeriod(pod), claim };
 }
 
 /** Reads the variables that injection has given to the sidecar's container. */

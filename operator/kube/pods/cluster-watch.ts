@@ -97,6 +97,7 @@ export class ClusterWatch implements LabelSource {
     return {
       pod: { labels: pod.labels, version: toOrdinal(this.#pods.version) },
       namespace: { labels: namespace, version: toOrdinal(this.#namespaces.version) },
+      ...(pod.claim && { claimed: pod.claim.names }),
     };
   }
 

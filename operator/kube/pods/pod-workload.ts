@@ -1,6 +1,6 @@
 // Which agent a pod belongs to, and which workload owns it.
 
-import { agentNamesOf } from '../../inject/agent-name.ts';
+import { agentNamesOf, claimOf } from '../../inject/agent-name.ts';
 import { namedVariables } from '../../inject/own-variables.ts';
 import type { Pod } from '../../inject/pod.ts';
 import { POD_KEYS } from '../../inject/pod-keys.ts';
@@ -21,7 +21,9 @@ export function readWorkload(pod: Partial<Pod>): PodWorkload | undefined {
   // Use the agent name from the injected sidecar, because it may have been injected under a different naming scheme.
   const { FLYBALL_AGENT: given, FLYBALL_AGENT_ALIAS: alias } = sidecar ? namedVariables(sidecar) : {};
   const agent = given ?? pod.metadata?.annotations?.[POD_KEYS.agent.key] ?? agentNamesOf(pod, 'stable').agent;
-  return { agent, owner: workloadOf(pod), ...(alias !== undefined && { alias }) };
+  const claim = claimOf(pod);
+  const owner = claim === undefined ? workloadOf(pod) : `sandboxclaim/${claim}`;
+  return { agent, owner, ...(alias !== undefined && { alias }) };
 }
 
 /** The workload that owns a pod, as kubectl names it: TYPE/NAME. */

@@ -114,8 +114,9 @@ export class PolicyWarnings {
   }
 }
 
-function agentNamesOf({ workload }: AgentPod): string[] {
-  return [workload?.agent, workload?.alias].filter((name) => name !== undefined);
+function agentNamesOf({ workload, claim }: AgentPod): string[] {
+  const names = claim?.names ?? workload;
+  return [names?.agent, names?.alias].filter((name) => name !== undefined);
 }
 
 function valuesByLabel(all: readonly LabelSet[]): Map<string, string[]> {

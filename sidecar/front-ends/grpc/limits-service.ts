@@ -60,7 +60,11 @@ const WRONG_FIELDS = malformed('The request has invalid fields.');
 /** Creates the handlers of the Limits service. */
 export function createLimitsService(context: LimitsContext): Handlers<typeof LimitsService> {
   return {
-    reserve: (rpc, reply) => reserve(context, rpc, reply),
+    reserve: (rpc, reply) => {
+      const { claim } = context.workload;
+      if (claim?.isPending) claim.hold(() => rpc.cancelled || reserve(context, rpc, reply));
+      else reserve(context, rpc, reply);
+    },
     settle: (rpc, reply) => settle(context, rpc.request.message, reply),
     renew: (rpc, reply) => renew(context, rpc.request.message, reply),
     check: (rpc, reply) => check(context, rpc, reply),

@@ -98,7 +98,7 @@ export class RequestCaller {
   }
 
   get agent(): string {
-    return this.#named.agent ?? this.#context.workload.agent;
+    return agentOf(this.#context.workload, this.#named.agent).agent;
   }
 
   /** The calling program, if it needs special handling. */

@@ -100,15 +100,13 @@ export class RequestRouter implements RequestHandler {
   }
 
   onRequest(messages: Messages): void {
-    const { forward } = this.#options;
-    if (forward === undefined) this.#serveRequest(messages);
-    else this.#serveThrough(forward, messages);
+    this.#receive(this.#options.forward, messages);
   }
 
   /** Returns a handler that offers each request to `frontEnd` first. */
   through(frontEnd: ForwardFrontEnd): RequestHandler {
     return {
-      onRequest: (messages) => this.#serveThrough(frontEnd, messages),
+      onRequest: (messages) => this.#receive(frontEnd, messages),
       onFault: (fault, request) => this.onFault(fault, request),
       onHttp2: (socket, handover) => this.onHttp2(socket, handover),
     };
@@ -127,8 +125,27 @@ export class RequestRouter implements RequestHandler {
     void this.#sockets?.then((sockets) => sockets?.drain());
   }
 
-  #serveThrough(frontEnd: ForwardFrontEnd, messages: Messages): void {
-    if (!this.#port.isTakingCalls()) this.#denyAndClose(messages, stopping(messages.connection.id));
+  /** Serves a request. In a pod of a warm pool, a call first waits for the pod's claim. */
+  #receive(frontEnd: ForwardFrontEnd | undefined, messages: Messages): void {
+    const { claim } = this.#context.workload;
+    if (claim?.isPending !== true || this.#readsOwnRoute(messages.request)) {
+      this.#serveThrough(frontEnd, messages);
+      return;
+    }
+    let isClosed = false;
+    messages.response.on('close', () => {
+      isClosed = true;
+    });
+    claim.hold(() => isClosed || this.#serveThrough(frontEnd, messages));
+  }
+
+  #readsOwnRoute({ method, target }: RequestHead): boolean {
+    return method === 'GET' && target.startsWith('/') && this.#parseTarget(method, target).kind === 'own';
+  }
+
+  #serveThrough(frontEnd: ForwardFrontEnd | undefined, messages: Messages): void {
+    if (frontEnd === undefined) this.#serveRequest(messages);
+    else if (!this.#port.isTakingCalls()) this.#denyAndClose(messages, stopping(messages.connection.id));
     else if (!frontEnd.serve(messages, this.#forwardPort)) this.#serveRequest(messages);
   }
 

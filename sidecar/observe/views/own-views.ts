@@ -5,7 +5,7 @@ import { toAllLimits } from '../../../core/view/limit-view.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { Governor } from '../../call/governor.ts';
 import type { OpenCount } from '../../call/open-calls.ts';
-import type { Workload } from '../../identity/identity.ts';
+import { agentOf, type Workload } from '../../identity/identity.ts';
 import type { KeySources } from '../../identity/key-reader.ts';
 import { OTHER_SERVICE } from '../../protocol/providers.ts';
 import type { CatalogUpstreams } from '../../upstream/catalog-upstreams.ts';
@@ -96,20 +96,25 @@ export interface OwnRoutes {
 
 export function createOwnViews(sources: ViewSources): OwnViews {
   const { governor, workload } = sources;
+  const nameOf = (named: string | undefined): string => agentOf(workload, named).agent;
   const rowsOf = (agent: string): UsageRow[] => sources.usage().filter((row) => row.agent === agent);
-  const namesOf = (agent = workload.agent): ReadonlySet<string> =>
-    new Set([UNKNOWN, UNREADABLE_MODEL, ...rowsOf(agent).flatMap((row) => [row.upstream, row.subject])]);
+  const namesOf = (named: string | undefined): ReadonlySet<string> =>
+    new Set([
+      UNKNOWN,
+      UNREADABLE_MODEL,
+      ...rowsOf(nameOf(named)).flatMap((row) => [row.upstream, row.subject]),
+    ]);
   const withKeys = (query: ViewQuery, given: KeySources = {}): ViewQuery => ({
     keys: governor.active.readKeys?.(given),
     ...query,
   });
   let top: TopView | undefined;
   return {
-    about: (agent = workload.agent): AboutView => ({
+    about: (named): AboutView => ({
       flyball: sources.version,
-      agent,
+      agent: nameOf(named),
       ...(sources.isForwardProxy && { forwardProxy: true }),
-      ...(sources.namesAgent && { isNamedByPolicy: sources.namesAgent(agent) }),
+      ...(sources.namesAgent && { isNamedByPolicy: sources.namesAgent(nameOf(named)) }),
       namespace: workload.tenant,
       pod: workload.pod,
       upstreams: Object.fromEntries(
@@ -124,15 +129,18 @@ export function createOwnViews(sources: ViewSources): OwnViews {
       toLimitsView(governor.views, workload, withKeys(query, given), namesOf(query.agent)),
     limitStatuses: (query) =>
       ownLimitStatuses(governor.views, workload, withKeys(query), namesOf(query.agent)),
-    usage: (agent = workload.agent): UsageView => ({
-      agent,
-      pod: workload.pod,
-      openCalls: sources.openByAgent().get(agent)?.open ?? 0,
-      usage: rowsOf(agent),
-    }),
+    usage: (named): UsageView => {
+      const agent = nameOf(named);
+      return {
+        agent,
+        pod: workload.pod,
+        openCalls: sources.openByAgent().get(agent)?.open ?? 0,
+        usage: rowsOf(agent),
+      };
+    },
     decision: (id, agent) => {
       const entry = sources.decision(id);
-      return agent === undefined || entry?.decision.agent === agent ? entry : undefined;
+      return agent === undefined || entry?.decision.agent === nameOf(agent) ? entry : undefined;
     },
     top: () => {
       const atMs = sources.clock.nowMs();

@@ -55,6 +55,23 @@ it("one command stops an agent in all of the user's current and future processes
   expect(statSync(folder.pathOf('flyball/stops.jsonl')).mode & 0o777).toBe(0o600);
 });
 
+it('warns if a stop matches no running agent, and succeeds anyway', async () => {
+  const warning = expect.stringMatching(/^warning: this stop matches no agent .*\nhint: .*flyball top\n$/);
+  expect(await type('stop', '--agent', 'early')).toMatchObject({ code: 0, err: warning });
+  const serving = await startServe(['--policies', folder.pathOf('p.yaml'), '--agent', 'coder'], {
+    XDG_STATE_HOME: folder.path,
+  });
+  onTestFinished(() => void serving.process.kill('SIGKILL'));
+  await fetch(`${serving.url}/@early/openai/v1/models`);
+  for (const agent of ['cod*', 'early'])
+    expect(await type('stop', '--agent', agent)).toMatchObject({ code: 0, err: '' });
+  expect(await type('stop', '--agent', 'codr')).toMatchObject({ code: 0, err: warning });
+  expect(await type('stop', '--agent', 'coder', '--namespace', 'other')).toMatchObject({
+    code: 0,
+    err: warning,
+  });
+});
+
 it("a stop on a key affects only that key's calls, even if no policy uses the key", async () => {
   const provider = await createProvider({});
   onTestFinished(() => provider.close());

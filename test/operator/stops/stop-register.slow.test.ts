@@ -181,7 +181,10 @@ it("a cluster admin's stop replaces a namespace's stop, even while etcd is full"
   const own = actionOf({ namespace: 'a' }, { rights: 'namespace' });
   await admin.stop(own);
   store.write = () => Promise.reject(new Problem('EXHAUSTED', 'etcd is full'));
-  expect(await admin.stop(actionOf(own.target, { by: 'root' }))).toEqual({ outcome: 'done', unsaved: true });
+  expect(await admin.stop(actionOf(own.target, { by: 'root' }))).toMatchObject({
+    outcome: 'done',
+    unsaved: true,
+  });
   for (const kind of ['stop', 'resume'] as const)
     await expect(admin.stop({ ...own, kind })).rejects.toThrow('this stop by root');
 });
@@ -259,7 +262,7 @@ it('a stop is enforced while etcd is full, and is saved once there is room', asy
   isFull = true;
   await keeper.act(actionOf({}));
   await untilStatus(sidecar, 403);
-  expect(await keeper.act(actionOf({}, { kind: 'resume' }))).toBe(true);
+  expect(await keeper.act(actionOf({}, { kind: 'resume' }))).toEqual({ outcome: 'done' });
   await untilStatus(sidecar, 200);
   await keeper.act(actionOf({}));
   await untilStatus(sidecar, 403);
@@ -268,6 +271,6 @@ it('a stop is enforced while etcd is full, and is saved once there is room', asy
 
   isFull = false;
   await until(keeper.history, ({ length }) => length === 1);
-  expect(await keeper.act(actionOf({}, { kind: 'resume' }))).toBe(true);
+  expect(await keeper.act(actionOf({}, { kind: 'resume' }))).toEqual({ outcome: 'done' });
   await untilStatus(sidecar, 200);
 });

@@ -9,7 +9,6 @@ import type { SidecarReport } from '../../../core/lease/protocol/reserve-message
 import { SHARDS } from '../../../core/lease/protocol/shard.ts';
 import type { Policy } from '../../../core/policy/policy.ts';
 import { listen } from '../../../lib/runtime/listen.ts';
-import type { PodLabels } from '../../../lib/wire/pod-labels.ts';
 import { toPoliciesMessage } from '../../../lib/wire/policies-message.ts';
 import { toReplyMessage } from '../../../lib/wire/reply-message.ts';
 import { readReport } from '../../../lib/wire/report-message.ts';
@@ -21,6 +20,7 @@ import {
   ControlService,
   type Hello,
   type LabelsApplied,
+  type LabelsSchema,
   type OwnersSchema,
   type PoliciesApplied,
 } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
@@ -116,7 +116,7 @@ export class ScriptedControl {
   }
 
   /** Sends labels to every connected sidecar. */
-  sendLabels(value: Partial<PodLabels>): void {
+  sendLabels(value: MessageInitShape<typeof LabelsSchema>): void {
     for (const { stream } of this.#sessions) say(stream, { case: 'labels', value });
   }
 

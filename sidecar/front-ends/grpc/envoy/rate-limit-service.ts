@@ -64,7 +64,10 @@ export function createRateLimitService(context: LimitsContext): Handlers<typeof 
   const due = new DueReports();
   return {
     shouldRateLimit: (rpc, reply) => {
-      new RateLimitRpc(context, due, rpc, (response) => reply(null, response)).start();
+      const call = new RateLimitRpc(context, due, rpc, (response) => reply(null, response));
+      const { claim } = context.workload;
+      if (claim?.isPending) claim.hold(() => call.start());
+      else call.start();
     },
   };
 }

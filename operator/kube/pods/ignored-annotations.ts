@@ -1,0 +1,31 @@
+// Records an event for each annotation of a claim that its pod ignores. A new pod would have applied the annotation, or
+// been rejected for it.
+
+import type { Lifecycle } from '../../../lib/runtime/lifecycle.ts';
+import type { Events } from '../api/events.ts';
+import type { ClusterWatch } from './cluster-watch.ts';
+
+const SEARCH_MS = 2_500;
+
+/** Searches until the lifecycle stops. Only the publisher records events. */
+export function reportIgnoredAnnotations(
+  options: {
+    readonly events: Pick<Events, 'record'>;
+    readonly watch: Pick<ClusterWatch, 'pods'>;
+    state(): { readonly isPublisher: boolean };
+  },
+  lifecycle: Lifecycle,
+): void {
+  const timer = setInterval(() => {
+    if (!options.state().isPublisher) return;
+    for (const { namespace, name, uid, claim, hasEnded } of options.watch.pods.values()) {
+      if (claim === undefined || hasEnded) continue;
+      for (const message of claim.problems)
+        options.events.record(
+          { apiVersion: 'v1', kind: 'Pod', namespace, name, uid },
+          { type: 'Warning', reason: 'AnnotationIgnored', message },
+        );
+    }
+  }, SEARCH_MS).unref();
+  lifecycle.onStop('search for ignored annotations', () => clearInterval(timer), 0);
+}
