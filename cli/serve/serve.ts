@@ -5,6 +5,7 @@ import { agentUrl, baseUrls, standardProviders } from '../../lib/agent-env/base-
 import { isInWarmPool } from '../../lib/agent-env/warm-pool.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import type { SettingsOf } from '../../lib/runtime/settings.ts';
+import { watchPodUid } from '../../sidecar/control/state/copied-state.ts';
 import { SERVER_SETTINGS, serverProblem } from '../../sidecar/front-ends/team/settings.ts';
 import { PoolClaim } from '../../sidecar/identity/pool-claim.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
@@ -161,11 +162,21 @@ async function serveUntilStopped(
           lines +
           describePlainUpstreams(upstreams),
   );
+  const stopWatching = watchPodUid(settings.controlToken, () => exitAsCopy(terminal));
   await stopped;
+  stopWatching();
   await sidecar.close();
   const ending = { heading: 'usage summary', exitCode: EXIT.ok };
   terminal.err(isInPod ? 'stopped' : renderSummary(summary, sidecar.usage(), ending, errStyle(terminal)));
   return EXIT.ok;
+}
+
+/** Skips the graceful shutdown, whose last report would return the shares of the original sidecar. */
+function exitAsCopy(terminal: Terminal): never {
+  terminal.err(
+    "this sidecar was restored from a snapshot of another pod: exiting, so that it restarts without that pod's shares\n",
+  );
+  process.exit(EXIT.failed);
 }
 
 /**

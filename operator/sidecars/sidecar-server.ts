@@ -90,6 +90,9 @@ const OWNERS_GAP_MS = 50;
  */
 const MAX_STREAMS = 2;
 
+/** One process moves its reports to a new stream once. If they keep alternating, there are two processes. */
+const COPY_SWITCHES = 8;
+
 /**
  * The maximum number of instances with one name. A sidecar that keeps sending new instance ids must not fill the
  * register.
@@ -108,6 +111,8 @@ type ConnectedSidecar = {
   readonly streams: Set<SidecarStream>;
   /** The stream of its last report, on which replies are sent. */
   replyStream: SidecarStream;
+  /** How often its reports have moved to another stream since its last hello. */
+  streamSwitches: number;
   /** Whether the sidecar has announced its shutdown and holds no leases. */
   isLeaving: boolean;
 };
@@ -213,6 +218,7 @@ export class SidecarServer implements SidecarStreamListener {
       sidecar,
       streams: streams.add(stream),
       replyStream: stream,
+      streamSwitches: 0,
       isLeaving: false,
     });
     // End the oldest streams, because an unread stream delays the policies for other sidecars.
@@ -232,6 +238,8 @@ export class SidecarServer implements SidecarStreamListener {
   reported(stream: SidecarStream, { instance }: SidecarIdentity, report: SidecarReport): void {
     const connected = this.#connected.get(instance);
     if (connected === undefined) return;
+    if (connected.replyStream !== stream && ++connected.streamSwitches === COPY_SWITCHES)
+      this.#logCopy(connected.sidecar);
     connected.replyStream = stream;
     connected.isLeaving ||= report.leaving;
     const isTaken = this.#options.handleReport(instance, { ...report, epoch: report.epoch - this.#offset });
@@ -346,6 +354,13 @@ export class SidecarServer implements SidecarStreamListener {
           name: complaint,
         },
       );
+  }
+
+  #logCopy({ namespace, name }: SidecarIdentity): void {
+    this.#options.log.error(
+      'two processes share one sidecar instance, and both can spend its shares: restart the one that was restored from a snapshot',
+      { name: `${namespace}/${name}` },
+    );
   }
 
   /** Returns true the first time it is called with this warning. */

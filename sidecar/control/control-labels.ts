@@ -24,6 +24,7 @@ import {
 } from '../../lib/wire/pod-labels.ts';
 import type { Labels } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import type { Workload } from '../identity/identity.ts';
+import { OWN_FILES } from './state/copied-state.ts';
 
 export type ControlLabelsOptions = {
   /** The state folder; undefined if nothing is persisted. */
@@ -51,7 +52,7 @@ export class ControlLabels {
     const { folder, log } = options;
     this.#options = options;
     this.#file =
-      folder === undefined ? undefined : new SavedFile(join(folder, 'control-labels.json'), 'labels', log);
+      folder === undefined ? undefined : new SavedFile(join(folder, OWN_FILES.labels), 'labels', log);
   }
 
   /** The current labels; undefined until they are received or restored. */

@@ -19,6 +19,7 @@ import { Governor } from '../call/governor.ts';
 import { observeGovernor } from '../call/governor-metrics.ts';
 import type { Metrics } from '../call/metrics.ts';
 import type { ControlPlane, ControlPlaneOptions } from '../control/control-plane.ts';
+import { discardCopiedState } from '../control/state/copied-state.ts';
 import { lockState } from '../control/state/state-lock.ts';
 import { reportClaimProblems } from '../observe/claim-reports.ts';
 import { openNotices } from '../observe/notices/open-notices.ts';
@@ -101,6 +102,8 @@ async function openControl(
   const { control, state } = settings;
   if (control === undefined) return undefined;
   if (state !== undefined) lifecycle.onStop('state lock', lockState(state), 0);
+  const folder = settings.podState ?? state;
+  if (folder !== undefined) discardCopiedState(folder, settings.controlToken, log);
   // Load the gRPC library only when needed, to save memory.
   const { ControlPlane, LEAVE_MS } = await import('../control/control-plane.ts');
   const plane = new ControlPlane({ control, settings, workload, version, clock, log, ...callbacks });

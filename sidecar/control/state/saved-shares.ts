@@ -9,8 +9,9 @@ import type { SavedShares } from '../../../core/lease/sidecar/share-holder.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import { makeFolderSync } from '../../../lib/runtime/make-folder.ts';
 import { isMissing } from '../../../lib/state-file/replace-file.ts';
+import { OWN_FILES } from './copied-state.ts';
 
-const FILE = 'control-parts.json';
+const FILE = OWN_FILES.shares;
 const FORMAT = 2;
 
 /** The file of saved shares. Only one process may use its folder. */

@@ -5,6 +5,7 @@ import { shardOf } from '../../../core/lease/protocol/shard.ts';
 import { registerPrefix } from '../../../operator/sidecars/register-layout.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';
+import { SILENT } from '../../silent-log.ts';
 import { ControlWorld, type WorldReplica } from '../control-world.ts';
 import { AskingSidecar } from './asking-sidecar.ts';
 import { sidecarOf } from './sample-sidecar.ts';
@@ -68,4 +69,21 @@ it('a sidecar that crashed 32 times in a day can still connect, and only its old
   start('next', '');
   await until(replica.view, (view) => view.sidecars.length === 1);
   expect(replica.state.missing).toMatchObject(runs.slice(0, -1).map(({ instance }) => ({ instance })));
+});
+
+it('logs an error if two processes keep reporting under one instance id, as after a snapshot', async () => {
+  const errors: string[] = [];
+  const log = { ...SILENT, error: (message: string) => void errors.push(message) };
+  await world.close();
+  world = new ControlWorld();
+  replica = await world.start(ONE_SLOT, { log });
+  for (let copy = 0; copy < 2; copy++) start('same', 'here');
+  await until(
+    () => {
+      for (const copy of sidecars) void copy.ask([RULE]);
+      return errors;
+    },
+    ({ length }) => length > 0,
+  );
+  expect(errors).toEqual([expect.stringContaining('two processes share one sidecar instance')]);
 });

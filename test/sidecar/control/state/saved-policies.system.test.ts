@@ -159,7 +159,7 @@ it('activates new policies on a full disk and keeps the previously saved ones', 
   await until(sidecar.readiness, (said) => said.includes('Revision 2 is active.'));
   control.send([]);
   await until(revisionThere, (revision) => revision === 3);
-  expect(readdirSync(state)).toEqual(['control-place', FILE, 'control.lock']);
+  expect(readdirSync(state)).toEqual(['control-holder', 'control-place', FILE, 'control.lock']);
 });
 
 it('saved files are readable only by their owner', async () => {
