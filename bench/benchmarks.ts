@@ -30,7 +30,7 @@ const CONTROL = [
   'tasks',
   'history',
 ];
-const CLUSTER = ['cluster', 'crowd'];
+const CLUSTER = ['cluster', 'pod-start', 'crowd'];
 
 export const ALL = [...SIDECAR, ...CONTROL, ...CLUSTER, 'runaways'];
 

@@ -1,4 +1,4 @@
-// What does Flyball cost on a cluster, in policy propagation time, pod startup time and memory?
+// What does Flyball cost on a cluster, in policy propagation time and memory?
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { Installation } from '../e2e/installation.ts';
@@ -8,7 +8,6 @@ import { printRatio, printTable } from './report.ts';
 
 const SIDECARS = 30;
 const CHANGES = 20;
-const STARTS = 10;
 const POLICIES = 1_000;
 
 type Policy = {
@@ -34,37 +33,12 @@ async function timeChange(flyball: Installation, limit: number): Promise<number>
   }
 }
 
-/** Milliseconds from the creation of a pod until it is ready. */
-async function timeStart(flyball: Installation, name: string, inject: string): Promise<number> {
-  const startMs = performance.now();
-  const labels = `--labels=flyball.dev/inject=${inject}`;
-  await flyball.kubectl(
-    'run',
-    name,
-    '-n',
-    'agents',
-    '--image=example.com/agent:1',
-    labels,
-    '--env=OPENAI_API_KEY=k',
-  );
-  await flyball.kubectl('wait', '--for=condition=Ready', `pod/${name}`, '-n', 'agents', '--timeout=60s');
-  const tookMs = performance.now() - startMs;
-  await flyball.kubectl('delete', 'pod', name, '-n', 'agents', '--grace-period=1', '--wait=true');
-  return tookMs;
-}
-
 const flyball = await Installation.create('flyball-bench');
 try {
   await flyball.install();
   await pause(20_000);
   const idle = median(await readMemory(flyball, 'flyball', 'operator'));
   await flyball.startAgents();
-  const starts = { with: [] as number[], without: [] as number[] };
-  for (let i = 0; i < STARTS; i++) {
-    starts.without.push(await timeStart(flyball, `without-${i}`, 'disabled'));
-    starts.with.push(await timeStart(flyball, `with-${i}`, 'enabled'));
-  }
-  const added = median(starts.with) - median(starts.without);
   // The agents' calls would saturate the machine and distort the measurement.
   await flyball.kubectl('set', 'env', 'deployment/code-review', '-n', 'agents', 'AGENT_CALLS_PER_S=0.2');
   await flyball.kubectl('scale', 'deployment/code-review', '-n', 'agents', `--replicas=${SIDECARS}`);
@@ -82,15 +56,12 @@ try {
     [
       [`change of a policy enforced by ${SIDECARS} sidecars, p50`, seconds(median(changes))],
       [`the same, p99 of ${CHANGES}`, seconds(percentile(changes, 99))],
-      ['start of a pod without a sidecar, p50', seconds(median(starts.without))],
-      ['added by the sidecar', seconds(added)],
       ['operator at rest', `${idle.toFixed(0)} MiB`],
       [`operator with ${POLICIES} policies and ${SIDECARS} sidecars`, `${full.toFixed(0)} MiB`],
       ['sidecar in a pod, p50', `${sidecar.toFixed(0)} MiB`],
     ],
   );
   printRatio('enforced_p99_vs_2_s', percentile(changes, 99) / 2_000);
-  printRatio('pod_start_added_vs_1_s', added / 1_000);
   printRatio('operator_memory_vs_128_mib', idle / 128);
   printRatio('pod_sidecar_memory_vs_64_mib', sidecar / 64);
 } finally {

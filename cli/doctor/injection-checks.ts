@@ -231,6 +231,7 @@ const SETTINGS: InjectionSettings = {
   traceRatio: undefined,
   capture: 'off',
   agentNames: 'stable',
+  startupWait: 'probe',
   // This value does not matter: the checks only need to know whether a pod would get a sidecar.
   lateContainers: 'skip',
 };

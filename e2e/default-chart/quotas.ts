@@ -20,7 +20,7 @@ async function list(type: string, namespace: string, path: string, ...words: rea
 async function failedStartupProbes(namespace: string): Promise<readonly string[]> {
   const path = '{.involvedObject.name}: {.message}';
   const warnings = await list('events', namespace, path, '--field-selector', 'type=Warning');
-  return warnings.filter((line) => line.includes('Startup probe') && !line.includes('-etcd-'));
+  return warnings.filter((line) => /Startup probe|PostStartHook/.test(line) && !line.includes('-etcd-'));
 }
 
 /** These tests delete their agents afterwards. */

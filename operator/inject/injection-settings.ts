@@ -82,6 +82,13 @@ export const INJECTION_SETTINGS = {
     default: 'govern',
     doc: "Whether to govern containers that are added to a pod after its sidecar, for example by Dapr's webhook.",
   },
+  startupWait: {
+    flag: '--sidecar-startup-wait',
+    env: 'FLYBALL_SIDECAR_STARTUP_WAIT',
+    parser: oneOf(['probe', 'hook'] as const),
+    default: 'probe',
+    doc: "Whether a pod's containers wait for the sidecar by a startup probe, or by a faster postStart hook: docs/reference/pods.md#startup.",
+  },
   otlpEndpoint: {
     ...OTLP_SETTINGS.otlpEndpoint,
     flag: '--sidecar-otlp-endpoint',

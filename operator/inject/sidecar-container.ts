@@ -33,19 +33,29 @@ const NODE = '/usr/local/bin/node';
  */
 const WAIT = `(function wait() { net.connect(${GRPC_PORT}, '127.0.0.1', () => process.exit()).on('error', () => setTimeout(wait, 50)) })()`;
 
-// The startup probe of a sidecar. Kubelet starts probing before a process can listen, and reports each failure as a
-// Warning event. To avoid that, this probe waits inside the container. A `postStart` hook would not work, because it
-// delays the pod's address. Some network plugins need that address before they let the pod reach the control plane.
-
 /**
- * Succeeds once the sidecar accepts calls. The sidecar waits at most 5 s for policies, so agents can start even if the
- * control plane is down.
+ * The two ways to start a pod's other containers only once the sidecar accepts calls. The sidecar waits at most 5 s for
+ * policies, so agents can start even if the control plane is down. Both wait inside the container: kubelet reports each
+ * failed network probe as a Warning event, and a service mesh may redirect it to a proxy that has not started yet.
  */
-const STARTUP_PROBE = {
-  exec: { command: [NODE, '--eval', WAIT] },
-  periodSeconds: 1,
-  timeoutSeconds: 60,
-  failureThreshold: 3,
+const STARTUP_WAITS = {
+  // Kubelet runs the probe no earlier than a second after it has begun to create the pod.
+  probe: {
+    startupProbe: {
+      exec: { command: [NODE, '--eval', WAIT] },
+      periodSeconds: 1,
+      timeoutSeconds: 60,
+      failureThreshold: 3,
+    },
+  },
+  // Kubelet runs the hook immediately and without a timeout, but publishes the pod's address only afterwards. Some
+  // network plugins need that address before a NetworkPolicy lets the pod reach the control plane.
+  // helm/flyball/templates/enforcement.yaml accepts exactly this command.
+  hook: {
+    lifecycle: {
+      postStart: { exec: { command: [NODE, '--eval', `setTimeout(process.exit, 180000, 1); ${WAIT}`] } },
+    },
+  },
 };
 
 /**
@@ -95,7 +105,7 @@ export function sidecarContainer(
     restartPolicy: 'Always',
     env: [...ownVariables(settings), ...otlpVariables(settings), ...env],
     ports: [{ name: 'flyball-metrics', containerPort: HEALTH_PORT }],
-    startupProbe: STARTUP_PROBE,
+    ...STARTUP_WAITS[settings.startupWait],
     readinessProbe: { httpGet: { path: '/readyz', port: HEALTH_PORT }, timeoutSeconds: 5 },
     securityContext: {
       runAsNonRoot: true,

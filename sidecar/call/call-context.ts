@@ -3,6 +3,7 @@
 import type { Clock } from '../../lib/runtime/clock.ts';
 import type { Workload } from '../identity/identity.ts';
 import type { ToolMeter } from '../protocol/meter/tool-meter.ts';
+import type { CallGate } from './call-gate.ts';
 import type { CallObserver } from './call-observer.ts';
 import type { CallTracing } from './call-tracing.ts';
 import type { Governor } from './governor.ts';
@@ -15,6 +16,8 @@ export type CallContext = {
   readonly tracing?: CallTracing | undefined;
   readonly clock: Clock;
   readonly workload: Workload;
+  /** While it is closed, a front end passes each request through it before reading the request. */
+  readonly gate?: CallGate;
   readonly tools: ToolMeter;
   readonly remedyOf?: HostProgram['remedyOf'];
   nextDecisionId(): string;

@@ -3,35 +3,17 @@
 
 import type { AgentNames } from '../../core/call/agent-names.ts';
 
-/** How long a call in an unclaimed pod waits for a claim. It then runs under the name and labels of the pool. */
-export const CLAIM_WAIT_MS = 3_000;
-
-/** Tracks whether the pod has been claimed, and holds its calls until then. */
 export class PoolClaim {
   /** The names that the claim gave the agent. Undefined until then, and under a control plane that sends none. */
   names: AgentNames | undefined;
-  #isPending = true;
-  readonly #held = new Set<() => void>();
+  readonly #completion = Promise.withResolvers<void>();
 
-  /** True until the pod has left its pool. */
-  get isPending(): boolean {
-    return this.#isPending;
+  /** Resolves once the pod has left its pool, and the policies for its new labels are active. */
+  get completed(): Promise<void> {
+    return this.#completion.promise;
   }
 
-  /** Calls `proceed` once: when the pod is claimed, or after CLAIM_WAIT_MS. Call it only while the claim is pending. */
-  hold(proceed: () => void): void {
-    const release = (): void => {
-      clearTimeout(timer);
-      this.#held.delete(release);
-      proceed();
-    };
-    const timer = setTimeout(release, CLAIM_WAIT_MS);
-    this.#held.add(release);
-  }
-
-  /** Releases the held calls. Call it once the policies for the claimed pod's labels are active. */
   complete(): void {
-    this.#isPending = false;
-    for (const release of this.#held) release();
+    this.#completion.resolve();
   }
 }

@@ -36,6 +36,7 @@ import type { OwnBudgets } from '../state/own-budgets.ts';
 import { openPersistentUsage } from '../state/persistent-usage.ts';
 import { RecordStore } from '../steps/model-tools/record-store.ts';
 import { openUpstreams, toEgress, withStoredKeys } from '../upstream/upstream-table.ts';
+import { createGate } from './create-gate.ts';
 import { openGovernor, watchPolicies } from './open-governor.ts';
 import { serveCalls, serveGrpc, serveHealth, servePage } from './side-servers.ts';
 import { toAdminRoutes } from './sidecar-admin.ts';
@@ -272,6 +273,7 @@ type SharedForCalls = Pick<
   | 'clock'
   | 'observer'
   | 'workload'
+  | 'gate'
   | 'tools'
   | 'roster'
   | 'remedyOf'
@@ -294,6 +296,7 @@ async function shareForCalls(
     steps,
     ...(await openOtlp(settings, parts, given)),
     workload,
+    gate: createGate(settings, workload, governor.active),
     tools: new ToolMeter(),
     roster: parts.team?.roster ?? new AgentRoster(workload.agents, workload.claim),
     remedyOf: parts.remedyOf,

@@ -2,11 +2,13 @@
 // control plane has.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { mapOf } from '../../core/common/plain-value.ts';
 import type { LabelSet } from '../../core/policy/value/selector.ts';
 import { createClock } from '../../lib/runtime/clock.ts';
 import { injectSidecar } from '../../operator/inject/injection.ts';
 import type { Pod } from '../../operator/inject/pod.ts';
 import { POD_KEYS } from '../../operator/inject/pod-keys.ts';
+import { sidecarContainer, sidecarVolumes } from '../../operator/inject/sidecar-container.ts';
 import { ApiClient } from '../../operator/kube/api/api-client.ts';
 import { Certificates } from '../../operator/kube/certificates/certificates.ts';
 import { EtcdCertificates } from '../../operator/kube/certificates/etcd-certificates.ts';
@@ -47,6 +49,13 @@ function podOf(fields: Fields = {}, spec: Fields = {}): Pod {
 
 /** A regular init container. Only native sidecars may have probes. */
 const ENDS = { restartPolicy: undefined, startupProbe: undefined, readinessProbe: undefined };
+
+const HOOKED: { readonly lifecycle?: Fields } = {
+  lifecycle: mapOf(
+    mapOf(sidecarContainer({ ...injectionSettings(), startupWait: 'hook' }, sidecarVolumes([]), []))
+      .lifecycle,
+  ),
+};
 
 /** The pod after injection, with `change` then applied to the sidecar by a third party. */
 function injected(pod: Pod, change: Fields = {}, labels: LabelSet = {}): Pod {
@@ -258,8 +267,14 @@ describe('an enforcing namespace', () => {
       injected(podOf(), { volumeMounts: mountsAt('/var/run/../../app') }),
       'or a modified one',
     ],
+    ['accepts the postStart hook of injection', injected(podOf(), HOOKED), undefined],
     [
-      'rejects a sidecar with a postStart hook',
+      'rejects a preStop hook beside that hook',
+      injected(podOf(), { lifecycle: { ...HOOKED.lifecycle, preStop: { exec: { command: ['sleep'] } } } }),
+      'or a modified one',
+    ],
+    [
+      'rejects a sidecar with another postStart hook',
       injected(podOf(), { lifecycle: { postStart: { exec: { command: ['sleep'] } } } }),
       'or a modified one',
     ],

@@ -168,6 +168,19 @@ describe('in a cluster', () => {
     ]);
   });
 
+  it('containers wait for the sidecar by a hook, unless the chart has NetworkPolicies or restores the probe', () => {
+    const waitOf = (values: object) =>
+      /FLYBALL_SIDECAR_STARTUP_WAIT\W+value\W+(\w+)/.exec(JSON.stringify(renderWith(values)))?.[1];
+    const networkPolicy = { enabled: true };
+    expect([
+      waitOf({}),
+      waitOf({ sidecar: { startupWait: null } }),
+      waitOf({ sidecar: { startupWait: 'probe' } }),
+      waitOf({ networkPolicy }),
+      waitOf({ networkPolicy, sidecar: { startupWait: 'hook' } }),
+    ]).toEqual(['hook', 'hook', 'probe', 'probe', 'hook']);
+  });
+
   it('helm rejects prices that would prevent a process from starting', () => {
     expect(() => renderWith({ sidecar: { prices: ' '.repeat(2 ** 17) } })).toThrow('exceed 127 KiB');
   });

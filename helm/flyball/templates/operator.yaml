@@ -78,6 +78,8 @@ spec:
         {{- with .Values.sidecar.agentNames }}
         - {name: FLYBALL_SIDECAR_AGENT_NAMES, value: {{ . }}}
         {{- end }}
+        {{- $wait := .Values.sidecar.startupWait | default "auto" }}
+        - {name: FLYBALL_SIDECAR_STARTUP_WAIT, value: {{ eq $wait "auto" | ternary (.Values.networkPolicy.enabled | ternary "probe" "hook") $wait }}}
         {{- with .Values.sidecar.lateContainers }}
         - {name: FLYBALL_SIDECAR_LATE_CONTAINERS, value: {{ . }}}
         {{- end }}

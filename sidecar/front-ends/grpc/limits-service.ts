@@ -61,8 +61,8 @@ const WRONG_FIELDS = malformed('The request has invalid fields.');
 export function createLimitsService(context: LimitsContext): Handlers<typeof LimitsService> {
   return {
     reserve: (rpc, reply) => {
-      const { claim } = context.workload;
-      if (claim?.isPending) claim.hold(() => rpc.cancelled || reserve(context, rpc, reply));
+      const { gate } = context;
+      if (gate?.isClosed) gate.hold(() => rpc.cancelled || reserve(context, rpc, reply));
       else reserve(context, rpc, reply);
     },
     settle: (rpc, reply) => settle(context, rpc.request.message, reply),

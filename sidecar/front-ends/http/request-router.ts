@@ -125,10 +125,10 @@ export class RequestRouter implements RequestHandler {
     void this.#sockets?.then((sockets) => sockets?.drain());
   }
 
-  /** Serves a request. In a pod of a warm pool, a call first waits for the pod's claim. */
+  /** Serves a request, after the gate has let it pass. Reading the sidecar's own routes never waits. */
   #receive(frontEnd: ForwardFrontEnd | undefined, messages: Messages): void {
-    const { claim } = this.#context.workload;
-    if (claim?.isPending !== true || this.#readsOwnRoute(messages.request)) {
+    const { gate } = this.#context;
+    if (gate?.isClosed !== true || this.#readsOwnRoute(messages.request)) {
       this.#serveThrough(frontEnd, messages);
       return;
     }
@@ -136,7 +136,7 @@ export class RequestRouter implements RequestHandler {
     messages.response.on('close', () => {
       isClosed = true;
     });
-    claim.hold(() => isClosed || this.#serveThrough(frontEnd, messages));
+    gate.hold(() => isClosed || this.#serveThrough(frontEnd, messages));
   }
 
   #readsOwnRoute({ method, target }: RequestHead): boolean {

@@ -65,8 +65,8 @@ export function createRateLimitService(context: LimitsContext): Handlers<typeof 
   return {
     shouldRateLimit: (rpc, reply) => {
       const call = new RateLimitRpc(context, due, rpc, (response) => reply(null, response));
-      const { claim } = context.workload;
-      if (claim?.isPending) claim.hold(() => call.start());
+      const { gate } = context;
+      if (gate?.isClosed) gate.hold(() => call.start());
       else call.start();
     },
   };

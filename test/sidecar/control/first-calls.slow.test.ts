@@ -1,7 +1,12 @@
-// A sidecar whose pod started in a warm pool.
+// The first calls in a pod, which wait for its policies and, in a warm pool, for its claim.
 
+import { once } from 'node:events';
+import { get } from 'node:http';
+import { connect, createServer } from 'node:net';
+import { pipeline } from 'node:stream';
 import { expect, it, onTestFinished } from 'vitest';
 import type { LabelSet } from '../../../core/policy/value/selector.ts';
+import { listen } from '../../../lib/runtime/listen.ts';
 import { PoolClaim } from '../../../sidecar/identity/pool-claim.ts';
 import { createFolder } from '../../folder.ts';
 import { type Governed, policyOf } from '../governed.ts';
@@ -20,23 +25,11 @@ const POLICIES = [
     "spec: {selector: {matchLabels: {frozen: 'true'}}, stops: [{allCalls: true}]}\n",
 ].join('---\n');
 
-/** Counts the calls that have had to wait. */
-class CountingClaim extends PoolClaim {
-  holds = 0;
-
-  override hold(proceed: () => void): void {
-    this.holds += 1;
-    super.hold(proceed);
-  }
-}
-
 async function startInPool(control: ScriptedControl | string, podState?: string) {
-  const claim = new CountingClaim();
-  const sidecar = await startControlled([typeof control === 'string' ? control : control.address], {
+  return startControlled([typeof control === 'string' ? control : control.address], {
     settings: { podState },
-    workload: { agent: 'pool', agents: new Set(['pool']), claim },
+    workload: { agent: 'pool', agents: new Set(['pool']), claim: new PoolClaim() },
   });
-  return { sidecar, claim };
 }
 
 /** Sends the pod's labels and claimed names, and resolves to the names that the sidecar acknowledges. */
@@ -51,8 +44,20 @@ async function send(control: ScriptedControl, labels: LabelSet, claimed?: { agen
   return (await until(() => control.appliedLabels[length], Boolean))?.claimed?.agent;
 }
 
-const statusOf = async ({ url }: Governed, agent = 'pool', signal: AbortSignal | null = null) =>
-  (await fetch(`${url}/@${agent}/openai/v1/models`, { signal })).status;
+const statusOf = async ({ url }: Governed, agent = 'pool') =>
+  (await fetch(`${url}/@${agent}/openai/v1/models`)).status;
+
+/** Sends a call, and resolves once the sidecar has received it. */
+async function sendCall({ url }: Governed) {
+  const request = get(`${url}/@pool/openai/v1/models`, { agent: false }).on('error', () => undefined);
+  const status = new Promise((resolve) =>
+    request.on('response', (response) => resolve(response.resume().statusCode)),
+  );
+  await once(request, 'finish');
+  // This later request never waits.
+  await (await fetch(`${url}/v1/about`)).text();
+  return { status, leave: () => request.destroy() };
+}
 
 it.each([
   ['agent name', {}, { agent: 'billing' }, 403],
@@ -62,30 +67,26 @@ it.each([
   ['lack of a stop', {}, { agent: 'other' }, 200],
 ])("a call that arrives before the claim is decided by the claim's %s", async (_, labels, claimed, status) => {
   const control = await startScripted(POLICIES);
-  const { sidecar, claim } = await startInPool(control);
+  const sidecar = await startInPool(control);
   await send(control, IN_POOL);
-  const first = statusOf(sidecar);
-  await until(() => claim.holds, Boolean);
+  const first = await sendCall(sidecar);
   await send(control, labels, claimed);
-  expect([await first, await statusOf(sidecar), claim.holds]).toEqual([status, status, 1]);
+  expect([await first.status, await statusOf(sidecar)]).toEqual([status, status]);
 });
 
 it('a call in a pod that nobody claims runs under the name of the pool, unless its client has left', async () => {
-  const { sidecar, claim } = await startInPool(await startScripted(POLICIES));
-  const leaving = new AbortController();
-  const left = statusOf(sidecar, 'pool', leaving.signal).catch(() => 'left');
-  await until(() => claim.holds, Boolean);
-  leaving.abort();
-  expect([await left, await statusOf(sidecar)]).toEqual(['left', 200]);
+  const sidecar = await startInPool(await startScripted(POLICIES));
+  (await sendCall(sidecar)).leave();
+  expect(await statusOf(sidecar)).toBe(200);
   expect(sidecar.sidecar.usage()).toMatchObject([{ agent: 'pool', admitted: 1 }]);
   expect(sidecar.sidecar.openCalls).toBe(0);
 }, 20_000);
 
 it('the base URLs of a claimed pod may have either name, and both count as the claimed agent', async () => {
   const control = await startScripted(POLICIES);
-  const { sidecar, claim } = await startInPool(control);
+  const sidecar = await startInPool(control);
   const view = async (path: string) => (await fetch(`${sidecar.url}/@pool/v1/${path}`)).json();
-  expect([await view('about'), claim.holds]).toMatchObject([{ agent: 'pool' }, 0]);
+  expect(await view('about')).toMatchObject({ agent: 'pool' });
   await send(control, {}, { agent: 'coder' });
   const statuses = [
     await statusOf(sidecar),
@@ -103,7 +104,7 @@ it('a pod keeps the first claimed name, even if it returns to the pool or restar
   const folder = createFolder();
   onTestFinished(() => folder.remove());
   const control = await startScripted(POLICIES);
-  const { sidecar } = await startInPool(control, folder.path);
+  const sidecar = await startInPool(control, folder.path);
   await send(control, {}, { agent: 'billing' });
   expect([await send(control, IN_POOL), await send(control, {}, { agent: 'other' })]).toEqual([
     'billing',
@@ -113,8 +114,7 @@ it('a pod keeps the first claimed name, even if it returns to the pool or restar
   const { address } = control;
   await sidecar.sidecar.close();
   await control.close();
-  const restarted = await startInPool(address, folder.path);
-  expect([await statusOf(restarted.sidecar), restarted.claim.holds]).toEqual([403, 0]);
+  expect(await statusOf(await startInPool(address, folder.path))).toBe(403);
 });
 
 it('a pod that did not start in a pool cannot be renamed', async () => {
@@ -123,3 +123,29 @@ it('a pod that did not start in a pool cannot be renamed', async () => {
   expect(await send(control, {}, { agent: 'other' })).toBeUndefined();
   expect(await statusOf(sidecar, 'billing')).toBe(403);
 });
+
+it('a call in a pod that has started without policies waits for them', { timeout: 30_000 }, async () => {
+  const folder = createFolder();
+  onTestFinished(() => folder.remove());
+  const control = await startScripted(POLICIES);
+  const link = await startRelay(control.address);
+  const sidecar = await startControlled([link.address], {
+    settings: { podState: folder.path },
+    workload: { agent: 'pool' },
+  });
+  const first = await sendCall(sidecar);
+  link.open();
+  expect(await first.status).toBe(200);
+});
+
+/** A TCP relay that forwards nothing until `open` is called. */
+async function startRelay(to: string) {
+  const { promise: opened, resolve: open } = Promise.withResolvers<void>();
+  const [host = '', port] = to.split(':');
+  const server = createServer((socket) => {
+    socket.on('error', () => undefined);
+    void opened.then(() => pipeline(socket, connect(Number(port), host), socket, () => undefined));
+  });
+  onTestFinished(() => void server.close());
+  return { address: `127.0.0.1:${await listen(server, '127.0.0.1', 0)}`, open };
+}
