@@ -59,8 +59,8 @@ const stop = (agent: string) =>
   flyball.cluster.run('sh', ['-c', `kubectl flyball stop -n agents --agent ${agent} 2>&1`]);
 
 async function findAgent(pod: string) {
-  const lines = (await kubectl('flyball', 'agents', '--json')).trim().split('\n');
-  return parseAgentRecords(lines.map((line) => JSON.parse(line))).find(({ pods }) => pods.includes(pod));
+  const agents = parseAgentRecords(JSON.parse(await kubectl('flyball', 'agents', '--json')));
+  return agents.find(({ pods }) => pods.includes(pod));
 }
 
 describe.each([

@@ -7,8 +7,14 @@ import { pipeline } from 'node:stream';
 import { expect, it, onTestFinished } from 'vitest';
 import type { LabelSet } from '../../../core/policy/value/selector.ts';
 import { listen } from '../../../lib/runtime/listen.ts';
+import {
+  RateLimitResponse_Code,
+  RateLimitService,
+} from '../../../proto/gen/envoy/service/ratelimit/v3/rls_pb.ts';
 import { PoolClaim } from '../../../sidecar/identity/pool-claim.ts';
 import { createFolder } from '../../folder.ts';
+import { refused } from '../front-ends/grpc/limits-client.ts';
+import { startWorld, TOOL } from '../front-ends/grpc/world.ts';
 import { type Governed, policyOf } from '../governed.ts';
 import { until } from '../until.ts';
 import { startControlled, startScripted } from './controlled.ts';
@@ -149,3 +155,20 @@ async function startRelay(to: string) {
   onTestFinished(() => void server.close());
   return { address: `127.0.0.1:${await listen(server, '127.0.0.1', 0)}`, open };
 }
+
+it('gRPC calls that arrive before the claim are decided by its name too', async () => {
+  const claim = new PoolClaim();
+  const { client } = await startWorld(POLICIES, { workload: { claim } });
+  const reserved = refused(client.reserve({ call: TOOL }));
+  const descriptors = [{ entries: [{ key: 'tool', value: 'search' }] }];
+  const limited = client.send(RateLimitService.method.shouldRateLimit, {
+    descriptors,
+    hitsAddend: 1,
+  }).response;
+  // This later call on the same connection never waits.
+  await client.check({ call: TOOL });
+  claim.names = { agent: 'billing' };
+  claim.complete();
+  expect((await reserved).backpressure?.reason).toBe('STOPPED');
+  expect((await limited).overallCode).toBe(RateLimitResponse_Code.OVER_LIMIT);
+});
