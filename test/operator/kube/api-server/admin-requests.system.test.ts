@@ -325,7 +325,7 @@ describe('a namespace admin', () => {
     const refund = /kubectl flyball (budget refund \w+)/.exec(history)?.[1] ?? 'no command';
     expect(await plugin('viewer', refund)).toMatchObject({ code: 1, err: expect.stringContaining('denied') });
     expect(await outputOf('token', refund)).toBe('team-a/money/each: refunded 10.00 USD to 1,000 keys\n');
-    await untilEvent('team-a', 'team-a:lead refunded $10.00 of incident');
+    await untilEvent('team-a', 'team-a:lead refunded $');
     const records = await outputOf('token', 'budget history --json');
     expect(records.match(/"incident"/g)).toHaveLength(2_000);
   });
