@@ -7,8 +7,8 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import { findFreePort } from '../../examples/cluster/free-port.ts';
 import { type PinnedProcess, removingAtStop, SUBJECT_CORE, startPinned } from '../pinned-process.ts';
-import { newPort } from '../proof/ports.ts';
 
 /** The startup timeout. LiteLLM takes tens of seconds to start on a busy machine. */
 const START_MS = 120_000;
@@ -69,7 +69,7 @@ export async function startConfigured(
   const program = findInstallation(proxy)?.program;
   if (program === undefined) throw new Error(`${proxy.programs[0]} is not installed: ${proxy.fix}`);
   const directory = mkdtempSync(join(tmpdir(), 'flyball-bench-'));
-  const port = await newPort();
+  const port = await findFreePort();
   const file = join(directory, proxy.fileName);
   const site = { directory, port, upstream };
   writeFileSync(file, proxy.configuration(site));

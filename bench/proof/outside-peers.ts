@@ -2,8 +2,8 @@
 // gateway".
 
 import { resolve } from 'node:path';
+import { findFreePort } from '../../examples/cluster/free-port.ts';
 import { type Deployment, type Gateway, INSTANCES, type Site } from './gateway.ts';
-import { newPort } from './ports.ts';
 import { outputOf } from './program.ts';
 
 /** Returns one gateway per `PEER_NAME` variable. */
@@ -19,14 +19,14 @@ export function outsidePeers(env: Readonly<Record<string, string | undefined>>):
 }
 
 async function deploy(program: string, { providerUrl, budgetTokens }: Site): Promise<Deployment> {
-  const storePort = await newPort();
+  const storePort = await findFreePort();
   const env = {
     PROOF_STORE_PORT: `${storePort}`,
     PROOF_UPSTREAM: `${providerUrl}/v1`,
     PROOF_BUDGET_TOKENS: `${budgetTokens}`,
   };
   const instances = INSTANCES.map(async (name) => {
-    const port = await newPort();
+    const port = await findFreePort();
     const baseUrl = (): string => `http://127.0.0.1:${port}/v1`;
     return { name, program, words: ['instance'], env: { ...env, PROOF_PORT: `${port}` }, port, baseUrl };
   });

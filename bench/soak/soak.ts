@@ -2,10 +2,10 @@
 
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
+import { findFreePort } from '../../examples/cluster/free-port.ts';
 import { startFlyball } from '../peers/flyball.ts';
 import { withoutProxies } from '../peers/peer.ts';
 import type { PinnedProcess } from '../pinned-process.ts';
-import { newPort } from '../proof/ports.ts';
 import { type Books, type Descriptors, judgeBooks, type Memory } from './judge.ts';
 import { PROBE_VARIABLES, readLiveBytes } from './live-memory.ts';
 import { MeteredUpstream, UNCERTAIN_PATH } from './metered-upstream.ts';
@@ -44,7 +44,7 @@ export type Progress = (calls: number, memory: Memory) => void;
 export async function soak(calls: number, onProgress?: Progress): Promise<SoakResult> {
   const upstream = new MeteredUpstream();
   const origin = await upstream.listen();
-  const healthPort = await newPort();
+  const healthPort = await findFreePort();
   const env = {
     ...withoutProxies(process.env),
     ...PROBE_VARIABLES,

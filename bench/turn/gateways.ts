@@ -1,11 +1,11 @@
 // The peers that also read bodies and count tokens.
 
 import { networkInterfaces } from 'node:os';
+import { findFreePort } from '../../examples/cluster/free-port.ts';
 import { agentRouter } from '../peers/agent-router.ts';
 import { isInstalled, startConfigured } from '../peers/configured-proxy.ts';
 import { liteLlm } from '../peers/litellm.ts';
 import { withoutProxies } from '../peers/peer.ts';
-import { newPort } from '../proof/ports.ts';
 import { readSum, type TurnProxy } from './turn-proxy.ts';
 
 const GATEWAYS = {
@@ -34,7 +34,7 @@ export async function startGateway(name: GatewayName, origin: string): Promise<T
 }
 
 async function startAgentRouter(origin: string): Promise<Omit<TurnProxy, 'name'>> {
-  const adminPort = await newPort();
+  const adminPort = await findFreePort();
   const started = await startConfigured(agentRouter(adminPort), { origin }, withoutProxies(process.env));
   return {
     process: started,

@@ -2,11 +2,11 @@
 
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { findFreePort } from '../../examples/cluster/free-port.ts';
 import { type ConfiguredProxy, startConfigured } from '../peers/configured-proxy.ts';
 import { FLYBALL } from '../peers/flyball.ts';
 import { type PeerName, startPeer, withoutProxies } from '../peers/peer.ts';
 import { LOAD_CORE, pinLoad, startPinned } from '../pinned-process.ts';
-import { newPort } from '../proof/ports.ts';
 import { type GatewayName, startGateway } from './gateways.ts';
 import { readSum, type TurnProxy } from './turn-proxy.ts';
 
@@ -56,7 +56,7 @@ export async function withProxies<Result>(
 
 /** Starts `flyball serve`, which persists budget usage before it is spent, as the sidecar of a pod does. */
 async function startSidecar(name: string, policy: string, origin: string): Promise<TurnProxy> {
-  const healthPort = await newPort();
+  const healthPort = await findFreePort();
   const serve: ConfiguredProxy = {
     programs: [FLYBALL],
     versionFlag: '--version',

@@ -1,14 +1,12 @@
 // Starts the processes of `make demo-cluster`: an etcd, control replicas, and a sidecar for each agent.
 
-import { randomInt } from 'node:crypto';
-import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Provider } from '../provider/provider.ts';
 import { startEtcd } from './etcd.ts';
+import { findFreePort } from './free-port.ts';
 import { type Limit, toPolicies } from './limits.ts';
 import { FLYBALL, type Member, startMember } from './member.ts';
 import { type Relay, startRelay } from './relay.ts';
@@ -126,20 +124,6 @@ async function startReplica(name: string, nowhere: number, words: readonly strin
     /metrics on (\S+)\/metrics/,
   );
   return { ...member, name, address, healthUrl: member.said[1] ?? '' };
-}
-
-/** A port outside the ephemeral range, so that no other process gets it before the replica binds it. */
-export async function findFreePort(): Promise<number> {
-  for (;;) {
-    const port = randomInt(20_000, 32_000);
-    const server = createServer().listen(port, '127.0.0.1');
-    const isFree = await once(server, 'listening').then(
-      () => true,
-      () => false,
-    );
-    server.close();
-    if (isFree) return port;
-  }
 }
 
 function toUrls(addresses: readonly string[]): string {

@@ -1,10 +1,10 @@
 // Envoy: two instances that share one rate limit service (envoyproxy/ratelimit), which keeps its counters in Redis.
 
 import { join } from 'node:path';
+import { findFreePort } from '../../../examples/cluster/free-port.ts';
 import { writeConfiguration } from '../configuration.ts';
 import { type Deployment, type Gateway, INSTANCES, type Instance, type Site } from '../gateway.ts';
 import { installedPath, installedVersion, redisCommand, redisVersion } from '../installed.ts';
-import { newPort } from '../ports.ts';
 import type { Command } from '../program.ts';
 
 export const ENVOY: Gateway = { id: 'envoy', name: 'Envoy', versions, deploy };
@@ -16,7 +16,7 @@ function versions(): string {
 }
 
 async function deploy(site: Site): Promise<Deployment> {
-  const redis = redisCommand(await newPort());
+  const redis = redisCommand(await findFreePort());
   const service = await rateLimitService(site, redis.port);
   const instances = await Promise.all(INSTANCES.map((name) => proxy(name, site, service.port)));
   return { shared: [redis, service], instances };
@@ -26,7 +26,7 @@ async function rateLimitService({ folder, budgetTokens }: Site, redisPort: numbe
   writeConfiguration('envoy/ratelimit.yaml', join(folder, 'limits/config/proof.yaml'), {
     BUDGET_TOKENS: budgetTokens,
   });
-  const port = await newPort();
+  const port = await findFreePort();
   const env = {
     GRPC_HOST: '127.0.0.1',
     GRPC_PORT: `${port}`,
@@ -47,7 +47,7 @@ async function rateLimitService({ folder, budgetTokens }: Site, redisPort: numbe
 }
 
 async function proxy(name: string, { folder, providerUrl }: Site, servicePort: number): Promise<Instance> {
-  const port = await newPort();
+  const port = await findFreePort();
   const config = writeConfiguration('envoy/envoy.yaml', join(folder, `${name}.yaml`), {
     PORT: port,
     PROVIDER_PORT: new URL(providerUrl).port,

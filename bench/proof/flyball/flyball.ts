@@ -2,10 +2,10 @@
 
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { findFreePort } from '../../../examples/cluster/free-port.ts';
 import { FLYBALL } from '../../../examples/cluster/member.ts';
 import { writeConfiguration } from '../configuration.ts';
 import { type Deployment, type Gateway, INSTANCES, type Instance, type Site } from '../gateway.ts';
-import { newPort } from '../ports.ts';
 import { type Command, outputOf } from '../program.ts';
 
 /**
@@ -38,9 +38,9 @@ async function deploy(site: Site, reserve: 'Learned' | 'Strict'): Promise<Deploy
     BUDGET_TOKENS: site.budgetTokens,
     RESERVE: reserve,
   });
-  const etcd = etcdCommand(await newPort());
-  const address = `127.0.0.1:${await newPort()}`;
-  const port = await newPort();
+  const etcd = etcdCommand(await findFreePort());
+  const address = `127.0.0.1:${await findFreePort()}`;
+  const port = await findFreePort();
   const control: Command = {
     name: 'control',
     program: FLYBALL,
@@ -66,7 +66,7 @@ function etcdCommand(port: number): Command {
 }
 
 async function sidecar(name: string, control: string, { providerUrl }: Site): Promise<Instance> {
-  const [port, healthPort] = [await newPort(), await newPort()];
+  const [port, healthPort] = [await findFreePort(), await findFreePort()];
   return {
     name,
     program: FLYBALL,

@@ -2,10 +2,10 @@
 
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
+import { findFreePort } from '../../../examples/cluster/free-port.ts';
 import { writeConfiguration } from '../configuration.ts';
 import { type Deployment, type Gateway, INSTANCES, type Instance, type Site } from '../gateway.ts';
 import { installedPath, installedVersion, redisCommand, redisVersion } from '../installed.ts';
-import { newPort } from '../ports.ts';
 import { outputOf } from '../program.ts';
 
 export const LITELLMS: readonly Gateway[] = [
@@ -38,7 +38,7 @@ async function deploy(
   { folder, providerUrl, budgetTokens }: Site,
   isFailClosed: boolean,
 ): Promise<Deployment> {
-  const redis = redisCommand(await newPort());
+  const redis = redisCommand(await findFreePort());
   writeConfiguration('litellm/keys.py', join(folder, 'keys.py'), {
     BUDGET_DOLLARS: budgetTokens / TOKENS_PER_DOLLAR,
   });
@@ -55,7 +55,7 @@ async function deploy(
 }
 
 async function proxy(name: string, config: string, redisPort: number): Promise<Instance> {
-  const port = await newPort();
+  const port = await findFreePort();
   return {
     name,
     program: PYTHON,

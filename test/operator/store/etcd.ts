@@ -1,12 +1,11 @@
 // A real etcd for tests, with free ports, its own folder and fault injection.
 
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
-import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { cpSync } from 'node:fs';
-import { createServer, type Server } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { findFreePort } from '../../../examples/cluster/free-port.ts';
 import { EtcdClient } from '../../../operator/store/etcd-client.ts';
 import { createFolder } from '../../folder.ts';
 
@@ -156,22 +155,7 @@ export async function startProcess(program: string, words: readonly string[]): P
   return member;
 }
 
-/** Outside the ephemeral port range (ip(7), `ip_local_port_range`). */
-const OWN_PORTS = [20_000, 32_000] as const;
-
-/** Finds free non-ephemeral ports, so that no other process is assigned one while a member starts or restarts. */
-export async function freePorts(count: number, host = LOOPBACK): Promise<readonly number[]> {
-  const held = new Map<number, Server>();
-  while (held.size < count) {
-    const port = randomInt(...OWN_PORTS);
-    const server = createServer().listen(port, host);
-    try {
-      await once(server, 'listening');
-      held.set(port, server);
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error;
-    }
-  }
-  for (const server of held.values()) server.close();
-  return [...held.keys()];
+/** Reserves this many ports: see `findFreePort`. */
+export function freePorts(count: number, host = LOOPBACK): Promise<readonly number[]> {
+  return Promise.all(Array.from({ length: count }, () => findFreePort(host)));
 }
