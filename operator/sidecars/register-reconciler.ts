@@ -82,7 +82,7 @@ export class RegisterReconciler {
   async reconcile(): Promise<void> {
     const { store, register, mirror, clock } = this.#options;
     if (mirror.revision === 0) return;
-    register.repair(mirror.entries);
+    register.repair(mirror);
     const known = this.#toKnown(toRegisters([...mirror.entries.values()]));
     const unconnected = known.filter(({ connectedTo }) => connectedTo.length === 0);
     this.#adopt(unconnected);

@@ -21,6 +21,7 @@ import {
   registerPrefix,
   type StoredSidecar,
 } from './register-layout.ts';
+import type { RegisterMirror } from './register-mirror.ts';
 import { nameOf, type SidecarIdentity } from './sidecar-hello.ts';
 
 /** The number of a register's first entry. Versions up to 0.4 add sidecars to the entries 00 to 63. */
@@ -45,6 +46,8 @@ type Registration = {
   /** When it disconnected; undefined while it is connected. */
   leftMs: number | undefined;
   isSaved: boolean;
+  /** True if another replica, or an earlier run of this one, has registered the sidecar. It may then have leases. */
+  isAdopted: boolean;
 };
 
 /** A registration to save, or the key of an entry to delete. */
@@ -116,12 +119,15 @@ export class SidecarRegister {
   }
 
   /**
-   * Registers a sidecar as missing. Another replica last saw it `missingMs` ago. Does nothing if the sidecar is already
-   * known or was declared dead.
+   * Keeps a sidecar that another replica has registered, unless it was declared dead. If it is not known yet, it counts
+   * as missing, and as last seen `missingMs` ago.
    */
   adopt(sidecar: RegisteredSidecar, missingMs: number): void {
-    if (this.has(sidecar.instance) || this.#forgotten.has(sidecar.instance)) return;
-    this.#enqueue(this.#create(sidecar, this.#options.clock.nowMs() - missingMs));
+    if (this.#forgotten.has(sidecar.instance)) return;
+    const known = this.#registrations.get(sidecar.instance);
+    const registration = known ?? this.#create(sidecar, this.#options.clock.nowMs() - missingMs);
+    registration.isAdopted = true;
+    if (known === undefined) this.#enqueue(registration);
   }
 
   /** True if the sidecar is connected or missing. */
@@ -135,12 +141,14 @@ export class SidecarRegister {
   }
 
   /**
-   * Writes the entries again that are not among `stored`. They are lost if etcd was restored, or if this replica was
+   * Writes the entries again that the mirror lacks. They are lost if etcd was restored, or if this replica was
    * disconnected for so long that its register was deleted.
    */
-  repair(stored: Pick<ReadonlySet<string>, 'has'>): void {
+  repair({ revision, entries }: Pick<RegisterMirror, 'entries' | 'revision'>): void {
+    // A lagging mirror lacks all recent entries. Writing those again would add load when etcd is already slow.
+    if (revision < this.#writer.revision) return;
     for (const registration of this.#registrations.values())
-      if (registration.key !== undefined && !stored.has(registration.key)) this.#enqueue(registration);
+      if (registration.isSaved && !entries.has(registration.key ?? '')) this.#enqueue(registration);
   }
 
   /** Time since the sidecar was last seen; 0 if it is not missing. */
@@ -219,12 +227,16 @@ export class SidecarRegister {
     this.#enqueue(registration);
   }
 
-  /** Marks the sidecar as disconnected. */
+  /**
+   * Marks the sidecar as disconnected. A sidecar that was never registered has no leases, and is removed. Otherwise
+   * every sidecar that starts and exits while etcd is unavailable would count as missing for a day.
+   */
   left(instance: string): void {
     const registration = this.#registrations.get(instance);
     if (registration === undefined) return;
     registration.leftMs = this.#options.clock.nowMs();
-    this.#enqueue(registration);
+    if (registration.isSaved || registration.isAdopted) this.#enqueue(registration);
+    else this.remove(instance);
   }
 
   /**
@@ -275,7 +287,7 @@ export class SidecarRegister {
   }
 
   #create(sidecar: RegisteredSidecar, leftMs: number | undefined): Registration {
-    const registration = { sidecar, key: undefined, leftMs, isSaved: false };
+    const registration = { sidecar, key: undefined, leftMs, isSaved: false, isAdopted: false };
     this.#registrations.set(sidecar.instance, registration);
     this.#instances.getOrInsert(nameOf(sidecar), new Set()).add(sidecar.instance);
     return registration;
@@ -363,7 +375,11 @@ export class SidecarRegister {
   }
 
   #resumeSidecar({ lastSeenAtMs, ...sidecar }: StoredSidecar, key: string | undefined): void {
-    if (this.has(sidecar.instance)) return;
+    const known = this.#registrations.get(sidecar.instance);
+    if (known !== undefined) {
+      known.isAdopted = true;
+      return;
+    }
     const { nowMs, wallMs } = readClock(this.#options.clock);
     const registration = this.#create(sidecar, nowMs - Math.max(0, wallMs - (lastSeenAtMs ?? wallMs)));
     registration.key = key;

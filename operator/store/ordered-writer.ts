@@ -20,6 +20,11 @@ export class OrderedWriter {
     this.#fence = fence;
   }
 
+  /** The revision of the newest write; 0 before the first. */
+  get revision(): number {
+    return this.#lastRevision;
+  }
+
   /** Resumes the sequence of the prefix's earlier writers, and returns their entries. */
   resume({ entries }: Reading): Reading['entries'] {
     this.#lastRevision = entries.find(({ key }) => key === this.#key)?.modRevision ?? 0;

@@ -147,6 +147,36 @@ describe('a sidecar', () => {
   });
 });
 
+it('forgets a sidecar that disconnects before it is saved, unless it may have leases from elsewhere', async () => {
+  const value = JSON.stringify([sidecarOf('resumed')]);
+  await store.write([], [{ kind: 'put', key: `${registerPrefix('a')}100`, value }]);
+  const failed = Promise.withResolvers<void>();
+  const { register } = open('a', {
+    ...store,
+    write: () => {
+      failed.resolve();
+      return Promise.reject(new Problem('EXHAUSTED', 'etcd is full'));
+    },
+  });
+  const instances = ['adopted', 'new', 'resumed'];
+  for (const instance of instances) register.add(sidecarOf(instance));
+  register.adopt({ ...sidecarOf('adopted'), problem: '' }, 0);
+  await failed.promise;
+  for (const instance of instances) register.left(instance);
+  expect(register.missing.map(({ instance }) => instance)).toEqual(['adopted', 'resumed']);
+});
+
+it('does not rewrite entries that a lagging mirror lacks', async () => {
+  const { register, registered } = open('a');
+  register.add(sidecarOf('one'));
+  await until(() => registered.length, Boolean);
+  const { revision, entries } = await store.read(registerPrefix('a'));
+  register.repair({ revision: revision - 1, entries: new Map() });
+  register.add(sidecarOf('two'));
+  await until(() => registered[1], Boolean);
+  expect((await store.read(registerPrefix('a'))).entries[0]).toEqual(entries[0]);
+});
+
 it('registers thousands of simultaneous sidecars in a few writes', async () => {
   let writes = 0;
   const { register, registered } = open('a', {
