@@ -25,6 +25,12 @@ export type StatusWriterOptions = {
 
 const RECONCILE_MS = 500;
 
+/**
+ * A reconcile examines every pod, and in a large cluster some pod changes all the time. So the pause grows with the
+ * work, to keep it within a twentieth of the replica's time.
+ */
+const PACE = { restPerWork: 19, longestMs: 5_000 };
+
 /** The retry interval after an API server failure. */
 const RETRY_MS = 5_000;
 
@@ -64,10 +70,14 @@ export class StatusWriter {
 
   async #run(): Promise<void> {
     const { signal } = this.#stopped;
+    const { clock } = this.#options;
     while (!signal.aborted) {
       let pauseMs = RECONCILE_MS;
       try {
-        await this.#reconcile();
+        const startMs = clock.nowMs();
+        const written = this.#reconcile();
+        pauseMs = Math.max(pauseMs, Math.min(PACE.longestMs, PACE.restPerWork * (clock.nowMs() - startMs)));
+        await written;
       } catch (error) {
         this.#options.log.warn('temporarily unable to write policy status', { error });
         pauseMs = RETRY_MS;
