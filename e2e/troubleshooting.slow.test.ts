@@ -75,7 +75,10 @@ describe('the troubleshooting guide finds the cause when', { timeout: 900_000 },
     const mend = async (): Promise<void> => {
       await doctor.named('etcd-unwell', 'pod flyball/flyball-etcd-0');
       const hangs = () => read('docs/help/troubleshooting.md#helm-install-hangs');
-      await expect.poll(hangs, PATIENT).toMatch(/data-flyball-etcd-0 +Pending.*\nerror etcd-unwell: .*\n$/);
+      // The cause is the only error. Warnings about the chart's defaults may follow it.
+      await expect
+        .poll(hangs, PATIENT)
+        .toMatch(/data-flyball-etcd-0 +Pending.*\nerror etcd-unwell: .*\n(warning .*\n)*$/);
       await doctor.fix('etcd-unwell', { placeholders: { CLASS: 'standard' } });
     };
     await Promise.all([doctor.fix('not-installed', { placeholders: { REGISTRY: 'flyball.dev' } }), mend()]);
