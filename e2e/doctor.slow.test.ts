@@ -238,6 +238,10 @@ describe('the doctor', { timeout: 600_000 }, () => {
   });
 
   it('reports a stopped etcd as the only root cause, and offers a fix that clears the resulting errors', async () => {
+    // By default, operators stay ready without etcd, and it would be the only error.
+    await flyball.install('webhook.injectWithoutEtcd=false');
+    const operators = () => flyball.kubectl('get', 'pods', '-n', 'flyball', '-l', OPERATOR, '-o', 'name');
+    await expect.poll(operators, { timeout: 300_000, interval: 500 }).toMatch(/^(\S+\n){2}$/);
     await flyball.kubectl('scale', 'statefulset/flyball-etcd', '-n', 'flyball', '--replicas=0');
     const effects = ['operator-not-ready', 'webhook-unreachable'];
     await Promise.all(['etcd-unwell', ...effects].map((check) => doctor.named(check)));

@@ -107,6 +107,13 @@ export const CONTROL_METRICS = {
     labels: {},
     doc: 'How long etcd has been unavailable; 0 while it is available',
   },
+  storeUsage: {
+    name: 'flyball_control_store_used_ratio',
+    type: 'gauge',
+    unit: '',
+    labels: {},
+    doc: "The fraction of its storage quota that etcd has used. Absent before etcd 3.6, and if the replica's user may not read etcd's status",
+  },
   hubOutage: {
     name: 'flyball_control_hub_outage_seconds',
     type: 'gauge',

@@ -134,6 +134,10 @@ export function observeReplica(metrics: ControlMetrics, read: () => ReplicaState
   metrics.directory.observe((set) => set({ state: read().source }, 1));
   metrics.policyRevision.observe((set) => set({}, revisionOf(read().registry)));
   metrics.storeSilence.observe((set) => set({}, (storeSilentMs(read()) ?? 0) / 1_000));
+  metrics.storeUsage.observe((set) => {
+    const { store } = read();
+    if ('usedRatio' in store) set({}, store.usedRatio);
+  });
   metrics.hubOutage.observe((set) => {
     const { hub } = read();
     if (hub !== undefined) set({}, (hub.outage?.durationMs ?? 0) / 1_000);

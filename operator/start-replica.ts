@@ -48,8 +48,8 @@ export type ReplicaParts = Pick<ControlReplicaOptions, 'onBudgetLoss' | 'onAdmin
   readonly agentPods?: ControlReplicaOptions['agentPods'];
   /** The certificates of `access` and `store`, for the metrics of their expiry. */
   readonly certificates?: CertificateSources;
-  /** Additional readiness checks. */
-  readonly checks?: () => readonly ReadinessCheck[];
+  /** Returns the checks of `/readyz`; by default `toReadiness`. */
+  readonly checks?: (state: ReplicaState) => readonly ReadinessCheck[];
   /** The web UI. If omitted, it is disabled. */
   readonly page?: ReplicaPage | undefined;
   /** Called with every load of the policy source. */
@@ -124,7 +124,7 @@ export async function startReplica(settings: ReplicaSettings, parts: ReplicaPart
 
 async function start(
   settings: ReplicaSettings & Pick<ControlReplicaOptions, 'hubLink'>,
-  { store, source, access, log, policiesRead, checks = () => [], ...parts }: ReplicaParts,
+  { store, source, access, log, policiesRead, checks = toReadiness, ...parts }: ReplicaParts,
   lifecycle: Lifecycle,
 ): Promise<Omit<RunningReplica, 'close' | 'pagePort'>> {
   const clock = createClock();
@@ -150,7 +150,7 @@ async function start(
   const approvalPort = await replica.approvals.start(settings, lifecycle);
   const health = await createHealthServer({
     ...settings.health,
-    readiness: () => [...toReadiness(replica.state), ...checks()],
+    readiness: () => checks(replica.state),
     scrape: () => telemetry.scrape(),
     ...toRoutes(replica, store, page?.routes ?? {}),
     clock,

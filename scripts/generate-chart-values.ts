@@ -38,6 +38,7 @@ const QUANTITY = {
 const TYPES: Readonly<Record<string, { readonly words: string; readonly schema: Schema }>> = {
   quantity: { words: 'amount', schema: QUANTITY },
   limit: { words: 'amount', schema: { ...QUANTITY, pattern: `^$|${QUANTITY.pattern}` } },
+  bytes: { words: 'amount in Mi or Gi', schema: { ...TEXT, pattern: '^([1-9][0-9]{0,5}[MG]i)?$' } },
   address: { words: 'URL without a path', schema: { ...TEXT, pattern: '^(https?://[^/?#@ ]+/?)?$' } },
   prefix: { words: '/NAME/', schema: { ...TEXT, pattern: '^(/[A-Za-z0-9_.-]{1,63}/)?$' } },
   // `--set` passes fractional numbers as strings.

@@ -144,11 +144,14 @@ groups:
       description: Calls that count against a budget are denied until usage can be saved. Check whether etcd is full.
       runbook_url: docs/help/runbook.md#flyballusenotsaved
   - alert: FlyballEtcdNearlyFull
-    expr: etcd_mvcc_db_total_size_in_bytes{pod=~".+-etcd-[0-9]+",control_plane!="hub"} / etcd_server_quota_backend_bytes{pod=~".+-etcd-[0-9]+"} > 0.8
-    for: 10m
+    # The replicas' metric covers an etcd that is not scraped.
+    expr: >-
+      etcd_mvcc_db_total_size_in_bytes{pod=~".+-etcd-[0-9]+",control_plane!="hub"} / etcd_server_quota_backend_bytes{pod=~".+-etcd-[0-9]+"} > 0.8
+      or on () max(flyball_control_store_used_ratio{control_plane!="hub"}) > 0.8
+    for: 1m
     labels: {severity: warning}
     annotations:
-      summary: 'The etcd member {{ $labels.pod }} has used {{ $value | humanizePercentage }} of its storage quota'
+      summary: '{{ with $labels.pod }}The etcd member {{ . }}{{ else }}etcd{{ end }} has used {{ $value | humanizePercentage }} of its storage quota'
       description: Once etcd is full, policies and budgets cannot be written.
       runbook_url: docs/help/runbook.md#flyballetcdnearlyfull
 # Slow growth of usage across all sidecars: docs/guides/stops-and-runaways.md#detect-runaways.

@@ -149,6 +149,9 @@ webhook:
   # What happens to new pods while no replica is available. Ignore: they start without a sidecar. Fail: they are not
   # created. [Ignore|Fail]
   failurePolicy: Ignore
+  # Keep injecting sidecars while etcd is unavailable. If false, replicas without etcd are not ready, and failurePolicy
+  # applies.
+  injectWithoutEtcd: true
   # Seconds that the API server waits for the webhook. [1..30]
   timeoutSeconds: 5
   # Port on which the API server calls the webhook. Use 10250 if the API server can reach only 443 and 10250, as in
@@ -215,6 +218,8 @@ etcd:
     digest: ''
     # Image pull policy. [IfNotPresent|Always|Never]
     pullPolicy: IfNotPresent
+  # Storage quota of each member, such as 4Gi; by default 2Gi. Defragmentation needs a volume of twice this size. [bytes]
+  quota: ''
   persistence:
     # Give each member a persistent volume. If false, budget usage and the audit record are lost with the pod,
     # so upgrades do not restart etcd. Cannot be changed later.

@@ -2,7 +2,7 @@
 
 import { NOTICE_SETTINGS, type NoticeSettings } from '../../lib/notices/notice-settings.ts';
 import { PRICE_SETTINGS } from '../../lib/prices/price-settings.ts';
-import { hostPort, longText, string } from '../../lib/runtime/setting-parsers.ts';
+import { boolean, hostPort, longText, string } from '../../lib/runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../../lib/runtime/settings.ts';
 import { WEBHOOK_SETTINGS, type WebhookSettings } from '../approvals/webhook-settings.ts';
 import { CONTROL_SETTINGS } from '../control-settings.ts';
@@ -42,6 +42,12 @@ export const OPERATOR_SETTINGS = {
     env: 'FLYBALL_OWN_ETCD',
     parser: string('NAME'),
     doc: 'The name of the Service and of the certificate Secret of the etcd that the chart installs. The operator creates those certificates.',
+  },
+  injectWithoutEtcd: {
+    env: 'FLYBALL_INJECT_WITHOUT_ETCD',
+    parser: boolean(),
+    default: 'true',
+    doc: 'Stay ready while etcd is unavailable, so that new pods still get a sidecar.',
   },
   sidecarSettings: {
     env: 'FLYBALL_SIDECAR_SETTINGS',

@@ -30,6 +30,7 @@ import { readOwner } from './certificates/owner-reference.ts';
 import { readInstallation } from './cluster-installation.ts';
 import { OPERATOR_METRICS, type OperatorMetrics } from './metrics.ts';
 import type { OperatorSettings } from './operator-settings.ts';
+import { OUTAGE_CHECK_MS, OutageReadiness } from './outage-readiness.ts';
 import { createClusterPage } from './page/cluster-page.ts';
 import { ClusterWatch } from './pods/cluster-watch.ts';
 import { findDead } from './pods/dead-pods.ts';
@@ -113,6 +114,7 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
   const webhookParts = { ...parts, ...foundation, ...known, etcdCertificates, adminRequests };
   const stopWebhooks = await serveWebhooks(webhookParts);
   const page = toPage(settings, { ...foundation, store, certificates, watch });
+  const readiness = new OutageReadiness({ client, log, settings, policies });
   await endStartProbes();
   const replica = await startReplica(
     { ...settings, actor: 'kubernetes', isOnCluster: true },
@@ -127,7 +129,7 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
       podLabels: watch,
       policiesRead: () => undefined,
       agentPods: () => watch.agentPods(),
-      checks: () => [checkCluster([watch, policies])],
+      checks: (state) => [...readiness.checksOf(state), checkCluster([watch, policies])],
       onBudgetLoss: (loss) => recordWriteOff(events, policies.resources, loss),
       onAdminEvent: (event) => recordAdminEvent(events, settings.namespace, event),
     },
@@ -135,6 +137,7 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
   lifecycle.onStop('replica', () => replica.close(), LEAVE_GRACE_MS);
   adminRequests.admin = replica.admin;
   warnings.history = replica.admin;
+  followOutages(readiness, replica, foundation);
   observePolicies(metrics, policies);
   freeDeadPods(replica, watch, foundation);
   reportHiddenControl({ ...foundation, settings, events, watch, state: () => replica.state }, lifecycle);
@@ -199,6 +202,16 @@ function observePolicies(metrics: OperatorMetrics, policies: ClusterPolicies): v
       set({ enforced }, statuses.filter((each) => each === enforced).length);
   });
   observeUnreadyPolicies(metrics, policies);
+}
+
+function followOutages(
+  readiness: OutageReadiness,
+  replica: RunningReplica,
+  { log, lifecycle }: Foundation,
+): void {
+  const failed = (error: unknown): void => log.debug('failed to list the operators', { error });
+  const stop = repeat(OUTAGE_CHECK_MS, () => readiness.update(() => replica.state), failed);
+  lifecycle.onStop('outage readiness', stop, 0);
 }
 
 /** Releases a pod's leases as soon as the pod is known to have stopped, however it ended. */

@@ -15,6 +15,7 @@ import {
 import { Host } from 'etcd3/lib/connection-pool.js';
 import { createTlsChannel, type TlsFiles } from '../../lib/runtime/grpc-tls.ts';
 import type { Secret } from '../../lib/runtime/secret.ts';
+import { type EtcdStatus, readStatus, STATUS_PATH } from './etcd-status.ts';
 
 /** The credentials for etcd, and the CA that verifies it. */
 export type EtcdAccess = {
@@ -84,6 +85,22 @@ export class EtcdConnection implements ICallable<Host> {
     const request = { name, password: password.reveal() };
     const { token } = await this.exec<{ token: string }>('Auth', 'authenticate', request, options);
     this.#metadata.set('token', token);
+  }
+
+  /** Like `maintenance.status`, but includes the storage quota. */
+  status(options: CallOptions): Promise<EtcdStatus> {
+    const client = this.#clientOf('Maintenance');
+    return new Promise((resolve, reject) => {
+      client.makeUnaryRequest(
+        STATUS_PATH,
+        Buffer.from,
+        readStatus,
+        '',
+        this.#metadata,
+        options,
+        (error, status) => (status === undefined ? reject(error) : resolve(status)),
+      );
+    });
   }
 
   exec<T>(service: Service, method: string, payload: unknown, options: CallOptions = {}): Promise<T> {

@@ -197,7 +197,7 @@ class EtcdUpkeep {
     try {
       // A linearizable read needs a quorum. A member without one would still answer other requests.
       const { header } = await client.call(terms, (etcd, call) => etcd.kv.range(oneKey, call));
-      this.#health = { kind: (await this.#isFull()) ? 'full' : 'well' };
+      this.#health = await this.#readSpace();
       await this.#compact(header.revision);
     } catch {
       this.#health = this.#silent();
@@ -205,15 +205,16 @@ class EtcdUpkeep {
     if (!this.#isStopped) this.#timer = setTimeout(() => void this.#check(), CHECK_MS);
   }
 
-  /** True if etcd has raised the NOSPACE alarm, which stays until an administrator disarms it. */
-  async #isFull(): Promise<boolean> {
+  /** The store is full if etcd has raised the NOSPACE alarm, which stays until an administrator disarms it. */
+  async #readSpace(): Promise<StoreHealth> {
     const { client, terms } = this.#options;
     try {
-      const { errors } = await client.call(terms, (etcd, call) => etcd.maintenance.status(call));
-      return errors.some((error) => error.includes('NOSPACE'));
+      const { errors, sizeBytes, quotaBytes } = await client.call(terms, (etcd, call) => etcd.status(call));
+      const kind = errors.some((error) => error.includes('NOSPACE')) ? 'full' : 'well';
+      return { kind, ...(quotaBytes > 0 && { usedRatio: sizeBytes / quotaBytes }) };
     } catch (error) {
       // Only etcd's root user may read the status. Other users notice the alarm when a write is rejected.
-      if (error instanceof Problem && error.code === 'FORBIDDEN') return false;
+      if (error instanceof Problem && error.code === 'FORBIDDEN') return { kind: 'well' };
       throw error;
     }
   }

@@ -75,9 +75,11 @@ export type StoreUpdate = {
 
 /** The last known health of the store. */
 export type StoreHealth =
-  | { readonly kind: 'well' }
-  /** The store serves reads, but rejects writes and new leases until space is freed. */
-  | { readonly kind: 'full' }
+  /**
+   * A `full` store serves reads, but rejects writes and new leases until space is freed. `usedRatio` is the fraction of
+   * its quota that the store has used; absent if that is unknown.
+   */
+  | { readonly kind: 'well' | 'full'; readonly usedRatio?: number }
   /** The store has been unavailable since this monotonic time. */
   | { readonly kind: 'silent'; readonly sinceMs: number }
   /** The keys belong to another installation. `problem` names that installation, and says how to fix the conflict. */

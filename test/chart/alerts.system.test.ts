@@ -19,6 +19,7 @@ const FAILED_OPEN = 'apiserver_admission_webhook_fail_open_count{name="namespace
 const ADMISSION = { FlyballAdmissionFailing: ['The Flyball admission webhook is failing'] } as const;
 const UNSAVED = 'flyball_control_use_writes_total{outcome="failed"}';
 const ETCD = 'etcd_mvcc_db_total_size_in_bytes{pod="flyball-etcd-0"}';
+const STORE_USED = 'flyball_control_store_used_ratio{pod="flyball-a"}';
 const HUB_OUTAGE = 'flyball_control_hub_outage_seconds';
 const DAY_S = 86_400;
 
@@ -41,6 +42,7 @@ const WELL: Record<string, string> = {
   ...certificate('etcd-ca', 3_650, 31),
   [BUDGET]: '0.89x40',
   [ETCD]: '79x40',
+  [STORE_USED]: '0.79x40',
   'etcd_server_quota_backend_bytes{pod="flyball-etcd-0"}': '100x40',
   'flyball_decisions_total{namespace="team",outcome="deny",class="THROTTLED"}': '0+9x40',
   [SCRAPED]: '2x40',
@@ -205,13 +207,18 @@ const CASES: readonly (readonly [name: string, series: Record<string, string>, f
   ['writes fail', { [UNSAVED]: '0+1x40' }, { FlyballUseNotSaved: ['Flyball cannot save budget usage'] }],
   [
     'etcd fills up',
-    { [ETCD]: '81x40' },
+    { [ETCD]: '81x40', [STORE_USED]: '0.81x40' },
     {
       FlyballEtcdNearlyFull: [
         'The etcd member flyball-etcd-0 has used 81% of its storage quota',
         { pod: 'flyball-etcd-0' },
       ],
     },
+  ],
+  [
+    'an etcd that is not scraped fills up within minutes',
+    { [ETCD]: GONE, [STORE_USED]: '0.1x22 0.85x18' },
+    { FlyballEtcdNearlyFull: ['etcd has used 85% of its storage quota'] },
   ],
 ];
 

@@ -335,6 +335,15 @@ describe('the chart', () => {
     expect(egressPortsOf('limits-test')).toEqual([53, 53, 15590]);
   });
 
+  it.each([
+    ['etcd.quota=4Gi', '--quota-backend-bytes=4294967296'],
+    ['etcd.quota=512Mi,etcd.replicas=3', '--quota-backend-bytes=536870912'],
+    ['webhook.injectWithoutEtcd=false', 'FLYBALL_INJECT_WITHOUT_ETCD'],
+  ])('passes %s to its pods', (value, expected) => {
+    expect(template('--set', value)).toContain(expected);
+    expect(template()).not.toContain(expected.split('=')[0]);
+  });
+
   it('survives the loss of a node with values-ha.yaml', () => {
     const text = template('--values', VALUES_HA);
     expect(text.match(/^kind: PodDisruptionBudget$/gm)).toHaveLength(2);

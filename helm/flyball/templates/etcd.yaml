@@ -23,6 +23,9 @@
 {{- /* By default etcd keeps its last 5,000 to 15,000 writes in memory, and usage history writes are large. */}}
 - --snapshot-count=1000
 - --snapshot-catchup-entries=500
+{{- with .Values.etcd.quota }}
+- --quota-backend-bytes={{ mul (regexFind "[0-9]+" .) (ternary 1073741824 1048576 (hasSuffix "Gi" .)) }}
+{{- end }}
 {{- end }}
 {{- if not .Values.etcd.endpoints }}
 {{- $name := printf "%s-etcd" .Release.Name }}

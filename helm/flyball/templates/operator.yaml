@@ -62,6 +62,9 @@ spec:
         {{- if ne $webhookPort 15594 }}
         - {name: FLYBALL_WEBHOOK, value: '*:{{ $webhookPort }}'}
         {{- end }}
+        {{- if eq (toString (.Values.webhook).injectWithoutEtcd) "false" }}
+        - {name: FLYBALL_INJECT_WITHOUT_ETCD, value: 'false'}
+        {{- end }}
         {{- include "flyball.etcdEnv" . | nindent 8 }}
         {{- if not .Values.etcd.endpoints }}
         - {name: FLYBALL_OWN_ETCD, value: {{ .Release.Name }}-etcd}

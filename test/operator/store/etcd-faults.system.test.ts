@@ -266,6 +266,14 @@ describe('the store on a single-node etcd', () => {
   });
 });
 
+it('reports how much of the default quota etcd has used', async () => {
+  const etcd = await startEtcd();
+  onTestFinished(() => etcd.stop());
+  const store = open(etcd.url);
+  await until(healthOf(store), (kind) => kind === 'well');
+  expect(store.health).toMatchObject({ usedRatio: expect.toSatisfy((ratio) => ratio > 0 && ratio < 0.01) });
+});
+
 describe('an etcd with a one-megabyte quota', () => {
   it('is compacted, and is full only when its live data exceeds the quota', async () => {
     const etcd = await startEtcd(['--quota-backend-bytes', String(2 ** 20)]);
@@ -294,6 +302,7 @@ describe('an etcd with a one-megabyte quota', () => {
     const refusal = await until(fill, (answer) => answer !== 'written');
     expect(refusal).toMatchObject({ code: 'EXHAUSTED', message: expect.stringContaining('etcd is full') });
     await until(healthOf(store), (kind) => kind === 'full');
+    expect(store.health).toMatchObject({ usedRatio: expect.toSatisfy((ratio) => ratio > 0.8 && ratio < 2) });
     expect((await store.read('/large/')).entries.length).toBeGreaterThan(5);
 
     // Follow the steps in docs/kubernetes/security.md#audit-record.

@@ -176,6 +176,7 @@ beforeAll(async () => {
       namespace: 'governance',
       service: 'limits',
       ownEtcd: undefined,
+      injectWithoutEtcd: true,
       listen: at(0),
       advertise: at(0),
       health: at(health),

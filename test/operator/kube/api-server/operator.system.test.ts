@@ -85,6 +85,7 @@ describe('an operator', () => {
         namespace: 'flyball',
         service: 'flyball',
         ownEtcd: undefined,
+        injectWithoutEtcd: true,
         listen: EVERYWHERE,
         advertise: { host: LOOPBACK, port: 0 },
         health: EVERYWHERE,

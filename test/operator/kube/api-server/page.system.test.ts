@@ -131,6 +131,7 @@ esac`;
         namespace: 'governance',
         service: 'limits',
         ownEtcd: undefined,
+        injectWithoutEtcd: true,
         listen: at(0),
         advertise: at(0),
         health: at(health),

@@ -66,6 +66,7 @@ async function start(server: ApiServer, name: string, prefix: string) {
       namespace: 'flyball',
       service: 'flyball',
       ownEtcd: undefined,
+      injectWithoutEtcd: true,
       listen: FREE,
       advertise: FREE,
       webhook: FREE,

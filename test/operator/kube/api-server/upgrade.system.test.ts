@@ -93,6 +93,7 @@ async function upgrade(server: ApiServer) {
       health: free,
       webhook: { host, port },
       ownEtcd: undefined,
+      injectWithoutEtcd: true,
       service: 'flyball',
       namespace: 'flyball',
       name: 'upgraded',
