@@ -388,5 +388,6 @@ it.each([
   const world = connect(rule);
   for (const at of [0, 1]) world.keepCalling(at, 10);
   world.run(5 * MINUTE_MS);
-  expect(world.sidecars[0]?.writes).toBeLessThan(30);
+  // Of 3,000 calls. The share is still growing, and each write covers a sixteenth of it.
+  expect(world.sidecars[0]?.writes).toBeLessThan(90);
 });
