@@ -5,9 +5,6 @@ import { FleetSidecar, type Habit, repeat } from './fleet.ts';
 /** Sidecars that start or shut down at the same time when the whole fleet does. */
 const AT_ONCE = 50;
 
-/** A process that falls behind makes up for this much time, so that the fleet keeps its pace on a busy machine. */
-const MAX_LATE_MS = 1_000;
-
 /** Totals since the start, including those of the sidecars that have ended. */
 export type FleetCounts = FleetSidecar['counts'] & {
   readonly started: number;
@@ -55,7 +52,7 @@ export class ChurningFleet {
     const call = (): void => void this.#ready[pick()]?.call(habit.next(), habit.lastsMs);
     this.#stops = [
       repeat(habit.callsPerSecond * this.#ready.length, call),
-      repeat(replacedPerSecond, () => this.#replace(pick()), MAX_LATE_MS),
+      repeat(replacedPerSecond, () => this.#replace(pick())),
     ];
   }
 

@@ -27,7 +27,10 @@ const AT_ONCE = 50;
 
 /** The interval of the timer that starts the calls that are due. */
 const PACE_MS = 10;
+
+/** A process that falls behind makes up for the missed actions of this time, or for this many if that is more. */
 const MAX_LATE_MS = 30;
+const MAX_LATE_ACTIONS = 200;
 
 /** How often a sidecar that is shutting down checks whether its calls have ended. */
 const CLOSE_POLL_MS = 100;
@@ -193,11 +196,9 @@ export function keepCalling(
   });
 }
 
-/**
- * Runs `action` at this rate until the returned function is called. If this process falls behind by more than
- * `maxLateMs`, it skips the missed runs.
- */
-export function repeat(perSecond: number, action: () => void, maxLateMs = MAX_LATE_MS): () => void {
+/** Runs `action` at this rate until the returned function is called. If this process falls far behind, it skips some. */
+export function repeat(perSecond: number, action: () => void): () => void {
+  const maxLateMs = Math.max(MAX_LATE_MS, (1_000 * MAX_LATE_ACTIONS) / perSecond);
   let lookedMs = performance.now();
   let due = 0;
   const timer = setInterval(() => {

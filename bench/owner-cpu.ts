@@ -1,7 +1,8 @@
 // How much CPU does the owner of a budget need for a busy sidecar, compared with another commit?
 //
 // Each side runs its own replicas and sidecars, under one budget for the fleet and one for each agent. Each sidecar
-// makes a call every 10 s. Exits with 1 if this checkout needs more than half of the other's CPU.
+// makes a call every 10 s. Both sides run at the same time, so that other load on the machine slows them alike. Exits
+// with 1 if this checkout needs more than half of the other's CPU.
 // Run: make bench-owner-cpu BASE=COMMIT [SIDECARS=2000]. BASE may also be the folder of a built checkout.
 
 import { setTimeout as pause } from 'node:timers/promises';
@@ -20,50 +21,49 @@ const MEASURE_MS = 20_000;
 
 const MAX_RATIO = 0.5;
 
+/** The run is valid if this fraction of the intended calls is allowed. */
+const MIN_PACE = 0.9;
+
 const [base = '', count = '2000'] = process.argv.slice(2);
 if (base === '' || !/^[1-9]\d*$/.test(count)) {
   console.error('usage: make bench-owner-cpu BASE=COMMIT [SIDECARS=2000]');
   process.exit(2);
 }
 const sidecars = Number(count);
-const rows: string[][] = [];
 
-/** Returns the owner's CPU for each of CHURNS, in microseconds per second and sidecar. */
-async function measure(name: string, root: string): Promise<number[]> {
+async function start(name: string, root: string) {
   const rig = await Rig.start({ sidecars, budget: 1_000_000, agentBudget: 500, root });
   await rig.fleet.start();
-  const owner = await rig.owner();
-  await rig.fleet.run(CALLS_PER_SECOND, 0);
-  await pause(SETTLE_MS);
-  const results: number[] = [];
-  for (const churn of CHURNS) {
-    await rig.fleet.run(CALLS_PER_SECOND, churn * sidecars);
-    const before = await rig.sample();
-    await pause(MEASURE_MS);
-    const after = await rig.sample();
-    const rate = (counter: (sample: Sample) => number | undefined): number => rateOf(before, after, counter);
-    const micros = rate(({ replicaMicros }) => replicaMicros[owner]);
-    results.push(micros / sidecars);
-    const figures = [
-      ...[rate(({ started }) => started), rate(({ allowed }) => allowed), micros / 10_000, micros / sidecars],
-      ...[(after.replicaBytes[owner] ?? 0) / 2 ** 20, rate(({ etcdWrites }) => etcdWrites)],
-    ];
-    rows.push([name, ...figures.map((value) => value.toFixed(0))]);
-  }
-  await rig.kill();
-  return results;
+  return { name, rig, owner: await rig.owner() };
 }
 
-const before = await measure('base', checkOut(base));
-const now = await measure('here', ROOT);
-printTable(
-  [`${sidecars} sidecars`, 'new/s', 'allowed/s', 'CPU %', 'us/s each', 'MiB', 'etcd writes/s'],
-  rows,
-);
-for (const [at, churn] of CHURNS.entries()) {
-  const ratio = (now[at] ?? 0) / (before[at] ?? 0);
+async function measure({ name, rig, owner }: Awaited<ReturnType<typeof start>>, churn: number) {
+  await rig.fleet.run(CALLS_PER_SECOND, churn * sidecars);
+  await pause(churn === 0 ? SETTLE_MS : 0);
+  const before = await rig.sample();
+  await pause(MEASURE_MS);
+  const after = await rig.sample();
+  const rate = (counter: (sample: Sample) => number | undefined): number => rateOf(before, after, counter);
+  const micros = rate(({ replicaMicros }) => replicaMicros[owner]);
+  const allowed = rate((sample) => sample.allowed);
+  const figures = [
+    ...[rate(({ started }) => started), allowed, micros / 10_000, micros / sidecars],
+    ...[(after.replicaBytes[owner] ?? 0) / 2 ** 20, rate(({ etcdWrites }) => etcdWrites)],
+  ];
+  return { micros, allowed, row: [name, ...figures.map((value) => value.toFixed(0))] };
+}
+
+const [theirs, ours] = await Promise.all([start('base', checkOut(base)), start('here', ROOT)]);
+for (const churn of CHURNS) {
+  const [before, now] = await Promise.all([measure(theirs, churn), measure(ours, churn)]);
+  const headings = ['new/s', 'allowed/s', 'CPU %', 'us/s each', 'MiB', 'etcd writes/s'];
+  printTable([`${sidecars} sidecars`, ...headings], [before.row, now.row]);
+  const ratio = now.micros / before.micros;
+  const allowed = Math.min(before.allowed, now.allowed);
+  printCheck(allowed >= MIN_PACE * CALLS_PER_SECOND * sidecars, 'both fleets made their calls');
   printCheck(
     ratio <= MAX_RATIO,
     `${churn === 0 ? 'without' : 'with'} churn: ${ratio.toFixed(2)} of the base's CPU`,
   );
 }
+await Promise.all([theirs.rig.kill(), ours.rig.kill()]);

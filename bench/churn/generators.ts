@@ -30,9 +30,12 @@ export class Generators {
     const length = Math.ceil(count / MAX_SIDECARS);
     const connections = perConnection > 1 ? Math.ceil(count / length / perConnection) : 0;
     this.#children = Array.from({ length }, (_, at) =>
-      fork(program, [`agent-${at}`, `${connections}`, ...addresses], { execArgv: NODE_FLAGS }).once('exit', (code, signal) => {
-        if (signal !== 'SIGTERM') throw new Error(`a load generator exited with ${code ?? signal}`);
-      }),
+      fork(program, [`agent-${at}`, `${connections}`, ...addresses], { execArgv: NODE_FLAGS }).once(
+        'exit',
+        (code, signal) => {
+          if (signal !== 'SIGTERM') throw new Error(`a load generator exited with ${code ?? signal}`);
+        },
+      ),
     );
   }
 

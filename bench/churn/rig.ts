@@ -63,7 +63,13 @@ export class Rig {
   #earlierPeakBytes = 0;
 
   /** Starts the control plane. Call `fleet.start` next. */
-  static async start({ sidecars, budget, agentBudget, perConnection = 1, root = ROOT }: RigOptions): Promise<Rig> {
+  static async start({
+    sidecars,
+    budget,
+    agentBudget,
+    perConnection = 1,
+    root = ROOT,
+  }: RigOptions): Promise<Rig> {
     const folder = temporaryFolder();
     const policies = join(folder, 'policies.yaml');
     writeFileSync(policies, toPolicy(budget, agentBudget));
