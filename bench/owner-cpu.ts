@@ -16,7 +16,7 @@ const CALLS_PER_SECOND = 0.1;
 const CHURNS = [0, 0.002];
 
 /** The time until shares have grown and the JIT compilers are warm. */
-const SETTLE_MS = 40_000;
+const SETTLE_MS = 100_000;
 const MEASURE_MS = 20_000;
 
 const MAX_RATIO = 0.5;
