@@ -38,6 +38,8 @@ it('each of many sidecars reports about half as often as one of a few', () => {
 
 it('without an owner, one of many sidecars can spend its share after the wait of an idle sidecar', () => {
   const world = createFleet(SIDECARS - 1);
+  // A young sidecar's share would not last for the whole outage.
+  world.run(480_000);
   world.killOwner();
   const untilMs = world.nowMs + IDLE_VALIDITY_MS + 1_000;
   const calls = world.run(40_000);
