@@ -9,7 +9,7 @@ import { EXIT } from '../command/command.ts';
 import { describeUnits, FAILURES, MAX_LINE } from './budget-words.ts';
 import type { BudgetActor } from './machine-budgets.ts';
 
-const CAUSES: Readonly<Record<Exclude<RefundOutcome, 'done' | 'repeated' | 'pending'>, string>> = {
+const CAUSES: Readonly<Record<Exclude<RefundOutcome, 'done' | 'repeated' | 'reset' | 'pending'>, string>> = {
   ...FAILURES,
   denied: 'permission denied: you may not change this budget',
   conflict: 'other changes were made at the same time: repeat the command',
@@ -35,15 +35,15 @@ export async function runRefund(
   for (const total of totals) {
     if (json) terminal.out(`${JSON.stringify({ incident, ...total })}\n`);
     const line = `${toPrintable(describeTotal(total), MAX_LINE)}\n`;
-    if (!isRefunded(total)) terminal.err(line);
+    if (!isSettled(total)) terminal.err(line);
     else if (!json) terminal.out(line);
   }
   if (totals.some(({ outcome }) => outcome === 'pending')) return EXIT.failed;
-  return totals.every(isRefunded) ? EXIT.ok : EXIT.problems;
+  return totals.every(isSettled) ? EXIT.ok : EXIT.problems;
 }
 
-function isRefunded({ outcome }: RefundTotal): boolean {
-  return outcome === 'done' || outcome === 'repeated';
+function isSettled({ outcome }: RefundTotal): boolean {
+  return outcome === 'done' || outcome === 'repeated' || outcome === 'reset';
 }
 
 function describeTotal({ ruleId, outcome, keys, units }: RefundTotal): string {
@@ -53,6 +53,7 @@ function describeTotal({ ruleId, outcome, keys, units }: RefundTotal): string {
   ];
   if (outcome === 'done') return `${label}: refunded ${amount}`;
   if (outcome === 'repeated') return `${label}: already refunded ${amount}`;
+  if (outcome === 'reset') return `${label}: skipped ${amount}: the usage has been reset since`;
   if (outcome === 'pending') return `${label}: still refunding ${amount}: repeat the command to check`;
   return `${label}: failed to refund ${amount}: ${CAUSES[outcome]}`;
 }

@@ -12,12 +12,13 @@ export type RefundRequest = {
 };
 
 /**
- * The outcomes of a budget change, and two more.
+ * The outcomes of a budget change, and three more.
  *
  * - denied: the user may not change the budget.
+ * - reset: the key has been reset since, or may have been for being idle, so the write-off no longer counts.
  * - conflict: the key had too many newer changes. Nothing was changed, and a retry may succeed.
  */
-const OUTCOMES = ['done', 'repeated', 'denied', 'conflict', ...BUDGET_FAILURES] as const;
+const OUTCOMES = ['done', 'repeated', 'denied', 'reset', 'conflict', ...BUDGET_FAILURES] as const;
 export type RefundOutcome = (typeof OUTCOMES)[number];
 
 /** The write-offs of one budget that had the same outcome. `units` is the amount that was written off. */

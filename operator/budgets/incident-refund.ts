@@ -6,7 +6,13 @@ import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { namespaceOfBucket } from '../../core/budgets/budget-search.ts';
 import { toTotals } from '../../core/budgets/incident.ts';
 import type { RefundOutcome, RefundRequest, RefundTotal } from '../../core/budgets/refund.ts';
-import { giveBackId, type WriteOff, whyNotCounted } from '../../core/budgets/write-off.ts';
+import {
+  giveBackId,
+  type HistoryRecord,
+  type WriteOff,
+  whyNotCounted,
+} from '../../core/budgets/write-off.ts';
+import type { BucketName } from '../../core/key/durable-usage.ts';
 import { reaches, type ViewerContext } from '../../core/page/viewer-context.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
@@ -16,7 +22,7 @@ import { type ActionState, type BudgetRegister, MAX_BATCH } from './budget-regis
 export type RefundParts = Pick<ViewerContext, 'reads' | 'acts'> & {
   readonly register: BudgetRegister;
   readonly clock: Clock;
-  readonly rules: readonly Pick<LimitRule, 'id'>[];
+  readonly rules: readonly Pick<LimitRule, 'id' | 'idleMs'>[];
 };
 
 type States = ReadonlyMap<string, ActionState>;
@@ -43,10 +49,11 @@ export async function refundIncident(request: RefundRequest, parts: RefundParts)
     return reaches(reads, namespace) && namespace === (request.namespace ?? namespace);
   });
   const [wallMs, rules] = [Math.floor(clock.wallMs()), new Set(parts.rules.map(({ id }) => id))];
+  const isReset = findResets(await register.history(), parts.rules, wallMs);
   const whySkipped = (writeOff: WriteOff<string>): RefundOutcome | undefined => {
     if (before.get(giveBackId(writeOff))?.outcome === 'done') return 'repeated';
     if (!reaches(acts, partsOfRule(writeOff.act.bucket.ruleId).namespace)) return 'denied';
-    return whyNotCounted(writeOff, wallMs, rules);
+    return whyNotCounted(writeOff, wallMs, rules) ?? (isReset(writeOff) ? 'reset' : undefined);
   };
   const open = writeOffs.filter((writeOff) => whySkipped(writeOff) === undefined);
   const lanes = Map.groupBy(toTopUps(open, request, wallMs), (_, at) => at % LANES).values();
@@ -64,6 +71,24 @@ export async function refundIncident(request: RefundRequest, parts: RefundParts)
   );
 }
 
+function keyOf({ ruleId, key }: BucketName): string {
+  return JSON.stringify([ruleId, key]);
+}
+
+/**
+ * Returns a function that tells whether a write-off's key has been reset since, which has forgiven it already. An idle
+ * reset has no record, so it is assumed to happen at the earliest possible time.
+ */
+function findResets(history: readonly HistoryRecord[], rules: RefundParts['rules'], wallMs: number) {
+  const undone = new Set(history.flatMap(({ act }) => (act.kind === 'undo' ? act.of : [])));
+  const resets = history.filter(({ act }) => act.kind === 'reset' && !undone.has(act.id));
+  const resetMs = new Map(resets.map(({ act }) => [keyOf(act.bucket), act.atMs]));
+  const idleMs = new Map(rules.map((rule) => [rule.id, rule.idleMs]));
+  return ({ act: { bucket, atMs } }: WriteOff<string>): boolean =>
+    atMs <= (resetMs.get(keyOf(bucket)) ?? Number.NEGATIVE_INFINITY) ||
+    wallMs >= atMs + (idleMs.get(bucket.ruleId) ?? Number.POSITIVE_INFINITY);
+}
+
 function outcomeOf(writeOff: WriteOff<string>, states: States): RefundOutcome {
   const { outcome = 'pending' } = states.get(giveBackId(writeOff)) ?? {};
   // The period had not ended when the top-up was queued.
@@ -79,7 +104,7 @@ function toTopUps(
   { by, reason }: RefundRequest,
   wallMs: number,
 ): BudgetAction[][] {
-  const keys = Map.groupBy(writeOffs, ({ act: { bucket } }) => JSON.stringify([bucket.ruleId, bucket.key]));
+  const keys = Map.groupBy(writeOffs, ({ act: { bucket } }) => keyOf(bucket));
   return [...keys.values()].map((rows) =>
     rows.map((writeOff, at): BudgetAction => {
       const [id, atMs] = [giveBackId(writeOff), wallMs - (rows.length - 1 - at)];

@@ -115,6 +115,23 @@ it('an incident is one entry of the history, with one command that refunds all i
   expect(logged.filter((fields) => JSON.stringify(fields)?.includes('refund'))).toHaveLength(2);
 });
 
+it('skips a key that has been reset since, because the reset has forgiven its write-off', async () => {
+  const rows = many(2, 'a');
+  const request = await writeOff(rows);
+  const { admin } = await start();
+  const { bucket } = (rows[0] as WriteOff).act;
+  await until(
+    () => admin.changeBudget({ kind: 'reset', id: 'r', bucket, by: 'ben', reason: '', atMs: Date.now() }),
+    ({ outcome }) => outcome !== 'pending',
+  );
+  const actor = actorOf(admin);
+  expect(await runRefund(actor, request, false)).toBe(0);
+  expect(actor.take()).toContain(
+    'team/money/each: skipped 0.01 USD to 1 key: the usage has been reset since',
+  );
+  expect(await refundedCents()).toBe(1);
+});
+
 it('refunds each write-off once, although commands repeat, overlap and refund single keys', async () => {
   // One key has more write-offs than it remembers actions.
   const rows = [...many(70, 'a', { agent: 'shared' }), ...many(70, 'b')];
