@@ -2,8 +2,11 @@
 // additional watch or request is needed per pod.
 
 import { type PodLabels, toLabelsMessage } from '../../lib/wire/pod-labels.ts';
-import type { SidecarIdentity } from './sidecar-hello.ts';
+import { nameOf, type SidecarIdentity } from './sidecar-hello.ts';
 import { type SidecarStream, toResponse } from './sidecar-stream.ts';
+
+/** Receives the `NAMESPACE/NAME` of the pods that have changed, or undefined if any pod's labels may have. */
+export type LabelListener = (pods: ReadonlySet<string> | undefined) => void;
 
 /** Provides the current labels of pods. */
 export interface LabelSource {
@@ -13,10 +16,10 @@ export interface LabelSource {
    */
   labelsOfPod(sidecar: Pick<SidecarIdentity, 'namespace' | 'name' | 'podUid'>): PodLabels | undefined;
   /** Calls `listener` after any pod or namespace has changed. */
-  onChange(listener: () => void): void;
+  onChange(listener: LabelListener): void;
 }
 
-/** The batching interval for label changes. Pods change constantly, and each batch checks every stream. */
+/** The batching interval for changes that affect every stream. */
 const GAP_MS = 100;
 
 type Follower = { readonly sidecar: SidecarIdentity; sent?: PodLabels };
@@ -25,17 +28,15 @@ type Follower = { readonly sidecar: SidecarIdentity; sent?: PodLabels };
 export class LabelPush {
   readonly #source: LabelSource | undefined;
   readonly #followers = new Map<SidecarStream, Follower>();
+  /** The streams of each pod, by `NAMESPACE/NAME`. */
+  readonly #streams = new Map<string, Set<SidecarStream>>();
   #isScheduled = false;
 
   constructor(source: LabelSource | undefined) {
     this.#source = source;
-    source?.onChange(() => {
-      if (this.#isScheduled) return;
-      this.#isScheduled = true;
-      setTimeout(() => {
-        this.#isScheduled = false;
-        for (const stream of this.#followers.keys()) this.send(stream);
-      }, GAP_MS).unref();
+    source?.onChange((pods) => {
+      if (pods === undefined) this.#sendAllSoon();
+      for (const pod of pods ?? []) for (const stream of this.#streams.get(pod) ?? []) this.send(stream);
     });
   }
 
@@ -43,11 +44,17 @@ export class LabelPush {
   add(stream: SidecarStream, sidecar: SidecarIdentity): void {
     if (sidecar.followsLabels !== true) return;
     this.#followers.set(stream, { sidecar });
+    this.#streams.getOrInsertComputed(nameOf(sidecar), () => new Set()).add(stream);
     this.send(stream);
   }
 
   remove(stream: SidecarStream): void {
+    const follower = this.#followers.get(stream);
+    if (follower === undefined) return;
     this.#followers.delete(stream);
+    const pod = nameOf(follower.sidecar);
+    this.#streams.get(pod)?.delete(stream);
+    if (this.#streams.get(pod)?.size === 0) this.#streams.delete(pod);
   }
 
   /** Sends the labels if they are due. Skips a stream whose write buffer is full; call this again when it drains. */
@@ -61,5 +68,14 @@ export class LabelPush {
     if (sent?.pod.labels === value.pod.labels && sent.namespace.labels === value.namespace.labels) return;
     follower.sent = value;
     stream.send(toResponse({ case: 'labels', value: toLabelsMessage(value) }));
+  }
+
+  #sendAllSoon(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    setTimeout(() => {
+      this.#isScheduled = false;
+      for (const stream of this.#followers.keys()) this.send(stream);
+    }, GAP_MS).unref();
   }
 }

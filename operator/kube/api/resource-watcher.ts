@@ -18,8 +18,8 @@ export type ResourceWatcherOptions<Item> = {
   readonly pace?: Partial<ResourceWatcherPace>;
   /** Converts a resource to the item that is cached. */
   toItem(resource: Resource): Item;
-  /** Called after each list, and after every change. */
-  changed?(): void;
+  /** Called after each list, and with the keys of the items after other changes. */
+  changed?(keys: ReadonlySet<string> | undefined): void;
 };
 
 /** The page size of a list. */
@@ -60,6 +60,8 @@ export class ResourceWatcher<Item> {
   readonly #stopped = new AbortController();
   readonly #notify: () => void;
   #items = new Map<string, Item>();
+  /** The keys that have changed since the last notification; undefined after a list. */
+  #changed: Set<string> | undefined;
   /** The newest version that is known; undefined before the first list. */
   #version: string | undefined;
   /** Consecutive failures. */
@@ -72,7 +74,9 @@ export class ResourceWatcher<Item> {
     this.#options = options;
     this.#pace = { ...PACE, ...options.pace };
     this.#notify = oncePerTick(() => {
-      if (!this.#stopped.signal.aborted) options.changed?.();
+      const keys = this.#changed;
+      this.#changed = new Set();
+      if (!this.#stopped.signal.aborted) options.changed?.(keys);
     });
     void this.#run();
   }
@@ -157,6 +161,7 @@ export class ResourceWatcher<Item> {
       next = String(mapOf(list.metadata).continue ?? '');
     } while (next !== '');
     this.#items = items;
+    this.#changed = undefined;
     this.#version = versionOf(list);
     this.#receivedMs = performance.now();
     this.#notify();
@@ -187,6 +192,7 @@ export class ResourceWatcher<Item> {
     if (type === 'BOOKMARK') return;
     if (type === 'DELETED') this.#items.delete(keyOf(object));
     else this.#items.set(keyOf(object), this.#options.toItem(object));
+    this.#changed?.add(keyOf(object));
     this.#notify();
   }
 }

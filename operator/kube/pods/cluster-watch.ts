@@ -7,7 +7,7 @@ import { within } from '../../../lib/runtime/within.ts';
 import type { PodLabels } from '../../../lib/wire/pod-labels.ts';
 import type { RecordedPod } from '../../agent-records.ts';
 import { POD_KEYS } from '../../inject/pod-keys.ts';
-import type { LabelSource } from '../../sidecars/label-push.ts';
+import type { LabelListener, LabelSource } from '../../sidecars/label-push.ts';
 import { nameOf, type SidecarIdentity } from '../../sidecars/sidecar-hello.ts';
 import { ADMISSION_WAIT_MS, type ApiClient } from '../api/api-client.ts';
 import type { Resource } from '../api/resource.ts';
@@ -22,21 +22,21 @@ export class ClusterWatch implements LabelSource {
   readonly #client: Pick<ApiClient, 'send'>;
   readonly #log: Log;
   readonly #readings = new Map<string, Promise<LabelSet>>();
-  readonly #listeners: (() => void)[] = [];
+  readonly #listeners: LabelListener[] = [];
   readonly #pods: ResourceWatcher<AgentPod>;
   readonly #namespaces: ResourceWatcher<LabelSet>;
 
   constructor(client: Pick<ApiClient, 'send' | 'watch'>, log: Log) {
     this.#client = client;
     this.#log = log;
-    const changed = (): void => {
-      for (const listener of this.#listeners) listener();
+    const changed: LabelListener = (pods) => {
+      for (const listener of this.#listeners) listener(pods);
     };
     this.#pods = new ResourceWatcher({ client, log, changed, path: '/api/v1/pods', toItem: readAgentPod });
     this.#namespaces = new ResourceWatcher({
       client,
       log,
-      changed,
+      changed: () => changed(undefined),
       path: '/api/v1/namespaces',
       toItem: readLabels,
     });
@@ -101,7 +101,7 @@ export class ClusterWatch implements LabelSource {
     };
   }
 
-  onChange(listener: () => void): void {
+  onChange(listener: LabelListener): void {
     this.#listeners.push(listener);
   }
 

@@ -47,7 +47,7 @@ async function startCluster(pods: readonly string[]) {
     await client.hear('policies');
     return client;
   };
-  return { api, putPod, connect };
+  return { api, watch, putPod, connect };
 }
 
 const labelsOf = ({ heard }: ControlClient) =>
@@ -72,6 +72,16 @@ it('pushes a label change to affected sidecars without an API request', async ()
     [{ pod: 'b' }, { pod: 'b' }],
     [],
   ]);
+});
+
+it("a pod's change is announced for that pod alone", async () => {
+  const { watch, putPod, connect } = await startCluster(['a', 'b']);
+  const [a] = [await connect('a'), await connect('b')];
+  const changes: unknown[] = [];
+  watch.onChange((pods) => changes.push(pods));
+  putPod('a', {});
+  await a.hear('labels', ({ pod }) => pod?.labels.pod === undefined);
+  expect(changes).toEqual([new Set(['default/a'])]);
 });
 
 it('a sidecar does not get the labels of a later pod with the same name', async () => {
