@@ -97,6 +97,9 @@ export type RunningReplica = {
 const LEAVE_GRACE_MS = STORE_WAIT_MS + 12_000;
 const CLOSE_GRACE_MS = 2_000;
 
+/** The longest time that `RunningReplica.close` takes. */
+export const REPLICA_STOP_MS = LEAVE_GRACE_MS + 3 * CLOSE_GRACE_MS;
+
 /**
  * Starts a replica. It does not wait for the store or for published policies: `/readyz` reports when it has them.
  *
@@ -107,7 +110,7 @@ export async function startReplica(settings: ReplicaSettings, parts: ReplicaPart
   lifecycle.onStop('clock', watchClock(createClock(), parts.log), 0);
   lifecycle.onStop('store', () => parts.store.close(), CLOSE_GRACE_MS);
   const close = async (): Promise<void> => {
-    for (const { name, error } of await lifecycle.stop(LEAVE_GRACE_MS + 3 * CLOSE_GRACE_MS))
+    for (const { name, error } of await lifecycle.stop(REPLICA_STOP_MS))
       parts.log.error('shutdown failed', { name, error });
   };
   try {

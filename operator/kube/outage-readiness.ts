@@ -2,14 +2,15 @@
 // webhook, and new pods would run without a sidecar for their whole life.
 //
 // - An operator that has lost etcd stays ready, and sends new sidecars the policies and stops that it has. It leaves the
-//   Service if an operator that it does not know is ready. That operator has newer data, and a sidecar that connects
-//   here would never learn its address.
+//   Service if a ready operator has etcd, because that one has newer data and can serve admin requests. If it cannot ask
+//   an operator, it assumes that only one that it does not know has etcd.
 // - An operator that started during the outage has no policies, so its sidecars deny all calls. It becomes ready only
 //   while no other operator is. Otherwise a rollout would replace the operators that have the policies and the usage.
 
 import { listOf, mapOf } from '../../core/common/plain-value.ts';
 import type { ReadinessCheck } from '../../lib/runtime/health-server.ts';
 import type { Log } from '../../lib/runtime/log.ts';
+import type { HostPort } from '../../lib/runtime/setting-parsers.ts';
 import { type ReplicaState, toReadiness } from '../replica-state.ts';
 import type { ApiClient } from './api/api-client.ts';
 import { conditionOf } from './api/resource.ts';
@@ -27,12 +28,14 @@ export const TURN_MS = 6_000;
 export type OutageReadinessOptions = {
   readonly client: Pick<ApiClient, 'send'>;
   readonly log: Log;
-  readonly settings: Pick<OperatorSettings, 'namespace' | 'service' | 'injectWithoutEtcd'>;
+  readonly settings: Pick<OperatorSettings, 'namespace' | 'service' | 'injectWithoutEtcd' | 'health'>;
+  /** See peer-health.ts. */
+  isMemberAt(health: HostPort): Promise<boolean | undefined>;
   readonly policies: { readonly resources: readonly unknown[] };
 };
 
 /** A running pod of an operator. */
-type OperatorPod = { readonly name: string; readonly isReady: boolean };
+type OperatorPod = { readonly name: string; readonly host: string; readonly isReady: boolean };
 
 /** Decides whether the checks that need etcd affect an operator's readiness. */
 export class OutageReadiness {
@@ -65,18 +68,22 @@ export class OutageReadiness {
   async update(read: () => ReplicaState): Promise<void> {
     if (!this.#options.settings.injectWithoutEtcd || this.#recordIfHealthy(read())) return;
     const pods = await this.#listOperators();
+    const others = pods.filter(({ name, isReady }) => isReady && name !== read().replica);
+    const { port } = this.#options.settings.health;
+    const haveEtcd = await Promise.all(others.map(({ host }) => this.#options.isMemberAt({ host, port })));
     const state = read();
     if (this.#recordIfHealthy(state)) return;
-    const others = pods.filter(({ name, isReady }) => isReady && name !== state.replica);
     const members = this.#members;
     const mayServe =
       members === undefined
         ? this.#isLastResort(state, pods, others.length === 0)
-        : others.every(({ name }) => members.has(name) || state.cluster?.members.has(name));
+        : !others.some(
+            ({ name }, at) => haveEtcd[at] ?? !(members.has(name) || state.cluster?.members.has(name)),
+          );
     if (mayServe !== this.#mayServe)
       this.#options.log.warn(
         mayServe
-          ? 'etcd is unavailable and no other operator is ready: this operator injects sidecars'
+          ? 'etcd is unavailable to all ready operators: this operator injects sidecars'
           : 'etcd is unavailable to this operator: leaving new pods to the other operators',
       );
     this.#mayServe = mayServe;
@@ -120,6 +127,7 @@ export class OutageReadiness {
       )
       .map(({ metadata, status }) => ({
         name: String(metadata.name),
+        host: String(status.podIP),
         isReady: conditionOf(status, 'Ready').status === 'True',
       }))
       .sort((a, b) => (a.name < b.name ? -1 : 1));

@@ -11,7 +11,7 @@ import { createTelemetry, type Telemetry } from '../../lib/runtime/telemetry.ts'
 import { toEtcdSources } from '../certificate-metrics.ts';
 import type { InjectionSettings } from '../inject/injection-settings.ts';
 import { InstallationStore } from '../membership/installation-store.ts';
-import { type ReplicaParts, type RunningReplica, startReplica } from '../start-replica.ts';
+import { REPLICA_STOP_MS, type ReplicaParts, type RunningReplica, startReplica } from '../start-replica.ts';
 import type { EtcdAddress } from '../store/etcd-client.ts';
 import { createEtcdStore } from '../store/etcd-store.ts';
 import type { Store } from '../store/store.ts';
@@ -32,6 +32,7 @@ import { OPERATOR_METRICS, type OperatorMetrics } from './metrics.ts';
 import type { OperatorSettings } from './operator-settings.ts';
 import { OUTAGE_CHECK_MS, OutageReadiness } from './outage-readiness.ts';
 import { createClusterPage } from './page/cluster-page.ts';
+import { isMemberAt } from './peer-health.ts';
 import { ClusterWatch } from './pods/cluster-watch.ts';
 import { findDead } from './pods/dead-pods.ts';
 import { reportHiddenControl } from './pods/hidden-control.ts';
@@ -54,7 +55,6 @@ export type OperatorParts = {
 };
 
 const CLOSE_GRACE_MS = 5_000;
-const LEAVE_GRACE_MS = 20_000;
 
 /** The interval between two searches for dead pods. */
 const DEAD_SEARCH_MS = 2_500;
@@ -75,7 +75,7 @@ export async function startOperator(
 ): Promise<Pick<RunningReplica, 'address' | 'close'>> {
   const lifecycle = createLifecycle(createClock());
   const close = async (): Promise<void> => {
-    for (const { name, error } of await lifecycle.stop(WEBHOOKS_STOP_MS + LEAVE_GRACE_MS + CLOSE_GRACE_MS))
+    for (const { name, error } of await lifecycle.stop(WEBHOOKS_STOP_MS + REPLICA_STOP_MS + CLOSE_GRACE_MS))
       parts.log.error('shutdown failed', { name, error });
   };
   try {
@@ -114,7 +114,7 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
   const webhookParts = { ...parts, ...foundation, ...known, etcdCertificates, adminRequests };
   const stopWebhooks = await serveWebhooks(webhookParts);
   const page = toPage(settings, { ...foundation, store, certificates, watch });
-  const readiness = new OutageReadiness({ client, log, settings, policies });
+  const readiness = new OutageReadiness({ client, log, settings, policies, isMemberAt });
   await endStartProbes();
   const replica = await startReplica(
     { ...settings, actor: 'kubernetes', isOnCluster: true },
@@ -134,7 +134,7 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
       onAdminEvent: (event) => recordAdminEvent(events, settings.namespace, event),
     },
   );
-  lifecycle.onStop('replica', () => replica.close(), LEAVE_GRACE_MS);
+  lifecycle.onStop('replica', () => replica.close(), REPLICA_STOP_MS);
   adminRequests.admin = replica.admin;
   warnings.history = replica.admin;
   followOutages(readiness, replica, foundation);

@@ -51,6 +51,10 @@ spec:
   - ports: [{port: {{ . }}}]
   {{- end }}
   {{- end }}
+  {{- if not (.Values.hub).clusters }}
+  # An operator that has lost etcd asks the others whether they have it.
+  - ports: [{port: 15592}]
+  {{- end }}
   - ports: [{{ range $i, $port := .Values.networkPolicy.apiServerPorts }}{{ if $i }}, {{ end }}{port: {{ $port }}}{{ end }}]
   {{- range .Values.etcd.endpoints }}
   - ports: [{port: {{ (urlParse .).host | regexFind ":[0-9]+$" | trimPrefix ":" | default (ternary 443 80 (hasPrefix "https:" .)) }}}]

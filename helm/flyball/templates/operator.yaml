@@ -39,8 +39,8 @@ spec:
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
       {{- end }}
-      # Covers the 5 s of preStop, 15 s to drain the webhook's connections, and 30 s to hand over shards and shut down.
-      terminationGracePeriodSeconds: 55
+      # Covers the 5 s of preStop, 15 s to drain the webhook's connections, and 35 s to hand over shards and shut down.
+      terminationGracePeriodSeconds: 60
       {{- if lt $webhookPort 1024 }}
       # Lets the operator bind a low port without root or capabilities.
       securityContext: {sysctls: [{name: net.ipv4.ip_unprivileged_port_start, value: '{{ $webhookPort }}'}]}

@@ -34,7 +34,11 @@ function startOperator({ injectWithoutEtcd = true, resources = ['a policy'] } = 
   const pods = new Map<string, boolean>();
   const toPod = ([name, isReady]: readonly [string, boolean]) => ({
     metadata: { name },
-    status: { phase: 'Running', conditions: [{ type: 'Ready', status: isReady ? 'True' : 'False' }] },
+    status: {
+      phase: 'Running',
+      podIP: name,
+      conditions: [{ type: 'Ready', status: isReady ? 'True' : 'False' }],
+    },
   });
   const api = { requests: 0, isDown: false };
   const send = async () => {
@@ -42,8 +46,21 @@ function startOperator({ injectWithoutEtcd = true, resources = ['a policy'] } = 
     if (api.isDown) throw new Problem('UNAVAILABLE', 'the request timed out');
     return { items: [...pods].map(toPod) };
   };
-  const settings = { namespace: 'flyball', service: 'flyball', injectWithoutEtcd };
-  const readiness = new OutageReadiness({ client: { send }, log: SILENT, settings, policies: { resources } });
+  const settings = {
+    namespace: 'flyball',
+    service: 'flyball',
+    injectWithoutEtcd,
+    health: { host: '*', port: 1 },
+  };
+  /** Whether each operator has etcd. The others do not respond. */
+  const haveEtcd = new Map<string, boolean>();
+  const readiness = new OutageReadiness({
+    client: { send },
+    log: SILENT,
+    settings,
+    policies: { resources },
+    isMemberAt: async ({ host }) => haveEtcd.get(host),
+  });
   const setPods = (changed: Readonly<Record<string, boolean>>): void => {
     for (const [name, isReady] of Object.entries(changed)) pods.set(name, isReady);
   };
@@ -52,7 +69,7 @@ function startOperator({ injectWithoutEtcd = true, resources = ['a policy'] } = 
     await readiness.update(() => state).catch(() => undefined);
     return readiness.checksOf(state).every(({ ok, advisory }) => ok || advisory);
   };
-  return { api, setPods, isReady };
+  return { api, haveEtcd, setPods, isReady };
 }
 
 describe('an operator that has lost etcd', () => {
@@ -76,7 +93,22 @@ describe('an operator that has lost etcd', () => {
     expect(await isReady(CUT_OFF)).toBe(true);
   });
 
-  it('is not ready while an operator that it does not know is ready', async () => {
+  it('is not ready while another operator has etcd', async () => {
+    const { haveEtcd, isReady } = await startHealthy();
+    haveEtcd.set('a', true);
+    expect(await isReady(CUT_OFF)).toBe(false);
+    haveEtcd.set('a', false);
+    expect(await isReady(CUT_OFF)).toBe(true);
+  });
+
+  it('does not yield to an operator that started during the outage', async () => {
+    const { haveEtcd, setPods, isReady } = await startHealthy();
+    setPods({ c: true });
+    haveEtcd.set('c', false);
+    expect(await isReady(CUT_OFF)).toBe(true);
+  });
+
+  it('is not ready while an operator that it does not know and cannot ask is ready', async () => {
     const { setPods, isReady } = await startHealthy();
     setPods({ c: true });
     expect(await isReady(CUT_OFF)).toBe(false);
