@@ -283,6 +283,7 @@ export class ControlReplica implements ClaimUser {
       mirror: this.registers,
       isMember: (name) => this.#isMember(name),
       markDead: (sidecar) => this.sidecarServer.markDead(sidecar),
+      isReportKept: (sidecar) => this.#lastReports.has(sidecar),
     });
   }
 

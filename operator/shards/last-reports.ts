@@ -8,6 +8,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { fromBinary, toBinary } from '@bufbuild/protobuf';
 import { BoundedMap } from '../../core/common/bounded-map.ts';
 import type { SidecarReport } from '../../core/lease/protocol/reserve-messages.ts';
+import { SHARDS } from '../../core/lease/protocol/shard.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { readReport, toReportMessage } from '../../lib/wire/report-message.ts';
@@ -22,6 +23,12 @@ export const LAST_REPORTS_PREFIX = `${KEY_PREFIX}v1/budgets/last-reports/`;
 /** The memory for reports that wait for etcd. A usual report has 200 bytes. */
 const MAX_KEPT_BYTES = 32 * 2 ** 20;
 
+/** This holds all the shares that one report can have. */
+const MAX_REPORT_BYTES = 96 * 2 ** 10;
+
+/** The size of one write, which bounds how long a large report can delay the next ones. */
+const MAX_BATCH_BYTES = 128 * 2 ** 10;
+
 /** Reports are collected for this long before a write. */
 const BATCH_MS = 250;
 const RETRY_MS = 1_000;
@@ -30,12 +37,14 @@ const RETRY_MS = 1_000;
 const BYTES_PER_MS = 100;
 const BURST_MS = 120_000;
 
-/** A last report in etcd. `report` is undefined if the entry is invalid. */
+/** A last report in etcd. `read` returns undefined if the entry is invalid. */
 export type QueuedReport = {
   readonly key: string;
   readonly sidecar: string;
-  readonly report: SidecarReport | undefined;
+  read(): SidecarReport | undefined;
 };
+
+type Put = StoreChange & { readonly kind: 'put' };
 
 type ReportReceiver = { applyLastReports(queued: readonly QueuedReport[]): void };
 
@@ -45,10 +54,7 @@ export type LastReportsOptions = { readonly store: Store; readonly clock: Clock;
 export class LastReports {
   readonly #options: LastReportsOptions;
   /** The unwritten entries, by key. */
-  readonly #kept = new BoundedMap<StoreChange & { readonly kind: 'put' }>(
-    MAX_KEPT_BYTES,
-    ({ key, value }) => key.length + value.length,
-  );
+  readonly #kept = new BoundedMap<Put>(MAX_KEPT_BYTES, ({ key, value }) => key.length + value.length);
   #writableFromMs = Number.NEGATIVE_INFINITY;
   #isWriting = false;
   #isClosed = false;
@@ -61,16 +67,24 @@ export class LastReports {
   /** Keeps a report for the owner of its shard, unless it has nothing to account for. */
   keep(sidecar: string, report: SidecarReport): void {
     if (report.shares.length + report.ends.length === 0) return;
-    const key = `${LAST_REPORTS_PREFIX}${String(report.shard).padStart(2, '0')}/${sidecar}`;
+    const [key, value] = [keyOf(report.shard, sidecar), encode(report)];
     const count = this.#kept.size + Number(!this.#kept.has(key));
-    this.#kept.set(key, { kind: 'put', key, value: encode(report) });
+    if (value.length <= MAX_REPORT_BYTES) this.#kept.set(key, { kind: 'put', key, value });
     if (this.#kept.size < count && !this.#hasWarned) {
       this.#hasWarned = true;
       this.#options.log.warn(
-        'too many last reports are waiting for etcd: the oldest shares will be written off',
+        'dropped last reports that are too many or too large: their shares will be written off',
       );
     }
     if (!this.#isWriting) void this.#writeAll();
+  }
+
+  /** Whether a report of this sidecar has not been written yet. */
+  has(sidecar: string): boolean {
+    return (
+      this.#kept.size > 0 &&
+      Array.from({ length: SHARDS }).some((_, shard) => this.#kept.has(keyOf(shard, sidecar)))
+    );
   }
 
   /**
@@ -102,7 +116,9 @@ export class LastReports {
     while (this.#kept.size > 0 && !this.#isClosed) {
       await pause(BATCH_MS, undefined, { ref: false });
       try {
-        for (const part of toWriteParts(this.#kept.values())) {
+        // Small reports go first, so that a sidecar that sends large ones cannot delay the others.
+        const kept = [...this.#kept.values()].sort((a, b) => a.value.length - b.value.length);
+        for (const part of toWriteParts(kept, MAX_BATCH_BYTES)) {
           if (this.#isClosed || clock.nowMs() < this.#writableFromMs) break;
           await this.#write(part);
         }
@@ -125,18 +141,29 @@ export class LastReports {
   }
 }
 
+function keyOf(shard: number, sidecar: string): string {
+  return `${LAST_REPORTS_PREFIX}${String(shard).padStart(2, '0')}/${sidecar}`;
+}
+
 function encode(report: SidecarReport): string {
   // An epoch from before a restore is negative.
   const message = toReportMessage({ ...report, epoch: Math.max(0, report.epoch) });
   return Buffer.from(toBinary(ShardReportSchema, message)).toString('base64');
 }
 
-function toQueuedReport({ key, value }: StoreEntry): QueuedReport {
-  const sidecar = key.slice(key.indexOf('/', LAST_REPORTS_PREFIX.length) + 1);
+function decode(value: string): SidecarReport | undefined {
   try {
     const report = readReport(fromBinary(ShardReportSchema, Buffer.from(value, 'base64')));
-    return { key, sidecar, report: report.leaving ? report : undefined };
+    return report.leaving ? report : undefined;
   } catch {
-    return { key, sidecar, report: undefined };
+    return undefined;
   }
+}
+
+function toQueuedReport({ key, value }: StoreEntry): QueuedReport {
+  return {
+    key,
+    sidecar: key.slice(key.indexOf('/', LAST_REPORTS_PREFIX.length) + 1),
+    read: () => decode(value),
+  };
 }

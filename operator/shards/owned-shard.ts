@@ -96,8 +96,10 @@ export class OwnedShard {
   readonly #flushSoon = oncePerTick(() => this.#flush());
   /** The losses to be saved by the next write, or by the write in progress. */
   #losses: readonly BudgetLoss[] = [];
-  /** The keys of corrections and last reports that have been applied, but not yet deleted from their queues. */
-  readonly #applied = new Set<string>();
+  /** The keys of corrections that have been applied but not yet deleted from the queue. */
+  readonly #corrected = new Set<string>();
+  /** Like `#corrected`, for last reports. */
+  readonly #delivered = new Set<string>();
   #policySet: PolicySet | undefined;
   #owner: ShardOwner | undefined;
   #state: ShardState = 'loading';
@@ -123,6 +125,11 @@ export class OwnedShard {
 
   get state(): ShardState {
     return this.#state;
+  }
+
+  /** True until the state from this replica's last ownership is saved. */
+  get hasUnsaved(): boolean {
+    return this.#unsaved !== undefined;
   }
 
   /** The active rules; none before the shard is loaded. */
@@ -197,8 +204,11 @@ export class OwnedShard {
 
   /** Applies last reports from etcd. The next write deletes them. */
   applyLastReports(queued: readonly QueuedReport[]): void {
-    for (const { key, sidecar, report } of queued)
-      if (report === undefined || this.handleLastReport(sidecar, report)) this.#applied.add(key);
+    if (!this.#mayGrant) return;
+    for (const { key, sidecar, read } of queued.filter((each) => !this.#delivered.has(each.key))) {
+      const report = read();
+      if (report === undefined || this.handleLastReport(sidecar, report)) this.#delivered.add(key);
+    }
     this.#flushSoon();
   }
 
@@ -243,7 +253,7 @@ export class OwnedShard {
     const owner = this.#owner;
     // The read must begin after every earlier deletion, including those by `ShardStore.begin`. Otherwise an entry could
     // be applied twice.
-    if (owner === undefined || owner.revision < 0 || this.#applied.size > 0) return;
+    if (owner === undefined || owner.revision < 0 || this.#corrected.size > 0) return;
     const queued = await readCorrections(store, shard);
     if (owner !== this.#owner || !this.#mayGrant) return;
     const { nowMs, wallMs } = readClock(clock);
@@ -251,7 +261,7 @@ export class OwnedShard {
     owner.wake(nowMs, wallMs);
     for (const { key, corrections } of queued) {
       for (const correction of corrections) owner.correct(correction, nowMs);
-      this.#applied.add(key);
+      this.#corrected.add(key);
     }
     this.#flushSoon();
   }
@@ -380,11 +390,11 @@ export class OwnedShard {
     }
   }
 
-  /** Returns all write-offs and queued entries that have not been saved yet. */
+  /** Returns all write-offs and corrections that have not been saved yet. */
   #takeEntries(owner: ShardOwner): BookEntries {
     const { writeOffs, clock } = this.#options;
     this.#losses = [...this.#losses, ...writeOffs.prepare(owner.takeLosses(clock.nowMs()))];
-    return { losses: this.#losses, applied: [...this.#applied] };
+    return { losses: this.#losses, corrected: [...this.#corrected] };
   }
 
   /** Saves the leased shares. Returns undefined if no write is due. */
@@ -413,14 +423,15 @@ export class OwnedShard {
    * write.
    */
   #save(owner: ShardOwner, due: DueUsage | undefined): Promise<void> | undefined {
-    if (due === undefined && this.#applied.size === 0) return undefined;
+    if (due === undefined && this.#corrected.size + this.#delivered.size === 0) return undefined;
     const { clock, metrics } = this.#options;
-    const entries = this.#takeEntries(owner);
+    const [entries, delivered] = [this.#takeEntries(owner), [...this.#delivered]];
     return this.#store
-      .save(due ?? NO_USAGE, entries)
+      .save(due ?? NO_USAGE, entries, delivered)
       .then(() => {
         this.#losses = [];
-        for (const key of entries.applied) this.#applied.delete(key);
+        for (const key of entries.corrected) this.#corrected.delete(key);
+        for (const key of delivered) this.#delivered.delete(key);
         metrics.useWrites.at({ outcome: 'saved' }).add(1);
         if (due !== undefined) owner.usageSaved(due, clock.nowMs());
       })

@@ -149,12 +149,17 @@ export class OwnedShards implements LimitsSource {
         () => clock.nowMs() < safeUntilMs(),
         () => false,
       );
-    if (this.rules.every(({ shape }) => shape.calendar === undefined) || (await isStoreUp())) return;
+    // If the lease has expired, the usage is saved when the shards are won back.
+    const isSavable = async (): Promise<boolean> =>
+      (await isStoreUp()) &&
+      ![...this.#shards.values()].some(({ hasUnsaved }) => hasUnsaved) &&
+      this.#unsaved.size === 0;
+    const hasBudgets = this.allBudgets.some(
+      (rule) => this.#shards.has(shardOf(rule)) || this.#unsaved.has(shardOf(rule)),
+    );
+    if (!hasBudgets || (await isSavable())) return;
     log.warn('waiting for etcd, to save the exact usage of budgets before shutting down');
-    // The lease may have expired meanwhile. The usage is then saved when the shards are won back.
-    const isServing = (): boolean =>
-      this.#unsaved.size === 0 && ![...this.states.values()].includes('loading');
-    while (clock.nowMs() < untilMs && !((await isStoreUp()) && isServing())) await pause(STORE_POLL_MS);
+    while (clock.nowMs() < untilMs && !(await isSavable())) await pause(STORE_POLL_MS);
   }
 
   /** Releases the shard gracefully. Never rejects. */

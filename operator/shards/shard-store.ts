@@ -15,8 +15,8 @@ export const WRITE_OFFS_PREFIX = `${KEY_PREFIX}v1/budgets/write-offs/`;
 /** Records that must be written atomically with the usage that includes them. */
 export type BookEntries = {
   readonly losses: readonly BudgetLoss[];
-  /** The keys of the queued corrections and last reports that were applied. */
-  readonly applied: readonly string[];
+  /** The keys of the queued corrections that were applied. */
+  readonly corrected: readonly string[];
 };
 
 /** The exact state of an owner that has stopped granting. */
@@ -60,9 +60,13 @@ export class ShardStore {
     return { ...use, heldShares: shares, isFinal };
   }
 
-  /** Saves pending usage. Must not be called concurrently. */
-  async save(due: Pick<DueUsage, 'forgotten' | 'records'>, entries: BookEntries): Promise<void> {
-    await this.#usage.save(due, toWrites(entries));
+  /** Saves pending usage, and then deletes the `delivered` last reports. Must not be called concurrently. */
+  async save(
+    due: Pick<DueUsage, 'forgotten' | 'records'>,
+    entries: BookEntries,
+    delivered: readonly string[] = [],
+  ): Promise<void> {
+    await this.#usage.save(due, toWrites(entries), delivered);
     for (const loss of entries.losses) this.#onListed(loss);
   }
 
@@ -81,7 +85,7 @@ export class ShardStore {
   }
 }
 
-function toWrites({ losses, applied }: BookEntries): StoreChange[] {
+function toWrites({ losses, corrected }: BookEntries): StoreChange[] {
   const listings = losses
     .flatMap(({ writeOffs }) => writeOffs)
     .map(
@@ -91,5 +95,5 @@ function toWrites({ losses, applied }: BookEntries): StoreChange[] {
         value: JSON.stringify(each),
       }),
     );
-  return [...listings, ...applied.map((key): StoreChange => ({ kind: 'delete', key }))];
+  return [...listings, ...corrected.map((key): StoreChange => ({ kind: 'delete', key }))];
 }

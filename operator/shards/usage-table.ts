@@ -118,13 +118,14 @@ export class UsageTable {
 
   /**
    * Saves pending usage. Must not be called concurrently. A partial save never understates usage. `others` are written
-   * first, in the same transaction if they fit.
+   * first, in the same transaction if they fit. The keys `deletedLast` are deleted only with or after the usage.
    *
    * @throws Problem (CONFLICT) if another replica owns the shard, or the store's error.
    */
   save(
     { forgotten, records }: Pick<DueUsage, 'forgotten' | 'records'>,
     others: readonly StoreChange[] = [],
+    deletedLast: readonly string[] = [],
   ): Promise<void> {
     const changes = new Map(others.map((change) => [change.key, change]));
     for (const name of forgotten) {
@@ -135,6 +136,7 @@ export class UsageTable {
       const key = this.#keyOf(record);
       changes.set(key, { kind: 'put', key, value: writeRecord(record) });
     }
+    for (const key of deletedLast) changes.set(key, { kind: 'delete', key });
     return this.#writer.write(changes.values());
   }
 

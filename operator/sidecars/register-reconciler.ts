@@ -27,6 +27,8 @@ export type ReconcilerOptions = {
   isMember(replica: string): boolean;
   /** Called for a sidecar that is certainly dead. */
   markDead(instance: string): void;
+  /** Whether the sidecar's last report has not reached etcd yet. An owner would write its shares off. */
+  isReportKept(instance: string): boolean;
 };
 
 /**
@@ -89,7 +91,8 @@ export class RegisterReconciler {
     const ended = unconnected.filter(
       ({ sidecar: { instance } }) => this.#ended.has(instance) && !register.has(instance),
     );
-    for (const { sidecar } of ended) this.ended(sidecar.instance);
+    // Remember them while any entry lists them. During an outage, that includes the entries that could not be deleted.
+    for (const { sidecar } of known) if (this.#ended.has(sidecar.instance)) this.ended(sidecar.instance);
     for (const [instance, atMs] of this.#ended)
       if (clock.nowMs() - atMs > REMEMBERED_MS) this.#ended.delete(instance);
     const connected = Map.groupBy(
@@ -97,6 +100,7 @@ export class RegisterReconciler {
       ({ sidecar }) => nameOf(sidecar),
     );
     const notices = ended
+      .filter(({ sidecar }) => !this.#options.isReportKept(sidecar.instance))
       .filter((each) => this.#mayNotify(each, connected.get(nameOf(each.sidecar)) ?? []))
       .map(({ sidecar }) => ({ kind: 'put', key: forgottenKey(sidecar.instance), value: '' }) as const);
     for (const part of toWriteParts(notices)) await store.write([], part);

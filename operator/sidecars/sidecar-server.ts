@@ -113,8 +113,8 @@ type ConnectedSidecar = {
   replyStream: SidecarStream;
   /** How often its reports have moved to another stream since its last hello. */
   streamSwitches: number;
-  /** Whether the sidecar has announced its shutdown and holds no leases. */
-  isLeaving: boolean;
+  /** The shards of its last reports. If there is one, the sidecar has shut down and holds no leases. */
+  readonly leftShards: Set<number>;
 };
 
 /** Tracks the connected sidecars, and handles the events of their streams. */
@@ -219,7 +219,7 @@ export class SidecarServer implements SidecarStreamListener {
       streams: streams.add(stream),
       replyStream: stream,
       streamSwitches: 0,
-      isLeaving: false,
+      leftShards: new Set(),
     });
     // End the oldest streams, because an unread stream delays the policies for other sidecars.
     for (const old of [...streams].slice(0, -MAX_STREAMS))
@@ -237,11 +237,11 @@ export class SidecarServer implements SidecarStreamListener {
 
   reported(stream: SidecarStream, { instance }: SidecarIdentity, report: SidecarReport): void {
     const connected = this.#connected.get(instance);
-    if (connected === undefined) return;
+    if (connected === undefined || connected.leftShards.has(report.shard)) return;
     if (connected.replyStream !== stream && ++connected.streamSwitches === COPY_SWITCHES)
       this.#logCopy(connected.sidecar);
     connected.replyStream = stream;
-    connected.isLeaving ||= report.leaving;
+    if (report.leaving) connected.leftShards.add(report.shard);
     const isTaken = this.#options.handleReport(instance, { ...report, epoch: report.epoch - this.#offset });
     this.#options.metrics.reports.at({ outcome: isTaken ? 'taken' : 'not-owned' }).add(1);
     if (!isTaken) this.#sendOwners(stream);
@@ -307,7 +307,7 @@ export class SidecarServer implements SidecarStreamListener {
     const { register } = this.#options;
     const { instance } = sidecar;
     this.#connected.delete(instance);
-    if (connected.isLeaving) this.markDead(instance, 'permanent');
+    if (connected.leftShards.size > 0) this.markDead(instance, 'permanent');
     else register.left(instance);
   }
 

@@ -7,14 +7,14 @@ const SPARE_CHANGES = 8;
 const SPARE_BYTES = 4_096;
 
 /** Splits changes, in order, into batches that each fit one write. A change that is too large gets its own batch. */
-export function toWriteParts(changes: Iterable<StoreChange>): StoreChange[][] {
+export function toWriteParts(changes: Iterable<StoreChange>, maxBytes = MAX_WRITE_BYTES): StoreChange[][] {
   const parts: StoreChange[][] = [];
   let bytes = 0;
   for (const change of changes) {
     const size =
       Buffer.byteLength(change.key) + (change.kind === 'put' ? Buffer.byteLength(change.value) : 0);
     const part = parts.at(-1);
-    const fits = bytes + size <= MAX_WRITE_BYTES - SPARE_BYTES;
+    const fits = bytes + size <= maxBytes - SPARE_BYTES;
     if (part === undefined || !fits || part.length >= MAX_WRITE_CHANGES - SPARE_CHANGES) {
       parts.push([change]);
       bytes = size;

@@ -152,6 +152,10 @@ export class BucketShares implements BucketStatus {
     // The last report of the earlier share has not arrived, so its units may have been spent.
     if (report.bucket > number) this.removeSidecar(id, 'permanent', nowMs, `${id} share ${number}`);
     this.#advance(nowMs);
+    if (this.#isUnknownAndClosed(id, report)) {
+      this.free.charge(this.limitShares.owner.books.closeUnknown(this.free.row, id, report));
+      return 0;
+    }
     const account = this.#accounts.get(id) ?? this.#openAccount(id, this.#beforeRelease(id, report), nowMs);
     // Ignore a late report from an earlier session, which would roll back the totals.
     if (report.session < account.report.session) return 0;
@@ -350,6 +354,12 @@ export class BucketShares implements BucketStatus {
     const overlap = dropped + Math.max(0, refilled - roomAtSidecar);
     account.overlap.update(overlap, refilled);
     return overlap;
+  }
+
+  /** Whether the report closes a budget share that this owner knows nothing about, and that has no running calls. */
+  #isUnknownAndClosed(id: string, report: ShareReport): boolean {
+    if (!this.#limit.isBudget || !report.isOver || (report.open ?? 0) > 0) return false;
+    return !this.#accounts.has(id) && !this.limitShares.owner.books.hasMark(this.free.row, id, report);
   }
 
   /**

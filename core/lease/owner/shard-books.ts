@@ -64,6 +64,7 @@ export class ShardBooks {
   readonly #durable: DurableUsage;
   readonly #tables: DeciderTables;
   readonly #takeover: Takeover;
+  readonly #epoch: number;
   readonly #isFinal: boolean;
   /** The saved records of budgets that this owner has not activated yet, keyed by rule. */
   readonly #unopened: Map<string, UsageRecord[]>;
@@ -73,6 +74,8 @@ export class ShardBooks {
    * shares of missing sidecars.
    */
   readonly #unbooked = new Set<BucketIndex>();
+  /** Budgets whose saved record did not list the shares. */
+  readonly #unmarked = new Set<BucketIndex>();
   /** The shares of sidecars that ended without reporting, by sidecar. They are written off at `#lastReportsByMs`. */
   readonly #lostShares = new Map<string, readonly ShareRecord[]>();
   readonly #losses = new Map<BucketIndex, { readonly period: Period; readonly losses: Loss[] }>();
@@ -81,11 +84,12 @@ export class ShardBooks {
   /** By this time, other replicas have delivered the last reports of the sidecars that are known to have ended. */
   #lastReportsByMs: number;
 
-  constructor(decider: Decider, takeover: Takeover, { saved, isFinal }: OwnerStart) {
+  constructor(decider: Decider, takeover: Takeover, { epoch, saved, isFinal }: OwnerStart) {
     this.#decider = decider;
     this.#durable = decider.durable as DurableUsage; // The cast is safe because an owner always persists usage.
     this.#tables = decider.ownerBuckets.tables;
     this.#takeover = takeover;
+    this.#epoch = epoch;
     this.#isFinal = isFinal === true;
     this.#reconciledMs = takeover.startedAtMs;
     this.#lastReportsByMs = takeover.startedAtMs + REPORT_TIMEOUT_MS;
@@ -118,9 +122,8 @@ export class ShardBooks {
     const { buckets } = this.#tables;
     const reconciliation = this.#reconciliationOf(row);
     const [unspent, open] = [Math.max(0, report.level), report.open ?? 0];
-    // A share has no period until it receives its first reply.
-    const isOfPeriod = report.periodEndMs === 0 || report.periodEndMs === buckets.periodEndMs(row);
-    if (!isOfPeriod && !this.hasMark(row, sidecar, report)) return unspent + report.spentUnknown;
+    if (!this.#isOfPeriod(row, report) && !this.hasMark(row, sidecar, report))
+      return unspent + report.spentUnknown;
     if (this.#unbooked.has(row) && reconciliation === undefined) return 0;
     // The hub has already charged everything that a restored cluster had leased. Open calls are charged regardless,
     // since they may be refunded.
@@ -136,6 +139,19 @@ export class ShardBooks {
     // Finished calls must not put the budget into debt here. After a restore, a percentage of the budget is assumed to
     // be spent, and that may already include these calls.
     return Math.min(uncovered, Math.max(0, buckets.levelOf(row)) + unspent + open);
+  }
+
+  /**
+   * Applies the report of a closed share that has neither an account nor a mark. An earlier owner may have applied it
+   * too, so any charge is a write-off. Returns the units to charge.
+   */
+  closeUnknown(row: BucketIndex, sidecar: string, report: ShareReport): number {
+    const isOfPeriod = this.#isOfPeriod(row, report);
+    // The record would have a mark of the share if it were still open.
+    if (isOfPeriod && !this.#unmarked.has(row)) return 0;
+    const units = isOfPeriod ? Math.max(0, -report.level) : report.spentUnknown;
+    this.writeOff(row, { cause: 'owner-change', occasion: `${sidecar} closed at ${this.#epoch}`, units });
+    return units;
   }
 
   /** Marks a dead sidecar's share as unconfirmed, so that its restarted process can resume it. */
@@ -253,6 +269,7 @@ export class ShardBooks {
     if (typeof row === 'string') return;
     const { used, books, wallMs } = record;
     const { buckets } = this.#tables;
+    if (books?.marks === undefined) this.#unmarked.add(row);
     if (books === undefined || !buckets.budgetOf(row).isRunning(record, buckets.wallMs(nowMs))) {
       this.#unbooked.add(row);
       return;
@@ -313,6 +330,11 @@ export class ShardBooks {
   /** Status views show unconfirmed units as remaining, just as they do leased units. */
   #show(row: BucketIndex): void {
     this.#tables.statuses.setUnconfirmed(row, this.#open.get(row)?.reconciliation.unconfirmed ?? 0);
+  }
+
+  /** A share has no period until it receives its first reply. */
+  #isOfPeriod(row: BucketIndex, { periodEndMs }: ShareReport): boolean {
+    return periodEndMs === 0 || periodEndMs === this.#tables.buckets.periodEndMs(row);
   }
 
   #periodOf(row: BucketIndex): Period {

@@ -44,7 +44,7 @@ export type SidecarAtOwner = {
 /** Bounds for all shards of a replica together. docs/reference/control-plane.md#bounds-on-keys-and-buffers lists the memory that they need. */
 const BOUNDS = { maxBuckets: 163_840, maxKeysPerAgent: 131_072, maxChains: 0 };
 
-/** How many last reports from earlier epochs are remembered. One that is applied again only charges a rate twice. */
+/** How many last reports from earlier epochs are remembered. One that is applied again errs on the side of the limit. */
 const MAX_DEPARTED = 16_384;
 
 /** All shared limits of one shard. Callers pass the time, and for budgets also the wall clock. */
@@ -278,22 +278,28 @@ export class ShardOwner {
    * `mayWait`, it also occurs during an undo, while sidecars are still returning the affected units.
    */
   changeBudgets(actions: readonly BudgetAction[], mayWait: boolean, nowMs: number): BudgetResult[] {
-    const results = actions.map((action) => this.#changeBudget(action, mayWait, nowMs));
+    const changed = new Set<BucketIndex>();
+    const results = actions.map((action) => this.#changeBudget(action, mayWait, changed, nowMs));
+    for (const row of changed) this.#shares.notifyHolders(row);
     // Requests that wait for recalled units may fit now.
     if (results.some(({ outcome }) => outcome !== 'pending')) this.#decideAndReply(nowMs);
     return results;
   }
 
-  #changeBudget(action: BudgetAction, mayWait: boolean, nowMs: number): BudgetResult {
+  #changeBudget(
+    action: BudgetAction,
+    mayWait: boolean,
+    changed: Set<BucketIndex>,
+    nowMs: number,
+  ): BudgetResult {
     if (this.#revision < 0) return { outcome: 'pending' };
     const { budgets } = this.#decider;
     const row = budgets.find(action.bucket, nowMs);
     if (typeof row === 'string') return { outcome: row };
     if (mayWait && budgets.wantsLeased(row, action, nowMs) && this.#shares.recallAll(row, nowMs))
       return { outcome: 'pending' };
-    const result = budgets.change(action, nowMs);
-    this.#shares.notifyHolders(row);
-    return result;
+    changed.add(row);
+    return budgets.change(action, nowMs);
   }
 
   /** See `BudgetEditor.correct`. The next `takeDueUsage` includes the change. */

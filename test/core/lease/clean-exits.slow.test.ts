@@ -55,6 +55,22 @@ describe('a sidecar that shuts down', () => {
     expect(rest()).toMatchObject({ writtenOff: 0, unexplained: 0 });
   });
 
+  it('is charged its overrun once, although several owners receive its last report', () => {
+    const { world, rest } = startBusy();
+    world.stopOwner();
+    world.run(11_000);
+    const level = world.sidecars[0]?.shares.all[0]?.levelAt(world.nowMs) ?? 0;
+    world.call(0, { units: CENT, used: level + 100 * CENT });
+    world.replace(0);
+    world.run(1_500);
+    for (let owner = 0; owner < 3; owner++) {
+      world.stopOwner();
+      world.startOwner();
+      world.run(1_500);
+    }
+    expect(rest()).toMatchObject({ writtenOff: 0, unexplained: 0 });
+  });
+
   it("after its owner has crashed does not add its share to the crash's write-off", () => {
     const { world, rest } = startBusy();
     world.killOwner();

@@ -79,10 +79,10 @@ it('a write-off is saved atomically with its usage before it is announced', asyn
   const { losses, writeOffs } = record([share]);
   const use = { ...share.bucket, used: 2e6, wallMs: 0, mostAllowed: 9e6, periodEndMs: PERIOD_END_MS };
   const due = { forgotten: [], records: [use], slots: [0], version: 1 };
-  await expect(shard.save(due, { losses, applied: [] })).rejects.toThrow('no etcd');
+  await expect(shard.save(due, { losses, corrected: [] })).rejects.toThrow('no etcd');
   expect(listed).toEqual([]);
   isDown = false;
-  await shard.save(due, { losses, applied: [] });
+  await shard.save(due, { losses, corrected: [] });
   expect(listed).toEqual(losses);
   expect(await new BudgetRegister(store, clock).history()).toMatchObject(writeOffs);
   const written = keys.read(KEY_PREFIX).entries.filter(({ key }) => key !== claimKey(0));

@@ -37,7 +37,9 @@ const FAR = {
 let clock: FakeClock;
 let store: Store;
 let members: Set<string>;
+let kept: Set<string>;
 beforeEach(() => {
+  kept = new Set();
   clock = createFakeClock();
   store = createMemoryStore(clock);
   members = new Set();
@@ -66,6 +68,7 @@ async function join(replica: string, through = store) {
     register,
     isMember,
     markDead,
+    isReportKept: (instance) => kept.has(instance),
   });
   onTestFinished(() => register.close());
   register.begin();
@@ -135,6 +138,28 @@ describe('a sidecar that has exited', () => {
     expect(await expected()).toEqual([]);
     await reconciler.reconcile();
     expect(await (await join('b')).expected()).toEqual([]);
+  });
+
+  it('is remembered for as long as an entry lists it, as during a long outage', async () => {
+    members.add('other');
+    await list('other', FAR);
+    const { reconciler, markDead, expected } = await join('a');
+    markDead('far');
+    clock.advance(REMEMBERED_MS + 1);
+    await reconciler.reconcile();
+    expect(await expected()).toEqual([]);
+  });
+
+  it('is not declared dead before its last report is in etcd', async () => {
+    await list('gone', FAR);
+    const { reconciler, markDead } = await join('a');
+    const forgotten = () =>
+      reconciler.reconcile().then(async () => toForgotten(await store.read(FORGOTTEN_PREFIX)));
+    kept.add('far');
+    markDead('far');
+    expect(await forgotten()).toEqual([]);
+    kept.clear();
+    expect(await forgotten()).toEqual(['far']);
   });
 
   it('is not awaited if its replacement connected first', async () => {
