@@ -97,6 +97,7 @@ describe('the web UI state', () => {
     const act = { kind: 'stop', by: 'ann', atMs: 0, untilMs: Number.POSITIVE_INFINITY, reason: '' } as const;
     expect(await replica.pageSource.stop({ ...act, target: { agent: 'other' } })).toEqual({
       outcome: 'done',
+      unmatched: true,
     });
     await call(await startControlled([replica.address], { settings: { labels: new Map([['team', 'a']]) } }));
     const { stops } = await until(stateOf(replica), (state) => state.stops.length === 3);
