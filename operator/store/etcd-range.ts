@@ -14,6 +14,12 @@ const PAGE_ENTRIES = 200;
 const MAX_PAGE_ENTRIES = 5_000;
 const SMALL_BYTES = 4_096;
 
+/**
+ * Pages grow only while they arrive faster than this, and shrink otherwise. A large page takes many turns of the event
+ * loop, so in a busy replica it would miss its deadline on every attempt.
+ */
+const FAST_MS = 250;
+
 /** The etcd range of a prefix. It ends at the prefix with its last byte incremented. */
 export function rangeOf(prefix: string): { readonly key: Buffer; readonly range_end: Buffer } {
   const end = Buffer.from(prefix);
@@ -34,6 +40,7 @@ export async function readRange(
   let limit = PAGE_ENTRIES;
   for (;;) {
     const request = { key, range_end, limit, revision };
+    const startMs = performance.now();
     const page = await client.call(terms, (etcd, options) => etcd.kv.range(request, options));
     entries.push(...page.kvs.map(toEntry));
     // Request later pages at the first page's revision.
@@ -42,7 +49,8 @@ export async function readRange(
     if (!page.more || last === undefined) return { revision, entries };
     key = Buffer.concat([last.key, Buffer.alloc(1)]);
     const areSmall = page.kvs.every(({ value }) => value.length <= SMALL_BYTES);
-    limit = areSmall ? Math.min(2 * limit, MAX_PAGE_ENTRIES) : PAGE_ENTRIES;
+    const next = performance.now() - startMs < FAST_MS ? 2 * limit : Math.floor(limit / 2);
+    limit = areSmall ? Math.max(PAGE_ENTRIES, Math.min(next, MAX_PAGE_ENTRIES)) : PAGE_ENTRIES;
   }
 }
 
