@@ -82,6 +82,7 @@ repeats: .cache/clients/.installed ## measure how much of real agents' requests 
 .PHONY: upgrade-test
 upgrade-test: build etcd .cache/released/$(RELEASED_COMMIT)/.built ## upgrade from the last release under load, and check that no limit is exceeded; RELEASED=0.2 selects another
 	@$(NODE) test/upgrade/new-fields/main.ts .cache/released/$(RELEASED_COMMIT)
+	@$(NODE) test/upgrade/register/main.ts .cache/released/$(RELEASED_COMMIT)
 	@$(NODE) test/upgrade/main.ts .cache/released/$(RELEASED_COMMIT)
 
 .PHONY: otel-test

@@ -20,15 +20,15 @@ type Upstreams = Readonly<Record<string, string>>;
  * one version.
  */
 export class MixedCluster {
+  readonly etcdUrl: string;
   readonly #folder: Folder;
-  readonly #etcdUrl: string;
   readonly #upstreams: Upstreams;
   readonly #replicas = new Map<string, Member>();
   readonly #sidecars = new Map<string, Member>();
 
   private constructor(folder: Folder, etcdUrl: string, upstreams: Upstreams) {
     this.#folder = folder;
-    this.#etcdUrl = etcdUrl;
+    this.etcdUrl = etcdUrl;
     this.#upstreams = upstreams;
   }
 
@@ -50,7 +50,7 @@ export class MixedCluster {
         '--policies',
         this.#folder.pathOf('policies.yaml'),
         '--etcd',
-        this.#etcdUrl,
+        this.etcdUrl,
       ],
       ...['--listen', '127.0.0.1:0', '--health', '127.0.0.1:0'],
     ];
@@ -58,6 +58,11 @@ export class MixedCluster {
       name,
       await startMember(program, words, /sidecars on (\S+), metrics on (\S+)\/metrics/),
     );
+  }
+
+  /** The HOST:PORT at which a running replica serves sidecars. */
+  addressOf(replica: string): string {
+    return this.#replicas.get(replica)?.said[1] ?? '';
   }
 
   /** Resolves once no replica of this name runs. */
@@ -95,7 +100,7 @@ export class MixedCluster {
 
   /** Runs `flyball audit` with these arguments and returns its output. Rejects on failure. */
   async audit(program: string, ...words: readonly string[]): Promise<string> {
-    return (await promisify(execFile)(program, ['audit', ...words, '--etcd', this.#etcdUrl])).stdout;
+    return (await promisify(execFile)(program, ['audit', ...words, '--etcd', this.etcdUrl])).stdout;
   }
 
   /** Rejects if the replica is not running. */
