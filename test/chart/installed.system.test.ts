@@ -278,6 +278,11 @@ describe('an enforcing namespace', () => {
       injected(podOf(), { lifecycle: { postStart: { exec: { command: ['sleep'] } } } }),
       'or a modified one',
     ],
+    ...['startupProbe', 'readinessProbe', 'livenessProbe'].map((probe): [string, Pod, string] => [
+      `rejects a sidecar whose ${probe} runs another command`,
+      injected(podOf(), { [probe]: { exec: { command: ['sleep'] } } }),
+      'or a modified one',
+    ]),
     [
       'accepts variables that cloud providers inject into every container',
       withVariable('AWS_REGION', 'eu-north-1'),

@@ -25,10 +25,10 @@ spec:
       'PROVIDER_KEYS|POD_CAS|DECISION_LOG|MAX_BODY|STRICT_CAPS|GRACE|(UPSTREAM|STREAM|CONNECT|REQUEST|HEADERS)_TIMEOUT|' +
       'WEBSOCKETS|FORWARD_PROXY|POD_CAPTURE|AWS_SIGNING|AGENT_ALIAS|' +
       'LABELS|UPSTREAMS|CONTAINERS|TASK_WEBHOOKS|TASK_WEBHOOK_KEYS|OTLP_ENDPOINT|OTLP_SIGNALS|TRACE_RATIO)$'
-  # The script of the only hook that injection gives to a sidecar.
+  # The script with which injection waits for a sidecar, in its startup probe or its hook.
   - name: wait
     expression: >-
-      "setTimeout(process.exit, 180000, 1); (function wait() { net.connect(15581, '127.0.0.1', () => process.exit()).on('error', () => setTimeout(wait, 50)) })()"
+      "(function wait() { net.connect(15581, '127.0.0.1', () => process.exit()).on('error', () => setTimeout(wait, 50)) })()"
   - name: labels
     expression: >-
       namespaceObject.metadata.labels.map(k, k != 'kubernetes.io/metadata.name', k + '=' + namespaceObject.metadata.labels[k])
@@ -44,7 +44,10 @@ spec:
       !has(c.command) && c.?args.orValue([]) == ['serve'] && c.?restartPolicy.orValue('') == 'Always' &&
       c.?env.orValue([]).exists(e, e.name == 'FLYBALL_CONTROL' && e.?value.orValue('') == '{{ include "flyball.control" . }}') &&
       !has(c.envFrom) && (!has(c.lifecycle) || !has(c.lifecycle.preStop) &&
-      c.lifecycle.?postStart.?exec.?command.orValue([]) == ['/usr/local/bin/node', '--eval', variables.wait]) &&
+      c.lifecycle.?postStart.?exec.?command.orValue([]) ==
+      ['/usr/local/bin/node', '--eval', 'setTimeout(process.exit, 180000, 1); ' + variables.wait]) &&
+      !c.?livenessProbe.?exec.hasValue() && !c.?readinessProbe.?exec.hasValue() && (!c.?startupProbe.?exec.hasValue() ||
+      c.startupProbe.exec.?command.orValue([]) == ['/usr/local/bin/node', '--eval', variables.wait]) &&
       !c.?env.orValue([]).exists(e, e.name.matches('^(NODE|LD|OPENSSL)_')) &&
       c.?env.orValue([]).filter(e, e.name.startsWith('FLYBALL_') && !e.name.matches('^FLYBALL_[0-9]+_'))
       .all(e, e.name.matches(variables.names) && c.env.exists_one(other, other.name == e.name)) &&
