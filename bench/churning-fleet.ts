@@ -1,5 +1,6 @@
 // Simulated sidecars that come and go, like the pods of Jobs.
 
+import { DEFAULT_HOLD } from '../sidecar/call/deadline.ts';
 import { FleetSidecar, type Habit, repeat } from './fleet.ts';
 
 /** Sidecars that start or shut down at the same time when the whole fleet does. */
@@ -24,7 +25,7 @@ export class ChurningFleet {
   readonly #replacements = new Set<Promise<unknown>>();
   /** The calls that are counted here are those of ended sidecars. */
   readonly #counts = { made: 0, allowed: 0, denied: 0, alone: 0, started: 0, ended: 0, failedFirstCalls: 0 };
-  #habit: Habit = { callsPerSecond: 0, lastsMs: 0, next: () => ({}) };
+  #habit: Habit = { callsPerSecond: 0, lastsMs: 0, hold: DEFAULT_HOLD, next: () => ({}) };
   #stops: (() => void)[] = [];
 
   /** `name` is the prefix of the agents' names, and `addresses` are those of the control replicas. */
@@ -49,7 +50,7 @@ export class ChurningFleet {
     for (const stop of this.#stops) stop();
     this.#habit = habit;
     const pick = (): number => Math.floor(Math.random() * this.#ready.length);
-    const call = (): void => void this.#ready[pick()]?.call(habit.next(), habit.lastsMs);
+    const call = (): void => void this.#ready[pick()]?.call(habit.next(), habit.lastsMs, habit.hold);
     this.#stops = [
       repeat(habit.callsPerSecond * this.#ready.length, call),
       repeat(replacedPerSecond, () => this.#replace(pick())),
@@ -77,7 +78,7 @@ export class ChurningFleet {
     const sidecar = new FleetSidecar(pod, this.#addresses, agent);
     this.#live.add(sidecar);
     const decision = await sidecar.connect().then(
-      () => sidecar.call(this.#habit.next(), this.#habit.lastsMs),
+      () => sidecar.call(this.#habit.next(), this.#habit.lastsMs, this.#habit.hold),
       () => 'deny',
     );
     if (decision !== 'allow') this.#counts.failedFirstCalls += 1;

@@ -5,7 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { Call } from '../core/call/call.ts';
 import { createRequestCost, NOTHING } from '../core/call/cost.ts';
 import { UNIT_INDEX, VECTOR_LENGTH } from '../core/call/unit.ts';
-import { NO_HOLD } from '../core/chain/hold-policy.ts';
+import { type HoldPolicy, NO_HOLD } from '../core/chain/hold-policy.ts';
 import type { FinalDecision } from '../core/decide/decision.ts';
 import type { PolicySet } from '../core/policy/plan.ts';
 import { planInSteps } from '../core/policy/plan-in-steps.ts';
@@ -127,10 +127,10 @@ export class FleetSidecar {
   }
 
   /** Makes a call that lasts `lastsMs`. Resolves when the call is decided. */
-  async call(change: Partial<Call>, lastsMs: number): Promise<FinalDecision['kind']> {
+  async call(change: Partial<Call>, lastsMs: number, hold = NO_HOLD): Promise<FinalDecision['kind']> {
     this.counts.made += 1;
     this.#openCalls += 1;
-    const decision = await this.#decide({ ...CALL, agent: this.#agent, pod: this.#name, ...change });
+    const decision = await this.#decide({ ...CALL, agent: this.#agent, pod: this.#name, ...change }, hold);
     const end = (): void => {
       if (decision.kind === 'allow') this.#governor.settle(decision.reservation, undefined);
       this.#openCalls -= 1;
@@ -148,12 +148,12 @@ export class FleetSidecar {
     this.#governor.close();
   }
 
-  #decide(call: Call): Promise<FinalDecision> | FinalDecision {
+  #decide(call: Call, hold: HoldPolicy): Promise<FinalDecision> | FinalDecision {
     const request = {
       call,
       cost: COST,
       metering: 'complete',
-      hold: NO_HOLD,
+      hold,
       callerHash: () => 1,
     } as const;
     let later: (decision: FinalDecision) => void = () => undefined;
@@ -173,6 +173,8 @@ export type Habit = {
   /** The average call rate per agent. */
   readonly callsPerSecond: number;
   readonly lastsMs: number;
+  /** How long the calls can wait. By default they cannot. */
+  readonly hold?: HoldPolicy;
   /** Returns the attributes of the next call. */
   next(): Partial<Call>;
 };

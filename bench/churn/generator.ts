@@ -4,6 +4,7 @@
 
 import { SIDECAR_TUNING } from '../../core/lease/sidecar/tuning.ts';
 import { CHANNEL_OPTIONS } from '../../lib/wire/channel.ts';
+import { DEFAULT_HOLD } from '../../sidecar/call/deadline.ts';
 import { ChurningFleet } from '../churning-fleet.ts';
 
 export type Command =
@@ -35,7 +36,7 @@ process.on('message', async (command: Command) => {
   else if (command.kind === 'close') await fleet.close();
   else if (command.kind === 'run')
     fleet.run(
-      { callsPerSecond: command.callsPerSecond, lastsMs: CALL_MS, next: () => ({}) },
+      { callsPerSecond: command.callsPerSecond, lastsMs: CALL_MS, hold: DEFAULT_HOLD, next: () => ({}) },
       command.replacedPerSecond,
     );
   process.send?.(fleet.counts);
