@@ -137,9 +137,12 @@ export class LimitShares {
 
   /** How long a reply is valid. */
   validityMs(isIdle: boolean): number {
-    const isRelaxed = this.#limit.isBudget && this.#sidecars > this.owner.tuning.shares.manySidecars;
+    const { takeover, tuning } = this.owner;
+    // The other kinds of shares are chosen for outages, so their sidecars should not wait longer in one.
+    const mayRelax = this.#limit.isBudget && takeover.budgetShares === 'by-use';
+    const isRelaxed = mayRelax && this.#sidecars > tuning.shares.manySidecars;
     if (isIdle || isRelaxed) return IDLE_VALIDITY_MS;
-    const forAllMs = this.owner.tuning.shares.validityPerSidecarMs * this.#members.size;
+    const forAllMs = tuning.shares.validityPerSidecarMs * this.#members.size;
     return Math.max(this.#limit.validityMs, Math.min(MAX_VALIDITY_MS, forAllMs));
   }
 

@@ -2,6 +2,7 @@
 // tracks the owner's last reply, when it expires and when to renew it. `Share` spends the allowance.
 // Invariant: only a newer reply of the current session is applied. A reply that expires ends its session.
 
+import { MAX_VALIDITY_MS } from '../protocol/safety.ts';
 import type { AllowanceReply } from '../protocol/share-messages.ts';
 import type { SidecarTuning } from './tuning.ts';
 
@@ -97,7 +98,9 @@ export class FallbackAllowance {
     const sinceMs = nowMs - this.reportedMs;
     // A new owner assumes that the first report lists everything that the sidecar has.
     if (isSending && this.acked === 0 && this.allowance > 0) return true;
-    const { renewals, retryMs, renewalRetries, minRenewalRetryMs } = this.#context.tuning;
+    const { tuning } = this.#context;
+    const { retryMs, renewalRetries, minRenewalRetryMs } = tuning;
+    const renewals = this.goodMs > MAX_VALIDITY_MS ? tuning.longRenewals : tuning.renewals;
     if (this.#hasReply) return sinceMs * (isSending ? 2 * renewals : renewals) >= this.goodMs;
     return (
       sinceMs >= (this.goodMs === 0 ? retryMs : Math.max(minRenewalRetryMs, this.goodMs / renewalRetries))

@@ -43,6 +43,8 @@ export const SIDECAR_TUNING = {
   // ---- Allowances ----
   /** How many times the sidecar renews its allowance during one reply's validity period. */
   renewals: 3,
+  /** Like `renewals`, for a reply that is valid for longer than MAX_VALIDITY_MS. That leaves more time for retries. */
+  longRenewals: 2,
   /** An unanswered renewal is retried this many times per validity period, but at least `minRenewalRetryMs` apart. */
   renewalRetries: 10,
   minRenewalRetryMs: 250,

@@ -1120,7 +1120,7 @@ export type ShardReport = Message<"flyball.v1.ShardReport"> & {
   toldRunning: boolean;
 
   /**
-   * Shares whose report is due. Each is reported at least three times while its last reply is valid.
+   * Shares whose report is due. Each is reported at least twice while its last reply is valid.
    *
    * @generated from field: repeated flyball.v1.ShareReport shares = 14;
    */
