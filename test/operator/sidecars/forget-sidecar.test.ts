@@ -106,12 +106,16 @@ const forgetOnceKnown = (replica: WorldReplica, name: string): Promise<ForgetRep
 
 it('forgets only the specified instance when several share a name', async () => {
   const [one, two] = [start('one', 'twin'), start('two', 'twin')];
-  await until(replicas[0].view, (view) => view.sidecars.length === 2);
-  one.disconnect();
   // Polls with an instance that does not exist: while only one is stored, the bare name would forget it.
-  const unknown = await until(
-    () => forget(replicas[0], 'twin', 'three'),
-    ({ sidecars: known }) => known.length === 2 && known.some(({ connectedTo }) => connectedTo.length === 0),
+  const list = () => forget(replicas[0], 'twin', 'three');
+  // A sidecar that disconnects before it is stored is not remembered.
+  await until(
+    list,
+    ({ sidecars: known }) => known.filter(({ connectedTo }) => connectedTo.length === 2).length === 2,
+  );
+  one.disconnect();
+  const unknown = await until(list, ({ sidecars: known }) =>
+    known.some(({ connectedTo }) => connectedTo.length === 0),
   );
   expect(unknown.outcome).toBe('unknown');
   const several = await forget(replicas[0], 'twin');
