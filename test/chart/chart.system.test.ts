@@ -328,9 +328,9 @@ describe('the chart', () => {
       find(render('networkPolicy.enabled=true', ...values), 'NetworkPolicy', name)
         .spec.egress.flatMap(({ ports }: { ports: { port: number }[] }) => ports)
         .map(({ port }: { port: number }) => port);
-    expect(egressPortsOf('limits')).toEqual([53, 53, 443, 6443, 2379]);
+    expect(egressPortsOf('limits')).toEqual([53, 53, 15592, 443, 6443, 2379]);
     const external = 'etcd.endpoints={https://10.0.0.1,http://b:12379}';
-    expect(egressPortsOf('limits', external)).toEqual([53, 53, 443, 6443, 443, 12379]);
+    expect(egressPortsOf('limits', external)).toEqual([53, 53, 15592, 443, 6443, 443, 12379]);
     expect(egressPortsOf('limits-etcd')).toEqual([53, 53, 2380, 2379]);
     expect(egressPortsOf('limits-test')).toEqual([53, 53, 15590]);
   });
