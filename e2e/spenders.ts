@@ -24,8 +24,11 @@ export const CALLS_PER_S = 0.5;
  */
 export type Cost = Readonly<Record<Budget, Books>> & {
   readonly failedCalls: number;
+  readonly failedUnderBudgets: number;
   readonly over: { readonly rate: number; readonly small: number };
 };
+
+type Failures = Pick<SpenderState, 'failed' | 'failedUnderBudgets'>;
 
 const PATIENCE = { timeout: 120_000, interval: 1_000 };
 
@@ -57,7 +60,7 @@ export class Spenders {
   /** Spends during an operation and until all limits allow calls again, then pauses and audits the budgets. */
   async during(operation: () => Promise<unknown>): Promise<Cost> {
     await this.#setRate(CALLS_PER_S);
-    const failedBefore = this.#failedCalls;
+    const failedBefore = this.#failures;
     await this.#untilSpending();
     await operation();
     await this.#untilReady();
@@ -87,7 +90,7 @@ export class Spenders {
 
   /** Spends quickly until the small budget denies every pod's calls, then audits the budgets. */
   async exhaustSmallBudget(): Promise<Cost> {
-    const failedBefore = this.#failedCalls;
+    const failedBefore = this.#failures;
     const isExhausted = async () => (await this.#setRate(10)).every((state) => state.isExhausted);
     await expect.poll(isExhausted, { ...PATIENCE, timeout: 300_000, interval: 3_000 }).toBe(true);
     await this.#setRate(0);
@@ -105,11 +108,13 @@ export class Spenders {
     return (await this.#auditors.large.view()).owner;
   }
 
-  get #failedCalls(): number {
-    return [...this.#states.values()].reduce((sum, { failed }) => sum + failed, 0);
+  get #failures(): Failures {
+    const sumOf = (field: keyof Failures) =>
+      [...this.#states.values()].reduce((sum, state) => sum + state[field], 0);
+    return { failed: sumOf('failed'), failedUnderBudgets: sumOf('failedUnderBudgets') };
   }
 
-  async #audit(failedBefore: number): Promise<Cost> {
+  async #audit(failedBefore: Failures): Promise<Cost> {
     const [large, small] = await Promise.all([this.#auditors.large.audit(), this.#auditors.small.audit()]);
     const calls = (await this.#flyball.meter()).arrivals
       .filter(({ account }) => account === 'spender-rate')
@@ -118,7 +123,14 @@ export class Spenders {
       rate: excessOf(calls, RATE),
       small: Math.max(0, (await this.#metered('small')) - BUDGETS.small),
     };
-    return { large, small, over, failedCalls: this.#failedCalls - failedBefore };
+    const { failed, failedUnderBudgets } = this.#failures;
+    return {
+      large,
+      small,
+      over,
+      failedCalls: failed - failedBefore.failed,
+      failedUnderBudgets: failedUnderBudgets - failedBefore.failedUnderBudgets,
+    };
   }
 
   /** What the provider has billed under a budget, in millionths of a dollar. */

@@ -25,8 +25,8 @@ const SPENT_PERCENT = 5;
 const folder = mkdtempSync(join(tmpdir(), 'flyball-backup-'));
 const FILE = { 'flyball.backup': join(folder, 'flyball.backup') };
 const table = [
-  '| operation | pods of the Job | failed calls | written off, of $20,000 | of $20 | of both, really spent | unexplained |',
-  '|---|--:|--:|--:|--:|--:|--:|',
+  '| operation | pods of the Job | failed calls | of those, under budgets | written off, of $20,000 | of $20 | of both, really spent | unexplained |',
+  '|---|--:|--:|--:|--:|--:|--:|--:|',
 ];
 
 let flyball: Installation;
@@ -72,7 +72,11 @@ const writtenOffOf = (books: Books): number => books.writtenOffForSidecars + boo
 const reallySpentOf = (books: Books): number =>
   books.metered + writtenOffOf(books) + unexplainedOf(books) - books.used;
 
-function addRow(operation: string, pods: number, { large, small, failedCalls }: Cost): void {
+function addRow(
+  operation: string,
+  pods: number,
+  { large, small, failedCalls, failedUnderBudgets }: Cost,
+): void {
   const amounts = [
     writtenOffOf(large),
     writtenOffOf(small),
@@ -80,7 +84,7 @@ function addRow(operation: string, pods: number, { large, small, failedCalls }: 
     Math.abs(unexplainedOf(large)) + Math.abs(unexplainedOf(small)),
   ];
   const dollars = amounts.map((micros) => (micros === 0 ? '0' : `$${(micros / 1e6).toFixed(2)}`));
-  table.push(`| ${[operation, pods, failedCalls, ...dollars].join(' | ')} |`);
+  table.push(`| ${[operation, pods, failedCalls, failedUnderBudgets, ...dollars].join(' | ')} |`);
 }
 
 /** Runs an operation under load. Fails if a limit was exceeded, or if the books do not balance afterwards. */

@@ -8,8 +8,11 @@
 
 import { createServer } from 'node:http';
 
-/** `failed` counts calls that got no model response for any reason other than a limit. */
-export type SpenderState = { failed: number; isExhausted: boolean };
+/**
+ * `failed` counts calls that got no model response for any reason other than a limit. `failedUnderBudgets` omits the
+ * calls under the rate, which has `action: Deny` and so does not wait for its owner.
+ */
+export type SpenderState = { failed: number; failedUnderBudgets: number; isExhausted: boolean };
 
 type Call = { readonly limit: string; readonly model: string; readonly tokens: number };
 
@@ -23,15 +26,16 @@ const RATE_INTERVAL_MS = 500;
 
 const SECONDS = process.env.AGENT_SECONDS;
 
-const state: SpenderState = { failed: 0, isExhausted: false };
+const state: SpenderState = { failed: 0, failedUnderBudgets: 0, isExhausted: false };
 const open = new Set<Promise<void>>();
 let timers: readonly NodeJS.Timeout[] = [];
 
 const print = (line: string): boolean => process.stdout.write(`${line}\n`);
 
-function fail(cause: unknown): void {
+function fail(limit: string, cause: unknown): void {
   state.failed += 1;
-  print(`${new Date().toISOString()} ${cause}`);
+  if (limit !== RATE_CALL.limit) state.failedUnderBudgets += 1;
+  print(`${new Date().toISOString()} ${limit} ${cause}`);
 }
 
 async function send({ limit, model, tokens }: Call): Promise<void> {
@@ -50,12 +54,12 @@ async function send({ limit, model, tokens }: Call): Promise<void> {
   const body = await response.text();
   if (response.headers.get('flyball-reason') === 'BUDGET_EXHAUSTED') state.isExhausted = true;
   else if (!response.ok && !(limit === 'rate' && response.status === 429))
-    fail(`${limit} ${response.status} ${body}`);
+    fail(limit, `${response.status} ${body}`);
 }
 
 function repeat(call: Call, intervalMs: number): NodeJS.Timeout {
   return setInterval(async () => {
-    const sent = send(call).catch(fail);
+    const sent = send(call).catch((error: unknown) => fail(call.limit, error));
     open.add(sent);
     await sent;
     open.delete(sent);
