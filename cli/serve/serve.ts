@@ -154,6 +154,7 @@ async function serveUntilStopped(
   const stopped = untilStopped();
   // In a pod, injection has already set the agents' base URLs, and the control plane keeps the usage.
   const isInPod = podState !== undefined;
+  const stopWatching = watchPodUid(settings.controlToken, () => exitAsCopy(terminal));
   terminal.err(
     isInPod
       ? `listening on http://127.0.0.1:${sidecar.port}`
@@ -162,7 +163,6 @@ async function serveUntilStopped(
           lines +
           describePlainUpstreams(upstreams),
   );
-  const stopWatching = watchPodUid(settings.controlToken, () => exitAsCopy(terminal));
   await stopped;
   stopWatching();
   await sidecar.close();
