@@ -3,7 +3,9 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
+import { createClock } from '../../lib/runtime/clock.ts';
 import { Secret } from '../../lib/runtime/secret.ts';
+import { createEtcdStore } from '../../operator/store/etcd-store.ts';
 import { createFolder } from '../folder.ts';
 import { startSlack } from '../lib/notices/mock-slack.ts';
 import { startPrometheus } from '../lib/notices/monitoring.ts';
@@ -49,11 +51,11 @@ const WITHOUT_SERIES = [
 ];
 
 async function startScraped() {
-  const world = new ControlWorld();
-  onTestFinished(() => world.close());
   const [etcd, slack] = await Promise.all([startEtcd(), startSlack()]);
-  onTestFinished(() => etcd.stop());
-  const replica = await world.start(POLICY, { settings: { noticeSlack: new Secret([slack.url]) } });
+  const world = new ControlWorld();
+  onTestFinished(() => world.close().then(() => etcd.stop()));
+  const store = createEtcdStore({ address: { urls: [etcd.url] }, clock: createClock() });
+  const replica = await world.start(POLICY, { store, settings: { noticeSlack: new Secret([slack.url]) } });
   const governed = await startControlled([replica.address], {
     provider: { behaviour: { thinkMs: 20 } },
     upstreams: { tools: '/tools' },

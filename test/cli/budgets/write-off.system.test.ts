@@ -48,14 +48,14 @@ async function createWorld() {
     onTestFinished(() => end(sidecar));
     const call = async () => (await fetch(`${sidecar.url}/openai/v1/chat/completions`, CALL)).status;
     await until(call, (status) => status === 200);
-    // A share is only leased for a call that arrives after the owner's first reply.
-    expect(await call()).toBe(200);
     return sidecar;
   };
-  /** The micro-dollars leased to a sidecar, once it has been silent for this long. */
+  /** The micro-dollars leased to a sidecar, once its call has ended and it has been silent for this long. */
   const shareOf = async (pod: string, leastSilentMs = 0): Promise<number> => {
     const read = async () => {
-      const { leases } = (await (await fetch(`http://${health}/v1/shares`)).json()) as SharesView;
+      const { leases, shares } = (await (await fetch(`http://${health}/v1/shares`)).json()) as SharesView;
+      if (shares.some(({ sidecar, running }) => sidecar === `default/${pod}` && running > 0))
+        return undefined;
       return leases.find(
         ({ sidecar, silentMs }) => sidecar === `default/${pod}` && silentMs >= leastSilentMs,
       );

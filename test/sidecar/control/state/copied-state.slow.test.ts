@@ -10,7 +10,9 @@ import { policyOf } from '../../governed.ts';
 import { until } from '../../until.ts';
 import { call, startControlled, startScripted } from '../controlled.ts';
 
-const BUDGET = policyOf(['{name: calls, unit: Requests, budget: {limit: 200, period: Month}}']);
+const BUDGET = policyOf([
+  '{name: calls, unit: Requests, budget: {limit: 200, period: Month}, onLimit: {action: Deny}}',
+]);
 const UNREACHABLE = '127.0.0.1:1';
 
 const tokenOf = (uid: string): string =>
@@ -44,6 +46,7 @@ it.each([
       () => call(original).then(() => (existsSync(shares) ? readFileSync(shares, 'utf8') : '')),
       (text) => /"level":[1-9]/.test(text),
     );
+    await until(() => existsSync(folder.pathOf('state/control-policies.jsonl')), Boolean);
     cpSync(folder.pathOf('state'), folder.pathOf('copy'), { recursive: true });
 
     const warnings: string[] = [];
