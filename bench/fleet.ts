@@ -129,11 +129,6 @@ export class FleetSidecar {
   /** Makes a call that lasts `lastsMs`. Resolves when the call is decided. */
   async call(change: Partial<Call>, lastsMs: number, hold = NO_HOLD): Promise<FinalDecision['kind']> {
     this.counts.made += 1;
-    // A real sidecar denies these calls before they reach the governor, which would allow them.
-    if (this.#governor.active.policies.revision === 0) {
-      this.counts.denied += 1;
-      return 'deny';
-    }
     this.#openCalls += 1;
     const decision = await this.#decide({ ...CALL, agent: this.#agent, pod: this.#name, ...change }, hold);
     const end = (): void => {
