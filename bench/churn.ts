@@ -130,6 +130,7 @@ for (let row = 1; row <= ROWS; row++) {
 const total = await rig.fleet.close();
 await pause(SETTLE_MS);
 const { counted, writtenOff, writeOffs } = await rig.books();
+const missing = await rig.missing();
 const spent = total.allowed * CALL_MICROS;
 const replaced = rateOf(first, last, ({ started }) => started);
 const [peakBytes, limitBytes] = [rig.peakBytes, chartLimitBytes()];
@@ -141,6 +142,7 @@ console.log(
     `${total.failedFirstCalls - first.failedFirstCalls} of ${total.started - first.started} afterwards`,
 );
 printCheck(replaced >= MIN_PACE * churn, `churn: ${replaced.toFixed(1)} sidecars replaced each second`);
+printCheck(missing === 0, `every exit was reported: ${missing} sidecars are missing`);
 printCheck(spent <= Math.min(counted, budget * 1e6), `nothing over: ${toDollars(spent)} spent`);
 printCheck(
   counted === spent + writtenOff,

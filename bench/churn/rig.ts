@@ -7,6 +7,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { startEtcd } from '../../examples/cluster/etcd.ts';
 import { type Member, startMember } from '../../examples/cluster/member.ts';
+import type { ControlView } from '../../operator/control-view.ts';
 import { ROOT, temporaryFolder } from '../checkout.ts';
 import type { FleetCounts } from '../churning-fleet.ts';
 import { readMetric } from '../peers/control.ts';
@@ -153,6 +154,12 @@ export class Rig {
       writtenOff: writeOffs.reduce((sum, { result }) => sum + result.units, 0),
       writeOffs: writeOffs.length,
     };
+  }
+
+  /** The number of sidecars that ended without telling a replica. Their write-offs are not listed yet. */
+  async missing(): Promise<number> {
+    const view = (await (await fetch(`${this.#replicas[0]?.url}/v1/control`)).json()) as ControlView;
+    return view.missing.length;
   }
 
   /** Kills all processes. */
