@@ -8,7 +8,7 @@ import { type HostPort, writeHostPort } from '../../lib/runtime/setting-parsers.
 const TIMEOUT_MS = 1_000;
 const MAX_BYTES = 2 ** 20;
 
-/** Whether the operator with this health address is a member. Undefined if it does not respond. Never rejects. */
+/** Whether the operator with this health address is a member, or undefined without a response. Never rejects. */
 export async function isMemberAt(health: HostPort): Promise<boolean | undefined> {
   try {
     const url = new URL(`http://${writeHostPort(health)}/readyz`);

@@ -68,7 +68,12 @@ export function memberKey(name: string): string {
 }
 
 export function claimKey(claim: ReplicaClaim): string {
-  return claim === 'publisher' ? ROOT + claim : SHARD_KEYS + String(claim).padStart(2, '0');
+  return claim === 'publisher' ? ROOT + claim : SHARD_KEYS + formatShard(claim);
+}
+
+/** Formats a shard's number for a key. All have two digits, so that none is a prefix of another. */
+export function formatShard(shard: number): string {
+  return String(shard).padStart(2, '0');
 }
 
 const CLAIM_OF_KEY: ReadonlyMap<string, ReplicaClaim> = new Map(

@@ -6,6 +6,7 @@ import { type Correction, parseCorrection } from '../../core/budgets/correction.
 import { listOf } from '../../core/common/plain-value.ts';
 import { LATE_FORMAT } from '../../core/late/late-job.ts';
 import { shardOf } from '../../core/lease/protocol/shard.ts';
+import { formatShard } from '../membership/cluster-layout.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import { KEY_PREFIX, type Reading, type Store, type StoreChange } from '../store/store.ts';
 
@@ -49,5 +50,5 @@ export async function readCorrections(store: Store, shard: number): Promise<Queu
 }
 
 function prefixOf(shard: number): string {
-  return `${CORRECTIONS_PREFIX}${String(shard).padStart(2, '0')}/`;
+  return `${CORRECTIONS_PREFIX}${formatShard(shard)}/`;
 }

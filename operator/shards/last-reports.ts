@@ -6,6 +6,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { fromBinary, toBinary } from '@bufbuild/protobuf';
+import { attempt } from '../../core/common/attempt.ts';
 import { BoundedMap } from '../../core/common/bounded-map.ts';
 import type { SidecarReport } from '../../core/lease/protocol/reserve-messages.ts';
 import { SHARDS } from '../../core/lease/protocol/shard.ts';
@@ -13,6 +14,7 @@ import type { Clock } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { readReport, toReportMessage } from '../../lib/wire/report-message.ts';
 import { ShardReportSchema } from '../../proto/gen/flyball/v1/control_service_pb.ts';
+import { formatShard } from '../membership/cluster-layout.ts';
 import { KEY_PREFIX, type Store, type StoreChange, type StoreEntry } from '../store/store.ts';
 import { whilePending } from '../store/while-pending.ts';
 import { toWriteParts } from '../store/write-parts.ts';
@@ -142,7 +144,7 @@ export class LastReports {
 }
 
 function keyOf(shard: number, sidecar: string): string {
-  return `${LAST_REPORTS_PREFIX}${String(shard).padStart(2, '0')}/${sidecar}`;
+  return `${LAST_REPORTS_PREFIX}${formatShard(shard)}/${sidecar}`;
 }
 
 function encode(report: SidecarReport): string {
@@ -152,12 +154,8 @@ function encode(report: SidecarReport): string {
 }
 
 function decode(value: string): SidecarReport | undefined {
-  try {
-    const report = readReport(fromBinary(ShardReportSchema, Buffer.from(value, 'base64')));
-    return report.leaving ? report : undefined;
-  } catch {
-    return undefined;
-  }
+  const report = attempt(() => readReport(fromBinary(ShardReportSchema, Buffer.from(value, 'base64'))));
+  return report?.leaving ? report : undefined;
 }
 
 function toQueuedReport({ key, value }: StoreEntry): QueuedReport {

@@ -9,7 +9,7 @@ import type { Awaited, ChunkRole, Draw, DrawReply } from '../../core/lease/proto
 import type { Clock } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import type { HubLink } from '../clusters/hub-link.ts';
-import { claimKey } from '../membership/cluster-layout.ts';
+import { claimKey, formatShard } from '../membership/cluster-layout.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import { KEY_PREFIX, type Store } from '../store/store.ts';
 import type { Ownership } from './usage-table.ts';
@@ -41,7 +41,7 @@ export class ShardDraws {
 
   constructor(options: Options, wake: (owner: ShardOwner) => void) {
     this.#options = options;
-    this.#key = AWAITED_PREFIX + String(options.shard).padStart(2, '0');
+    this.#key = AWAITED_PREFIX + formatShard(options.shard);
     this.#wake = wake;
   }
 

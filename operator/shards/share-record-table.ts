@@ -7,7 +7,7 @@ import { parseBucketName } from '../../core/budgets/budget-name.ts';
 import { isMap, isNonNegativeInteger, listOf } from '../../core/common/plain-value.ts';
 import { isSlotShare, type ShareRecord } from '../../core/lease/owner/share-record.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
-import { claimKey } from '../membership/cluster-layout.ts';
+import { claimKey, formatShard } from '../membership/cluster-layout.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import { KEY_PREFIX, MAX_WRITE_BYTES, type Store } from '../store/store.ts';
 import type { Ownership } from './usage-table.ts';
@@ -43,7 +43,7 @@ export class ShareRecordTable {
   constructor(store: Store, ownership: Ownership) {
     this.#store = store;
     this.#ownership = ownership;
-    this.#key = SHARE_RECORDS_PREFIX + String(ownership.shard).padStart(2, '0');
+    this.#key = SHARE_RECORDS_PREFIX + formatShard(ownership.shard);
   }
 
   /**

@@ -10,7 +10,7 @@ import type { BucketName, DueUsage, UsageRecord } from '../../core/key/durable-u
 import { isSavedBooks } from '../../core/key/saved-books.ts';
 import type { OwnerStart } from '../../core/lease/owner/takeover.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
-import { claimKey } from '../membership/cluster-layout.ts';
+import { claimKey, formatShard } from '../membership/cluster-layout.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import { OrderedWriter } from '../store/ordered-writer.ts';
 import {
@@ -46,7 +46,7 @@ export async function readSavedUsage(store: Store, shard: number): Promise<Usage
 }
 
 function prefixOf(shard: number): string {
-  return `${KEY_PREFIX}v1/use/${String(shard).padStart(2, '0')}/`;
+  return `${KEY_PREFIX}v1/use/${formatShard(shard)}/`;
 }
 
 /** Reads and writes a shard's saved usage during one ownership epoch. */
