@@ -1,13 +1,17 @@
 // `flyball forget` against real replicas.
 
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { createClock } from '../../../lib/runtime/clock.ts';
+import { readRegisters } from '../../../operator/sidecars/register-layout.ts';
 import { ControlWorld, type WorldReplica } from '../../operator/control-world.ts';
 import { ControlClient } from '../../operator/sidecars/control-client.ts';
+import { createMemoryStore } from '../../operator/store/memory-store.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';
 import { flyball } from '../flyball.ts';
 
 const world = new ControlWorld();
+const store = createMemoryStore(createClock(), world.keys);
 let replica: WorldReplica;
 beforeAll(async () => {
   replica = await world.start(policyOf(['{name: slots, unit: Concurrency, max: 1}']));
@@ -22,7 +26,10 @@ async function connect(name: string, instance: string, place = ''): Promise<Cont
   const client = new ControlClient(replica.address);
   onTestFinished(() => client.close());
   client.hello({ name, instance, place });
-  await client.hear('owners');
+  await until(
+    () => readRegisters(store),
+    (registers) => registers.some(([, sidecars]) => sidecars.some((each) => each.instance === instance)),
+  );
   return client;
 }
 
