@@ -36,6 +36,8 @@ export class ReserveGrants {
   readonly #open = new Set<OpenRequest>();
   #isSaving = false;
   #due: DueUsage | undefined;
+  /** When the pause after the last write ends; undefined once `consumeSaved` has seen it end. */
+  #pausedUntilMs: number | undefined;
 
   constructor({ decider, tuning, books }: OwnerContext, shares: Pick<ShardShares, 'settled'>) {
     this.#decider = decider;
@@ -123,8 +125,7 @@ export class ReserveGrants {
    * of a sidecar's newest report.
    */
   consumeSaved(seqOf: (sidecar: string) => number, nowMs: number): readonly OpenRequest[] {
-    const isLongSave = this.#isSaving && (this.#due?.records.length ?? 0) > this.#manyRecords;
-    if (!isLongSave) this.#due = this.#decider.durable?.due(nowMs);
+    this.#updateDue(nowMs);
     const saved: OpenRequest[] = [];
     for (const [open, version] of this.#unsaved) {
       const { state } = open;
@@ -145,17 +146,24 @@ export class ReserveGrants {
     return this.#due !== undefined;
   }
 
+  /** When a postponed write may start; Infinity if there is none. Call `consumeSaved` then. */
+  get nextWriteMs(): number {
+    return (this.isUsageDue ? this.#pausedUntilMs : undefined) ?? Number.POSITIVE_INFINITY;
+  }
+
   /** See `ShardOwner.takeDueUsage`. */
   takeDueUsage(): DueUsage | undefined {
-    if (this.#isSaving || this.#due === undefined) return undefined;
+    if (this.#isSaving || this.#pausedUntilMs !== undefined || this.#due === undefined) return undefined;
     this.#isSaving = true;
     this.#decider.durable?.writing(this.#due);
     return this.#due;
   }
 
-  /** Call this after the write has succeeded. */
-  usageSaved(due: DueUsage): void {
+  /** Call this after the write has succeeded. The next write starts no sooner than `pausedUntilMs`. */
+  usageSaved(due: DueUsage, pausedUntilMs: number): void {
     this.#isSaving = false;
+    this.#due = undefined;
+    this.#pausedUntilMs = pausedUntilMs;
     this.#decider.durable?.written(due);
   }
 
@@ -166,6 +174,14 @@ export class ReserveGrants {
   usageSaveFailed(): readonly OpenRequest[] {
     this.#isSaving = false;
     return [...this.#unsaved.keys()].filter(({ request }) => !request.isRunning);
+  }
+
+  /** Recomputes the usage to save, unless that is expensive and no write can start yet. */
+  #updateDue(nowMs: number): void {
+    if (nowMs >= (this.#pausedUntilMs ?? nowMs)) this.#pausedUntilMs = undefined;
+    const isLongSave = this.#isSaving && (this.#due?.records.length ?? 0) > this.#manyRecords;
+    const isPostponed = this.#pausedUntilMs !== undefined && this.#due !== undefined;
+    if (!isLongSave && !isPostponed) this.#due = this.#decider.durable?.due(nowMs);
   }
 
   #countUsage(

@@ -342,6 +342,7 @@ export class ShardOwner {
       ...[this.#nextChargeMs, this.#nextSweepMs, this.#shares.nextSweepMs, this.#decider.nextWakeMs()],
       this.#slots.nextSweepMs,
       this.#nextExpiryMs,
+      this.#grants.nextWriteMs,
       this.#handler.nextRetryMs(this.#wokenAtMs),
       this.holder?.nextWakeMs(this.#wokenAtMs) ?? Number.POSITIVE_INFINITY,
     );
@@ -365,7 +366,7 @@ export class ShardOwner {
 
   /**
    * Returns the usage that must be written atomically before the replies that depend on it can be sent. Returns
-   * undefined if there is none, or if a write is in progress. After the write, call `usageSaved` or `usageSaveFailed`.
+   * undefined if there is none, or if it is too soon for another write. After the write, call `usageSaved` or `usageSaveFailed`.
    */
   takeDueUsage(): DueUsage | undefined {
     const due = this.#grants.takeDueUsage();
@@ -374,7 +375,11 @@ export class ShardOwner {
 
   /** Call this after the write has succeeded. */
   usageSaved(due: DueUsage, nowMs: number): void {
-    this.#grants.usageSaved(due);
+    const { shard, shares } = this.#tuning;
+    this.#grants.usageSaved(
+      due,
+      nowMs + (this.#sessions.size > shares.manySidecars ? shard.writePauseMs : 0),
+    );
     this.#pending.retry();
     this.#decideAndReply(nowMs);
   }

@@ -16,6 +16,11 @@ export const OWNER_TUNING = {
      * recomputed on each report.
      */
     manyRecords: 64,
+    /**
+     * The pause after a write, in a shard with more than `shares.manySidecars`. A write costs as much CPU time as ten
+     * reports, and without a pause most writes would serve a single sidecar.
+     */
+    writePauseMs: 100,
   },
   requests: {
     /**
