@@ -6,6 +6,7 @@ import type { LimitsSource } from '../core/view/limit-view.ts';
 import type { ReplicaAdmin } from '../lib/admin/admin.ts';
 import { readClock } from '../lib/runtime/clock.ts';
 import type { Log } from '../lib/runtime/log.ts';
+import { connectWindowMs, MAX_CONNECT_WINDOW_MS } from '../lib/wire/fleet-pace.ts';
 import type { PageSource } from '../web/server/page-source.ts';
 import { VERDICTS_PREFIX } from './approvals/etcd-approval-store.ts';
 import { ReplicaApprovals } from './approvals/replica-approvals.ts';
@@ -67,6 +68,7 @@ export class ControlReplica implements ClaimUser {
   /** The sidecar registers of all replicas. */
   readonly registers: RegisterMirror;
   #pruneAtMs = 0;
+  #isLeaving = false;
   #stopWorkers: readonly (() => void)[] = [];
   readonly #options: ControlReplicaOptions;
   readonly #shards: OwnedShards;
@@ -130,6 +132,7 @@ export class ControlReplica implements ClaimUser {
       notices: this.notices,
       stops: this.stops,
       quarantines: new QuarantineRecorder(new StopRegister(store, clock), clock, log, options),
+      fleetSize: () => this.registers.fleetSize,
       handleReport: (sidecar, report) => this.#shards.handleReport(sidecar, report),
       ownersAcknowledged: (...taken) => this.#shards.ownersAcknowledged(...taken),
       removeSidecar: (sidecar, death) => {
@@ -146,7 +149,14 @@ export class ControlReplica implements ClaimUser {
 
   /** Joins the other replicas, and starts to claim shards. */
   join(place: Pick<ReplicaMember, 'address' | 'healthPort'>): void {
-    this.#membership = new Membership({ ...this.#options, ...place, user: this });
+    this.#membership = new Membership({
+      ...this.#options,
+      ...place,
+      user: this,
+      // Assume a large fleet until its size is known.
+      connectWindowMs: () =>
+        this.registers.revision === 0 ? MAX_CONNECT_WINDOW_MS : connectWindowMs(this.registers.fleetSize),
+    });
     this.#membership.setPolicies(this.policyFlow.publisher.digest);
     this.#register.begin();
     this.pageData.begin();
@@ -170,6 +180,7 @@ export class ControlReplica implements ClaimUser {
    */
   async leave(): Promise<void> {
     await this.#shards.untilSavable();
+    this.#isLeaving = true;
     clearInterval(this.#sweeper);
     this.#stopWatching?.();
     for (const stop of this.#stopWorkers) stop();
@@ -201,6 +212,7 @@ export class ControlReplica implements ClaimUser {
       ...this.policyFlow.status,
       cluster: this.#cluster,
       shards: this.#shards.states,
+      isAwaitingSidecars: this.#membership?.isAwaitingSidecars === true,
       sidecars: this.#register.connected,
       missing: this.#register.missing,
       hub: this.#options.hubLink?.state,
@@ -273,7 +285,10 @@ export class ControlReplica implements ClaimUser {
     this.#logChanges(this.#cluster?.members ?? new Map(), cluster.members);
     this.#cluster = cluster;
     this.policyFlow.publisher.setCluster(cluster);
-    this.sidecarServer.setOwners(cluster);
+    // The remaining replicas announce the new owners. A large fleet should not have to read that twice.
+    const isRedundant =
+      this.#isLeaving && cluster.members.size > 0 && connectWindowMs(this.registers.fleetSize) > 0;
+    if (!isRedundant) this.sidecarServer.setOwners(cluster);
   }
 
   #createReconciler(): RegisterReconciler {
@@ -358,6 +373,7 @@ export class ControlReplica implements ClaimUser {
   async #sweep(): Promise<void> {
     const { store, clock, log } = this.#options;
     this.#logStore();
+    this.sidecarServer.announceFleetSizeIfChanged();
     this.#tasks.sweep().catch((error: unknown) => log.debug('failed to delete expired tasks', { error }));
     this.jobs.refresh().catch((error: unknown) => log.debug('failed to read the open jobs', { error }));
     if (this.policyFlow.publisher.isActive && clock.nowMs() >= this.#pruneAtMs) {
@@ -367,6 +383,10 @@ export class ControlReplica implements ClaimUser {
       );
     }
     this.#register.sweep((sidecar) => this.#shards.removeSidecar(sidecar, 'permanent'));
+    // The only replica that read a sidecar's last report may have left before it could tell the others.
+    for (const { instance, missingMs } of this.#register.missing)
+      if (missingMs >= SWEEP_MS && this.#lastReports.wasQueued(instance))
+        this.sidecarServer.markDead(instance, 'permanent');
     // Check again, because sidecars can appear later if their replica was down.
     this.#dropForgotten();
     try {

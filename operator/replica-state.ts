@@ -25,6 +25,11 @@ export type ReplicaState = {
   readonly cluster: Cluster | undefined;
   /** The shards that the replica has acquired and, as far as it knows, still owns. See `savedShards`. */
   readonly shards: ReadonlyMap<number, ShardState>;
+  /**
+   * True while a large fleet connects to this new replica, and other replicas own all shards. The replica is not ready
+   * then, so that a rollout does not stop the current owners yet.
+   */
+  readonly isAwaitingSidecars: boolean;
   /** The connected sidecars. */
   readonly sidecars: readonly RegisteredSidecar[];
   readonly missing: readonly MissingSidecar[];
@@ -59,8 +64,6 @@ export function storeSilentMs({ store, nowMs }: ReplicaState): number | undefine
  */
 export function toReadiness(state: ReplicaState): readonly ReadinessCheck[] {
   const { store, isMember, registry, source } = state;
-  const shards = savedShards(state);
-  const broken = [...shards].filter(([, shard]) => shard === 'broken').map(([shard]) => shard);
   return [
     { name: 'etcd', ok: isUsable(store), detail: describeStore(state) },
     { name: 'replica', ok: isMember, detail: describeMember(state) },
@@ -69,15 +72,20 @@ export function toReadiness(state: ReplicaState): readonly ReadinessCheck[] {
       ok: registry?.kind === 'current',
       detail: `${describeRegistry(registry)}; ${SOURCE_DETAILS[source]}`,
     },
-    {
-      name: 'shards',
-      ok: broken.length === 0,
-      detail:
-        broken.length === 0
-          ? `this replica owns ${shards.size} of ${SHARDS} shards of shared limits`
-          : `failed to read the saved usage of shards ${broken.join(', ')}: see the log for the affected key`,
-    },
+    { name: 'shards', ...checkShards(state) },
   ];
+}
+
+function checkShards(state: ReplicaState): Pick<ReadinessCheck, 'ok' | 'detail'> {
+  const shards = savedShards(state);
+  const broken = [...shards].filter(([, shard]) => shard === 'broken').map(([shard]) => shard);
+  if (broken.length > 0) {
+    const detail = `failed to read the saved usage of shards ${broken.join(', ')}: see the log for the affected key`;
+    return { ok: false, detail };
+  }
+  if (state.isAwaitingSidecars)
+    return { ok: false, detail: 'waiting for the sidecars to connect before taking over shards' };
+  return { ok: true, detail: `this replica owns ${shards.size} of ${SHARDS} shards of shared limits` };
 }
 
 function isUsable({ kind }: StoreHealth): boolean {

@@ -97,6 +97,9 @@ export type RunningReplica = {
 const LEAVE_GRACE_MS = STORE_WAIT_MS + 12_000;
 const CLOSE_GRACE_MS = 2_000;
 
+/** Time to end the streams of the most sidecars that a replica accepts. */
+const DISCONNECT_GRACE_MS = 12_000;
+
 /** The longest time that `RunningReplica.close` takes. */
 export const REPLICA_STOP_MS = LEAVE_GRACE_MS + 3 * CLOSE_GRACE_MS;
 
@@ -164,10 +167,7 @@ async function start(
   feedSidecars(replica, new StoredPrices({ store, clock, log }), settings, lifecycle);
   replica.sidecarServer.resumeAt = { healthPort: health.port, isOnCluster: settings.isOnCluster === true };
   replica.notices.start(settings, toCommand, lifecycle);
-  const server = new ControlServer(replica.sidecarServer, access, replica.drawServer);
-  const port = await server.listen(settings.listen);
-  // Keep serving sidecars until other replicas have taken over this replica's shards.
-  lifecycle.onStop('control server', () => server.close().then(() => replica.flush()), 2 * CLOSE_GRACE_MS);
+  const port = await serveSidecars(replica, access, settings.listen, lifecycle);
   const address = toAddress(settings.advertise ?? settings.listen, port);
   replica.join({ address, healthPort: health.port });
   lifecycle.onStop('replica', () => replica.leave(), LEAVE_GRACE_MS);
@@ -184,6 +184,20 @@ async function start(
     },
     markDead: (instance) => replica.sidecarServer.markDead(instance, 'permanent'),
   };
+}
+
+/** Resolves to the port. The server stops only after other replicas have taken over this replica's shards. */
+async function serveSidecars(
+  replica: ControlReplica,
+  access: SidecarAccess,
+  listen: HostPort,
+  lifecycle: Lifecycle,
+): Promise<number> {
+  const server = new ControlServer(replica.sidecarServer, access, replica.drawServer);
+  const port = await server.listen(listen);
+  lifecycle.onStop('last reports', () => replica.flush(), 2 * CLOSE_GRACE_MS);
+  lifecycle.onStop('control server', () => server.close(), DISCONNECT_GRACE_MS);
+  return port;
 }
 
 /** Sets up the data that every sidecar receives besides policies: prices, stops and settings. */

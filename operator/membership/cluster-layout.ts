@@ -118,3 +118,8 @@ function readHolder({ value, modRevision }: StoreEntry): ClaimHolder {
   const { replica, lease } = parseJsonMap(value);
   return { replica: textOf(replica), lease: textOf(lease), epoch: modRevision };
 }
+
+/** Whether every claim is held by a member. */
+export function isFullyOwned({ holders, members }: Cluster): boolean {
+  return CLAIMS.every((claim) => members.has(holders.get(claim)?.replica ?? ''));
+}

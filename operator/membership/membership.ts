@@ -3,10 +3,10 @@
 // late write.
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { preferredOwner } from '../../core/lease/protocol/shard.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import type { Store, StoreLease, WriteCondition } from '../store/store.ts';
+import { type ClaimView, isAwaitingSidecars, planClaims } from './claim-plan.ts';
 import {
   allSupportShares,
   CLAIMS,
@@ -50,33 +50,15 @@ export type MembershipOptions = {
   readonly address: string;
   readonly healthPort: number;
   readonly user: ClaimUser;
+  /** How long the sidecars take to connect to a replica that has joined. */
+  connectWindowMs(): number;
 };
-
-/**
- * A shard moves only to a replica that has been a member this long. Otherwise a crash-looping replica would keep its
- * shards unavailable.
- */
-export const SETTLED_MS = 5_000;
 
 /**
  * After an etcd outage, other replicas get this long to rejoin and reacquire their shards. Only the previous owner has
  * the exact usage of a shard.
  */
 const REJOIN_MS = 5_000;
-
-/** The inputs to claim planning. */
-export type ClaimView = {
-  /** The name of this replica. */
-  readonly self: string;
-  /** The members, each with the monotonic time when it was first seen. `self` counts even if it is not listed. */
-  readonly members: ReadonlyMap<string, number>;
-  /** Claims that any replica holds, this one included. */
-  readonly held: ReadonlySet<ReplicaClaim>;
-  /** Claims that this replica holds. */
-  readonly own: ReadonlySet<ReplicaClaim>;
-};
-
-type ClaimPlan = { readonly take: readonly ReplicaClaim[]; readonly give: readonly ReplicaClaim[] };
 
 /** The membership of one replica. The constructor starts joining. */
 export class Membership {
@@ -99,6 +81,8 @@ export class Membership {
   #isLeaving = false;
   /** The last time at which this replica had no valid lease. */
   #cutOffMs = Number.NEGATIVE_INFINITY;
+  /** See `ClaimView.vacantSinceMs`. */
+  #vacantSinceMs: number | undefined;
 
   constructor(options: MembershipOptions) {
     this.#options = options;
@@ -119,6 +103,12 @@ export class Membership {
   /** True if the other replicas see this one as a member. */
   get isListed(): boolean {
     return this.#entry !== undefined;
+  }
+
+  /** True while a large fleet connects to this new replica, and other replicas own the shards. */
+  get isAwaitingSidecars(): boolean {
+    const cluster = this.#cluster;
+    return cluster !== undefined && isAwaitingSidecars(this.#viewOf(cluster), this.#options.clock.nowMs());
   }
 
   /** Announces the digest of this replica's policy source to the others. */
@@ -170,15 +160,27 @@ export class Membership {
     const entry = this.#entry;
     if (entry?.policies !== this.#policies) this.#start('member', () => this.#list(lease, entry));
     if (entry === undefined) return;
-    const others = [...cluster.holders].filter(([, holder]) => holder.lease !== lease.id);
-    const own = new Set(this.#own.keys());
-    const held = new Set([...others.map(([claim]) => claim), ...own]);
-    const view = { self: this.#options.name, members: this.#known, held, own };
-    const { take, give } = planClaims(view, nowMs);
+    const isAllHeld = CLAIMS.every((claim) => cluster.holders.has(claim));
+    this.#vacantSinceMs = isAllHeld ? undefined : (this.#vacantSinceMs ?? nowMs);
+    const { take, give } = planClaims(this.#viewOf(cluster), nowMs);
     for (const claim of take) this.#start(claim, () => this.#acquire(claim, lease));
     // Release shards that were acquired with shares disabled, so that they are reacquired with shares enabled.
     const old = allSupportShares(cluster) ? this.#withoutShares : [];
     for (const claim of [...give, ...old]) this.#start(claim, () => this.#release(claim));
+  }
+
+  #viewOf({ holders }: Cluster): ClaimView {
+    const others = [...holders].filter(([, holder]) => holder.lease !== this.#lease?.id);
+    const own = new Set(this.#own.keys());
+    return {
+      self: this.#options.name,
+      members: this.#known,
+      owners: new Set([...holders].flatMap(([claim, { replica }]) => (claim === 'publisher' ? [] : replica))),
+      held: new Set([...others.map(([claim]) => claim), ...own]),
+      own,
+      connectWindowMs: this.#options.connectWindowMs(),
+      vacantSinceMs: this.#vacantSinceMs,
+    };
   }
 
   /**
@@ -293,23 +295,4 @@ export class Membership {
     for (const claim of this.#own.keys()) this.#lose(claim);
     this.#reconcile();
   }
-}
-
-// Plans which claims a replica acquires and releases. The store grants each claim to only one replica, regardless of
-// the plan. So a wrong or incomplete member list can move shards needlessly, but never gives a shard two owners.
-
-/**
- * Assigns each shard to its preferred owner among the members. The publisher keeps its claim until it leaves, because
- * switching publishers has no benefit and might publish different policies.
- */
-export function planClaims({ self, members, held, own }: ClaimView, nowMs: number): ClaimPlan {
-  const all = [...new Set([...members.keys(), self])];
-  const settled = all.filter((name) => name === self || nowMs - (members.get(name) ?? nowMs) >= SETTLED_MS);
-  const take = CLAIMS.filter((claim) => !held.has(claim) && isFor(self, claim, all));
-  const give = [...own].filter((claim) => !isFor(self, claim, settled));
-  return { take, give };
-}
-
-function isFor(name: string, claim: ReplicaClaim, members: readonly string[]): boolean {
-  return claim === 'publisher' || preferredOwner(claim, members) === name;
 }

@@ -39,6 +39,9 @@ const RETRY_MS = 1_000;
 const BYTES_PER_MS = 100;
 const BURST_MS = 120_000;
 
+/** How many sidecars `wasQueued` remembers. */
+const MAX_QUEUED_SIDECARS = 16_384;
+
 /** A last report in etcd. `read` returns undefined if the entry is invalid. */
 export type QueuedReport = {
   readonly key: string;
@@ -57,6 +60,7 @@ export class LastReports {
   readonly #options: LastReportsOptions;
   /** The unwritten entries, by key. */
   readonly #kept = new BoundedMap<Put>(MAX_KEPT_BYTES, ({ key, value }) => key.length + value.length);
+  readonly #queuedSidecars = new BoundedMap<true>(MAX_QUEUED_SIDECARS);
   #writableFromMs = Number.NEGATIVE_INFINITY;
   #isWriting = false;
   #isClosed = false;
@@ -89,6 +93,11 @@ export class LastReports {
     );
   }
 
+  /** Whether `deliver` has recently seen a report of this sidecar. That proves that the sidecar has shut down. */
+  wasQueued(sidecar: string): boolean {
+    return this.#queuedSidecars.has(sidecar);
+  }
+
   /**
    * Passes the reports in etcd to their shards, until they are deleted. `ownedShard` returns undefined for a shard that
    * this replica does not own. Returns a function that stops this.
@@ -97,8 +106,11 @@ export class LastReports {
     return whilePending(this.#options.store, LAST_REPORTS_PREFIX, async ({ entries }) => {
       const shardOf = ({ key }: StoreEntry): number =>
         Number.parseInt(key.slice(LAST_REPORTS_PREFIX.length), 10);
-      for (const [shard, own] of Map.groupBy(entries, shardOf))
-        ownedShard(shard)?.applyLastReports(own.map(toQueuedReport));
+      for (const [shard, own] of Map.groupBy(entries, shardOf)) {
+        const queued = own.map(toQueuedReport);
+        for (const { sidecar } of queued) this.#queuedSidecars.set(sidecar, true);
+        ownedShard(shard)?.applyLastReports(queued);
+      }
     });
   }
 

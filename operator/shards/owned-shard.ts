@@ -88,7 +88,7 @@ export class OwnedShard {
   /** See `OwnedShardOptions.unsaved`. Set only until the shard is served. */
   #unsaved: ExactState | undefined;
   readonly #draws: ShardDraws;
-  #early: [sidecar: string, report: SidecarReport][] = [];
+  readonly #early: [sidecar: string, report: SidecarReport][] = [];
   /** Sidecars that were found, while the shard was loading, to have no grants or shares in it. */
   readonly #idle = new Set<string>();
   /** Sidecars that died while the shard was loading. */
@@ -204,7 +204,7 @@ export class OwnedShard {
 
   /** Applies last reports from etcd. The next write deletes them. */
   applyLastReports(queued: readonly QueuedReport[]): void {
-    if (!this.#mayGrant) return;
+    if (this.#owner === undefined || !this.#mayGrant) return;
     for (const { key, sidecar, read } of queued.filter((each) => !this.#delivered.has(each.key))) {
       const report = read();
       if (report === undefined || this.handleLastReport(sidecar, report)) this.#delivered.add(key);
@@ -268,10 +268,7 @@ export class OwnedShard {
 
   /** Called when the sidecar is known to be dead. */
   removeSidecar(sidecar: string, death?: SidecarDeath): void {
-    if (this.#state === 'loading') {
-      this.#dead.set(sidecar, death);
-      this.#early = this.#early.filter(([from]) => from !== sidecar);
-    }
+    if (this.#state === 'loading') this.#dead.set(sidecar, death);
     this.#owner?.removeSidecar(sidecar, this.#options.clock.nowMs(), death);
     this.#flushSoon();
   }
@@ -354,8 +351,9 @@ export class OwnedShard {
     for (const sidecar of this.#idle) this.markUnused(sidecar);
     this.#idle.clear();
     for (const [sidecar, death] of this.#dead) this.removeSidecar(sidecar, death);
+    for (const [sidecar, report] of this.#early.splice(0))
+      if (!this.#dead.has(sidecar)) this.handleReport(sidecar, report);
     this.#dead.clear();
-    for (const [sidecar, report] of this.#early.splice(0)) this.handleReport(sidecar, report);
     this.#flushSoon();
   }
 

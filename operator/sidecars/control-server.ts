@@ -86,7 +86,7 @@ export class ControlServer {
   async close(): Promise<void> {
     const closed = new Promise((resolve) => this.#listener.close(resolve));
     this.#silence?.close();
-    this.#sidecarServer.close();
+    await this.#sidecarServer.close();
     this.#injector.drain(LAST_MESSAGES_MS);
     await Promise.race([closed, pause(LAST_MESSAGES_MS, undefined, { ref: false })]);
     for (const socket of this.#sockets) socket.destroy();

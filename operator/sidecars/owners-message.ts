@@ -4,9 +4,10 @@ import { create } from '@bufbuild/protobuf';
 import { type Owners, OwnersSchema } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import type { Cluster } from '../membership/cluster-layout.ts';
 
-/** The message for the cluster at one revision. */
-export function toOwnersMessage({ revision, members, holders, offset = 0 }: Cluster): Owners {
+/** The message for the cluster at one revision, with this many sidecars. */
+export function toOwnersMessage({ revision, members, holders, offset = 0 }: Cluster, sidecars = 0): Owners {
   return create(OwnersSchema, {
+    sidecars,
     revision: BigInt(revision + offset),
     replicas: [...members].map(([name, { address }]) => ({ name, address })),
     shards: [...holders].flatMap(([claim, { replica, epoch }]) =>

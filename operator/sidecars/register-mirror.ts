@@ -7,6 +7,8 @@ import { REGISTERS_PREFIX, type RegisterEntry, readEntry } from './register-layo
 export class RegisterMirror {
   readonly close: () => void;
   readonly #entries = new Map<string, RegisterEntry>();
+  /** The number of sidecars, by replica. */
+  readonly #counts = new Map<string, number>();
   #revision = 0;
 
   constructor(store: Pick<Store, 'watchUpdates'>) {
@@ -23,10 +25,28 @@ export class RegisterMirror {
     return this.#entries;
   }
 
+  /** The size of the fleet: the most sidecars that any replica has registered. */
+  get fleetSize(): number {
+    return Math.max(0, ...this.#counts.values());
+  }
+
   #apply({ revision, isComplete, entries, deleted }: StoreUpdate): void {
-    if (isComplete) this.#entries.clear();
-    for (const key of deleted) this.#entries.delete(key);
-    for (const entry of entries) this.#entries.set(entry.key, readEntry(entry));
+    for (const key of isComplete ? [...this.#entries.keys()] : deleted) this.#replace(key, undefined);
+    for (const entry of entries) this.#replace(entry.key, readEntry(entry));
     this.#revision = revision;
+  }
+
+  #replace(key: string, entry: RegisterEntry | undefined): void {
+    this.#count(this.#entries.get(key), -1);
+    this.#count(entry, 1);
+    if (entry === undefined) this.#entries.delete(key);
+    else this.#entries.set(key, entry);
+  }
+
+  #count(entry: RegisterEntry | undefined, sign: 1 | -1): void {
+    if (entry === undefined) return;
+    const count = (this.#counts.get(entry.replica) ?? 0) + sign * entry.sidecars.length;
+    if (count === 0) this.#counts.delete(entry.replica);
+    else this.#counts.set(entry.replica, count);
   }
 }

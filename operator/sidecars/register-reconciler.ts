@@ -3,7 +3,9 @@
 // A disconnected sidecar keeps using its fallback allowance, so every replica must remember it. And when one replica
 // knows that a sidecar is dead, the others must learn it.
 
+import { setTimeout as pause } from 'node:timers/promises';
 import type { Clock } from '../../lib/runtime/clock.ts';
+import type { Log } from '../../lib/runtime/log.ts';
 import type { Store, StoreChange } from '../store/store.ts';
 import { toWriteParts } from '../store/write-parts.ts';
 import { type KnownSidecar, toKnownSidecars } from './known-sidecar.ts';
@@ -19,9 +21,20 @@ import type { RegisterMirror } from './register-mirror.ts';
 import { nameOf } from './sidecar-hello.ts';
 import type { SidecarRegister } from './sidecar-register.ts';
 
+/** A mirror that lacks a write for this long is reported. */
+export const MAX_LAG_MS = 60_000;
+
+/** Registers of up to this many entries are read from the store. A busy replica would need a minute for large ones. */
+export const MAX_READ_ENTRIES = 500;
+
+/** How long to wait for the mirror before reading large registers anyway, and how often to check it. */
+const CATCH_UP_MS = 10_000;
+const CATCH_UP_POLL_MS = 20;
+
 export type ReconcilerOptions = {
   readonly store: Pick<Store, 'read' | 'write'>;
   readonly clock: Clock;
+  readonly log: Log;
   readonly register: SidecarRegister;
   readonly mirror: Pick<RegisterMirror, 'entries' | 'revision'>;
   isMember(replica: string): boolean;
@@ -53,6 +66,9 @@ export class RegisterReconciler {
   /** The read of `expected` that has not begun yet. */
   #nextRead: Promise<ReadonlySet<string>> | undefined;
 
+  /** The oldest write of this replica that the mirror has not shown yet. */
+  #awaited = { revision: 0, sinceMs: 0, isLogged: false };
+
   constructor(options: ReconcilerOptions) {
     this.#options = options;
   }
@@ -83,6 +99,7 @@ export class RegisterReconciler {
    */
   async reconcile(): Promise<void> {
     const { store, register, mirror, clock } = this.#options;
+    this.#logLag();
     if (mirror.revision === 0) return;
     register.repair(mirror);
     const known = this.#toKnown(toRegisters([...mirror.entries.values()]));
@@ -125,11 +142,43 @@ export class RegisterReconciler {
     for (const part of toWriteParts(old)) await store.write([], part);
   }
 
+  #logLag(): void {
+    const { register, mirror, clock, log } = this.#options;
+    const { revision, sinceMs, isLogged } = this.#awaited;
+    // A restore lowers the revisions.
+    if (mirror.revision >= Math.min(revision, register.revision)) {
+      if (isLogged) log.info('the list of sidecars is up to date again');
+      this.#awaited = { revision: register.revision, sinceMs: clock.nowMs(), isLogged: false };
+    } else if (!isLogged && clock.nowMs() - sinceMs >= MAX_LAG_MS) {
+      log.warn(
+        'the list of sidecars is outdated, so lost ones are released late: check the CPU of this replica and of etcd',
+      );
+      this.#awaited.isLogged = true;
+    }
+  }
+
   async #readExpected(): Promise<ReadonlySet<string>> {
-    const { store, register } = this.#options;
-    const known = this.#toKnown(await readRegisters(store));
+    const { store, register, mirror } = this.#options;
+    const isCurrent = mirror.entries.size > MAX_READ_ENTRIES && (await this.#awaitMirror());
+    const known = this.#toKnown(
+      isCurrent ? toRegisters([...mirror.entries.values()]) : await readRegisters(store),
+    );
     this.#adopt(known);
     return new Set(known.map(({ sidecar }) => sidecar.instance).filter((instance) => register.has(instance)));
+  }
+
+  /** Resolves to whether the mirror has every write that finished before this call. */
+  async #awaitMirror(): Promise<boolean> {
+    const { register, mirror, clock } = this.#options;
+    const [untilMs, before] = [clock.nowMs() + CATCH_UP_MS, mirror.revision];
+    let written = Number.POSITIVE_INFINITY;
+    void register.nextWrite().then((revision) => {
+      written = revision;
+    });
+    while (mirror.revision < written && clock.nowMs() < untilMs)
+      await pause(CATCH_UP_POLL_MS, undefined, { ref: false });
+    // After a restore, the mirror can have a higher revision than the store.
+    return before < written && written <= mirror.revision;
   }
 
   #toKnown(registers: Registers): readonly KnownSidecar[] {

@@ -1,46 +1,56 @@
-// A round-robin queue of workers, run in short time slices. After a restart, thousands of sidecars report within a
-// second. Between slices the event loop must still send the keepalives, or the replica loses its shards.
-
 /** A source of work, such as a stream with unread messages. */
 export interface Worker {
+  /** True if the work should not wait for that of thousands of other workers. */
+  readonly isUrgent?: boolean;
   /** Does one unit of work, and returns whether more is left. Must not throw. */
   work(): boolean;
 }
 
 const SLICE_MS = 10;
 
-/** A round-robin work queue. Each worker is queued at most once, so a busy worker does not delay the others. */
+/**
+ * A round-robin work queue. Each worker is queued at most once, so a busy worker does not delay the others. Urgent
+ * workers have their own round, which gets every other turn.
+ */
 export class RoundRobinQueue {
-  readonly #waiting = new Set<Worker>();
+  readonly #urgent = new Set<Worker>();
+  readonly #others = new Set<Worker>();
   #isScheduled = false;
 
   /** Schedules a worker that has pending work. */
   add(worker: Worker): void {
-    this.#waiting.add(worker);
+    if (this.#urgent.has(worker) || this.#others.has(worker)) return;
+    (worker.isUrgent ? this.#urgent : this.#others).add(worker);
     this.#schedule();
   }
 
   /** Removes a worker from the queue. */
   remove(worker: Worker): void {
-    this.#waiting.delete(worker);
+    this.#urgent.delete(worker);
+    this.#others.delete(worker);
+  }
+
+  get #isEmpty(): boolean {
+    return this.#urgent.size + this.#others.size === 0;
   }
 
   #schedule(): void {
-    if (this.#isScheduled || this.#waiting.size === 0) return;
+    if (this.#isScheduled || this.#isEmpty) return;
     this.#isScheduled = true;
     setImmediate(() => {
-      this.#isScheduled = false;
       this.#drain(performance.now() + SLICE_MS);
+      this.#isScheduled = false;
       this.#schedule();
     });
   }
 
   #drain(endMs: number): void {
-    for (const worker of this.#waiting) {
-      // Iteration over a Set also visits elements that are added meanwhile.
-      this.#waiting.delete(worker);
-      if (worker.work()) this.#waiting.add(worker);
-      if (performance.now() >= endMs) return;
-    }
+    do {
+      for (const [worker] of [this.#urgent, this.#others]) {
+        if (worker === undefined) continue;
+        this.remove(worker);
+        if (worker.work()) this.add(worker);
+      }
+    } while (!this.#isEmpty && performance.now() < endMs);
   }
 }

@@ -79,6 +79,8 @@ export class SidecarRegister {
   #pending = new Set<PendingWrite>();
   /** Instances that were declared dead. */
   #forgotten: ReadonlySet<string> = new Set();
+  /** The callers of `nextWrite`, oldest first. */
+  readonly #awaitingWrite: ((revision: number) => void)[] = [];
   #nextEntry = FIRST_ENTRY;
   #isResumed = false;
   #isClosed = false;
@@ -93,6 +95,20 @@ export class SidecarRegister {
   /** Loads the sidecars that an earlier run of this replica registered. */
   begin(): void {
     this.#writing ??= this.#writeAll();
+  }
+
+  /** The store revision of the newest write. */
+  get revision(): number {
+    return this.#writer.revision;
+  }
+
+  /** Resolves to the revision of a write that begins after this call. It stays pending until one succeeds. */
+  nextWrite(): Promise<number> {
+    return new Promise((resolve) => {
+      this.#awaitingWrite.push(resolve);
+      // Deleting a key that never exists changes nothing but the writer's sequence key.
+      this.#enqueue(`${this.#prefix}none`);
+    });
   }
 
   /** The connected sidecars. */
@@ -323,6 +339,7 @@ export class SidecarRegister {
         batch.add(write);
       }
     for (const write of batch) this.#pending.delete(write);
+    const awaiting = this.#awaitingWrite.length;
     try {
       await this.#writer.write([...batch].flatMap((write) => this.#toChanges(write)));
     } catch (error) {
@@ -331,6 +348,7 @@ export class SidecarRegister {
       throw error;
     }
     for (const write of batch) if (typeof write !== 'string') this.#markSaved(write);
+    for (const resolve of this.#awaitingWrite.splice(0, awaiting)) resolve(this.#writer.revision);
     return batch.size;
   }
 

@@ -1,6 +1,7 @@
 // All sidecars that are connected to this replica. Sends them policies, labels, stops and owners, and routes
 // their reports.
 
+import { setImmediate } from 'node:timers/promises';
 import type { SidecarDeath } from '../../core/lease/owner/share-record.ts';
 import type { OwnerReply, SidecarReport } from '../../core/lease/protocol/reserve-messages.ts';
 import type { RunawayReport } from '../../core/notices/runaway-notices.ts';
@@ -21,7 +22,7 @@ import type { TaskStoreReply, TaskStoreRequest } from '../../proto/gen/flyball/v
 import { handleApprovalRequest } from '../approvals/approval-requests.ts';
 import { serveLateRequest } from '../late/late-requests.ts';
 import type { SharedJobs } from '../late/shared-jobs.ts';
-import type { Cluster } from '../membership/cluster-layout.ts';
+import { type Cluster, isFullyOwned } from '../membership/cluster-layout.ts';
 import type { ControlMetrics } from '../metrics.ts';
 import type { ReplicaNotices } from '../notices/replica-notices.ts';
 import type { PublishedPolicies } from '../registry/registry-reader.ts';
@@ -70,6 +71,8 @@ export type SidecarServerOptions = {
   readonly page: UsageReceiver;
   /** The source of pod labels; undefined outside Kubernetes. */
   readonly podLabels: LabelSource | undefined;
+  /** The approximate number of sidecars at all replicas. */
+  fleetSize(): number;
   /** Passes a report to its shard. Returns false if this replica does not own the shard. */
   handleReport(sidecar: string, report: SidecarReport): boolean;
   /**
@@ -81,14 +84,23 @@ export type SidecarServerOptions = {
   removeSidecar(sidecar: string, death: SidecarDeath): void;
 };
 
-/** Debounce interval for messages about owners. */
-const OWNERS_GAP_MS = 50;
+/** Debounce interval for messages about owners. It grows with the fleet, because every sidecar acknowledges each one. */
+const OWNERS_DEBOUNCE_MS = { min: 50, perSidecar: 0.1 };
+
+/** While shards are changing owners, a large fleet is told nothing for up to this many debounce intervals. */
+const HANDOVER_INTERVALS = 5;
+
+/** The size of the fleet is announced again once it has changed by this factor and by this many sidecars. */
+const SIZE_CHANGE = { factor: 1.25, count: 200 };
 
 /**
  * The maximum number of streams per sidecar. When it reconnects, the replica may not know yet that its old stream is
  * broken.
  */
 const MAX_STREAMS = 2;
+
+/** The number of streams that a shutdown ends in one turn of the event loop. */
+const CLOSE_BATCH = 200;
 
 /** One process moves its reports to a new stream once. If they keep alternating, there are two processes. */
 const COPY_SWITCHES = 8;
@@ -140,6 +152,8 @@ export class SidecarServer implements SidecarStreamListener {
   #cluster: Cluster | undefined;
   #owners: ConnectResponse | undefined;
   #ownersTimer: NodeJS.Timeout | undefined;
+  /** The number of sidecars in `#owners`. */
+  #announcedSize = 0;
 
   constructor(options: SidecarServerOptions) {
     this.#options = options;
@@ -176,12 +190,14 @@ export class SidecarServer implements SidecarStreamListener {
   /** Sends the shard owners to all sidecars. */
   setOwners(cluster: Cluster): void {
     this.#cluster = cluster;
-    // Debounce, because dozens of shards change owners at a time.
-    this.#ownersTimer ??= setTimeout(() => {
-      this.#ownersTimer = undefined;
-      this.#owners = toSharedResponse({ case: 'owners', value: toOwnersMessage(this.#cluster ?? cluster) });
-      for (const stream of this.#streams()) this.#sendOwners(stream);
-    }, OWNERS_GAP_MS);
+    this.#ownersTimer ??= this.#announceLater(0);
+  }
+
+  /** Sends the owners again if the size of the fleet has changed much. Call it every few seconds. */
+  announceFleetSizeIfChanged(): void {
+    const sizes = [this.#announcedSize, this.#options.fleetSize()];
+    const isOutdated = Math.max(...sizes) > SIZE_CHANGE.factor * Math.min(...sizes) + SIZE_CHANGE.count;
+    if (isOutdated && this.#cluster !== undefined) this.setOwners(this.#cluster);
   }
 
   /**
@@ -201,9 +217,13 @@ export class SidecarServer implements SidecarStreamListener {
   }
 
   /** Ends all streams. The sidecars continue with the other replicas. */
-  close(): void {
+  async close(): Promise<void> {
     clearTimeout(this.#ownersTimer);
-    for (const stream of this.#streams()) stream.end('the replica is shutting down');
+    for (const [at, stream] of [...this.#streams()].entries()) {
+      // Ending thousands of streams takes seconds, in which writes to etcd would time out.
+      if (at % CLOSE_BATCH === CLOSE_BATCH - 1) await setImmediate();
+      stream.end('the replica is shutting down');
+    }
   }
 
   greeted(stream: SidecarStream, sidecar: SidecarIdentity, stops: string): void {
@@ -303,7 +323,11 @@ export class SidecarServer implements SidecarStreamListener {
     const connected = this.#connected.get(sidecar?.instance ?? '');
     if (sidecar === undefined || connected === undefined) return;
     connected.streams.delete(stream);
-    if (connected.streams.size > 0) return;
+    const [other] = connected.streams;
+    if (other !== undefined) {
+      if (connected.replyStream === stream) connected.replyStream = other;
+      return;
+    }
     const { register } = this.#options;
     const { instance } = sidecar;
     this.#connected.delete(instance);
@@ -318,6 +342,25 @@ export class SidecarServer implements SidecarStreamListener {
     for (const stream of connected?.streams ?? []) stream.end();
     this.#options.removeSidecar(instance, death);
     this.#options.register.remove(instance);
+  }
+
+  /** Sends the owners after a delay, because dozens of shards change owners at a time. */
+  #announceLater(waitedMs: number): NodeJS.Timeout {
+    const { min, perSidecar } = OWNERS_DEBOUNCE_MS;
+    const scaledMs = perSidecar * this.#connected.size;
+    const delayMs = Math.max(min, scaledMs);
+    return setTimeout(() => {
+      const cluster = this.#cluster as Cluster; // `setOwners` has set it.
+      const mayWait = waitedMs + delayMs < HANDOVER_INTERVALS * scaledMs && !isFullyOwned(cluster);
+      this.#ownersTimer = mayWait ? this.#announceLater(waitedMs + delayMs) : undefined;
+      if (mayWait) return;
+      this.#announcedSize = this.#options.fleetSize();
+      this.#owners = toSharedResponse({
+        case: 'owners',
+        value: toOwnersMessage(cluster, this.#announcedSize),
+      });
+      for (const stream of this.#streams()) this.#sendOwners(stream);
+    }, delayMs);
   }
 
   /** See `Cluster.offset`. */

@@ -89,6 +89,9 @@ export interface SidecarStreamListener {
 
 const HELLO_TIMEOUT_MS = 5_000;
 
+/** A new pod's first call should not wait for the reports of a whole fleet to a new owner. */
+const URGENT_MS = 10_000;
+
 /** The maximum number of outstanding requests per reply type. Further requests are dropped. */
 const MAX_REQUESTS = { taskReply: 16, approvalReply: 128, lateReply: 16 } as const;
 
@@ -103,6 +106,7 @@ export class SidecarStream implements Worker {
   readonly #workQueue: RoundRobinQueue;
   readonly #listener: SidecarStreamListener;
   readonly #helloTimer: NodeJS.Timeout;
+  readonly #urgentUntilMs = performance.now() + URGENT_MS;
   #sidecar: SidecarIdentity | undefined;
   #isReading = true;
   #isOver = false;
@@ -125,7 +129,11 @@ export class SidecarStream implements Worker {
     call.on('readable', () => turns.add(this));
     call.on('drain', () => listener.drained(this));
     call.on('end', () => this.end());
-    call.on('cancelled', () => this.end());
+    call.on('cancelled', () => {
+      // A sidecar that shuts down does not wait long for a busy replica, and its last report may still be buffered.
+      while (this.#sidecar !== undefined && this.work());
+      this.end();
+    });
   }
 
   /**
@@ -133,6 +141,10 @@ export class SidecarStream implements Worker {
    */
   get isFull(): boolean {
     return this.#call.writableNeedDrain;
+  }
+
+  get isUrgent(): boolean {
+    return performance.now() < this.#urgentUntilMs;
   }
 
   /** Sends a message, unless the stream has ended. `sent` is called once the message is written. */

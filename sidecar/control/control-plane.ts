@@ -16,6 +16,7 @@ import type { ReadinessCheck } from '../../lib/runtime/health-server.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { digestOf } from '../../lib/wire/digest.ts';
+import { MAX_REPEAT_PAUSE_MS, repeatPauseMs } from '../../lib/wire/fleet-pace.ts';
 import type { PolicyRevision } from '../../lib/wire/policies-message.ts';
 import type { Governor } from '../call/governor.ts';
 import type { Metrics } from '../call/metrics.ts';
@@ -64,8 +65,9 @@ type PolicyConsumer = Pick<Governor, 'active' | 'views' | 'sharesOf'>;
 /** How long startup waits for the first policies if none were saved. Until they arrive, every call is denied. */
 const START_TIMEOUT_MS = 5_000;
 
-/** How long a sidecar with shares of budgets tries to deliver its last report. */
-export const LEAVE_MS = 5_000;
+/** How long a sidecar with shares of budgets tries to deliver its last report, in a small fleet and in any fleet. */
+const MIN_LEAVE_MS = 5_000;
+export const LEAVE_MS = MIN_LEAVE_MS + MAX_REPEAT_PAUSE_MS;
 
 /** The control plane client. It does not connect until `start` is called. */
 export class ControlPlane {
@@ -125,6 +127,7 @@ export class ControlPlane {
       priorities: () => this.#governor?.active.policies.priorities ?? NORMAL,
       sharesOf: (shard) => this.#sharesOf(shard),
       streamOf: (shard) => this.#link?.streamOf(shard),
+      fleetSize: () => this.#link?.fleetSize ?? 0,
       ended: (outcome, tookMs) => this.#recordOutcome(outcome, tookMs),
     });
     observe(options.metrics, { replicas: () => this.#replicas, ownerless: () => this.#ownerless });
@@ -207,7 +210,7 @@ export class ControlPlane {
   }
 
   /**
-   * Notifies the control plane that this sidecar is leaving. With shares of budgets, it waits up to LEAVE_MS for a
+   * Notifies the control plane that this sidecar is leaving. It waits up to LEAVE_MS for a
    * replica. Every call must have ended. Never rejects.
    */
   async close(): Promise<void> {
@@ -218,7 +221,9 @@ export class ControlPlane {
       this.usage.close();
       return this.#owners.leave();
     };
-    const isReported = await this.#link?.leave(takeReports, holdsBudgets ? LEAVE_MS : 0);
+    // The replicas of a large fleet can be seconds behind after a handover.
+    const waitMs = (holdsBudgets ? MIN_LEAVE_MS : 0) + repeatPauseMs(this.#link?.fleetSize ?? 0);
+    const isReported = await this.#link?.leave(takeReports, waitMs);
     if (holdsBudgets && !isReported)
       this.#options.log.warn(
         'no control replica received the last report: shares of budgets may be written off',
@@ -362,9 +367,10 @@ export class ControlPlane {
     metrics.ownerClient.at({ outcome }).record(tookMs / 1_000);
     const isWithoutOwners = outcome === 'unavailable' || outcome === 'alone';
     if (isWithoutOwners === this.#isWithoutOwners) return;
-    if (isWithoutOwners)
+    if (isWithoutOwners) {
       log.error('owners of shared limits are unavailable: applying failureMode to calls under these limits');
-    else if (this.#ownerless.length > 0) return;
+      this.#link?.reconnectSoon();
+    } else if (this.#ownerless.length > 0) return;
     else log.warn('owners of shared limits are available again');
     this.#isWithoutOwners = isWithoutOwners;
   }

@@ -1,12 +1,15 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createClock } from '../../lib/runtime/clock.ts';
+import { connectWindowMs } from '../../lib/wire/fleet-pace.ts';
 import { readPolicies } from '../../lib/wire/policies-message.ts';
+import { registerPrefix } from '../../operator/sidecars/register-layout.ts';
 import type { Store } from '../../operator/store/store.ts';
 import { startControlled } from '../sidecar/control/controlled.ts';
 import { policyOf } from '../sidecar/governed.ts';
 import { until } from '../sidecar/until.ts';
 import { ControlWorld } from './control-world.ts';
 import { ControlClient } from './sidecars/control-client.ts';
+import { sidecarOf } from './sidecars/sample-sidecar.ts';
 import { createMemoryStore } from './store/memory-store.ts';
 
 let world: ControlWorld;
@@ -88,6 +91,25 @@ describe('a replica', () => {
     await sidecar.close();
     const left = await until(views, (all) => all.every(({ sidecars }) => sidecars.length === 0));
     expect(left.flatMap(({ missing }) => missing)).toEqual([]);
+  });
+
+  it('announces the size of a large fleet, and becomes ready only once that has had time to connect', async () => {
+    const fleet = Array.from({ length: 400 }, (_, at) => sidecarOf(`pod-${at}`));
+    const put = { kind: 'put', key: `${registerPrefix('old')}00`, value: JSON.stringify(fleet) } as const;
+    await createMemoryStore(createClock(), world.keys).write([], [put]);
+    const first = await world.start(POLICY);
+    const sidecar = connect(first.address);
+    sidecar.hello();
+    await sidecar.hear('owners', ({ shards, sidecars }) => shards.length === 64 && sidecars >= 400);
+    const startMs = performance.now();
+    const { healthPort } = await world.start(POLICY);
+    const readyz = () => fetch(`http://127.0.0.1:${healthPort}/readyz`);
+    await until(
+      async () => (await readyz()).text(),
+      (text) => text.includes('waiting for the sidecars to connect'),
+    );
+    await until(readyz, ({ ok }) => ok);
+    expect(performance.now() - startMs).toBeGreaterThanOrEqual(connectWindowMs(400));
   });
 
   it('accepts no reports from a sidecar until it is registered in the store', async () => {

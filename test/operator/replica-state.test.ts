@@ -12,6 +12,7 @@ const STATE: ReplicaState = {
   source: 'unknown',
   cluster: undefined,
   shards: new Map(),
+  isAwaitingSidecars: false,
   sidecars: [],
   missing: [],
 };

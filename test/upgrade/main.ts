@@ -7,7 +7,7 @@ import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { preferredOwner } from '../../core/lease/protocol/shard.ts';
 import { createProvider } from '../../examples/provider/provider.ts';
-import { SETTLED_MS } from '../../operator/membership/membership.ts';
+import { SETTLED_MS } from '../../operator/membership/claim-plan.ts';
 import { until } from '../sidecar/until.ts';
 import { BUDGET, createJudge, POLICY, RATES, SHARD, SLOTS, unrelatedPolicy } from './limits.ts';
 import { MixedCluster } from './mixed-cluster.ts';

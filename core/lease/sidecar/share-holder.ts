@@ -107,6 +107,11 @@ export class ShareHolder {
     return this.#isOn;
   }
 
+  /** Whether all leased limits of the shard are budgets. No owner then depends on a report within seconds. */
+  get hasOnlyBudgets(): boolean {
+    return this.equalAllowances.length === 0 && !this.slots.hasLimits;
+  }
+
   /** The open shares of rates and budgets. */
   get all(): readonly Share[] {
     return [...this.#shares.values(), ...this.#extra];

@@ -23,6 +23,11 @@ export class SlotHolder {
     this.#context = context;
   }
 
+  /** Whether the shard has a limit whose slots can be leased. */
+  get hasLimits(): boolean {
+    return this.#rules.size > 0;
+  }
+
   /** Whether this sidecar has leased slots of the rule, under any key. */
   hasLeasedSlots({ id }: LimitRule): boolean {
     return (

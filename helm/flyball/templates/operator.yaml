@@ -141,14 +141,14 @@ spec:
         - {name: approvals, containerPort: 15596}
         {{- end }}
         # Each failed probe causes a Warning event. This probe delays the two below until the replica is ready, or for
-        # 50 s.
+        # 80 s, in which a fleet of 15,000 sidecars connects to it.
         startupProbe:
           exec:
             command:
             - /usr/local/bin/node
             - --eval
             - |
-              setTimeout(() => process.exit(), 50_000);
+              setTimeout(() => process.exit(), 80_000);
               const again = () => setTimeout(ask, 200);
               const ask = () => http.get('http://127.0.0.1:15592/readyz', (answer) => answer.resume().statusCode === 200 ? process.exit() : again()).on('error', again);
               ask();

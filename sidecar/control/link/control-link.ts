@@ -6,6 +6,7 @@ import type { OwnerReply, SidecarReport } from '../../../core/lease/protocol/res
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { Log, LogFields } from '../../../lib/runtime/log.ts';
 import type { Problem } from '../../../lib/runtime/problem.ts';
+import { CONNECT_JITTER_MS, connectWindowMs } from '../../../lib/wire/fleet-pace.ts';
 import { type AppliedLabels, toAppliedMessage } from '../../../lib/wire/pod-labels.ts';
 import { type PolicyRevision, readPolicies } from '../../../lib/wire/policies-message.ts';
 import { readReply } from '../../../lib/wire/reply-message.ts';
@@ -21,7 +22,13 @@ import type { LateStoreReply } from '../../../proto/gen/flyball/v1/late_store_pb
 import type { TaskStoreReply } from '../../../proto/gen/flyball/v1/task_store_pb.ts';
 import type { AppliedPolicies } from '../control-policies.ts';
 import type { StreamAccess } from './control-access.ts';
-import { type LinkContext, type LinkVerdict, type ReplicaConnection, ReplicaLink } from './replica-link.ts';
+import {
+  type LinkContext,
+  type LinkVerdict,
+  MAX_BACKOFF_MS,
+  type ReplicaConnection,
+  ReplicaLink,
+} from './replica-link.ts';
 import { CLOSE_TIMEOUT_MS, type ControlMessage, type Hello, type ReplicaStream } from './replica-stream.ts';
 
 /** Receives the messages of the control plane. */
@@ -83,12 +90,6 @@ type OwnerTable = {
   readonly shards: ReadonlyMap<number, string>;
 };
 
-/**
- * Connections to a new replica are spread randomly over this interval, because many sidecars discover the replica
- * simultaneously.
- */
-const CONNECT_JITTER_MS = 1_000;
-
 /** How often a sidecar that is shutting down checks for a connected replica. */
 const LEAVE_POLL_MS = 50;
 
@@ -102,6 +103,10 @@ export class ControlLink {
   readonly #context: LinkContext;
   readonly #links = new Map<string, ReplicaLink>();
   #owners: OwnerTable = { revision: -1n, replicas: new Map(), shards: new Map() };
+  /** This sidecar's position in a connect window. It is fixed, so that no announcement moves it earlier. */
+  readonly #windowPosition = Math.random();
+  #wasConnected = false;
+  #fleetSize = 0;
   /** The last logged problem of each link, by address. */
   readonly #loggedProblems = new Map<string, 'lost' | 'foreign'>();
   /** The lineage of the registry in use; empty until the first welcome message. */
@@ -116,9 +121,15 @@ export class ControlLink {
       hello: () => ({ ...options.hello(), lineage: this.#lineage }),
       welcomed: (welcome) => this.#judge(welcome),
       received: (message, stream) => this.#receive(message, stream),
+      extraBackoffMs: (link) => this.#extraBackoffMs(link),
       changed: (link, problem) => this.#changed(link, problem),
     };
     for (const address of options.addresses) this.#add(address, 0);
+  }
+
+  /** The approximate number of sidecars, as last announced. */
+  get fleetSize(): number {
+    return this.#fleetSize;
   }
 
   /** The stream to the owner of a shard; undefined while the shard has no reachable owner. */
@@ -151,6 +162,11 @@ export class ControlLink {
     const connected = links.filter(({ connection }) => connection !== undefined).length;
     const foreign = links.filter(({ isForeign }) => isForeign).length;
     return { connected, foreign, lost: links.length - connected - foreign };
+  }
+
+  /** Ends the long delays of a large fleet. Call it if the connected replicas may be unable to announce the others. */
+  reconnectSoon(): void {
+    for (const link of this.#links.values()) link.shortenBackoff(this.#windowPosition * MAX_BACKOFF_MS.known);
   }
 
   /** Closes every stream once its replica has received what was sent. Never rejects. */
@@ -262,7 +278,9 @@ export class ControlLink {
     }
   }
 
-  #applyOwners({ revision, replicas, shards }: Owners): void {
+  #applyOwners({ revision, replicas, shards, sidecars }: Owners): void {
+    // A replica up to 0.4 announces no size.
+    this.#fleetSize = sidecars || this.#fleetSize;
     if (revision <= this.#owners.revision) return;
     this.#owners = {
       revision,
@@ -271,16 +289,34 @@ export class ControlLink {
     };
     this.#connectAll();
     // Skip the backoff: a replica that has rejoined will soon own shards.
-    for (const address of this.#owners.replicas.keys())
-      this.#links.get(address)?.shortenBackoff(Math.random() * CONNECT_JITTER_MS);
+    for (const [address, name] of this.#owners.replicas)
+      this.#links.get(address)?.shortenBackoff(this.#connectDelayMs(name));
     this.#options.listener.changed();
+  }
+
+  /** The delay before connecting to an announced replica. It is short if this sidecar may need the replica now. */
+  #connectDelayMs(replica: string): number {
+    const isNeeded = this.streams.length === 0 || [...this.#owners.shards.values()].includes(replica);
+    return (
+      this.#windowPosition * Math.max(CONNECT_JITTER_MS, isNeeded ? 0 : connectWindowMs(this.#fleetSize))
+    );
+  }
+
+  /** A large fleet rarely polls a replica that has left, as long as the owners can announce its return. */
+  #extraBackoffMs(link: ReplicaLink): number {
+    const { replicas, shards } = this.#owners;
+    const isServed = (name: string): boolean =>
+      ![undefined, link.connection].includes(this.#connectionTo(name));
+    const owners = [...replicas.values()].filter((name) => [...shards.values()].includes(name));
+    const mayWait = !replicas.has(link.address) && owners.length > 0 && owners.every(isServed);
+    return mayWait ? connectWindowMs(this.#fleetSize) * (1 + Math.random()) : 0;
   }
 
   /** Keeps exactly one stream to each replica, even if several addresses lead to it. */
   #connectAll(): void {
     for (const [address, name] of this.#owners.replicas) {
       if (!this.#links.has(address) && this.#connectionTo(name) === undefined)
-        this.#add(address, Math.random() * CONNECT_JITTER_MS);
+        this.#add(address, this.#connectDelayMs(name));
     }
     for (const [address, link] of this.#links) {
       const { spareFor, connection } = link;
@@ -290,7 +326,7 @@ export class ControlLink {
         this.#links.delete(address);
         this.#loggedProblems.delete(address);
       } else if (spareFor !== undefined && this.#connectionTo(spareFor) === undefined) {
-        link.connect(Math.random() * CONNECT_JITTER_MS);
+        link.connect(this.#connectDelayMs(spareFor));
       }
     }
   }
@@ -298,6 +334,9 @@ export class ControlLink {
   #changed(link: ReplicaLink, problem: Problem | undefined): void {
     this.#logChange(link, problem);
     if (link.connection === undefined) this.#connectAll();
+    const isConnected = this.streams.length > 0;
+    if (this.#wasConnected && !isConnected) this.reconnectSoon();
+    this.#wasConnected = isConnected;
     this.#options.listener.changed();
   }
 

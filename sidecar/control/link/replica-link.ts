@@ -21,6 +21,8 @@ export type LinkContext = {
   readonly hello: () => Hello;
   readonly welcomed: (welcome: Welcome) => LinkVerdict;
   readonly received: (message: ControlMessage, stream: ReplicaStream) => void;
+  /** The time to add to the link's backoff after a failure. */
+  readonly extraBackoffMs: (link: ReplicaLink) => number;
   /** Called when the link changes state, or its stream is writable again. `problem` is why it disconnected. */
   readonly changed: (link: ReplicaLink, problem?: Problem) => void;
 };
@@ -54,7 +56,7 @@ const FIRST_MS = 1_000;
 /**
  * The maximum backoff. It is shorter for a replica that was connected before, so that its sidecars reconnect quickly.
  */
-const LONGEST_MS = { known: 5_000, unknown: 15_000 };
+export const MAX_BACKOFF_MS = { known: 5_000, unknown: 15_000 };
 
 /** Keeps one stream to an address open, reconnecting when it ends. */
 export class ReplicaLink {
@@ -157,7 +159,8 @@ export class ReplicaLink {
     const wasSteady = state.kind === 'connected' && this.#context.clock.nowMs() - state.sinceMs >= STEADY_MS;
     this.#failures = wasSteady ? 1 : this.#failures + 1;
     this.#isKnown ||= wasSteady;
-    this.#wait(backoffMs(this.#failures, Math.random(), this.#isKnown ? 'known' : 'unknown'), false);
+    const delayMs = backoffMs(this.#failures, Math.random(), this.#isKnown ? 'known' : 'unknown');
+    this.#wait(delayMs + this.#context.extraBackoffMs(this), false);
     this.#context.changed(this, problem);
   }
 }
@@ -168,8 +171,8 @@ export class ReplicaLink {
  * growing bound ("full jitter", Brooker 2015). Later attempts use a fixed interval, because the sidecars are already
  * spread out by then.
  */
-export function backoffMs(failures: number, chance: number, replica: keyof typeof LONGEST_MS): number {
+export function backoffMs(failures: number, chance: number, replica: keyof typeof MAX_BACKOFF_MS): number {
   const boundMs = FIRST_MS * 2 ** (failures - 1);
-  const longestMs = LONGEST_MS[replica];
+  const longestMs = MAX_BACKOFF_MS[replica];
   return boundMs < longestMs ? Math.floor(chance * boundMs) : longestMs;
 }

@@ -9,6 +9,7 @@ import { SIDECAR_TUNING } from '../../../core/lease/sidecar/tuning.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { Priorities } from '../../../core/policy/priority.ts';
 import { type Clock, type ClockReading, readClock, wasSuspended } from '../../../lib/runtime/clock.ts';
+import { repeatPauseMs } from '../../../lib/wire/fleet-pace.ts';
 import type { SharedLimits, SharedReply } from '../../call/shared-limits.ts';
 import type { ReplicaStream } from '../link/replica-stream.ts';
 import type { ReserveOutcome } from './reserve-outcome.ts';
@@ -24,6 +25,8 @@ export type OwnerClientOptions = {
   readonly sharesOf: (shard: number) => ShareHolder | undefined;
   /** The stream to the owner of a shard; undefined while there is none. */
   readonly streamOf: (shard: number) => ReplicaStream | undefined;
+  /** The approximate number of sidecars. */
+  readonly fleetSize: () => number;
   /** Called with the outcome of each call's reserve requests. */
   readonly ended: (outcome: ReserveOutcome, tookMs: number) => void;
 };
@@ -172,6 +175,7 @@ export class OwnerClient implements SharedLimits {
     const nowMs = this.#options.clock.nowMs();
     let nextMs = Number.POSITIVE_INFINITY;
     for (const shardClient of this.#shardClients.values()) {
+      shardClient.repeatPauseMs = repeatPauseMs(this.#options.fleetSize());
       shardClient.send(this.#options.revision(), nowMs, this.#options.priorities());
       nextMs = Math.min(nextMs, shardClient.nextReportMs);
     }

@@ -22,6 +22,8 @@ type OwnerStream = Pick<ReplicaStream, 'isFull' | 'send'>;
 
 /** The client for one shard. Times are whole milliseconds on the monotonic clock. */
 export class ShardClient {
+  /** How long to wait for the reply to a report about budgets before the next one, unless a request is open. */
+  repeatPauseMs = 0;
   readonly #client: ReserveClient;
   /** This sidecar's shares in the shard; undefined if it uses no shares. */
   readonly shares: ShareHolder | undefined;
@@ -36,6 +38,8 @@ export class ShardClient {
   #silentSinceMs: number | undefined;
   #lastSeenMs = Number.NEGATIVE_INFINITY;
   #heldUntilMs = Number.NEGATIVE_INFINITY;
+  /** When the last report that expects a reply was sent; -Infinity if the owner has replied since. */
+  #unansweredSinceMs = Number.NEGATIVE_INFINITY;
 
   /** `notify` is called whenever there is something to `send`. */
   constructor(shard: number, shares: ShareHolder | undefined, notify: () => void, nowMs: number) {
@@ -93,7 +97,13 @@ export class ShardClient {
 
   /** The deadline for the next `send`. */
   get nextReportMs(): number {
-    return this.#stream === undefined ? Number.POSITIVE_INFINITY : this.#client.nextReportMs;
+    if (this.#stream === undefined) return Number.POSITIVE_INFINITY;
+    return Math.max(this.#client.nextReportMs, this.#pausedUntilMs);
+  }
+
+  get #pausedUntilMs(): number {
+    const mayPause = this.#client.open === 0 && this.shares?.hasOnlyBudgets === true;
+    return mayPause ? this.#unansweredSinceMs + this.repeatPauseMs : Number.NEGATIVE_INFINITY;
   }
 
   /** Queues a reserve request. `onReply` is called at most once, and never after `end`. */
@@ -127,6 +137,7 @@ export class ShardClient {
     this.#hasTimedOut = false;
     this.#silentSinceMs = undefined;
     this.#lastSeenMs = nowMs;
+    this.#unansweredSinceMs = Number.NEGATIVE_INFINITY;
     if (reply.holdsMs !== undefined) this.#heldUntilMs = nowMs + reply.holdsMs + OWNER_TIMEOUT_MS;
     for (const answer of this.#client.applyReply(reply, nowMs)) {
       const onReply = this.#waiting.get(answer.id);
@@ -143,6 +154,7 @@ export class ShardClient {
     if (stream === this.#stream) return;
     this.#stream = stream;
     this.#heldUntilMs = Number.NEGATIVE_INFINITY;
+    this.#unansweredSinceMs = Number.NEGATIVE_INFINITY;
     this.#hasTimedOut = false;
     this.#missingSinceMs = stream === undefined ? nowMs : undefined;
     this.#silentSinceMs ??= this.#missingSinceMs;
@@ -152,9 +164,10 @@ export class ShardClient {
 
   /** Sends the reports that are due, unless the stream is full. */
   send(revision: number, nowMs: number, priorities = NORMAL): void {
-    while (this.#stream !== undefined && !this.#stream.isFull) {
+    while (this.#stream !== undefined && !this.#stream.isFull && nowMs >= this.#pausedUntilMs) {
       const report = this.#client.takeReport(revision, nowMs);
       if (report === undefined) return;
+      if (report.shares.length > 0) this.#unansweredSinceMs = nowMs;
       this.#stream.send({ message: { case: 'report', value: toReportMessage({ ...report, priorities }) } });
     }
   }
@@ -162,7 +175,7 @@ export class ShardClient {
   /** Updates the shares. Call it at the configured `tickMs` interval. */
   tick(nowMs: number): void {
     this.shares?.tick(nowMs);
-    if (this.isConnected && this.shares?.isReportDue) this.#notify();
+    if (this.isConnected && this.shares?.isReportDue && nowMs >= this.#pausedUntilMs) this.#notify();
   }
 
   /**

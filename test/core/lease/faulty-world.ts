@@ -20,7 +20,7 @@ export const FAULTY_LIMITS = {
   'a budget': createBudget(1_500),
 } as const;
 
-type FaultyOptions = Pick<WorldOptions, 'transcript' | 'tuning'> & {
+type FaultyOptions = Pick<WorldOptions, 'transcript' | 'tuning' | 'repeatPauseMs'> & {
   /** No sidecar restarts, so no exception of the guarantees applies, and the auditor checks the whole run. */
   readonly withoutRestarts?: boolean;
   /** No sidecar shuts down. Regression seeds need this to repeat the runs in which they failed. */

@@ -44,6 +44,8 @@ export type WorldOptions = {
   readonly cluster?: { readonly agenda: Agenda; readonly serve: (owner: ShardOwner) => void };
   /** Provides the tuning for each new owner and sidecar. Defaults to the production values. */
   readonly tuning?: { owner(): OwnerTuning; sidecar(): SidecarTuning } | undefined;
+  /** See `ShardClient.repeatPauseMs`. */
+  readonly repeatPauseMs?: number | undefined;
   readonly transcript?: Transcript | undefined;
 };
 
@@ -104,6 +106,7 @@ export class SharedWorld {
   /** The number of sidecars that have shut down cleanly. */
   exits = 0;
   reports = 0;
+  writes = 0;
   writeMs: number;
   /** How far the wall clock of the owner is ahead. */
   ownerClockAheadMs = 0;
@@ -122,6 +125,7 @@ export class SharedWorld {
   readonly #arrivesMs = new Map<number, number>();
   readonly #cluster: WorldOptions['cluster'];
   readonly #tuning: WorldOptions['tuning'];
+  readonly #repeatPauseMs: number | undefined;
   readonly #transcript: Transcript | undefined;
   readonly #serveAt: (atMs: number) => void;
   #rule: LimitRule;
@@ -140,6 +144,7 @@ export class SharedWorld {
     const { seed, rule, sidecars, faults, owner, reportMs = 0, priorityOf, cluster } = options;
     this.#transcript = options.transcript;
     this.#tuning = options.tuning;
+    this.#repeatPauseMs = options.repeatPauseMs;
     this.auditor = new Auditor(rule);
     this.agenda = cluster?.agenda ?? new Agenda();
     this.#cluster = cluster;
@@ -298,6 +303,7 @@ export class SharedWorld {
     const priority = this.#priorityOf?.(at) ?? 'Normal';
     const sidecar: SimulatedSidecar = new SimulatedSidecar({
       tuning: this.#tuning?.sidecar(),
+      repeatPauseMs: this.#repeatPauseMs,
       onStep: () => this.auditor.afterSidecar(sidecar, this.nowMs),
       priorities: { namespace: priority, cluster: priority },
       agenda: this.agenda,
@@ -471,6 +477,7 @@ export class SharedWorld {
     const end = (): void => {
       if (this.#writing !== due) return;
       this.#endWrite();
+      this.writes += 1;
       owner.usageSaved(due, this.nowMs);
       if (this.writeMs > 0) this.#serveAt(this.nowMs);
     };

@@ -41,6 +41,7 @@ export type SidecarStart = {
   /** Shares persisted by the previous process. */
   readonly kept: SavedShares | undefined;
   readonly tuning?: SidecarTuning | undefined;
+  readonly repeatPauseMs?: number | undefined;
   /** Called after everything that the sidecar does. */
   readonly onStep: () => void;
   readonly onSave: (state: SavedShares) => void;
@@ -111,6 +112,7 @@ export class SimulatedSidecar {
     });
     this.#wakeAt = agenda.createTimer(() => this.#wake());
     this.#shardClient = new ShardClient(0, this.shares, () => this.#wakeAt(agenda.nowMs), this.#nowMs);
+    this.#shardClient.repeatPauseMs = start.repeatPauseMs ?? 0;
     this.#wakeAt(agenda.nowMs);
   }
 

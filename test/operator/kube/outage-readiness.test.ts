@@ -22,6 +22,7 @@ const HEALTHY: ReplicaState = {
   source: 'in-force',
   cluster: clusterOf('a', 'b'),
   shards: new Map(),
+  isAwaitingSidecars: false,
   sidecars: [],
   missing: [],
 };

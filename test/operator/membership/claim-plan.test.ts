@@ -1,8 +1,13 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { preferredOwner, SHARDS } from '../../../core/lease/protocol/shard.ts';
+import {
+  type ClaimView,
+  MAX_VACANCY_MS,
+  planClaims,
+  SETTLED_MS,
+} from '../../../operator/membership/claim-plan.ts';
 import { CLAIMS, type ReplicaClaim } from '../../../operator/membership/cluster-layout.ts';
-import { type ClaimView, planClaims, SETTLED_MS } from '../../../operator/membership/membership.ts';
 
 const NOW_MS = 100_000;
 const LONG_AGO = 0;
@@ -13,7 +18,16 @@ function shardsOf(name: string, members: readonly string[]): ReplicaClaim[] {
 }
 
 function viewOf(view: Partial<ClaimView>): ClaimView {
-  return { self: 'a', members: new Map([['a', LONG_AGO]]), held: new Set(), own: new Set(), ...view };
+  return {
+    self: 'a',
+    members: new Map([['a', LONG_AGO]]),
+    held: new Set(),
+    own: new Set(),
+    owners: new Set(),
+    connectWindowMs: 0,
+    vacantSinceMs: undefined,
+    ...view,
+  };
 }
 
 const all = new Set(CLAIMS);
@@ -46,6 +60,12 @@ describe('a replica', () => {
       [],
     ],
     [
+      'hands nothing to a member that a large fleet is still connecting to',
+      { members: two, held: all, own: all, connectWindowMs: NOW_MS },
+      [],
+      [],
+    ],
+    [
       "leaves a new member's unclaimed shards for it to claim",
       { members: new Map([...two, ['b', JUST_NOW]]) },
       [...shardsOf('a', ['a', 'b']), 'publisher'],
@@ -53,6 +73,26 @@ describe('a replica', () => {
     ],
   ])('%s', (_rule, view, take, give) => {
     expect(planClaims(viewOf(view), NOW_MS)).toEqual({ take, give });
+  });
+});
+
+describe('while a large fleet connects to the new replica b', () => {
+  const during = { members: new Map([...two, ['b', JUST_NOW]]), connectWindowMs: 50_000 };
+  const shards = CLAIMS.filter((claim) => claim !== 'publisher');
+  const held = new Set(['publisher'] as const);
+  const ofB = shardsOf('b', ['a', 'b']);
+
+  it.each<[string, Partial<ClaimView>, readonly ReplicaClaim[]]>([
+    ['an owner takes all shards of a replica that left', { owners: new Set(['a']) }, shards],
+    ['b takes none of them', { self: 'b', owners: new Set(['a']) }, []],
+    ['b takes its shards if no member owns any', { self: 'b', owners: new Set(['gone']) }, ofB],
+    [
+      'b takes the shards that an older version leaves for it',
+      { self: 'b', owners: new Set(['a']), vacantSinceMs: NOW_MS - MAX_VACANCY_MS },
+      ofB,
+    ],
+  ])('%s', (_rule, view, take) => {
+    expect(planClaims(viewOf({ ...during, held, ...view }), NOW_MS).take).toEqual(take);
   });
 });
 
@@ -100,7 +140,7 @@ class ClaimWorld {
     if (does === 'look') this.#read.set(name, [...this.members]);
     const members = new Map((this.#read.get(name) ?? []).map((each) => [each, LONG_AGO]));
     const own = new Set([...this.owners].filter(([, owner]) => owner === name).map(([claim]) => claim));
-    const view = { self: name, members, held: new Set(this.owners.keys()), own };
+    const view = viewOf({ self: name, members, held: new Set(this.owners.keys()), own });
     const { take, give } = planClaims(view, NOW_MS);
     for (const claim of give) this.owners.delete(claim);
     for (const claim of take) {

@@ -62,6 +62,7 @@ function join(name: string, store = createMemoryStore(clock, keys)): Replica {
     address: `${name}:1`,
     healthPort: 2,
     user,
+    connectWindowMs: () => 0,
   });
   stops.push(async () => {
     await membership.leave();

@@ -1,5 +1,6 @@
 // Real sidecars shut down while their budget has no owner.
 
+import { create, toBinary } from '@bufbuild/protobuf';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { preferredOwner, shardOf } from '../../../core/lease/protocol/shard.ts';
 import { createClock } from '../../../lib/runtime/clock.ts';
@@ -7,10 +8,12 @@ import { Problem } from '../../../lib/runtime/problem.ts';
 import { LAST_REPORTS_PREFIX } from '../../../operator/shards/last-reports.ts';
 import { readSavedUsage } from '../../../operator/shards/usage-table.ts';
 import type { Store } from '../../../operator/store/store.ts';
+import { ShardReportSchema } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
 import { call, readiness, startControlled } from '../../sidecar/control/controlled.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';
 import { ControlWorld } from '../control-world.ts';
+import { ControlClient } from '../sidecars/control-client.ts';
 import { createMemoryStore } from '../store/memory-store.ts';
 
 const SHARD = shardOf({ namespace: 'default', policy: 'test' });
@@ -83,6 +86,20 @@ it('a sidecar that shuts down waits for its only replica to restart', async () =
   await world.start(POLICY, { settings: { listen } });
   await closed;
   expect(await untilSettled()).toBe(CALLS);
+});
+
+it('a sidecar is not missing if only a replica that has left read its last report', async () => {
+  const replica = await world.start(POLICY);
+  const sidecar = new ControlClient(replica.address);
+  sidecar.hello({ instance: 'run-1' });
+  sidecar.say({ case: 'report', value: { seq: 1n } });
+  await sidecar.hear('reply');
+  sidecar.close();
+  await until(replica.view, ({ missing }) => missing.length === 1);
+  const report = create(ShardReportSchema, { seq: 2n, leaving: true });
+  const value = Buffer.from(toBinary(ShardReportSchema, report)).toString('base64');
+  world.keys.write([], [{ kind: 'put', key: `${LAST_REPORTS_PREFIX}00/run-1`, value }]);
+  await until(replica.view, ({ missing }) => missing.length === 0);
 });
 
 it('an invalid entry in the queue is deleted', async () => {

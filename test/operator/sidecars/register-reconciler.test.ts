@@ -9,7 +9,11 @@ import {
   toForgotten,
 } from '../../../operator/sidecars/register-layout.ts';
 import { RegisterMirror } from '../../../operator/sidecars/register-mirror.ts';
-import { RegisterReconciler } from '../../../operator/sidecars/register-reconciler.ts';
+import {
+  MAX_LAG_MS,
+  MAX_READ_ENTRIES,
+  RegisterReconciler,
+} from '../../../operator/sidecars/register-reconciler.ts';
 import { SidecarRegister } from '../../../operator/sidecars/sidecar-register.ts';
 import { deleteUnchanged, type Store } from '../../../operator/store/store.ts';
 import { createFakeClock, type FakeClock } from '../../lib/runtime/fake-clock.ts';
@@ -61,10 +65,12 @@ async function join(replica: string, through = store) {
     reconciler.ended(instance);
   };
   const mirror = new RegisterMirror(store);
+  const warnings: string[] = [];
   const reconciler: RegisterReconciler = new RegisterReconciler({
     store: through,
     mirror,
     clock,
+    log: { ...SILENT, warn: (message) => warnings.push(message) },
     register,
     isMember,
     markDead,
@@ -73,7 +79,14 @@ async function join(replica: string, through = store) {
   onTestFinished(() => register.close());
   register.begin();
   await until(() => mirror.revision, Boolean);
-  return { register, reconciler, markDead, expected: async () => [...(await reconciler.expected())] };
+  return {
+    register,
+    reconciler,
+    mirror,
+    warnings,
+    markDead,
+    expected: async () => [...(await reconciler.expected())],
+  };
 }
 
 /** Writes the register of a replica that does not run here. */
@@ -87,6 +100,52 @@ const savedBy = (replica: string) =>
   );
 
 const forgotten = async () => toForgotten(await store.read(FORGOTTEN_PREFIX));
+
+it('a replica warns once if its copy of the registers falls behind', async () => {
+  const { register, reconciler, mirror, warnings } = await join('a');
+  mirror.close();
+  register.add(sidecarOf('new'));
+  await until(() => register.revision, Boolean);
+  const counts: number[] = [];
+  for (const ms of [0, MAX_LAG_MS - 1, 1, MAX_LAG_MS]) {
+    clock.advance(ms);
+    await reconciler.reconcile();
+    counts.push(warnings.length);
+  }
+  expect(counts).toEqual([0, 0, 1, 1]);
+  expect(warnings[0]).toContain('the list of sidecars is outdated');
+});
+
+describe('a new owner of a large fleet', () => {
+  /** Resolves to a replica whose mirror has the fleet, and to the prefixes that it reads from then on. */
+  async function joinFleet() {
+    for (let at = 0; at < MAX_READ_ENTRIES + 1; at++)
+      await list(`replica-${at}`, { ...FAR, instance: `${at}`, name: `${at}` });
+    const reads: string[] = [];
+    const read: Store['read'] = (prefix) => {
+      reads.push(prefix);
+      return store.read(prefix);
+    };
+    return { reads, ...(await join('a', { ...store, read })) };
+  }
+
+  it('finds even the newest sidecar without reading the registers', async () => {
+    const { expected, reads } = await joinFleet();
+    await list('b', FAR);
+    expect(await expected()).toContain('far');
+    expect(reads).not.toContain(REGISTERS_PREFIX);
+  });
+
+  it('reads the registers if its copy does not catch up', async () => {
+    const { expected, mirror, register } = await joinFleet();
+    mirror.close();
+    await list('b', FAR);
+    const instances = expected();
+    await until(() => register.revision, Boolean);
+    clock.advance(MAX_LAG_MS);
+    expect(await instances).toContain('far');
+  });
+});
 
 describe('a disconnected sidecar', () => {
   it('stays registered for one day, however often replicas are replaced', async () => {

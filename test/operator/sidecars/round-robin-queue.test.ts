@@ -22,6 +22,18 @@ it('a lightly loaded worker waits for only one item from each other worker', asy
   expect(done.slice(0, 5)).toEqual(['much', 'more', 'little', 'much', 'more']);
 });
 
+it('urgent workers get every other turn', async () => {
+  const queue = new RoundRobinQueue();
+  const done: string[] = [];
+  for (const name of ['a', 'b', 'c', 'd', 'X', 'Y'])
+    queue.add({ isUrgent: name < 'a', work: () => done.push(name) < 0 });
+  await until(
+    () => done.length,
+    (count) => count === 6,
+  );
+  expect(done.join('')).toBe('XaYbcd');
+});
+
 it('yields to the event loop while work is pending', async () => {
   const queue = new RoundRobinQueue();
   let isOver = false;

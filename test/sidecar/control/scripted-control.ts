@@ -134,6 +134,23 @@ export class ScriptedControl {
     for (const { stream } of this.#sessions) say(stream, { case: 'owners', value: this.#ownership() });
   }
 
+  /** Announces other replicas, and the size of the fleet. This replica no longer owns the shards in `moved`. */
+  announce(
+    others: readonly ScriptedControl[],
+    sidecars: number,
+    moved: Record<number, ScriptedControl>,
+  ): void {
+    this.#epoch += 1;
+    const { revision, shards = [] } = this.#ownership();
+    const value = {
+      revision: revision ?? 0n,
+      sidecars,
+      replicas: [this, ...others].map((each) => ({ name: each.#name, address: each.address })),
+      shards: shards.map((each, shard) => ({ ...each, replica: (moved[shard] ?? this).#name })),
+    };
+    for (const { stream } of this.#sessions) say(stream, { case: 'owners', value });
+  }
+
   /** Advances the owners' clock by `ms`. */
   advance(ms: number): void {
     this.#aheadMs += ms;

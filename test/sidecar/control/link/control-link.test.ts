@@ -1,4 +1,4 @@
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { createChoices } from '../../../../scripts/corpus/random.ts';
 import { backoffMs } from '../../../../sidecar/control/link/replica-link.ts';
 import { controlUrls } from '../../../../sidecar/settings/control-addresses.ts';
@@ -20,6 +20,23 @@ describe('a sidecar', () => {
       () => readiness(sidecar),
       ({ details }) => details.control === '2 of 2 control replicas are connected.',
     );
+  });
+
+  it('of a large fleet connects to a new replica late, unless that replica owns a shard', async () => {
+    const [first, owner, spare] = [
+      await startScripted(POLICY, 'a'),
+      await startScripted(POLICY, 'b'),
+      await startScripted(POLICY, 'c'),
+    ];
+    // This is the sidecar's position in the connect window.
+    const random = vi.spyOn(Math, 'random').mockReturnValue(0.5);
+    await startControlled([first.address]);
+    random.mockRestore();
+    first.announce([spare, owner], 20_000, { 0: owner });
+    await until(() => owner.streams, Boolean);
+    expect(spare.hellos).toEqual([]);
+    first.announce([spare, owner], 20_000, { 0: owner, 1: spare });
+    await until(() => spare.streams, Boolean);
   });
 
   it('keeps one stream to a replica that has two addresses', async () => {

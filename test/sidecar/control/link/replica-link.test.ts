@@ -15,6 +15,7 @@ it('a replica announcement can shorten the reconnect backoff but never extends i
     hello: () => ({}),
     welcomed: () => 'taken',
     received: () => undefined,
+    extraBackoffMs: () => 0,
     changed: () => void link.close(),
   });
   onTestFinished(() => link.close());
