@@ -2,7 +2,7 @@
 //
 // A fleet shares one budget in dollars, and its owner restarts gracefully after a third of the time. At the end all
 // sidecars shut down, so the budget must count exactly what they spent. Exits with 1 if a check fails.
-// Run: make bench-churn [SIDECARS=10000] [CHURN=20] [MINUTES=30] [CALL_EVERY=60] [PER_CONNECTION=1] [BUDGET=DOLLARS]
+// Run: make bench-churn [SIDECARS=10000] [CHURN=20] [MINUTES=30] [CALL_EVERY=60] [BUDGET=DOLLARS]
 
 import { readFileSync } from 'node:fs';
 import { loadavg } from 'node:os';
@@ -46,7 +46,6 @@ const { values } = parseArgs({
     churn: { type: 'string', default: '20' },
     minutes: { type: 'string', default: '3' },
     'call-every': { type: 'string', default: '10' },
-    'per-connection': { type: 'string', default: '1' },
     budget: { type: 'string', default: '1000000' },
   },
 });
@@ -102,13 +101,12 @@ const sidecars = readOption('sidecars');
 const churn = readOption('churn');
 const minutes = readOption('minutes');
 const callEvery = readOption('call-every');
-const perConnection = readOption('per-connection');
 const budget = readOption('budget');
 
 console.log(
-  `${sidecars} sidecars under a budget of $${budget}, each with a call every ${callEvery} s; ${churn} replaced each second; ${perConnection} on each connection`,
+  `${sidecars} sidecars under a budget of $${budget}, each with a call every ${callEvery} s; ${churn} replaced each second`,
 );
-const rig = await Rig.start({ sidecars, budget, perConnection });
+const rig = await Rig.start({ sidecars, budget });
 await rig.fleet.start();
 await rig.fleet.run(1 / callEvery, churn);
 

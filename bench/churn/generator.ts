@@ -1,11 +1,10 @@
 // A process with part of a simulated fleet. It replies to each command of its parent (generators.ts) with its counts.
-// Arguments: the prefix of its agents' names, its number of connections to each replica (0 for one per sidecar), and
-// the addresses of the replicas.
+// Arguments: the prefix of its agents' names, and the addresses of the replicas.
 
 import { SIDECAR_TUNING } from '../../core/lease/sidecar/tuning.ts';
-import { CHANNEL_OPTIONS } from '../../lib/wire/channel.ts';
 import { DEFAULT_HOLD } from '../../sidecar/call/deadline.ts';
 import { ChurningFleet } from '../churning-fleet.ts';
+import { useRawStreams } from './raw-stream.ts';
 
 export type Command =
   | { readonly kind: 'start'; readonly count: number }
@@ -17,17 +16,13 @@ export type Command =
 const CALL_MS = 1_000;
 
 // At the default interval, the timers of 10,000 sidecars alone would take a core.
-SIDECAR_TUNING.tickMs = 500;
+SIDECAR_TUNING.tickMs = 1_000;
 
-const [name = '', connections = '0', ...addresses] = process.argv.slice(2);
-if (connections !== '0') {
-  // grpc-js shares a connection among the clients that have the same options.
-  CHANNEL_OPTIONS['grpc.use_local_subchannel_pool'] = 0;
-  Object.defineProperty(CHANNEL_OPTIONS, 'grpc.primary_user_agent', {
-    enumerable: true,
-    get: () => `connection-${Math.floor(Math.random() * Number(connections))}`,
-  });
-}
+useRawStreams();
+// Every lost connection creates errors, and nothing reads their stack traces.
+Error.stackTraceLimit = 0;
+
+const [name = '', ...addresses] = process.argv.slice(2);
 const fleet = new ChurningFleet(name, addresses);
 
 process.on('disconnect', () => process.exit(1));

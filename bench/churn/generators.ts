@@ -20,22 +20,15 @@ export class Generators {
   readonly #count: number;
   readonly #children: readonly ChildProcess[];
 
-  /**
-   * The sidecars run the code of the checkout in `root`, and connect to the replicas at `addresses`. On average,
-   * `perConnection` of them share a connection.
-   */
-  constructor(root: string, addresses: readonly string[], count: number, perConnection: number) {
+  /** The sidecars run the code of the checkout in `root`, and connect to the replicas at `addresses`. */
+  constructor(root: string, addresses: readonly string[], count: number) {
     const program = join(root === ROOT ? ROOT : withSourcesOf(root), 'bench/churn/generator.ts');
     this.#count = count;
     const length = Math.ceil(count / MAX_SIDECARS);
-    const connections = perConnection > 1 ? Math.ceil(count / length / perConnection) : 0;
     this.#children = Array.from({ length }, (_, at) =>
-      fork(program, [`agent-${at}`, `${connections}`, ...addresses], { execArgv: NODE_FLAGS }).once(
-        'exit',
-        (code, signal) => {
-          if (signal !== 'SIGTERM') throw new Error(`a load generator exited with ${code ?? signal}`);
-        },
-      ),
+      fork(program, [`agent-${at}`, ...addresses], { execArgv: NODE_FLAGS }).once('exit', (code, signal) => {
+        if (signal !== 'SIGTERM') throw new Error(`a load generator exited with ${code ?? signal}`);
+      }),
     );
   }
 
@@ -92,6 +85,7 @@ function withSourcesOf(root: string): string {
   const folder = temporaryFolder();
   cpSync(join(ROOT, 'bench'), join(folder, 'bench'), { recursive: true });
   cpSync(join(ROOT, 'package.json'), join(folder, 'package.json'));
-  for (const name of ['core', 'lib', 'sidecar']) symlinkSync(join(root, name), join(folder, name));
+  for (const name of ['core', 'lib', 'sidecar', 'node_modules'])
+    symlinkSync(join(root, name), join(folder, name));
   return folder;
 }

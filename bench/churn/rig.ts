@@ -20,8 +20,6 @@ export type RigOptions = {
   readonly budget: number;
   /** The monthly budget of each agent, in dollars. By default there is none. */
   readonly agentBudget?: number;
-  /** How many sidecars share a connection, up to 50. Defaults to 1, as in a real fleet. */
-  readonly perConnection?: number;
   /** The built checkout whose replicas and sidecars run. Defaults to this one. */
   readonly root?: string;
 };
@@ -64,13 +62,7 @@ export class Rig {
   #earlierPeakBytes = 0;
 
   /** Starts the control plane. Call `fleet.start` next. */
-  static async start({
-    sidecars,
-    budget,
-    agentBudget,
-    perConnection = 1,
-    root = ROOT,
-  }: RigOptions): Promise<Rig> {
+  static async start({ sidecars, budget, agentBudget, root = ROOT }: RigOptions): Promise<Rig> {
     const folder = temporaryFolder();
     const policies = join(folder, 'policies.yaml');
     writeFileSync(policies, toPolicy(budget, agentBudget));
@@ -88,7 +80,7 @@ export class Rig {
     const replicas = [await start('replica-0', '127.0.0.1:0'), await start('replica-1', '127.0.0.1:0')];
     await pause(BALANCE_MS);
     const addresses = replicas.map(({ address }) => address);
-    return new Rig({ root, start, etcd, replicas }, new Generators(root, addresses, sidecars, perConnection));
+    return new Rig({ root, start, etcd, replicas }, new Generators(root, addresses, sidecars));
   }
 
   private constructor(

@@ -29,9 +29,9 @@ bench-control: build-bench etcd ## benchmark the control plane, with up to 2,000
 	$(NODE) bench/main.ts control
 
 .PHONY: bench-churn
-bench-churn: build etcd ## check the books, etcd and memory while sidecars come and go; SIDECARS=10000 CHURN=20 MINUTES=30 CALL_EVERY=60 PER_CONNECTION=1, optionally BUDGET=DOLLARS
+bench-churn: build etcd ## check the books, etcd and memory while sidecars come and go; SIDECARS=10000 CHURN=20 MINUTES=30 CALL_EVERY=60, optionally BUDGET=DOLLARS
 	$(NODE) bench/churn.ts --sidecars $(or $(SIDECARS),10000) --churn $(or $(CHURN),20) --minutes $(or $(MINUTES),30) \
-	  --call-every $(or $(CALL_EVERY),60) --per-connection $(or $(PER_CONNECTION),1) $(if $(BUDGET),--budget $(BUDGET))
+	  --call-every $(or $(CALL_EVERY),60) $(if $(BUDGET),--budget $(BUDGET))
 
 .PHONY: bench-pod-bytes
 bench-pod-bytes: build etcd ## compare the bytes that a pod's life writes to etcd in two fleets; SIDECARS='1000 10000'
