@@ -34,7 +34,7 @@ type Place = { readonly [Flag in 'state' | 'pid' | 'namespace']?: string | undef
 
 export const budget = adminCommand({
   name: 'budget',
-  summary: 'add a one-time amount to a budget, or reset it',
+  summary: 'top up or reset a budget, or refund its write-offs',
   group: 'intervene',
   exitCodes: { 1: 'the change was rejected' },
   flyball: {
@@ -44,6 +44,7 @@ export const budget = adminCommand({
       ['flyball budget add daily-budget 2.50 --agent coder', '$2.50 more for coder today'],
       ['flyball budget reset daily-budget --agent coder', 'restore the full limit'],
       ['flyball budget history', 'list changes, newest last'],
+      ['flyball budget refund 5d41402abc4b', 'refund the write-offs of an incident in that list'],
     ],
     table: { ...BUDGET_FLAGS, ...PLACE },
   },
