@@ -383,9 +383,10 @@ export class ControlReplica implements ClaimUser {
       );
     }
     this.#register.sweep((sidecar) => this.#shards.removeSidecar(sidecar, 'permanent'));
-    // The only replica that read a sidecar's last report may have left before it could tell the others.
-    for (const { instance, missingMs } of this.#register.missing)
-      if (missingMs >= SWEEP_MS && this.#lastReports.wasQueued(instance))
+    // The only replica that read a sidecar's last report may have left before it could tell the others. The
+    // delay lets the owners apply its reports for all shards.
+    for (const { instance } of this.#register.missing)
+      if (clock.nowMs() >= this.#lastReports.queuedAtMs(instance) + SWEEP_MS)
         this.sidecarServer.markDead(instance, 'permanent');
     // Check again, because sidecars can appear later if their replica was down.
     this.#dropForgotten();

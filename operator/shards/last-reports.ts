@@ -39,7 +39,7 @@ const RETRY_MS = 1_000;
 const BYTES_PER_MS = 100;
 const BURST_MS = 120_000;
 
-/** How many sidecars `wasQueued` remembers. */
+/** How many sidecars `queuedAtMs` remembers. */
 const MAX_QUEUED_SIDECARS = 16_384;
 
 /** A last report in etcd. `read` returns undefined if the entry is invalid. */
@@ -60,7 +60,7 @@ export class LastReports {
   readonly #options: LastReportsOptions;
   /** The unwritten entries, by key. */
   readonly #kept = new BoundedMap<Put>(MAX_KEPT_BYTES, ({ key, value }) => key.length + value.length);
-  readonly #queuedSidecars = new BoundedMap<true>(MAX_QUEUED_SIDECARS);
+  readonly #queuedAtMs = new BoundedMap<number>(MAX_QUEUED_SIDECARS);
   #writableFromMs = Number.NEGATIVE_INFINITY;
   #isWriting = false;
   #isClosed = false;
@@ -93,9 +93,9 @@ export class LastReports {
     );
   }
 
-  /** Whether `deliver` has recently seen a report of this sidecar. That proves that the sidecar has shut down. */
-  wasQueued(sidecar: string): boolean {
-    return this.#queuedSidecars.has(sidecar);
+  /** When `deliver` last saw a report of this sidecar in etcd, which proves that it has shut down. Infinity if never. */
+  queuedAtMs(sidecar: string): number {
+    return this.#queuedAtMs.get(sidecar) ?? Number.POSITIVE_INFINITY;
   }
 
   /**
@@ -108,7 +108,7 @@ export class LastReports {
         Number.parseInt(key.slice(LAST_REPORTS_PREFIX.length), 10);
       for (const [shard, own] of Map.groupBy(entries, shardOf)) {
         const queued = own.map(toQueuedReport);
-        for (const { sidecar } of queued) this.#queuedSidecars.set(sidecar, true);
+        for (const { sidecar } of queued) this.#queuedAtMs.set(sidecar, this.#options.clock.nowMs());
         ownedShard(shard)?.applyLastReports(queued);
       }
     });

@@ -421,7 +421,9 @@ export class OwnedShard {
    * write.
    */
   #save(owner: ShardOwner, due: DueUsage | undefined): Promise<void> | undefined {
-    if (due === undefined && this.#corrected.size + this.#delivered.size === 0) return undefined;
+    const hasApplied = this.#corrected.size + this.#delivered.size > 0;
+    // Applied entries may leave their queues only together with the usage that includes them.
+    if (due === undefined && (!hasApplied || owner.isUsageDue)) return undefined;
     const { clock, metrics } = this.#options;
     const [entries, delivered] = [this.#takeEntries(owner), [...this.#delivered]];
     return this.#store

@@ -373,6 +373,11 @@ export class ShardOwner {
     return due && this.#withBooks(due, false);
   }
 
+  /** Whether any usage is unsaved, even if `takeDueUsage` does not return it yet. */
+  get isUsageDue(): boolean {
+    return this.#grants.isUsageDue;
+  }
+
   /** Call this after the write has succeeded. */
   usageSaved(due: DueUsage, nowMs: number): void {
     const { shard, shares } = this.#tuning;

@@ -102,6 +102,11 @@ export class ReserveClient {
     return this.#open.size;
   }
 
+  /** True if no request is open, and the owner has acknowledged every completion. */
+  get isIdle(): boolean {
+    return this.#open.size + this.#ends.size === 0;
+  }
+
   /** Queues a reserve request and returns its id. */
   reserve(wanted: NewRequest, nowMs: number): number {
     const id = this.#nextId++;

@@ -102,7 +102,7 @@ export class ShardClient {
   }
 
   get #pausedUntilMs(): number {
-    const mayPause = this.#client.open === 0 && this.shares?.hasOnlyBudgets === true;
+    const mayPause = this.#client.isIdle && this.shares?.hasOnlyBudgets === true;
     return mayPause ? this.#unansweredSinceMs + this.repeatPauseMs : Number.NEGATIVE_INFINITY;
   }
 
