@@ -37,6 +37,11 @@ beforeAll(async () => {
 });
 afterAll(() => cluster?.close());
 
+/** Makes this many calls under the budget at each sidecar. */
+async function useBudget(calls: number): Promise<void> {
+  for (let i = 0; i < calls; i++) await Promise.all(cluster.sidecars.map(({ caller }) => caller.call('budget')));
+}
+
 it(
   'during a one-minute outage, sidecars stay ready, deny no calls under a lightly used limit, and still allow calls under a saturated limit',
   async () => {
@@ -55,10 +60,10 @@ it(
     const stopLoad = startLoad(sidecars, 'full');
     // After this, every sidecar has a share.
     await until(callAll, (answers) => answers.every(({ status }) => status === 200));
-    // A budget share is sized from the slower half of the sidecar's usage history, minus one call. Both halves need
-    // several calls.
+    // A sidecar's share of a budget is at most what it has used, so it first uses three times what the outage needs.
     for (let i = 0; i < 12; i++) {
       await callAll();
+      await useBudget(OUTAGE_MS / 4_000);
       await pause(500);
     }
     await Promise.all(replicas.map(kill));
