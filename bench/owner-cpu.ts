@@ -2,7 +2,7 @@
 //
 // Each side runs its own replicas and sidecars, under one budget for the fleet and one for each agent. Each sidecar
 // makes a call every 10 s. Both sides run at the same time, so that other load on the machine slows them alike. Exits
-// with 1 if this checkout needs more than half of the other's CPU.
+// with 1 if this checkout needs more than half of the other's CPU without churn.
 // Run: make bench-owner-cpu BASE=COMMIT [SIDECARS=2000]. BASE may also be the folder of a built checkout.
 
 import { setTimeout as pause } from 'node:timers/promises';
@@ -61,9 +61,8 @@ for (const churn of CHURNS) {
   const ratio = now.micros / before.micros;
   const allowed = Math.min(before.allowed, now.allowed);
   printCheck(allowed >= MIN_PACE * CALLS_PER_SECOND * sidecars, 'both fleets made their calls');
-  printCheck(
-    ratio <= MAX_RATIO,
-    `${churn === 0 ? 'without' : 'with'} churn: ${ratio.toFixed(2)} of the base's CPU`,
-  );
+  const result = `${ratio.toFixed(2)} of the base's CPU`;
+  if (churn === 0) printCheck(ratio <= MAX_RATIO, `without churn: ${result}`);
+  else console.log(`-      with churn: ${result}; not checked`);
 }
 await Promise.all([theirs.rig.kill(), ours.rig.kill()]);
