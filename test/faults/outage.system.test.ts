@@ -39,7 +39,8 @@ afterAll(() => cluster?.close());
 
 /** Makes this many calls under the budget at each sidecar. */
 async function useBudget(calls: number): Promise<void> {
-  for (let i = 0; i < calls; i++) await Promise.all(cluster.sidecars.map(({ caller }) => caller.call('budget')));
+  for (let i = 0; i < calls; i++)
+    await Promise.all(cluster.sidecars.map(({ caller }) => caller.call('budget')));
 }
 
 it(
