@@ -2,7 +2,7 @@
 
 import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
 import { SummaryReporter } from './scripts/summary-reporter.ts';
 
@@ -54,6 +54,17 @@ function tier(
   };
 }
 
+const mentions = (file: string, texts: readonly string[]): boolean => {
+  const source = readFileSync(file, 'utf8');
+  return texts.some((text) => source.includes(text));
+};
+
+/** A test runs in virtual time if it fakes the timers, or imports a helper that does. */
+const VIRTUAL_TIME_MARKS = globSync('test/**/*.ts', { exclude: ['**/*.test.ts'] })
+  .filter((helper) => mentions(helper, ['useFakeTimers']))
+  .map((helper) => `/${basename(helper)}'`)
+  .concat('useFakeTimers');
+
 /**
  * A tier as two projects. Each file in virtual time gets a process of its own. In a shared one, the sockets and libraries
  * of earlier files would set their timers on the virtual clock, where they are counted and never fire.
@@ -64,9 +75,7 @@ function withVirtualTime(
   include: string,
   exclude: string[] = [],
 ): TestProjectInlineConfiguration[] {
-  const virtual = globSync(include, { exclude }).filter((file) =>
-    readFileSync(file, 'utf8').includes('useFakeTimers'),
-  );
+  const virtual = globSync(include, { exclude }).filter((file) => mentions(file, VIRTUAL_TIME_MARKS));
   return [
     tier(name, timeoutMs, [include], { exclude: [...exclude, ...virtual] }),
     tier(`${name}-virtual-time`, timeoutMs, virtual, { isolate: true }),
