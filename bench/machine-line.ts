@@ -8,7 +8,9 @@ import { VERSION } from '../scripts/release/version.ts';
 export function machineLine(): string {
   const processors = cpus();
   const git = (...args: string[]): string => execFileSync('git', args, { encoding: 'utf8' }).trim();
-  const changed = git('status', '--porcelain', '--untracked-files=no') === '' ? '' : ' with changes';
+  // An earlier benchmark may have written its results.
+  const changed =
+    git('status', '--porcelain', '--untracked-files=no', '--', ':!*.md') === '' ? '' : ' with changes';
   return [
     `${processors.length} cores of ${processors[0]?.model ?? 'an unknown processor'}`,
     `Linux ${release()}`,
