@@ -5,6 +5,8 @@ import type { IncomingHttpHeaders } from 'node:http';
 import { type Fault, parseFault } from './fault.ts';
 
 export type Behaviour = {
+  /** Delays the response until this resolves, so that a test can make calls overlap. */
+  readonly heldUntil?: Promise<void>;
   /** Time before anything is generated or sent. */
   readonly thinkMs: number;
   /** Time between two events of a stream. */

@@ -43,6 +43,7 @@ export async function transmit(
 ): Promise<void> {
   const { response, gone } = exchange;
   const cut = findCut(behaviour.fault);
+  if (behaviour.heldUntil !== undefined) await behaviour.heldUntil;
   if (!(await pause(behaviour.thinkMs, gone))) return;
   if (cut !== undefined && cut.afterEvents === undefined) return playCut(cut.kind, response);
 

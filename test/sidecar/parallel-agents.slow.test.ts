@@ -14,13 +14,16 @@ const LONG_CONTEXT = 'The agent reads one more file of the project. '.repeat(540
 
 describe('four agents with large output caps', () => {
   it('run concurrently without denials and are held no longer than the limit requires', async () => {
+    const overlapping = Promise.withResolvers<void>();
     // The agents' 16 calls of 6,500 tokens need twice the burst. Four calls waiting on an empty bucket are served in
     // 1.3 s, within `maxWait`.
     governed = await startGoverned({
       policies: policyOf(['{name: tokens, per: [], unit: TotalTokens, rates: [{limit: 50000, window: 2s}]}']),
       provider: {
-        // Delay the first calls until all have arrived, even on a busy machine.
-        behaviour: ({ arrival }) => ({ outputTokens: 300, thinkMs: arrival.number <= 4 ? 3_000 : 200 }),
+        behaviour: ({ arrival }) => {
+          if (arrival.number === 3) overlapping.resolve();
+          return { outputTokens: 300, thinkMs: 200, heldUntil: overlapping.promise };
+        },
       },
     });
     const turn = async (client: Anthropic): Promise<void> => {

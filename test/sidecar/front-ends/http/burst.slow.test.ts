@@ -1,6 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { createProvider } from '../../../../examples/provider/provider.ts';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
+import { until } from '../../until.ts';
 import { askChat, type ChatOutcome, chatBody } from './chat.ts';
 
 const THINK_MS = 300;
@@ -40,21 +41,27 @@ describe('400 concurrent calls', () => {
 
   it('at least 40 are allowed immediately under a token limit sized for 100 calls, and the rest are allowed as unused tokens are refunded', async () => {
     const cost = await costOfOneCall();
+    const decided = Promise.withResolvers<void>();
     governed = await startGoverned({
       policies: policyOf([
         `{name: t, per: [user], unit: TotalTokens, rates: [{limit: ${100 * cost}, window: 744h}], onLimit: {action: Deny}}`,
       ]),
-      // Only the measured calls are delayed, for long enough that none ends before the last is decided, even on a busy
-      // machine.
-      provider: { behaviour: ({ body }) => ({ thinkMs: body.includes('measured') ? 5 * THINK_MS : 0 }) },
+      // No measured call ends before the last one is decided.
+      provider: {
+        behaviour: ({ body }) => (body.includes('measured') ? { heldUntil: decided.promise } : {}),
+      },
     });
     await learn(governed);
     governed.provider.meter.reset();
-    const outcomes = await burst(governed, CALLS, chatBody({ user: 'measured' }));
-    const atOnce = governed.provider.meter.report().peakOpenCalls;
-    expect(countAllowed(outcomes)).toBeGreaterThanOrEqual(atOnce);
+    const { sidecar } = governed;
+    const countDecided = () =>
+      sidecar.usage().reduce((sum, { admitted, refused }) => sum + admitted + refused, 0);
+    const before = countDecided();
+    const outcomes = burst(governed, CALLS, chatBody({ user: 'measured' }));
+    await until(countDecided, (count) => count === before + CALLS);
+    decided.resolve();
     // Each call reserves its input plus twice the expected output.
-    expect(atOnce).toBeGreaterThanOrEqual(40);
+    expect(countAllowed(await outcomes)).toBeGreaterThanOrEqual(40);
     const later = await askUntilDenied(governed, chatBody({ user: 'measured' }));
     const { inputTokens, outputTokens, calls } = governed.provider.meter.total();
     expect(inputTokens + outputTokens).toBeLessThanOrEqual(100 * cost);
