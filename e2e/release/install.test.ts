@@ -13,10 +13,7 @@ import { scriptOf } from '../manual.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 
-/**
- * The registry is on the node's loopback address, for which containerd accepts any certificate. The Makefile builds the
- * release for this address.
- */
+/** The registry is on the node's loopback address. The Makefile builds the release for this address. */
 const HOST = '127.0.0.1:5000';
 const REGISTRY = `${HOST}/platform`;
 
@@ -53,6 +50,9 @@ async function startRegistry(): Promise<void> {
     storage: { filesystem: { rootdirectory: pathOf('data') } },
   };
   writeFileSync(pathOf('registry.yaml'), JSON.stringify(settings));
+  // Without this file, containerd 1.6 uses plain HTTP for a loopback address.
+  writeFileSync(pathOf('hosts.toml'), `[host."https://${HOST}"]\nca = "${tls.certificate}"\n`);
+  await flyball.cluster.onNode(`install -D -t /run/containerd/certs.d/${HOST} ${pathOf('hosts.toml')}`);
   await flyball.cluster.onNode(`docker-registry serve ${pathOf('registry.yaml')} >${pathOf('log')} 2>&1 &`);
   const ask = `curl --silent --cacert tls.crt https://${HOST}/v2/`;
   await expect.poll(() => shell(ask), { timeout: 60_000 }).toContain('UNAUTHORIZED');
