@@ -14,7 +14,7 @@ const LOGS = '.cache/long-runs';
 
 /** Variables that would make a suite run only in part, or not at all. */
 const NARROWING =
-  /^(?:MAKEFLAGS|MFLAGS|ONLY|CLIENT|TABLE|LATEST|CALLS|MINUTES|SEEDS|SCENARIO|CELLS|ABORTS|FUZZ_CASES|OUTAGE_S|RELEASED|REWRITE)$/;
+  /^(?:MAKEFLAGS|MFLAGS|ONLY|CLIENT|TABLE|LATEST|CALLS|MINUTES|SEEDS?|TUNINGS|SCENARIO|CELLS|ABORTS|FUZZ_CASES|OUTAGE_S|RELEASED|REWRITE)$/;
 
 const git = (...words: string[]): string => execFileSync('git', words, { encoding: 'utf8' }).trim();
 const readPage = (): string => (existsSync(PAGE) ? readFileSync(PAGE, 'utf8') : '');

@@ -14,7 +14,7 @@ it('a run continues after a failure, the next run repeats only that suite, and t
     'package.json': '{"version":"1.2.0"}',
     '.gitignore': '*',
     'test/long-runs.md': '',
-    Makefile: '.DEFAULT:\n\techo $@$(ONLY)$(ABORTS) >>ran; test $@ != "$(BROKEN)"\n',
+    Makefile: '.DEFAULT:\n\techo $@$(ONLY)$(ABORTS)$(SEED) >>ran; test $@ != "$(BROKEN)"\n',
   });
   const cwd = folder.path;
   execFileSync('git', ['init', '--quiet'], { cwd });
@@ -40,7 +40,7 @@ it('a run continues after a failure, the next run repeats only that suite, and t
       env: { ...process.env, ...env },
       encoding: 'utf8',
     });
-  expect(run(['run'], { BROKEN: 'soak', ONLY: 'a-part', ABORTS: '1' }).status).toBe(1);
+  expect(run(['run'], { BROKEN: 'soak', ONLY: 'a-part', ABORTS: '1', SEED: '1' }).status).toBe(1);
   expect(run(['check'])).toMatchObject({ status: 1, stderr: expect.stringMatching(/^.*\n {2}make soak\n$/) });
   expect([['run'], ['check'], ['run', 'sim'], ['run', 'sum']].map((words) => run(words).status)).toEqual([
     0, 0, 0, 2,
