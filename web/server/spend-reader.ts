@@ -66,7 +66,7 @@ export class SpendReader {
   }
 
   /**
-   * Returns the totals for each name, keyed by `toPlace`. Only names with usage in this month or in the last 14 days
+   * Returns the totals for each name, keyed by `toNameKey`. Only names with usage in this month or in the last 14 days
    * are included.
    */
   async tallies(selection: Selection, grouping: Grouping, days: Days): Promise<ReadonlyMap<string, Tally>> {
