@@ -14,7 +14,7 @@ type Policy = {
   readonly metadata: { readonly generation: number };
   readonly status?: {
     readonly observedGeneration: number;
-    readonly conditions: readonly { readonly type: string; readonly status: string }[];
+    readonly conditions?: readonly { readonly type: string; readonly status: string }[];
   };
 };
 
@@ -26,7 +26,7 @@ async function timeChange(flyball: Installation, limit: number): Promise<number>
   const startMs = performance.now();
   for (;;) {
     const policy = JSON.parse(await flyball.kubectl('get', '--raw', POLICY_PATH)) as Policy;
-    const enforced = policy.status?.conditions.find(({ type }) => type === 'Enforced');
+    const enforced = policy.status?.conditions?.find(({ type }) => type === 'Enforced');
     if (policy.status?.observedGeneration === policy.metadata.generation && enforced?.status === 'True')
       return performance.now() - startMs;
     await pause(20);
