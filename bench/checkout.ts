@@ -1,7 +1,7 @@
 // Provides a built checkout of another commit, to compare this one with.
 
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -25,5 +25,7 @@ export function checkOut(base: string): string {
   execFileSync('git', ['archive', '--output', archive, base], { cwd: ROOT });
   execFileSync('tar', ['-xf', archive], { cwd: folder });
   execFileSync('make', ['build'], { cwd: folder });
+  // Without the installed peers, that commit's benchmarks would print no ratios against them.
+  symlinkSync(join(ROOT, '.cache'), join(folder, '.cache'));
   return folder;
 }
