@@ -60,8 +60,10 @@ export class EtcdClient {
         const problem = toProblem(error);
         if (problem.code === 'UNAVAILABLE') this.leave(etcd);
         if (!this.#mayRepeat(problem, terms, endMs)) throw problem;
+        await pause(RETRY_PAUSE_MS);
+        // The process may have stalled. An attempt without time would fail, and close the connection of all other calls.
+        if (!this.#mayRepeat(problem, terms, endMs)) throw problem;
       }
-      await pause(RETRY_PAUSE_MS);
     }
   }
 
