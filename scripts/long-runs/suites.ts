@@ -1,5 +1,13 @@
 // The suites that must pass before a release.
 
+import { globSync } from 'node:fs';
+import { join } from 'node:path';
+
+/** The files of `make e2e-faults`, each of which has its own cluster. */
+const FAULT_FILES = globSync(['faults/*.test.ts', 'operating.*.ts'], {
+  cwd: join(import.meta.dirname, '../../e2e'),
+}).sort();
+
 /**
  * The arguments of `make` for each suite, in the order in which they run. Those that take hours are split, so that an
  * interrupted run loses little.
@@ -28,6 +36,6 @@ export const SUITES: readonly string[] = [
   'clients TABLE=terminal',
   'clients TABLE=terminal LATEST=1',
   'e2e',
-  'e2e-faults',
+  ...FAULT_FILES.map((file) => `e2e-faults ONLY=${file}`),
   'release-test',
 ];

@@ -46,7 +46,7 @@ it('a run continues after a failure, the next run repeats only that suite, and t
     0, 0, 0, 2,
   ]);
   const ran = readFileSync(folder.pathOf('ran'), 'utf8').trim().split('\n');
-  expect(ran).toEqual([...SUITES.map((suite) => suite.split(' ')[0]), 'soak', 'sim']);
+  expect(ran).toEqual([...SUITES.map((suite) => suite.replace(' ONLY=', '').split(' ')[0]), 'soak', 'sim']);
 });
 
 it('make release checks the results before it builds the release', () => {
