@@ -1,6 +1,5 @@
 // Uses an agent's terminal UI with and without `flyball run` in one home, and compares each run with the mock's meter.
 
-import { isDeepStrictEqual } from 'node:util';
 import { clientOfWord } from '../../../lib/agent-env/clients.ts';
 import type { TerminalSituation } from '../../../scripts/reference/clients.ts';
 import type { UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
@@ -34,6 +33,9 @@ type Step = {
 };
 
 const RUN = 'flyball run --budget 100 --summary json';
+
+/** An agent can quit after a side call is allowed and before it is sent. Its run then counts a call without tokens. */
+const MAX_UNSENT_CALLS = 1;
 
 /** They share one home, in this order. The first starts without a background server, and the second leaves one. */
 const STEPS: readonly Step[] = [
@@ -192,18 +194,13 @@ function judge({ agent, internet }: Workstation, runs: Runs, before: Counts): re
     return failures;
   const { calls, input, output } = servedBy(internet);
   const served = { calls: calls - before.calls, input: input - before.input, output: output - before.output };
-  return [
-    ...failures,
-    ...judgeTotals(
-      Object.values(runs).flatMap((run) => run?.usage ?? []),
-      served,
-    ),
-  ];
+  return [...failures, ...judgeTotals(runs, served)];
 }
 
 function judgeRun(run: RunSummary, ownCalls: number, unmarkedCalls: number): readonly string[] {
   const { calls } = countedIn(run.usage);
-  const isCounted = calls >= ownCalls && calls <= ownCalls + unmarkedCalls + cutCallsIn(run.usage);
+  const isCounted =
+    calls >= ownCalls && calls <= ownCalls + unmarkedCalls + cutCallsIn(run.usage) + MAX_UNSENT_CALLS;
   return [
     ...(isCounted ? [] : [`counted ${calls} calls, and its conversation made ${ownCalls}`]),
     ...(run.exitCode === 0 ? [] : [`exited with ${run.exitCode}`]),
@@ -227,12 +224,12 @@ function judgeHosts(
   ];
 }
 
-function judgeTotals(usage: readonly UsageRow[], served: Counts): readonly string[] {
+function judgeTotals(runs: Runs, served: Counts): readonly string[] {
+  const usage = Object.values(runs).flatMap((run) => run?.usage ?? []);
   const [counted, cutCalls] = [countedIn(usage), cutCallsIn(usage)];
-  const isRight =
-    cutCalls === 0
-      ? isDeepStrictEqual(counted, served)
-      : counted.calls >= served.calls && counted.calls <= served.calls + cutCalls;
+  const maxCalls = served.calls + cutCalls + MAX_UNSENT_CALLS * Object.keys(runs).length;
+  const areTokensRight = cutCalls > 0 || (counted.input === served.input && counted.output === served.output);
+  const isRight = areTokensRight && counted.calls >= served.calls && counted.calls <= maxCalls;
   return isRight ? [] : [`counted ${JSON.stringify(counted)}, served ${JSON.stringify(served)}`];
 }
 
