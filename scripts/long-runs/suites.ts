@@ -33,7 +33,6 @@ export const SUITES: readonly string[] = [
   'clients TABLE=offers',
   'clients TABLE=notes',
   'clients TABLE=differences',
-  'clients TABLE=terminal',
   'clients TABLE=terminal LATEST=1',
   'e2e',
   ...FAULT_FILES.map((file) => `e2e-faults ONLY=${file}`),

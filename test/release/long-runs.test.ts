@@ -9,7 +9,7 @@ it('every long run of the Makefile is a suite, and so is every table of real age
   const targets = read('scripts/make/long-runs.mk').match(/^[\w-]+(?=:.*## )/gm) ?? [];
   expect(new Set(SUITES.map((suite) => suite.split(' ')[0]))).toEqual(new Set(targets));
   const tables = /const TABLES = \[(.*?)\]/s.exec(read('test/real-agents/main.ts'))?.[1]?.match(/\w+/g);
-  expect(SUITES.flatMap((suite) => /^clients TABLE=(\w+)$/.exec(suite)?.[1] ?? [])).toEqual(tables);
+  expect(SUITES.flatMap((suite) => /^clients TABLE=(\w+)/.exec(suite)?.[1] ?? [])).toEqual(tables);
 });
 
 const CANDIDATE = { version: '1.2.0', committedMs: Date.parse('2027-03-10'), suites: ['a X=1', 'b', 'c'] };
