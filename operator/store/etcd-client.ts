@@ -59,12 +59,17 @@ export class EtcdClient {
       } catch (error) {
         const problem = toProblem(error);
         if (problem.code === 'UNAVAILABLE') this.leave(etcd);
-        if (!this.#mayRepeat(problem, terms, endMs)) throw problem;
-        await pause(RETRY_PAUSE_MS);
-        // The process may have stalled. An attempt without time would fail, and close the connection of all other calls.
-        if (!this.#mayRepeat(problem, terms, endMs)) throw problem;
+        await this.#waitToRetry(problem, terms, endMs);
       }
     }
+  }
+
+  /** Resolves when the call may be retried. Rejects with `problem` if it may not. */
+  async #waitToRetry(problem: Problem, terms: CallTerms, endMs: number): Promise<void> {
+    if (!this.#mayRepeat(problem, terms, endMs)) throw problem;
+    await pause(RETRY_PAUSE_MS);
+    // The process may have stalled. An attempt without time would fail, and close the connection of all other calls.
+    if (!this.#mayRepeat(problem, terms, endMs)) throw problem;
   }
 
   #mayRepeat({ code, cause }: Problem, { isRepeatable }: CallTerms, endMs: number): boolean {
