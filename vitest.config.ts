@@ -2,7 +2,7 @@
 
 import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
-import { basename, join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
 import { SummaryReporter } from './scripts/summary-reporter.ts';
 
@@ -54,16 +54,21 @@ function tier(
   };
 }
 
-const mentions = (file: string, texts: readonly string[]): boolean => {
-  const source = readFileSync(file, 'utf8');
-  return texts.some((text) => source.includes(text));
-};
+const TEST_SOURCES = globSync('test/**/*.ts').map((file) => {
+  const text = readFileSync(file, 'utf8');
+  const imports = Array.from(text.matchAll(/from '(\.[^']+)'/g), ([, path = '']) =>
+    join(dirname(file), path),
+  );
+  return { file, imports, fakesTimers: text.includes('useFakeTimers') };
+});
 
-/** A test runs in virtual time if it fakes the timers, or imports a helper that does. */
-const VIRTUAL_TIME_MARKS = globSync('test/**/*.ts', { exclude: ['**/*.test.ts'] })
-  .filter((helper) => mentions(helper, ['useFakeTimers']))
-  .map((helper) => `/${basename(helper)}'`)
-  .concat('useFakeTimers');
+/** The files that fake the timers, or import one that does, directly or indirectly. */
+const IN_VIRTUAL_TIME = new Set(
+  TEST_SOURCES.filter(({ fakesTimers }) => fakesTimers).map(({ file }) => file),
+);
+// The loop also visits the files that it adds.
+for (const imported of IN_VIRTUAL_TIME)
+  for (const { file, imports } of TEST_SOURCES) if (imports.includes(imported)) IN_VIRTUAL_TIME.add(file);
 
 /**
  * A tier as two projects. Each file in virtual time gets a process of its own. In a shared one, the sockets and libraries
@@ -75,7 +80,7 @@ function withVirtualTime(
   include: string,
   exclude: string[] = [],
 ): TestProjectInlineConfiguration[] {
-  const virtual = globSync(include, { exclude }).filter((file) => mentions(file, VIRTUAL_TIME_MARKS));
+  const virtual = globSync(include, { exclude }).filter((file) => IN_VIRTUAL_TIME.has(file));
   return [
     tier(name, timeoutMs, [include], { exclude: [...exclude, ...virtual] }),
     tier(`${name}-virtual-time`, timeoutMs, virtual, { isolate: true }),
