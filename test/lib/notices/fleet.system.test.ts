@@ -45,16 +45,14 @@ async function startFleet(policies: string, count: number) {
 
 it('each notice is sent once across 50 sidecars and 2 replicas, even after a replica takes over', async () => {
   const { slack, alertmanager, replicas, sidecars, startReplica } = await startFleet(BUDGET, 50);
-  // On a slow machine, retry calls that are held or find no owner.
-  const callAll = (reason: string | null) =>
-    Promise.all(
-      sidecars.map((sidecar) =>
-        until(
-          async () => (await call(sidecar)).headers.get('flyball-reason'),
-          (got) => got === reason,
-        ),
-      ),
-    );
+  // The owner shares this process. On a busy machine, 50 calls at once would time out in its queue, as would their retries.
+  const callAll = async (reason: string | null) => {
+    for (const sidecar of sidecars)
+      await until(
+        async () => (await call(sidecar)).headers.get('flyball-reason'),
+        (got) => got === reason,
+      );
+  };
   const act = async (port: number, kind: string) => {
     const act = JSON.stringify({
       act: kind,
@@ -67,11 +65,7 @@ it('each notice is sent once across 50 sidecars and 2 replicas, even after a rep
   await callAll(null);
   await slack.shown('has reached 50 %');
   await callAll('BUDGET_EXHAUSTED');
-  // On a slow machine, a call that timed out can refund its unit after the last denial, so keep calling.
-  await until(
-    () => callAll('BUDGET_EXHAUSTED'),
-    () => slack.texts.some((text) => text.includes('is exhausted:')),
-  );
+  await slack.shown('is exhausted:');
   await act(replicas[0].healthPort, 'stop');
   await slack.shown('Stopped by ben');
   await alertmanager.firing('FlyballBudgetUsedUp', 'FlyballStop');
