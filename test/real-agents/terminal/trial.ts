@@ -1,5 +1,6 @@
 // Uses an agent's terminal UI with and without `flyball run` in one home, and compares each run with the mock's meter.
 
+import { readFileSync } from 'node:fs';
 import { clientOfWord } from '../../../lib/agent-env/clients.ts';
 import type { TerminalSituation } from '../../../scripts/reference/clients.ts';
 import type { UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
@@ -33,9 +34,6 @@ type Step = {
 };
 
 const RUN = 'flyball run --budget 100 --summary json';
-
-/** An agent can quit after a side call is allowed and before it is sent. Its run then counts a call without tokens. */
-const MAX_UNSENT_CALLS = 1;
 
 /** They share one home, in this order. The first starts without a background server, and the second leaves one. */
 const STEPS: readonly Step[] = [
@@ -82,7 +80,7 @@ const STEPS: readonly Step[] = [
       for (const [at, line] of (workstation.agent.otherStarts ?? []).entries()) {
         const name = `other${'abcdefgh'[at]}`;
         // A shell hides the agent from the run, which then would not choose this mode.
-        const run = await startSession(workstation, name, `${RUN} --capture all -- ${line}`);
+        const run = await startRun(workstation, name, `--capture all -- ${line}`);
         await run.ask();
         runs[name] = await run.quit();
       }
@@ -154,8 +152,16 @@ function toCell(success: Step['success'], agent: TerminalAgent): string {
   return typeof success === 'string' ? success : success(agent);
 }
 
-function startRun(workstation: Workstation, name: string): Promise<Session> {
-  return startSession(workstation, name, `${RUN} -- ${toShellLine(workstation.agent.command)}`);
+function startRun(
+  workstation: Workstation,
+  name: string,
+  args = `-- ${toShellLine(workstation.agent.command)}`,
+): Promise<Session> {
+  return startSession(workstation, name, `${RUN} --decision-log ${logOf(workstation, name)} ${args}`);
+}
+
+function logOf({ folder }: Workstation, name: string): string {
+  return folder.pathOf(`${name}.jsonl`);
 }
 
 async function usePlain(workstation: Workstation, name: string): Promise<Runs> {
@@ -179,7 +185,8 @@ async function expectExit(
  * A call belongs to the session whose question it contains. Some calls contain none, such as those that warm up a
  * connection, so a run may count those too. Without any other session, the runs must count what the meter did.
  */
-function judge({ agent, internet }: Workstation, runs: Runs, before: Counts): readonly string[] {
+function judge(workstation: Workstation, runs: Runs, before: Counts): readonly string[] {
+  const { agent, internet } = workstation;
   const owners = internet.provider.exchanges
     .slice(before.calls)
     .map(({ conversation }) => lastQuestionOf(conversation)?.split('-')[0]);
@@ -187,20 +194,23 @@ function judge({ agent, internet }: Workstation, runs: Runs, before: Counts): re
   const failures = Object.entries(runs).flatMap(([name, run]) =>
     (run === undefined
       ? ['printed no summary']
-      : [...judgeRun(run, callsOf(name), callsOf(undefined)), ...judgeHosts(run, agent)]
+      : [
+          ...judgeRun(run, callsOf(name), callsOf(undefined) + unsentCallsOf(workstation, name)),
+          ...judgeHosts(run, agent),
+        ]
     ).map((failure) => `run "${name}" ${failure}`),
   );
   if (Object.keys(runs).length === 0 || !owners.every((owner) => owner === undefined || owner in runs))
     return failures;
   const { calls, input, output } = servedBy(internet);
   const served = { calls: calls - before.calls, input: input - before.input, output: output - before.output };
-  return [...failures, ...judgeTotals(runs, served)];
+  const unsentCalls = Object.keys(runs).reduce((sum, name) => sum + unsentCallsOf(workstation, name), 0);
+  return [...failures, ...judgeTotals(runs, served, unsentCalls)];
 }
 
-function judgeRun(run: RunSummary, ownCalls: number, unmarkedCalls: number): readonly string[] {
+function judgeRun(run: RunSummary, ownCalls: number, maxOtherCalls: number): readonly string[] {
   const { calls } = countedIn(run.usage);
-  const isCounted =
-    calls >= ownCalls && calls <= ownCalls + unmarkedCalls + cutCallsIn(run.usage) + MAX_UNSENT_CALLS;
+  const isCounted = calls >= ownCalls && calls <= ownCalls + maxOtherCalls + cutCallsIn(run.usage);
   return [
     ...(isCounted ? [] : [`counted ${calls} calls, and its conversation made ${ownCalls}`]),
     ...(run.exitCode === 0 ? [] : [`exited with ${run.exitCode}`]),
@@ -224,10 +234,10 @@ function judgeHosts(
   ];
 }
 
-function judgeTotals(runs: Runs, served: Counts): readonly string[] {
+function judgeTotals(runs: Runs, served: Counts, unsentCalls: number): readonly string[] {
   const usage = Object.values(runs).flatMap((run) => run?.usage ?? []);
   const [counted, cutCalls] = [countedIn(usage), cutCallsIn(usage)];
-  const maxCalls = served.calls + cutCalls + MAX_UNSENT_CALLS * Object.keys(runs).length;
+  const maxCalls = served.calls + cutCalls + unsentCalls;
   const areTokensRight = cutCalls > 0 || (counted.input === served.input && counted.output === served.output);
   const isRight = areTokensRight && counted.calls >= served.calls && counted.calls <= maxCalls;
   return isRight ? [] : [`counted ${JSON.stringify(counted)}, served ${JSON.stringify(served)}`];
@@ -239,4 +249,13 @@ function judgeTotals(runs: Runs, served: Counts): readonly string[] {
  */
 function cutCallsIn(usage: readonly UsageRow[]): number {
   return usage.reduce((sum, { estimatedCalls = 0 }) => sum + estimatedCalls, 0);
+}
+
+/** An agent can quit after a side call is allowed and before it is sent. Its run then counts a call without tokens. */
+function unsentCallsOf(workstation: Workstation, name: string): number {
+  const lines = readFileSync(logOf(workstation, name), 'utf8').match(/.+/g) ?? [];
+  return lines
+    .map((line) => JSON.parse(line))
+    .filter(({ outcome, status, inputTokens }) => outcome === 'aborted' && status === 0 && inputTokens === 0)
+    .length;
 }
