@@ -4,9 +4,10 @@
 //   check         fails unless all have passed
 //   list          prints the suites as JSON, for the scheduled workflow
 
-import { execFileSync, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
-import { type Candidate, findUnproven, parseResults, renderResults, WITH_CHANGES } from './results.ts';
+import { describeCommit, readCommittedMs } from '../release/commit.ts';
+import { type Candidate, findUnproven, parseResults, renderResults } from './results.ts';
 import { SUITES } from './suites.ts';
 
 const PAGE = 'test/long-runs.md';
@@ -16,18 +17,11 @@ const LOGS = '.cache/long-runs';
 const NARROWING =
   /^(?:MAKEFLAGS|MFLAGS|ONLY|CLIENT|TABLE|LATEST|CALLS|MINUTES|SEEDS?|TUNINGS|SCENARIO|CELLS|ABORTS|FUZZ_CASES|OUTAGE_S|RELEASED|REWRITE)$/;
 
-const git = (...words: string[]): string => execFileSync('git', words, { encoding: 'utf8' }).trim();
 const readPage = (): string => (existsSync(PAGE) ? readFileSync(PAGE, 'utf8') : '');
 
 function readCandidate(): Candidate {
   const { version } = JSON.parse(readFileSync('package.json', 'utf8'));
-  return { version, committedMs: Date.parse(git('log', '-1', '--format=%cI')), suites: SUITES };
-}
-
-/** The pages and recordings that suites rewrite do not count as changes. */
-function describeCommit(): string {
-  const changes = git('status', '--porcelain', '--', '.', ':!*.md', ':!test/real-agents/*.json');
-  return git('rev-parse', '--short=8', 'HEAD') + (changes === '' ? '' : WITH_CHANGES);
+  return { version, committedMs: readCommittedMs(), suites: SUITES };
 }
 
 /** Runs a suite, records its result, and returns whether it passed. */

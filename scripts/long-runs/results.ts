@@ -1,5 +1,7 @@
 // The table of the long suites' results. The Markdown page is the only record, so this file both writes and parses it.
 
+import { WITH_CHANGES } from '../release/commit.ts';
+
 export type SuiteResult = {
   readonly suite: string;
   readonly isPassed: boolean;
@@ -18,9 +20,6 @@ export type Candidate = {
 
 /** A version keeps its number while it is developed, so a result counts only for the commits of the next days. */
 const VALID_DAYS = 14;
-
-/** Follows a commit if the checkout had uncommitted changes. Nobody can repeat such a run, so it does not count. */
-export const WITH_CHANGES = ' with changes';
 
 const ROW = /^\| `make (.+)` \| (passed|\*\*failed\*\*) \| (.+) \| (\d{4}-\d\d-\d\d) \| (\d+) \|$/gm;
 
