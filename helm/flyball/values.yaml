@@ -103,7 +103,7 @@ sidecar:
   agentNames: stable
   # Whether to govern containers that a later webhook, such as Dapr's, adds to a pod. [govern|skip]
   lateContainers: govern
-  # How a pod's containers wait for its sidecar. A hook is faster, but can delay pods under NetworkPolicies, so auto means
+  # How a pod's containers wait for its sidecar. A hook can be faster, but can delay pods under NetworkPolicies, so auto means
   # probe if networkPolicy.enabled is set, and hook otherwise. See docs/reference/pods.md#startup. [auto|hook|probe]
   startupWait: auto
   # A price table in JSON. Set it with `--set-file sidecar.prices=prices.json`: see docs/reference/files.md#price-table.

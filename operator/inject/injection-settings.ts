@@ -87,7 +87,7 @@ export const INJECTION_SETTINGS = {
     env: 'FLYBALL_SIDECAR_STARTUP_WAIT',
     parser: oneOf(['probe', 'hook'] as const),
     default: 'probe',
-    doc: "Whether a pod's containers wait for the sidecar using a startup probe, or a faster postStart hook: docs/reference/pods.md#startup.",
+    doc: "Whether a pod's containers wait for the sidecar using a startup probe or a postStart hook: docs/reference/pods.md#startup.",
   },
   otlpEndpoint: {
     ...OTLP_SETTINGS.otlpEndpoint,
