@@ -2,11 +2,11 @@
 
 # This version of kind takes precedence in PATH over the user's, which may be too old to enforce NetworkPolicies.
 KIND_VERSION := v0.33.0
-KIND := .cache/kind-$(KIND_VERSION)/kind
-export PATH := $(CURDIR)/$(dir $(KIND)):$(PATH)
+KIND_BIN := .cache/kind-$(KIND_VERSION)/kind
+export PATH := $(CURDIR)/$(dir $(KIND_BIN)):$(PATH)
 
 # Prerequisites of the `system` test tier, other than system packages.
-SYSTEM_PROGRAMS := etcd kube-programs cosign docker-engine .cache/actionlint/actionlint $(KIND) .venv/.installed .cache/proof/envoy/.installed \
+SYSTEM_PROGRAMS := etcd kube-programs cosign docker-engine .cache/actionlint/actionlint $(KIND_BIN) .venv/.installed .cache/proof/envoy/.installed \
   .cache/toolchains/.installed .cache/ci-clients/.installed .cache/npm/.installed
 
 # Installs everything that the `system` and `cluster` tiers need. It does not need Node, so CI runs it in parallel with
@@ -33,13 +33,13 @@ cosign:
 docker-engine:
 	@scripts/docker-engine
 
-$(KIND):
+$(KIND_BIN):
 	@command -v go >/dev/null || { echo "Go is needed to build kind, on Debian: apt-get install golang-go"; exit 1; }
 	GOBIN=$(CURDIR)/$(@D) go install sigs.k8s.io/kind/cmd/kind@$(KIND_VERSION)
 
 # Prerequisites for starting a test cluster.
 .PHONY: testbed
-testbed: $(if $(FLYBALL_KIND),$(KIND),kube-programs docker-engine)
+testbed: $(if $(FLYBALL_KIND),$(KIND_BIN),kube-programs docker-engine)
 	@$(if $(FLYBALL_KIND),true,scripts/system-packages e2e)
 
 .PHONY: model-servers

@@ -35,3 +35,13 @@ it('make test builds and tests, and neither lints nor generates', () => {
     expect.stringMatching(/^vitest run /),
   ]);
 });
+
+it('make does not overwrite KIND, which selects the violations that the feature fuzzer reports', () => {
+  const printed = execFileSync('make', ['-f', 'Makefile', '-f', '-', 'print-kind'], {
+    cwd,
+    encoding: 'utf8',
+    env: { PATH: process.env.PATH, KIND: 'leak' },
+    input: 'print-kind: ; @echo $$KIND\n',
+  });
+  expect(printed).toBe('leak\n');
+});
