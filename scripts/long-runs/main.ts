@@ -5,7 +5,7 @@
 //   list          prints the suites as JSON, for the scheduled workflow
 
 import { execFileSync, spawnSync } from 'node:child_process';
-import { closeSync, existsSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
+import { closeSync, existsSync, mkdirSync, openSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { type Candidate, findUnproven, parseResults, renderResults, WITH_CHANGES } from './results.ts';
 import { SUITES } from './suites.ts';
 
@@ -14,25 +14,35 @@ const LOGS = '.cache/long-runs';
 
 /** Variables that would make a suite run only in part, or not at all. */
 const NARROWING =
-  /^(?:MAKEFLAGS|MFLAGS|ONLY|CLIENT|TABLE|LATEST|CALLS|MINUTES|SEEDS?|TUNINGS|SCENARIO|CELLS|ABORTS|FUZZ_CASES|OUTAGE_S|RELEASED|REWRITE)$/;
+  /^(?:MAKEFLAGS|MFLAGS|ONLY|CLIENT|TABLE|LATEST|CALLS|MINUTES|SEEDS?|TUNINGS|SCENARIO|KIND|CELLS|ABORTS|FUZZ_CASES|OUTAGE_S|RELEASED|REWRITE)$/;
+
+/** The pages and recordings that suites rewrite, which do not count as changes. */
+const REWRITTEN = ['*.md', 'test/real-agents/*results.json', 'test/real-agents/tools/offers.jsonl'];
 
 const git = (...words: string[]): string => execFileSync('git', words, { encoding: 'utf8' }).trim();
 const readPage = (): string => (existsSync(PAGE) ? readFileSync(PAGE, 'utf8') : '');
 
 function readCandidate(): Candidate {
   const { version } = JSON.parse(readFileSync('package.json', 'utf8'));
-  return { version, committedMs: Date.parse(git('log', '-1', '--format=%cI')), suites: SUITES };
+  const committedMs = Date.parse(git('log', '-1', '--no-show-signature', '--format=%cI'));
+  return { version, committedMs, suites: SUITES };
 }
 
-/** The pages and recordings that suites rewrite do not count as changes. */
-function describeCommit(): string {
-  const changes = git('status', '--porcelain', '--', '.', ':!*.md', ':!test/real-agents/*.json');
-  return git('rev-parse', '--short=8', 'HEAD') + (changes === '' ? '' : WITH_CHANGES);
+/** Replaces the page atomically: a concurrent run that read a truncated page would drop every result. */
+function writePage(text: string): void {
+  const temporary = `${PAGE}.${process.pid}.md`;
+  writeFileSync(temporary, text);
+  renameSync(temporary, PAGE);
 }
 
 /** Runs a suite, records its result, and returns whether it passed. */
 function runSuite(suite: string, candidate: Candidate): boolean {
-  const commit = describeCommit();
+  const changes = git('status', '--porcelain', '--', '.', ...REWRITTEN.map((path) => `:!${path}`));
+  const commit = git('rev-parse', '--short=8', 'HEAD') + (changes === '' ? '' : WITH_CHANGES);
+  if (changes !== '')
+    console.error(
+      `warning: make ${suite} will not count for a release: commit these changes first\n${changes}`,
+    );
   const log = `${LOGS}/${suite.replace(/\W/g, '-')}.log`;
   console.log(`make ${suite}: running; its output is in ${log}`);
   mkdirSync(LOGS, { recursive: true });
@@ -44,7 +54,7 @@ function runSuite(suite: string, candidate: Candidate): boolean {
   closeSync(output);
   const minutes = Math.ceil((performance.now() - startMs) / 60_000);
   const result = { suite, isPassed, commit, date: new Date().toISOString().slice(0, 10), minutes };
-  writeFileSync(PAGE, renderResults(parseResults(readPage(), candidate).set(suite, result), candidate));
+  writePage(renderResults(parseResults(readPage(), candidate).set(suite, result), candidate));
   console.log(`make ${suite}: ${isPassed ? 'passed' : 'FAILED'} after ${minutes} min`);
   return isPassed;
 }

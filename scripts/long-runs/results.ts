@@ -38,6 +38,8 @@ export function parseResults(page: string, { version, committedMs }: Candidate):
       minutes: Number(minutes),
     }))
     .filter(({ date }) => committedMs - Date.parse(date) <= VALID_DAYS * 86_400_000);
+  // A merge can leave two rows for a suite. Failures are sorted last, so that they take precedence.
+  results.sort((a, b) => Number(b.isPassed) - Number(a.isPassed));
   return new Map(results.map((result) => [result.suite, result]));
 }
 

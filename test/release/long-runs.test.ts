@@ -33,3 +33,9 @@ it('a suite is unproven if it failed, did not run, or ran for another version, w
     CANDIDATE.suites,
   );
 });
+
+it('a failure on either side of a merge conflict leaves the suite unproven', () => {
+  const passed = PAGE.replace('**failed**', 'passed');
+  expect(findUnproven(`${PAGE}=======\n${passed}`, CANDIDATE)).toEqual(['b', 'c']);
+  expect(findUnproven(`${passed}=======\n${PAGE}`, CANDIDATE)).toEqual(['b', 'c']);
+});
