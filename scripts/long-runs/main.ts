@@ -5,8 +5,8 @@
 //   list          prints the suites as JSON, for the scheduled workflow
 
 import { spawnSync } from 'node:child_process';
-import { closeSync, existsSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
-import { describeCommit, readCommittedMs } from '../release/commit.ts';
+import { closeSync, existsSync, mkdirSync, openSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { describeCommit, listChanges, readCommittedMs } from '../release/commit.ts';
 import { type Candidate, findUnproven, parseResults, renderResults } from './results.ts';
 import { SUITES } from './suites.ts';
 
@@ -15,7 +15,7 @@ const LOGS = '.cache/long-runs';
 
 /** Variables that would make a suite run only in part, or not at all. */
 const NARROWING =
-  /^(?:MAKEFLAGS|MFLAGS|ONLY|CLIENT|TABLE|LATEST|CALLS|MINUTES|SEEDS?|TUNINGS|SCENARIO|CELLS|ABORTS|FUZZ_CASES|OUTAGE_S|RELEASED|REWRITE)$/;
+  /^(?:MAKEFLAGS|MFLAGS|ONLY|CLIENT|TABLE|LATEST|CALLS|MINUTES|SEEDS?|TUNINGS|SCENARIO|KIND|CELLS|ABORTS|FUZZ_CASES|OUTAGE_S|RELEASED|REWRITE)$/;
 
 const readPage = (): string => (existsSync(PAGE) ? readFileSync(PAGE, 'utf8') : '');
 
@@ -24,9 +24,20 @@ function readCandidate(): Candidate {
   return { version, committedMs: readCommittedMs(), suites: SUITES };
 }
 
+/** Replaces the page atomically: a concurrent run that read a truncated page would drop every result. */
+function writePage(text: string): void {
+  const temporary = `${PAGE}.${process.pid}.md`;
+  writeFileSync(temporary, text);
+  renameSync(temporary, PAGE);
+}
+
 /** Runs a suite, records its result, and returns whether it passed. */
 function runSuite(suite: string, candidate: Candidate): boolean {
-  const commit = describeCommit();
+  const [commit, changes] = [describeCommit(), listChanges()];
+  if (changes !== '')
+    console.error(
+      `warning: make ${suite} will not count for a release: commit these changes first\n${changes}`,
+    );
   const log = `${LOGS}/${suite.replace(/\W/g, '-')}.log`;
   console.log(`make ${suite}: running; its output is in ${log}`);
   mkdirSync(LOGS, { recursive: true });
@@ -38,7 +49,7 @@ function runSuite(suite: string, candidate: Candidate): boolean {
   closeSync(output);
   const minutes = Math.ceil((performance.now() - startMs) / 60_000);
   const result = { suite, isPassed, commit, date: new Date().toISOString().slice(0, 10), minutes };
-  writeFileSync(PAGE, renderResults(parseResults(readPage(), candidate).set(suite, result), candidate));
+  writePage(renderResults(parseResults(readPage(), candidate).set(suite, result), candidate));
   console.log(`make ${suite}: ${isPassed ? 'passed' : 'FAILED'} after ${minutes} min`);
   return isPassed;
 }
