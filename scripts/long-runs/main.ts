@@ -67,6 +67,9 @@ function run(only: string): number {
 }
 
 function check(): number {
+  const changes = listChanges();
+  if (changes !== '')
+    console.error(`warning: no long suite has tested these uncommitted changes:\n${changes}`);
   const candidate = readCandidate();
   const unproven = findUnproven(readPage(), candidate);
   if (unproven.length === 0) return 0;

@@ -68,7 +68,7 @@ openclaw-service: build .cache/clients/.installed ## run the recipe for OpenClaw
 	$(NODE) test/real-agents/service/main.ts
 
 .PHONY: repeats
-repeats: .cache/clients/.installed ## measure how much of real agents' requests the sidecar skips rescanning, and check cache-miss alerts, on loopback only; needs Linux
+repeats: node_modules/.installed .cache/clients/.installed ## measure how much of real agents' requests the sidecar skips rescanning, and check cache-miss alerts, on loopback only; needs Linux
 	$(NODE) test/cli/capture/namespace.ts $(NODE) test/real-agents/repeats/main.ts
 
 .PHONY: upgrade-test

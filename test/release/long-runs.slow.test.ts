@@ -64,6 +64,12 @@ it.each([
   expect(stderr.includes(file)).toBe(isChange);
 });
 
+it('the check warns of uncommitted changes, which no suite has tested', () => {
+  const { folder, run } = createRepository();
+  folder.write('new.ts', '');
+  expect(run(['check']).stderr).toContain('new.ts');
+});
+
 it('the table is replaced atomically, so that a concurrent run never reads a truncated one', () => {
   const { folder, run, readPage } = createRepository({ [PAGE]: 'previous' });
   linkSync(folder.pathOf(PAGE), folder.pathOf('opened.md'));
