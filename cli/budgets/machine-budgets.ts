@@ -61,7 +61,7 @@ export function machineBudgets(terminal: Terminal, { state, pid }: MachineFilter
       const isShared = isServed && found.place === placeOf(folder);
       checkResponded(asked.filter(({ sidecar }) => !(isShared && sidecar.books === 'shared')));
       if (pid === undefined || hasLimit(found, search.limit)) return found;
-      throw new Problem('INVALID', `no flyball run or serve with pid ${pid} has this budget: omit --pid`);
+      throw notAtPid(pid, asked.length > 0);
     },
     changeBudget: async (action) =>
       (await actOnFolder(folder, [action], terminal, sharing))[0]?.result ?? { outcome: 'pending' },
@@ -71,6 +71,13 @@ export function machineBudgets(terminal: Terminal, { state, pid }: MachineFilter
       ),
     budgetHistory: async () => (home === undefined ? [] : wrapErrors(home, () => readBudgetHistory(home))),
   };
+}
+
+function notAtPid(pid: string, isRunning: boolean): Problem {
+  const problem = isRunning
+    ? 'has this budget: omit --pid'
+    : 'is running: start a new run with a higher limit, or omit --pid to change a saved budget instead';
+  return new Problem('INVALID', `no flyball run or serve with pid ${pid} ${problem}`);
 }
 
 function placeOf(folder: string): string {

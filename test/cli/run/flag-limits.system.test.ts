@@ -66,7 +66,7 @@ it('the top-up command suggested by a stateless run never changes a saved budget
   const daily = `--budget ${TWO_CALLS}/day`;
   await run(daily);
   const [, add = ''] = /to allow more: flyball (.*)/.exec((await run(`${daily} --state none`)).err) ?? [];
-  expect((await type(add.replace('AMOUNT', '1'))).err).toMatch(/no flyball run or serve with pid/);
+  expect((await type(add.replace('AMOUNT', '1'))).err).toMatch(/with pid \d+ is running: start a new run/);
   expect((await run(daily)).out).toBe('429 429 429\n');
 });
 
