@@ -81,7 +81,9 @@ describe('an etcd without a volume', { timeout: 600_000 }, () => {
     expect(await flyball.kubectl(...image)).not.toBe('flyball.dev/etcd:3.6.8');
     await helm('uninstall', 'flyball', '--wait');
     await flyball.kubectl('delete', 'clusterrolebinding', 'more-rights');
-    await flyball.kubectl('wait', 'pod', '-n', 'flyball', '--all', '--for=delete', '--timeout=2m');
+    // Helm leaves the hook of the failed upgrade, whose pod stays until its Job's deadline.
+    const pods = () => podsOf('flyball', 'app.kubernetes.io/component!=etcd-image');
+    await expect.poll(pods, { timeout: 120_000 }).toBe('');
   });
 });
 
