@@ -197,7 +197,7 @@ export class SimulatedSidecar {
         estimateError: undefined,
       });
     });
-    const isCut = outputCap !== undefined && outputCap < (use.usage?.outputTokens ?? 0);
+    const isCut = outputCap !== undefined && outputCap <= (use.usage?.outputTokens ?? 0);
     const cutter = isCut ? chain.rules[chain.capped[0] ?? 0] : undefined;
     const changedBy = modelChange
       ? { policy: modelChange.policy, limit: modelChange.limit }

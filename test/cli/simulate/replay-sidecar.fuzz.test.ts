@@ -96,6 +96,17 @@ const SAME_MILLISECOND: Scenario = {
   rest: [],
 };
 
+/** A response has exactly as many tokens as its lowered cap allows. */
+const ENDS_AT_CAP: Scenario = {
+  trafficSeed: 3,
+  hasTimeout: false,
+  limits: [
+    'per: [], unit: USD, budget: {limit: "0.03", period: Total}, reserve: Strict',
+    'per: [], unit: USD, budget: {limit: "0.03", period: Total}',
+  ],
+  rest: ['stops: [{user: cid}]'],
+};
+
 /** Generates one minute of overlapping model and tool calls from two agents with three users. */
 function createCalls({ trafficSeed, hasTimeout }: Scenario): (Sent & { atMs: number })[] {
   const { between, pick } = createChoices(trafficSeed);
@@ -184,7 +195,7 @@ it('a replay holds, denies and modifies the same calls as a sidecar', async () =
     }),
     {
       numRuns: Math.ceil((fc.readConfigureGlobal().numRuns ?? 100) / 20),
-      examples: [[CHEAPER_MODEL_USED_UP], [EVICTED_BUCKET], [SAME_MILLISECOND]],
+      examples: [[CHEAPER_MODEL_USED_UP], [EVICTED_BUCKET], [SAME_MILLISECOND], [ENDS_AT_CAP]],
     },
   );
   expect([...seen]).toEqual(expect.arrayContaining(['held', 'denied', 'changed']));
