@@ -202,9 +202,13 @@ it('parses a request of any shape, and reads back the same output cap after lowe
         const body = Buffer.from(JSON.stringify({ ...fields, inferenceConfig }));
         const parsed = CONVERSE.parseRequest(body);
         const splices = parsed.kind === 'parsed' ? parsed.facts.output?.toSplices(7) : undefined;
-        expect(JSON.parse(applySplices(body, splices ?? []).toString()).inferenceConfig.maxTokens).toBe(7);
+        const { maxTokens } = JSON.parse(applySplices(body, splices ?? []).toString()).inferenceConfig;
+        const written = inferenceConfig?.maxTokens;
+        const isLower = typeof written === 'number' && written >= 1 && written < 7;
+        expect(maxTokens).toBe(isLower ? written : 7);
       },
     ),
+    { examples: [0, 0.5, 1, 1.5, 6.5, 7.5, '3'].map((maxTokens) => [{}, { maxTokens }]) },
   );
 });
 
