@@ -32,9 +32,10 @@ sim-adaptive: build ## simulate adaptive limits against degraded targets; SEEDS=
 storms: build .venv/.installed ## abort 10,000 calls in each protocol, and check for leaks
 	ABORTS=10000 vitest run abort-storm $$(grep -rl '/storm.ts' test --include='*.test.ts')
 
+# Each file starts a whole cluster under load, so they run one at a time.
 .PHONY: faults
 faults: build etcd ## stall, kill and partition real sidecars, replicas and etcd members, and check every limit; needs root
-	vitest run --project faults
+	VITEST_MAX_WORKERS=1 vitest run --project faults
 
 .PHONY: soak
 soak: build ## check a sidecar for leaks and miscounts over a day's traffic (5 million calls; CALLS=300000 for fewer) with aborts and errors; needs Linux
