@@ -190,6 +190,7 @@ it("AWS's codec reads the sidecar's frames, and the sidecar reads every header t
   ));
 
 it('parses a request of any shape, and reads back the same output cap after lowering it', () => {
+  type Fields = Record<string, unknown>;
   const names =
     'messages system toolConfig tools inferenceConfig maxTokens additionalModelRequestFields thinking budget_tokens serviceTier type prompt';
   const key = fc.constantFrom(...names.split(' '));
@@ -208,7 +209,7 @@ it('parses a request of any shape, and reads back the same output cap after lowe
         expect(maxTokens).toBe(isLower ? written : 7);
       },
     ),
-    { examples: [0, 0.5, 1, 1.5, 6.5, 7.5, '3'].map((maxTokens) => [{}, { maxTokens }]) },
+    { examples: [0, 0.5, 1, 1.5, 6.5, 7.5, '3'].map((maxTokens): [Fields, Fields] => [{}, { maxTokens }]) },
   );
 });
 
