@@ -41,6 +41,12 @@ const damage = fc.record({
   ),
 });
 
+/**
+ * RFC 9110, 5.5 allows a tab after a value. Node then misses the chunked encoding, but we decode it, and re-frame every
+ * message.
+ */
+const TAB_BEHIND_CHUNKED = /chunked *\t/i;
+
 /** Generates one of these strings with up to three small mutations. */
 export function damaged(texts: readonly string[]): fc.Arbitrary<string> {
   return fc
@@ -50,7 +56,8 @@ export function damaged(texts: readonly string[]): fc.Arbitrary<string> {
         const from = at % text.length;
         return text.slice(0, from) + inserted + text.slice(from + removed);
       }, whole),
-    );
+    )
+    .filter((text) => !TAB_BEHIND_CHUNKED.test(text));
 }
 
 type Head = Pick<Reading, 'line' | 'fields'> & { readonly framing: BodyFraming };

@@ -28,12 +28,6 @@ const ending = fc.oneof(
     .map(([chunks, trailers]) => `Transfer-Encoding: chunked\r\n\r\n${chunks.join('')}0\r\n${trailers}\r\n`),
 );
 
-/**
- * RFC 9110, 5.5 allows a tab after a value. Node then misses the chunked encoding, but we decode it, and re-frame every
- * message.
- */
-const TAB_BEHIND_CHUNKED = /chunked *\t/i;
-
 describe.each([
   {
     name: 'a request',
@@ -53,7 +47,7 @@ describe.each([
   },
 ])('$name', ({ line, ours, nodes }) => {
   const whole = fc.tuple(line, fieldLines, ending).map((parts) => parts.join(''));
-  const broken = whole.chain((text) => damaged([text])).filter((text) => !TAB_BEHIND_CHUNKED.test(text));
+  const broken = whole.chain((text) => damaged([text]));
 
   it('is parsed as Node parses it if it is well-formed', async () => {
     const property = fc.asyncProperty(whole, async (text) => {
