@@ -31,7 +31,7 @@ export function amountsOf(spec: PodSpec, resource: ComputeResource, bounds: Name
   );
   const containers = written.map((own) => ({ request: own.request ?? request, limit: own.limit ?? limit }));
   const sum = { request: peakOf(spec, containers, 'request'), limit: peakOf(spec, containers, 'limit') };
-  const podLevel = podLevelOf(spec, resource, written);
+  const podLevel = podLevelOf(spec, resource, written, sum.request);
   const total = { request: podLevel.request ?? sum.request, limit: podLevel.limit ?? sum.limit };
   return { containers, sum, podLevel, total };
 }
@@ -64,12 +64,15 @@ function podLevelOf(
   spec: PodSpec,
   resource: ComputeResource,
   containers: readonly ResourceAmounts[],
+  requestWithDefaults: number,
 ): ResourceAmounts {
   const { request, limit } = read(spec.resources, resource);
   if (request !== undefined || Object.keys(spec.resources?.limits ?? {}).length === 0)
     return { request, limit };
   const isRequested = containers.some((each) => each.request !== undefined);
-  return { request: isRequested ? peakOf(spec, containers, 'request') : limit, limit };
+  if (isRequested) return { request: peakOf(spec, containers, 'request'), limit };
+  // Left unstated, the request would default to the sidecar's alone, before a LimitRange adds those of the others.
+  return { request: limit ?? (requestWithDefaults || undefined), limit };
 }
 
 /** The peak over the pod's life. An ordinary init container runs only alongside the native sidecars that precede it. */

@@ -75,6 +75,11 @@ const specs = fc
   })
   .map((spec) => JSON.parse(JSON.stringify(spec)) as PodSpec);
 
+/** Pods that limit only one resource at the pod level, and leave the other to a LimitRange. */
+const PARTLY_LIMITED = [{ cpu: '1' }, { memory: '2Gi' }].map((limits): [PodSpec] => [
+  { containers: [{ name: 'agent', image: 'agent' }], resources: { limits } },
+]);
+
 describe('any pod that is admitted without a sidecar', () => {
   let server: ApiServer;
   let opened: OperatorClient;
@@ -146,7 +151,7 @@ describe('any pod that is admitted without a sidecar', () => {
       for (const pod of [written, { ...written, spec: body.spec as PodSpec }])
         if (await expectAdmitted(namespace, pod, body)) admitted++;
     });
-    await fc.assert(holds, { numRuns: 25, endOnFailure: true });
+    await fc.assert(holds, { numRuns: 27, endOnFailure: true, examples: PARTLY_LIMITED });
     expect(admitted).toBeGreaterThan(0);
   });
 
