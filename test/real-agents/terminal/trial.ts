@@ -3,6 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { clientOfWord } from '../../../lib/agent-env/clients.ts';
 import type { TerminalSituation } from '../../../scripts/reference/clients.ts';
+import { parseLogLine } from '../../../sidecar/observe/records/log-line.ts';
 import type { UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
 import { PUBLIC_ADDRESS } from '../../cli/capture/internet.ts';
 import { type Counts, countedIn, servedBy } from '../capture/trial.ts';
@@ -253,9 +254,9 @@ function cutCallsIn(usage: readonly UsageRow[]): number {
 
 /** An agent can quit after a side call is allowed and before it is sent. Its run then counts a call without tokens. */
 function unsentCallsOf(workstation: Workstation, name: string): number {
-  const lines = readFileSync(logOf(workstation, name), 'utf8').match(/.+/g) ?? [];
-  return lines
-    .map((line) => JSON.parse(line))
-    .filter(({ outcome, status, inputTokens }) => outcome === 'aborted' && status === 0 && inputTokens === 0)
-    .length;
+  return readFileSync(logOf(workstation, name), 'utf8')
+    .split('\n')
+    .map(parseLogLine)
+    .filter((line) => line?.event === 'settle')
+    .filter((line) => line.outcome === 'aborted' && line.status === 0 && line.inputTokens === 0).length;
 }
