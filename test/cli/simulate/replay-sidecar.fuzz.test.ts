@@ -184,6 +184,12 @@ async function predictedOutcomes(policies: string, scenario: Scenario): Promise<
 
 it('a replay holds, denies and modifies the same calls as a sidecar', async () => {
   const seen = new Set<string>();
+  const examples: [Scenario][] = [
+    [CHEAPER_MODEL_USED_UP],
+    [EVICTED_BUCKET],
+    [SAME_MILLISECOND],
+    [ENDS_AT_CAP],
+  ];
   await fc.assert(
     fc.asyncProperty(SCENARIO, async (scenario) => {
       const limits = scenario.limits.map((limit, at) => `{name: l${at}, ${limit}}`);
@@ -194,8 +200,8 @@ it('a replay holds, denies and modifies the same calls as a sidecar', async () =
         for (const [name, figure] of Object.entries(sums)) if (figure > 0) seen.add(name);
     }),
     {
-      numRuns: Math.ceil((fc.readConfigureGlobal().numRuns ?? 100) / 20),
-      examples: [[CHEAPER_MODEL_USED_UP], [EVICTED_BUCKET], [SAME_MILLISECOND], [ENDS_AT_CAP]],
+      numRuns: examples.length + Math.ceil((fc.readConfigureGlobal().numRuns ?? 100) / 20),
+      examples,
     },
   );
   expect([...seen]).toEqual(expect.arrayContaining(['held', 'denied', 'changed']));
