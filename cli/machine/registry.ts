@@ -15,6 +15,7 @@ import { listOf, mapOf } from '../../core/common/plain-value.ts';
 import { makeFolderSync } from '../../lib/runtime/make-folder.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import type { ProjectOf } from '../../sidecar/observe/records/call-history.ts';
+import { DETACHED } from '../command/detached.ts';
 import { openOwnFolder, ownFolders } from '../command/own-temp-folder.ts';
 import { readProcStat } from '../command/proc-stat.ts';
 import { userStateFolder } from '../command/state-folder.ts';
@@ -213,7 +214,7 @@ function readProcess(
     return { parent, started: String(startTicks), isStopped };
   }
   const words = ['-o', 'ppid=', '-o', 'state=', '-o', 'lstart=', '-p', String(pid)];
-  const line = execFileSync('/bin/ps', words, { encoding: 'utf8', env: { TZ: timeZone } });
+  const line = execFileSync('/bin/ps', words, { ...DETACHED, encoding: 'utf8', env: { TZ: timeZone } });
   const [parent, state = '', ...started] = line.trim().split(/\s+/);
   return { parent: Number(parent), started: started.join('-'), isStopped: state.startsWith('T') };
 }

@@ -5,6 +5,7 @@ import { spawnSync } from 'node:child_process';
 import type { LogLevel } from '../../lib/runtime/log.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import type { Terminal } from '../command/command.ts';
+import { DETACHED } from '../command/detached.ts';
 import { errStyle } from '../command/output-style.ts';
 import { wrapLine } from '../command/wrap.ts';
 
@@ -144,6 +145,10 @@ function bannerOf(lines: readonly string[], columns: number): string {
  */
 export function readsSingleKeys(): boolean {
   if (!process.stderr.isTTY || process.env.TERM === 'dumb') return false;
-  const { stdout, status } = spawnSync('stty', ['-a'], { stdio: [2, 'pipe', 'ignore'], encoding: 'utf8' });
+  const { stdout, status } = spawnSync('stty', ['-a'], {
+    ...DETACHED,
+    stdio: [2, 'pipe', 'ignore'],
+    encoding: 'utf8',
+  });
   return status !== 0 || /(^|\s)-icanon\b/.test(stdout);
 }

@@ -5,6 +5,7 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { attempt } from '../../../core/common/attempt.ts';
+import { DETACHED } from '../../command/detached.ts';
 import { readProcStat } from '../../command/proc-stat.ts';
 
 const POLL_MS = 100;
@@ -57,7 +58,7 @@ function listFromProc(): ProcessEntry[] {
 
 function listWithPs(): ProcessEntry[] {
   const columns = ['-o', 'pid=', '-o', 'ppid=', '-o', 'state='];
-  const table = execFileSync('/bin/ps', ['-A', ...columns], { encoding: 'utf8', env: {} });
+  const table = execFileSync('/bin/ps', ['-A', ...columns], { ...DETACHED, encoding: 'utf8', env: {} });
   return [...table.matchAll(/^ *(\d+) +(\d+) +[^Z ]/gm)].map(([, pid, parent]) => [
     Number(pid),
     Number(parent),

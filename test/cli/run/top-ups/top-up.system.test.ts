@@ -1,5 +1,6 @@
 // The end of a budget, for a person who sees only a full-screen agent in a terminal with job control.
 
+import { chmodSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { createProvider } from '../../../../examples/provider/provider.ts';
@@ -20,7 +21,7 @@ async function startRun(flags: string, toLine = (run: string) => run, agent = AG
   const provider = await createProvider({ behaviour: { outputTokens: 25_000 } });
   const folder = createFolder();
   const tmux = await startTmux(folder.pathOf('tmux'), folder.path, {
-    PATH: [dirname(FLYBALL), dirname(process.execPath), process.env.PATH].join(':'),
+    PATH: [folder.pathOf('bin'), dirname(FLYBALL), dirname(process.execPath), process.env.PATH].join(':'),
     HOME: folder.path,
     OPENAI_BASE_URL: provider.openaiBaseUrl,
   });
@@ -50,7 +51,7 @@ async function startRun(flags: string, toLine = (run: string) => run, agent = AG
     return PROMPT_CODE.exec(await window.waitFor(/^> *$/m))?.[1];
   };
   const pid = /ready under (\d+)/.exec(start)?.[1];
-  return { window, start, pid, call, spend, openPrompt, openShell };
+  return { folder, window, start, pid, call, spend, openPrompt, openShell };
 }
 
 it.each([
@@ -158,6 +159,17 @@ it.each(['stops-alone', 'keeps-running'])('the prompt opens for an agent that %s
   await enter(window, `2 ${await openPrompt()}`);
   await window.waitFor('agent resumed');
   expect(await call()).toBe('200');
+});
+
+it('Ctrl-Z opens the prompt while the run is waiting for stty', async () => {
+  const { folder, window, pid, call } = await startRun('--budget 0.3');
+  await call();
+  await window.waitFor('Ctrl-Z to top up');
+  // The next stty signals the run's process group, as Ctrl-Z would at that moment.
+  folder.write('bin/stty', `#!/bin/sh\nrm "$0"\nkill -TSTP -${pid}\nexec stty "$@"\n`);
+  chmodSync(folder.pathOf('bin/stty'), 0o755);
+  await window.type('c');
+  expect(await window.waitFor(/^>/m)).toMatch(PROMPT_CODE);
 });
 
 it('Ctrl-Z opens the prompt again after a top-up that was too small', async () => {
