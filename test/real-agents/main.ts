@@ -30,7 +30,7 @@ import { LATEST_FOLDER, TERMINAL_AGENTS, type TerminalAgent } from './terminal/a
 import { tryTerminal } from './terminal/trial.ts';
 import { recordOffers } from './tools/offers.ts';
 import { tryTools } from './tools/trial.ts';
-import { tryClient } from './trial.ts';
+import { NOT_LIMITED, tryClient } from './trial.ts';
 
 /** At most two run concurrently, because a client that starts slowly would find its limit refilled. */
 const LIMIT_PAIRS: readonly ClientSituation[][] = [
@@ -84,7 +84,9 @@ if ('limits'.startsWith(TABLE)) {
     const cell = await tryClient(command, situation, surroundings).finally(() =>
       Promise.all([provider.close(), bedrock?.close()]),
     );
-    return cell !== undefined && sockets.handshakes.length > 0 ? `${cell}, WebSocket` : cell;
+    if (cell === undefined)
+      return report({ cell: `FAILED: ${NOT_LIMITED}`, failures: [NOT_LIMITED], text: NOT_LIMITED });
+    return sockets.handshakes.length > 0 ? `${cell}, WebSocket` : cell;
   });
 }
 if ('tools'.startsWith(TABLE)) {
@@ -151,7 +153,9 @@ function fillTable<Client extends ClientPackage, Situation extends string>(
   return fillRows(file, clients, async (client) => {
     const run = async (situation: Situation) => {
       const cell = await tryCell(client, situation);
-      console.log(`${client.name} ${client.version}, ${situation}: ${cell ?? 'came too late to meet it'}`);
+      console.log(
+        `${client.name} ${client.version}, ${situation}: ${cell ?? 'too cheap to reach the budget'}`,
+      );
       return [situation, cell] as const;
     };
     const cells = [];

@@ -35,6 +35,8 @@ export type CapturedPackage = ClientPackage &
     readonly answer?: string;
     /** Set if the client never retries and Flyball cannot determine its timeout, so even a short limit stops it. */
     readonly givesUp?: true;
+    /** Set if the client's call costs too little to reach a budget in dollars. */
+    readonly isCheap?: true;
   };
 
 /** A program of the differential test. `flags` are for `flyball run`. */
@@ -286,17 +288,22 @@ export const CAPTURED_PACKAGES: readonly CapturedPackage[] = [
   { ...openClaw('OpenAI', 'agent exec hello'), removals: IN_CODE_MODE },
   { ...openClaw('Anthropic', 'agent exec --model anthropic/claude-sonnet-5 hello'), removals: IN_CODE_MODE },
   { ...openClaw('Gemini', 'agent exec --model google/gemini-3-flash-preview hello'), removals: IN_CODE_MODE },
-  { ...openClaw('Ollama', `agent exec --model ollama/${OLLAMA_MODEL} hello`), removals: BY_TOOL_CALL },
+  {
+    ...openClaw('Ollama', `agent exec --model ollama/${OLLAMA_MODEL} hello`),
+    removals: BY_TOOL_CALL,
+    isCheap: true,
+  },
   {
     ...openClaw('embeddings', 'infer embedding create --text hello --json'),
     removals: [],
     answer: '"dimensions"',
     givesUp: true,
+    isCheap: true,
   },
   aider('Gemini', 'gemini/gemini-2.5-pro'),
   aider('Anthropic', 'claude-sonnet-4-5'),
   liteLlm('Gemini', 'gemini/gemini-3-flash-preview'),
-  liteLlm('Ollama', `ollama_chat/${OLLAMA_MODEL}`),
+  { ...liteLlm('Ollama', `ollama_chat/${OLLAMA_MODEL}`), isCheap: true },
   pi('Anthropic', 'anthropic/claude-sonnet-4-5'),
   pi('OpenAI', 'openai/gpt-5-mini'),
   {

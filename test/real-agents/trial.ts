@@ -34,6 +34,9 @@ export const LIMITS: Readonly<Record<ClientSituation, string>> = {
 /** A second exhausted budget. Its name puts digits into the denial that some clients mistake for a server error. */
 const WITH_DIGITS = LIMITS.budget.replace('name: calls', 'name: top-500');
 
+/** The failure of a trial whose limit was not enforced, or had refilled before a slow client started. */
+export const NOT_LIMITED = 'no call was held or denied';
+
 /** Describes the observed behaviour, or returns undefined if the client did not encounter the situation. */
 export async function tryClient(
   command: readonly string[],

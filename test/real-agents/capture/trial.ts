@@ -14,7 +14,7 @@ import { policyOf } from '../../sidecar/governed.ts';
 import type { CapturedPackage } from '../packages.ts';
 import { type ClientRun, runClient, runInHome, type Surroundings } from '../run-client.ts';
 import { policyWith } from '../tools/scenarios.ts';
-import { ANSWER, describe, LIMITS, MODELS, PRIME, primed } from '../trial.ts';
+import { ANSWER, describe, LIMITS, MODELS, NOT_LIMITED, PRIME, primed } from '../trial.ts';
 import { startOllama } from './ollama.ts';
 
 /** `failures` is empty on success. `cell` is undefined if the client did not encounter the situation. */
@@ -153,7 +153,7 @@ function judgeTools(
 function judgeLimit(
   situation: CaptureSituation,
   run: ClientRun,
-  { answer, givesUp }: CapturedPackage,
+  { answer, givesUp, isCheap }: CapturedPackage,
 ): Omit<Outcome, 'text'> {
   const cell = describe(
     situation,
@@ -161,12 +161,17 @@ function judgeLimit(
     answer,
     DENIALS[situation],
   );
+  if (cell === undefined) {
+    const isInDollars = situation === 'dollars' || situation === 'longName';
+    return { cell, failures: isCheap && isInDollars ? [] : [NOT_LIMITED] };
+  }
   const right = situation === 'short' && !givesUp ? 'finishes' : 'stops with the text';
-  return { cell, failures: cell === undefined || cell.startsWith(right) ? [] : [`right is "${right}"`] };
+  return { cell, failures: cell.startsWith(right) ? [] : [`right is "${right}"`] };
 }
 
 function toOutcome(cell: string | undefined, failures: readonly string[], { text }: ClientRun): Outcome {
-  return { cell: failures.length > 0 ? `${cell}; FAILED: ${failures.join(', ')}` : cell, failures, text };
+  if (failures.length === 0) return { cell, failures, text };
+  return { cell: `${cell === undefined ? '' : `${cell}; `}FAILED: ${failures.join(', ')}`, failures, text };
 }
 
 /** Starts the mocks. The first request that offers tools gets `calls` as its response, and all others get `ANSWER`. */
