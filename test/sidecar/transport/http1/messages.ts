@@ -45,7 +45,9 @@ const damage = fc.record({
  * RFC 9110, 5.5 allows a tab after a value. Node then misses the chunked encoding, but we decode it, and re-frame every
  * message.
  */
-const TAB_BEHIND_CHUNKED = /chunked *\t/i;
+export function isComparableWithNode(text: string): boolean {
+  return !/chunked *\t/i.test(text);
+}
 
 /** Generates one of these strings with up to three small mutations. */
 export function damaged(texts: readonly string[]): fc.Arbitrary<string> {
@@ -56,8 +58,7 @@ export function damaged(texts: readonly string[]): fc.Arbitrary<string> {
         const from = at % text.length;
         return text.slice(0, from) + inserted + text.slice(from + removed);
       }, whole),
-    )
-    .filter((text) => !TAB_BEHIND_CHUNKED.test(text));
+    );
 }
 
 type Head = Pick<Reading, 'line' | 'fields'> & { readonly framing: BodyFraming };

@@ -2,7 +2,14 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { damaged, readNodesRequest, readNodesResponse, readOurRequest, readOurResponse } from './messages.ts';
+import {
+  damaged,
+  isComparableWithNode,
+  readNodesRequest,
+  readNodesResponse,
+  readOurRequest,
+  readOurResponse,
+} from './messages.ts';
 
 const textOf = (characters: string, minLength = 0) =>
   fc.string({ unit: fc.constantFrom(...characters), minLength, maxLength: 8 });
@@ -58,7 +65,7 @@ describe.each([
   });
 
   it('is either rejected or parsed as Node parses it if it is corrupt', async () => {
-    const property = fc.asyncProperty(broken, async (text) => {
+    const property = fc.asyncProperty(broken.filter(isComparableWithNode), async (text) => {
       const reading = ours(text);
       if (reading !== undefined) expect(reading).toEqual(await nodes(text));
     });

@@ -9,6 +9,7 @@ import { HeadReader } from '../../../../sidecar/transport/http1/head-reader.ts';
 import {
   damaged,
   ENDINGS,
+  isComparableWithNode,
   readNodesRequest,
   readNodesResponse,
   readOurRequest,
@@ -40,7 +41,7 @@ describe.each([
 
   it('is either rejected or parsed as Node parses it if it is corrupt', async () => {
     let accepted = 0;
-    const property = fc.asyncProperty(damaged(texts), async (text) => {
+    const property = fc.asyncProperty(damaged(texts).filter(isComparableWithNode), async (text) => {
       const reading = ours(text);
       if (reading === undefined) return;
       accepted += 1;
