@@ -32,6 +32,9 @@ const DRAW_AFTER_MS: readonly number[] = [1_000, 3_000, 6_000];
 /** The number of pauses at which a warning is drawn. It is small, because each banner covers a row of the history. */
 const WARNING_PAUSES = 5;
 
+/** Ctrl-C does not reach a detached stty, so only this ends one that is stuck. */
+const STTY_TIMEOUT_MS = 5_000;
+
 type Screen = Pick<Terminal, 'env' | 'err' | 'errColumns'>;
 
 /** Writes messages immediately, or buffers them while the command shows a full-screen UI. */
@@ -147,6 +150,7 @@ export function readsSingleKeys(): boolean {
   if (!process.stderr.isTTY || process.env.TERM === 'dumb') return false;
   const { stdout, status } = spawnSync('stty', ['-a'], {
     ...DETACHED,
+    timeout: STTY_TIMEOUT_MS,
     stdio: [2, 'pipe', 'ignore'],
     encoding: 'utf8',
   });

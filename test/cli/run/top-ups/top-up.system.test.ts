@@ -168,6 +168,7 @@ it('Ctrl-Z opens the prompt while the run is waiting for stty', async () => {
   // The next stty signals the run's process group, as Ctrl-Z would at that moment.
   folder.write('bin/stty', `#!/bin/sh\nrm "$0"\nkill -TSTP -${pid}\nexec stty "$@"\n`);
   chmodSync(folder.pathOf('bin/stty'), 0o755);
+  // If a redraw of the warning starts stty first, this key lands in the prompt.
   await window.type('c');
   expect(await window.waitFor(/^>/m)).toMatch(PROMPT_CODE);
 });
