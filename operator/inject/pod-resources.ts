@@ -58,7 +58,8 @@ function read(resources: Resources | null | undefined, resource: ComputeResource
 
 /**
  * Returns the pod-level amounts. If the pod has any pod-level limit, a missing request defaults to the containers'
- * total request. Without container requests, it defaults to the limit.
+ * total request. Without container requests, it defaults to the limit. Without that limit, it is the total of the
+ * LimitRange's default requests, although the API server would leave it unset.
  */
 function podLevelOf(
   spec: PodSpec,
@@ -71,7 +72,8 @@ function podLevelOf(
     return { request, limit };
   const isRequested = containers.some((each) => each.request !== undefined);
   if (isRequested) return { request: peakOf(spec, containers, 'request'), limit };
-  // Left unstated, the request would default to the sidecar's alone, before a LimitRange adds those of the others.
+  // Otherwise the API server would default the pod's request to the sidecar's, and reject the pod once a LimitRange
+  // adds the other containers' requests.
   return { request: limit ?? (requestWithDefaults || undefined), limit };
 }
 

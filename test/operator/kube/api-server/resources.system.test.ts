@@ -151,7 +151,11 @@ describe('any pod that is admitted without a sidecar', () => {
       for (const pod of [written, { ...written, spec: body.spec as PodSpec }])
         if (await expectAdmitted(namespace, pod, body)) admitted++;
     });
-    await fc.assert(holds, { numRuns: 27, endOnFailure: true, examples: PARTLY_LIMITED });
+    await fc.assert(holds, {
+      numRuns: 25 + PARTLY_LIMITED.length,
+      endOnFailure: true,
+      examples: PARTLY_LIMITED,
+    });
     expect(admitted).toBeGreaterThan(0);
   });
 
