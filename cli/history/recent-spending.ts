@@ -4,8 +4,8 @@ import { dollarColumn, toDollars } from '../../core/call/dollars.ts';
 import { toCachedShare } from '../../core/history/cache-usage.ts';
 import type { UsageAmounts } from '../../core/history/hour-sum.ts';
 import { SESSION_COLUMNS } from '../../core/history/session-details.ts';
-import { type Now, parseSpan } from '../../core/history/time-span.ts';
-import type { HistoryQuery, HistoryRow, Span } from '../../core/history/usage-history.ts';
+import { type Now, parseSpan, spanAt } from '../../core/history/time-span.ts';
+import type { HistoryRow, Span } from '../../core/history/usage-history.ts';
 import { type ReportRow, toReport } from '../../core/history/usage-report.ts';
 import { markGuess, toGuessNote } from '../../core/prices/guess-words.ts';
 import type { OutputStyle } from '../command/output-style.ts';
@@ -28,11 +28,7 @@ export async function describeRecentSpending(
   now: Now,
   style: OutputStyle,
 ): Promise<string> {
-  const query = (time: 'today' | '7d', by: HistoryQuery['by'] = ['agent', 'upstream']) => {
-    const { fromMs, toMs } = parseSpan(time, now) as Span; // The cast is safe: both times are valid.
-    return source.query({ fromMs, toMs, by });
-  };
-  const [todayRows, weekRows] = [await query('today'), await query('7d')];
+  const { todayRows, weekRows } = await fetchWeek(source, now);
   if (weekRows.length === 0) return '';
   const today = toReport(todayRows, ['agent'], now.timeZone);
   const week = toReport(weekRows, ['agent'], now.timeZone);
@@ -54,8 +50,21 @@ export async function describeRecentSpending(
     rows,
     style,
   );
-  const sessions = toSessionLines(await query('7d', SESSION_COLUMNS), now, style);
+  const sessions = toSessionLines(weekRows, now, style);
   return `\n${[...table, ...notes.flatMap((note) => wrapLine(note, style.columns)), ...sessions].join('\n')}\n`;
+}
+
+/** The two queries do not overlap, so a call that is saved between them appears in every table or in none. */
+async function fetchWeek(
+  source: HistorySource,
+  now: Now,
+): Promise<Record<'todayRows' | 'weekRows', readonly HistoryRow[]>> {
+  const by = [...SESSION_COLUMNS, 'upstream'] as const;
+  const today = spanAt('day', now);
+  const week = parseSpan('7d', now) as Span; // The cast is safe: the text is valid.
+  const earlierRows = await source.query({ fromMs: week.fromMs, toMs: today.fromMs, by });
+  const todayRows = await source.query({ fromMs: today.fromMs, toMs: today.toMs, by });
+  return { todayRows, weekRows: [...earlierRows, ...todayRows] };
 }
 
 function toSessionLines(rows: readonly HistoryRow[], { timeZone }: Now, style: OutputStyle): string[] {

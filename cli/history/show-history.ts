@@ -65,6 +65,8 @@ export async function showHistory(
       'a control plane does not record projects, because folder names stay on each machine: group by agent, session or a label instead',
     );
   const query = { ...request.span, by: toHistoryGroups(request.groups), where };
+  // Read the footnotes first, so that a call that is saved meanwhile cannot make them exceed the table's total.
+  const byUpstream = request.form === 'table' ? await source.query({ ...query, by: ['upstream'] }) : [];
   const found = await source.query(query).catch((error: unknown) => {
     // Older versions reject these columns. Retry without them, because the charges are still complete.
     if (request.form !== 'focus' || toProblem(error).code !== 'INVALID') throw error;
@@ -83,7 +85,6 @@ export async function showHistory(
   else {
     const time = describeSpan(request, now);
     const style = outStyle(terminal);
-    const byUpstream = await source.query({ ...query, by: ['upstream'] });
     const notes = [...describeCacheLoss(totalOf(rows)), ...describeEquivalents(byUpstream)].flatMap((note) =>
       wrapLine(note, style.columns),
     );

@@ -60,7 +60,8 @@ it('with --shared-state, serve and run share one budget, and usage shows both', 
   const run = await runTwoCalls();
   expect([run.out, await serving.ask()]).toEqual(['200 429\n', 429]);
   expect((await flyball(['explain'], { env })).out).toContain('for agent editor');
-  const shown = await until(usage, ({ out }) => out.includes('editor'));
+  // The server may save its two calls separately. The editor is listed first once both are saved.
+  const shown = await until(usage, ({ out }) => /^editor .*\ncoder /m.test(out));
   expect(shown.out).toMatch(/^test\/all +all +3 +3 /m);
   expect(shown.out).toMatch(
     /spent today +last 7 days .*\n.*\neditor .* \$0\.\d\d .*\ncoder .* \$0\.\d\d .*\ntotal /,
