@@ -3,8 +3,8 @@
 
 import type { Reporter, TestCase, TestModule, Vitest } from 'vitest/node';
 
-/** The maximum length of a message: enough for the seed of a property test, or for the expected value. */
-const MAX_MESSAGE = 300;
+/** The maximum length of a message: enough for the seed of a property test, or for the received value. */
+const MAX_MESSAGE = 1_000;
 
 const SLOWEST_FILES = 20;
 
@@ -27,7 +27,7 @@ export class SummaryReporter implements Reporter {
     const failures = [
       ...unhandledErrors.map(({ message }) => toFailure('outside of any test', message)),
       ...modules.flatMap(errorsOutsideTests),
-      ...inState('failed').map((test) => toFailure(nameOf(test), test.result().errors?.[0]?.message ?? '')),
+      ...inState('failed').map((test) => toFailure(nameOf(test), describeError(test))),
     ];
     if (this.#isFiltered && inState('skipped').length === tests.length) {
       failures.push('failed: no test of these files has that name; ONLY=PATH selects files of any tier');
@@ -65,6 +65,12 @@ function errorsOutsideTests(module: TestModule): readonly string[] {
 
 function nameOf(test: TestCase): string {
   return `${test.module.relativeModuleId} > ${test.fullName}`;
+}
+
+/** Vitest cuts the values in a message to 40 characters, which seldom shows why a test failed. */
+function describeError(test: TestCase): string {
+  const { message = '', actual } = test.result().errors?.[0] ?? {};
+  return actual !== undefined && message.includes('…') ? `${message}; received ${actual}` : message;
 }
 
 function toFailure(place: string, message: string): string {
