@@ -103,7 +103,10 @@ it('top counts each call and each shared budget once, and --url selects one proc
 });
 
 it('usage includes the processes with their own state, and --state selects one folder', async () => {
-  expect(await until(callsByAgent, (calls) => 'codex' in calls)).toEqual(ONE_EACH);
+  // Each process saves its calls on its own timer.
+  expect(await until(callsByAgent, (calls) => Object.keys(all).every((name) => name in calls))).toEqual(
+    ONE_EACH,
+  );
   const { out, err } = await type('usage');
   expect(out).toMatch(/^test\/daily-budget +all +3 +50 /m);
   expect([out.match(/(?<=% +)4\d/g)?.sort(), err]).toEqual([['48', '49'], '']);
@@ -133,6 +136,8 @@ it('explain finds an allowed call in any process', async () => {
 });
 
 it('page shows running agents, their budgets and their approval requests', async () => {
+  // An agent counts as running for only a minute after its last call.
+  await call(all.apart.url);
   await call(`${all.plain.url}/@asker`);
   const waiting = call(`${all.plain.url}/@asker`);
   const running = startFlyball(['page'], { env });
@@ -146,7 +151,7 @@ it('page shows running agents, their budgets and their approval requests', async
     headline: { asking: 1 },
     month: { spent: expect.closeTo(provider.meter.total().costMicros, -1) },
   });
-  expect(await page.send<AgentReply>('agents/apart')).toMatchObject({ state: 'running', calls: 1 });
+  expect(await page.send<AgentReply>('agents/apart')).toMatchObject({ state: 'running', calls: 2 });
   expect((await page.send<LimitsReply>('limits')).limits.filter(({ quota }) => quota === 50)).toHaveLength(3);
 });
 
