@@ -77,7 +77,8 @@ it('the warning at 80 % is drawn over the running agent, and is not repeated aft
   await call();
   await window.waitFor(/^flyball: 83 % of the limit command-line\/run-budget is used; Ctrl-Z to top up *\n/);
   await window.type('l');
-  await window.waitFor(/^\n+cleared/);
+  // The warning may be drawn again at any time, above the agent's output.
+  await window.waitFor(/\ncleared\s*$/);
   await window.type('q');
   expect(await window.waitFor('usage summary')).not.toMatch(/cleared.*83 %/s);
 });
