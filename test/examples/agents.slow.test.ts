@@ -30,6 +30,7 @@ async function run(agent: string, env: Readonly<Record<string, string>>): Promis
       ANTHROPIC_BASE_URL: provider.anthropicBaseUrl,
       OPENAI_API_KEY: agent,
       ANTHROPIC_API_KEY: agent,
+      AGENT_SECONDS: '50',
       ...env,
     },
   });
@@ -40,7 +41,7 @@ async function run(agent: string, env: Readonly<Record<string, string>>): Promis
 
 test.each(AGENTS)('%s exits on its own and reports the same usage as the provider billed', async (agent) => {
   provider = await createProvider();
-  const belief = await run(agent, { AGENT_CALLS: '40', AGENT_SECONDS: '50' });
+  const belief = await run(agent, { AGENT_CALLS: '40' });
   await provider.meter.idle();
   const { calls, inputTokens, outputTokens } = provider.meter.total({ account: agent });
   expect(calls).toBeGreaterThan(1);

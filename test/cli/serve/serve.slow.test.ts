@@ -220,7 +220,8 @@ describe('flyball run --join', () => {
 
   it('counts a call that was still in flight when the command exited', async () => {
     const { url } = await serve();
-    const script = `process.on('SIGTERM', () => process.exit(0)); ${CALL.replace('hello', 'slow')}.catch(() => {});`;
+    const stalled = CALL.replace('headers: {', "headers: {'x-provider-fault': 'stall', ");
+    const script = `process.on('SIGTERM', () => process.exit(0)); ${stalled}.catch(() => {});`;
     const run = joinedRun(url, 'coder', nodeCommand(script));
     await until(
       () => provider.meter.total().calls,
