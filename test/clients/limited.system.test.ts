@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { scriptOf } from '../../e2e/manual.ts';
+import { findFreePort } from '../../examples/cluster/free-port.ts';
 import type { LogEntry } from '../../sidecar/observe/records/decision-log.ts';
 import { flyball, type Running, startServe } from '../cli/flyball.ts';
 import {
@@ -169,7 +170,7 @@ describe.each(CLIENTS)('%s', (client) => {
   });
 
   it('returns the result if the sidecar exits mid-call, denies the next call, then reconnects', async () => {
-    const first = await start({ settings: { grace: 0 } });
+    const first = await start({ settings: { grace: 0, port: await findFreePort() } });
     const running = begin(first, [
       { tool: 'work', does: 'block' },
       { tool: 'work', timeoutMs: 300 },
