@@ -27,7 +27,7 @@ import { until } from '../../../sidecar/until.ts';
 import { SILENT } from '../../../silent-log.ts';
 import { injectionSettings } from '../../inject/settings.ts';
 import { type Etcd, freePorts, startEtcd } from '../../store/etcd.ts';
-import { type ApiServer, findPrograms, startApiServer } from './api-server.ts';
+import { type ApiServer, findPrograms, startApiServer, untilCrdsEstablished } from './api-server.ts';
 import { openClient } from './operator-client.ts';
 
 const PLUGIN = fileURLToPath(new URL('../../../../bin/kubectl-flyball', import.meta.url));
@@ -155,7 +155,7 @@ beforeAll(async () => {
   ];
   folder = createFolder({ 'all.json': JSON.stringify({ apiVersion: 'v1', kind: 'List', items }) });
   server.kubectl('create', '-f', folder.pathOf('all.json'));
-  server.kubectl('wait', '--for=condition=Established', 'crd', '--all', '--timeout=2m');
+  await untilCrdsEstablished(server);
   // Role bindings take a moment to apply, and do so in creation order.
   const resourceAttributes = { group: 'flyball.dev', resource: 'ratelimitpolicies', verb: 'update' };
   const spec = { user: 'maria', resourceAttributes: { ...resourceAttributes, namespace: 'team-a' } };

@@ -9,8 +9,11 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { Agent } from 'undici';
+import { listOf, mapOf } from '../../../../core/common/plain-value.ts';
+import { conditionOf } from '../../../../operator/kube/api/resource.ts';
 import { createAuthority } from '../../../certificate.ts';
 import { createFolder } from '../../../folder.ts';
+import { until } from '../../../sidecar/until.ts';
 import { freePorts, startEtcd } from '../../store/etcd.ts';
 
 export type ApiRequest = {
@@ -111,6 +114,16 @@ export async function startApiServer(flags: readonly string[] = []): Promise<Api
     execFileSync(join(programs, 'kubectl'), [...access, ...given], { encoding: 'utf8', maxBuffer: 2 ** 26 });
   const replaceAuthority = (): Promise<void> => issueAgain({ caFile, certFile, keyFile }).then(restart);
   return { url, caFile, token, kubeconfig, call, kubectl, restart, replaceAuthority, stop };
+}
+
+/** Waits until every CRD is served. `kubectl wait` would fail on a new CRD, whose conditions are still null. */
+export async function untilCrdsEstablished(server: ApiServer): Promise<void> {
+  const path = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
+  const read = async (): Promise<unknown[]> => {
+    const { body } = await server.call({ method: 'GET', path });
+    return listOf(body.items).map((crd) => conditionOf(mapOf(mapOf(crd).status), 'Established').status);
+  };
+  await until(read, (statuses) => statuses.length > 0 && statuses.every((status) => status === 'True'));
 }
 
 /** Overwrites the files with those of a new CA. */

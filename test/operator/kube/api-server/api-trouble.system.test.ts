@@ -12,7 +12,7 @@ import { type Running, startFlyball } from '../../../cli/flyball.ts';
 import { createFolder, type Folder } from '../../../folder.ts';
 import { until } from '../../../sidecar/until.ts';
 import { type Etcd, freePorts, startEtcd } from '../../store/etcd.ts';
-import { type ApiServer, startApiServer } from './api-server.ts';
+import { type ApiServer, startApiServer, untilCrdsEstablished } from './api-server.ts';
 import { WEBHOOKS, webhooksAt } from './webhooks.ts';
 
 const CRDS = fileURLToPath(new URL('../../../../crds/', import.meta.url));
@@ -34,7 +34,7 @@ describe('an operator', () => {
     folder = createFolder({ token: server.token });
     [webhook = 0, health = 0] = await freePorts(2);
     server.kubectl('apply', '--server-side', '-f', CRDS);
-    server.kubectl('wait', '--for=condition=Established', 'crd', '--all');
+    await untilCrdsEstablished(server);
     await create('/api/v1/namespaces', { metadata: { name: 'flyball' } });
     await create('/apis/rbac.authorization.k8s.io/v1/clusterroles', { metadata: { name: 'flyball' } });
     await create(WEBHOOKS, webhooksAt({ host: '127.0.0.1', port: webhook }));

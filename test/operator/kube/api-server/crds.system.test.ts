@@ -13,7 +13,7 @@ import { toJson } from '../../../core/policy/mutated-policies.ts';
 import { problemsOf, withLimit, withSpec, withTop, writtenLimit } from '../../../core/policy/policies.ts';
 import { writtenPolicies } from '../../../core/policy/written-policies.ts';
 import { until } from '../../../sidecar/until.ts';
-import { type ApiAnswer, type ApiServer, startApiServer } from './api-server.ts';
+import { type ApiAnswer, type ApiServer, startApiServer, untilCrdsEstablished } from './api-server.ts';
 import { startWebhook } from './webhooks.ts';
 
 const EXAMPLES = new URL('../../../../examples/policies/', import.meta.url);
@@ -57,7 +57,7 @@ describe('an API server', () => {
   beforeAll(async () => {
     server = await startApiServer();
     server.kubectl('apply', '--server-side', '-f', CRDS);
-    server.kubectl('wait', '--for=condition=Established', 'crd', '--all');
+    await untilCrdsEstablished(server);
     server.kubectl('create', 'namespace', 'agents');
   });
   afterAll(async () => {
@@ -124,9 +124,10 @@ describe('an API server', () => {
       const stored = withTop({ metadata: { name: 'wrong' }, spec: WRONG });
       await server.call({ method: 'POST', path: POLICIES, body: stored });
       webhook = await startWebhook(server);
+      // Until the webhook is active, the status is 409 because the policy exists.
       await until(
         () => submit(stored),
-        ({ status }) => status !== 201,
+        ({ status }) => status === 400,
       );
     });
 

@@ -18,7 +18,7 @@ import { logLines } from '../../../cli/log-lines.ts';
 import { createFolder } from '../../../folder.ts';
 import { environmentOf } from '../../inject/kubelet.ts';
 import { type Etcd, freePorts, startEtcd } from '../../store/etcd.ts';
-import { type ApiServer, startApiServer } from './api-server.ts';
+import { type ApiServer, startApiServer, untilCrdsEstablished } from './api-server.ts';
 import { WEBHOOKS, webhooksAt } from './webhooks.ts';
 
 const CRDS = fileURLToPath(new URL('../../../../crds/', import.meta.url));
@@ -149,7 +149,7 @@ describe('on IPv6', { timeout: 480_000 }, () => {
     [server, etcd] = await Promise.all([startApiServer(DUAL_STACK), startEtcd(), startProvider()]);
     folder.write('token', server.token);
     server.kubectl('apply', '--server-side', '-f', CRDS);
-    server.kubectl('wait', '--for=condition=Established', 'crd', '--all');
+    await untilCrdsEstablished(server);
     for (const name of ['flyball', 'agents'])
       await ask('POST', '/api/v1/namespaces', {
         metadata: { name, labels: { 'flyball.dev/inject': 'enabled' } },

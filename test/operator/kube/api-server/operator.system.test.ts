@@ -24,7 +24,7 @@ import { SILENT } from '../../../silent-log.ts';
 import { injectionSettings } from '../../inject/settings.ts';
 import { ControlClient } from '../../sidecars/control-client.ts';
 import { type Etcd, freePorts, startEtcd } from '../../store/etcd.ts';
-import { type ApiRequest, type ApiServer, startApiServer } from './api-server.ts';
+import { type ApiRequest, type ApiServer, startApiServer, untilCrdsEstablished } from './api-server.ts';
 import { startLaterWebhook } from './later-webhook.ts';
 import { WEBHOOKS, webhooksAt } from './webhooks.ts';
 
@@ -69,7 +69,7 @@ describe('an operator', () => {
     store = createEtcdStore({ address: { urls: [etcd.url] }, clock: createClock() });
     [port = 0] = await freePorts(1);
     server.kubectl('apply', '--server-side', '-f', CRDS);
-    server.kubectl('wait', '--for=condition=Established', 'crd', '--all');
+    await untilCrdsEstablished(server);
     for (const name of ['flyball', 'agents', 'trials']) {
       const labels = { 'flyball.dev/inject': 'enabled' };
       await ask({ method: 'POST', path: '/api/v1/namespaces', body: { metadata: { name, labels } } });

@@ -14,7 +14,7 @@ import { until } from '../../../sidecar/until.ts';
 import { SILENT } from '../../../silent-log.ts';
 import { injectionSettings } from '../../inject/settings.ts';
 import { type Etcd, freePorts, startEtcd } from '../../store/etcd.ts';
-import { type ApiServer, findPrograms, startApiServer } from './api-server.ts';
+import { type ApiServer, findPrograms, startApiServer, untilCrdsEstablished } from './api-server.ts';
 import { type IdentityProvider, startIdentityProvider } from './identity-provider.ts';
 import { webhooksAt } from './webhooks.ts';
 
@@ -113,7 +113,7 @@ esac`;
     ];
     folder = createFolder({ 'all.json': JSON.stringify({ apiVersion: 'v1', kind: 'List', items }) });
     server.kubectl('create', '-f', folder.pathOf('all.json'));
-    server.kubectl('wait', '--for=condition=Established', 'crd', '--all', '--timeout=2m');
+    await untilCrdsEstablished(server);
     // Role bindings take a moment to apply, and do so in creation order.
     const resourceAttributes = { group: 'flyball.dev', resource: 'ratelimitpolicies', verb: 'update' };
     const user = 'system:serviceaccount:team-a:lead';

@@ -11,7 +11,7 @@ import { ResourceWatcher } from '../../../../operator/kube/api/resource-watcher.
 import { startRelay } from '../../../sidecar/front-ends/grpc/relay.ts';
 import { until } from '../../../sidecar/until.ts';
 import { SILENT } from '../../../silent-log.ts';
-import { type ApiServer, startApiServer } from './api-server.ts';
+import { type ApiServer, startApiServer, untilCrdsEstablished } from './api-server.ts';
 import { openClient } from './operator-client.ts';
 
 const CRDS = fileURLToPath(new URL('../../../../crds/', import.meta.url));
@@ -27,7 +27,7 @@ describe('a policy watcher against a real API server', () => {
   beforeAll(async () => {
     server = await startApiServer();
     server.kubectl('apply', '--server-side', '-f', CRDS);
-    server.kubectl('wait', '--for=condition=Established', 'crd', '--all');
+    await untilCrdsEstablished(server);
   });
   afterAll(() => server?.stop());
 

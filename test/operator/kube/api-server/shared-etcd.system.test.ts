@@ -16,7 +16,7 @@ import { until } from '../../../sidecar/until.ts';
 import { SILENT } from '../../../silent-log.ts';
 import { injectionSettings } from '../../inject/settings.ts';
 import { type Etcd, freePorts, startEtcd } from '../../store/etcd.ts';
-import { type ApiServer, startApiServer } from './api-server.ts';
+import { type ApiServer, startApiServer, untilCrdsEstablished } from './api-server.ts';
 
 const CRDS = fileURLToPath(new URL('../../../../crds/', import.meta.url));
 const HOST = '127.0.0.1';
@@ -32,7 +32,7 @@ const open: { close(): unknown }[] = [];
 async function startCluster(name: string): Promise<ApiServer> {
   const server = await startApiServer(['--disable-admission-plugins', 'ServiceAccount']);
   server.kubectl('apply', '--server-side', '-f', CRDS);
-  server.kubectl('wait', '--for=condition=Established', 'crd', '--all');
+  await untilCrdsEstablished(server);
   const post = async (path: string, body: object) =>
     expect(await server.call({ method: 'POST', path, body })).toMatchObject({ status: 201 });
   for (const path of ['/api/v1/namespaces', '/apis/rbac.authorization.k8s.io/v1/clusterroles'])

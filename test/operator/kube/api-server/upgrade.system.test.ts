@@ -17,7 +17,7 @@ import { until } from '../../../sidecar/until.ts';
 import { SILENT } from '../../../silent-log.ts';
 import { injectionSettings } from '../../inject/settings.ts';
 import { freePorts, startEtcd } from '../../store/etcd.ts';
-import { type ApiServer, startApiServer } from './api-server.ts';
+import { type ApiServer, startApiServer, untilCrdsEstablished } from './api-server.ts';
 import { WEBHOOKS, webhooksAt } from './webhooks.ts';
 
 const POLICIES = '/apis/flyball.dev/v1alpha1/namespaces/default/ratelimitpolicies';
@@ -54,7 +54,7 @@ async function storePolicies(server: ApiServer): Promise<void> {
     '-f',
     fileURLToPath(new URL('../../../../crds/', import.meta.url)),
   );
-  server.kubectl('wait', '--for=condition=Established', 'crd', '--all');
+  await untilCrdsEstablished(server);
   const specs = [
     ...Object.entries(OUTDATED).map(([name, [spec]]) => [name, spec]),
     ...Object.entries(OTHERS),
