@@ -268,11 +268,8 @@ describe('on two sidecars with a control plane', () => {
     );
     // One sidecar's unused share becomes available to the other.
     await until(
-      async () =>
-        (await spendAll(planner.url)) +
-        (await spendAll(researcher.url, baggage)) +
-        provider.meter.total().calls,
-      (allowed) => allowed >= 30,
+      async () => [await spendAll(planner.url), await spendAll(researcher.url, baggage)],
+      () => provider.meter.total().calls >= 30,
     );
     expect(provider.meter.total().calls).toBe(30);
     expect((await chat(researcher.url)).status).toBe(200);
@@ -281,8 +278,8 @@ describe('on two sidecars with a control plane', () => {
   it("the callee's calls are charged to the bucket for the caller's label, even though the callee lacks that label", async () => {
     const { planner, researcher, baggage } = await start(calls('five', '"label:app"', 5));
     await until(
-      async () => (await spendAll(researcher.url, baggage)) + provider.meter.total().calls,
-      (allowed) => allowed >= 5,
+      () => spendAll(researcher.url, baggage),
+      () => provider.meter.total().calls >= 5,
     );
     expect([await spendAll(planner.url), provider.meter.total().calls]).toEqual([0, 5]);
   });

@@ -9,7 +9,7 @@ const HUNDRED = '{name: all, unit: Requests, rates: [{limit: 100, window: 744h}]
 const TWO_AT_ONCE = '{name: slots, unit: Concurrency, max: 2, onLimit: {action: Deny}}';
 
 /** A response slow enough to outlast the test's other steps. */
-const SLOW = { 'x-provider-think-ms': '5000' };
+const SLOW = { 'x-provider-think-ms': '600000' };
 
 describe('a control stream that breaks while calls are running', () => {
   it('neither loses nor over-grants units', async () => {
@@ -37,14 +37,16 @@ describe('a control stream that breaks while calls are running', () => {
 describe('the slots of running calls', () => {
   it('stay occupied after an owner change until the calls end', async () => {
     const control = await startScripted(policyOf([TWO_AT_ONCE]));
-    const sidecar = await startControlled([control.address]);
-    const running = [call(sidecar, SLOW), call(sidecar, SLOW)];
+    const { promise: heldUntil, resolve: respond } = Promise.withResolvers<void>();
+    const sidecar = await startControlled([control.address], { provider: { behaviour: { heldUntil } } });
+    const running = [call(sidecar), call(sidecar)];
     await until(
       () => sidecar.provider.meter.total().calls,
       (arrived) => arrived === 2,
     );
     control.replaceOwners();
     expect((await call(sidecar)).status).toBe(429);
+    respond();
     expect((await Promise.all(running)).map(({ status }) => status)).toEqual([200, 200]);
     await until(
       () => callMany(sidecar, 2),

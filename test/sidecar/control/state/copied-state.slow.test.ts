@@ -47,7 +47,9 @@ it.each([
       (text) => /"level":[1-9]/.test(text),
     );
     await until(() => existsSync(folder.pathOf('state/control-policies.jsonl')), Boolean);
-    cpSync(folder.pathOf('state'), folder.pathOf('copy'), { recursive: true });
+    // The sidecar may rename a temporary file during the copy.
+    const filter = (path: string): boolean => !path.endsWith('.new');
+    cpSync(folder.pathOf('state'), folder.pathOf('copy'), { recursive: true, filter });
 
     const warnings: string[] = [];
     const log = { ...SILENT, warn: (message: string) => void warnings.push(message) };

@@ -82,7 +82,7 @@ describe('a restarted sidecar', () => {
     const sidecar = await startControlled([control.address], { settings: { podState: folder.path } });
     await until(
       () => call(sidecar),
-      ({ status }) => status !== 200,
+      ({ status }) => status === 403,
     );
     expect(control.hellos.map(({ revision, lineage }) => [Number(revision), lineage])).toEqual([
       [0, ''],
@@ -203,7 +203,7 @@ it('an unwritable state folder is logged once and has no other effect', async ()
   await control.publish(NONE);
   await until(
     () => call(sidecar),
-    ({ status }) => status !== 200,
+    ({ status }) => status === 403,
   );
   await sidecar.close();
   expect(warnings).toEqual(['failed to save policies for the next start']);
