@@ -98,6 +98,11 @@ describe('an operator', () => {
       etcd: { urls: [etcd.url] },
       log: SILENT,
     });
+    // The API server takes a moment to trust the certificate that the operator published.
+    await until(
+      () => server.call({ method: 'POST', path: `${POLICIES}?dryRun=All`, body: policyOf(1, {}) }),
+      ({ body }) => CHANGED_BY in mapOf(mapOf(body.metadata).annotations),
+    );
   });
   afterEach(() => {
     for (const client of clients.splice(0)) client.close();
