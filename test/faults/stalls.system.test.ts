@@ -3,6 +3,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { until } from '../sidecar/until.ts';
+import { suspend } from '../suspend.ts';
 import { Cluster, kill, type Node, restart, type Sidecar } from './cluster.ts';
 import { endure, type Parts, SLOTS, toPolicies } from './trial.ts';
 
@@ -20,7 +21,7 @@ beforeAll(async () => {
 afterAll(() => cluster?.close());
 
 async function stall({ running }: Node, ms: number): Promise<void> {
-  running.process.kill('SIGSTOP');
+  suspend(running.process);
   await pause(ms);
   running.process.kill('SIGCONT');
 }

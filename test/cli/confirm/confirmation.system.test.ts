@@ -7,6 +7,7 @@ import { createProvider } from '../../../examples/provider/provider.ts';
 import { createCode, isConfirmed } from '../../../sidecar/identity/confirmation.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 import { policyOf } from '../../sidecar/governed.ts';
+import { suspend } from '../../suspend.ts';
 import { FLYBALL, flyball, nodeCommand, runWords, startOnTerminal, startServe } from '../flyball.ts';
 
 let folder: Folder;
@@ -93,7 +94,7 @@ it('a suspended process is not treated as exited', async () => {
   const serving = await startServe(['--policies', folder.pathOf('p.yaml')], env);
   onTestFinished(() => void serving.process.kill('SIGKILL'));
   await flyball(['stop', '--everything'], { env });
-  serving.process.kill('SIGSTOP');
+  suspend(serving.process);
   const ends = await Promise.all([resume(''), flyball(['budget', 'reset', 'test/calls'], { env })]);
   for (const end of ends) expect(end).toMatchObject({ code: 125, err: expect.stringContaining('suspended') });
 });

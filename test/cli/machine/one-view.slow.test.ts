@@ -10,6 +10,7 @@ import type { TopView } from '../../../sidecar/observe/views/top-view.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';
+import { suspend } from '../../suspend.ts';
 import { pageAt } from '../../web/server/page-client.ts';
 import { FLYBALL, flyball, type Running, startFlyball, startServe } from '../flyball.ts';
 
@@ -194,7 +195,7 @@ it('a shared budget accepts the code of any process that has it, even beside a s
   const [before] = await budgetsLeft();
   expect((await type(add, 'wrong\n')).code).toBe(125);
   expect((await type(`${add} --pid ${all.codex.process.pid}`, 'first\n')).code).toBe(0);
-  all.codex.process.kill('SIGSTOP');
+  suspend(all.codex.process);
   onTestFinished(() => void all.codex.process.kill('SIGCONT'));
   expect((await type(add, 'saved\n')).out).toContain('test/daily-budget was increased');
   expect(await budgetsLeft()).toEqual([Number(before) + 4]);

@@ -3,7 +3,7 @@
 import { execFile } from 'node:child_process';
 import type { EventEmitter } from 'node:events';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { createClock } from '../../../lib/runtime/clock.ts';
 import { EtcdClient } from '../../../operator/store/etcd-client.ts';
 import { createEtcdStore } from '../../../operator/store/etcd-store.ts';
@@ -48,6 +48,8 @@ describe('the store on a single-node etcd', () => {
   beforeAll(async () => {
     etcd = await startEtcd();
   });
+  // A test that fails while etcd is paused must not fail the later ones.
+  afterEach(() => etcd.resume());
   afterAll(() => etcd.stop());
 
   it('does not hang callers while etcd stalls, and resumes its watch afterwards', async () => {

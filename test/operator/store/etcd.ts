@@ -8,6 +8,7 @@ import { promisify } from 'node:util';
 import { findFreePort } from '../../../examples/cluster/free-port.ts';
 import { EtcdClient } from '../../../operator/store/etcd-client.ts';
 import { createFolder } from '../../folder.ts';
+import { suspend } from '../../suspend.ts';
 
 export type Etcd = {
   readonly url: URL;
@@ -104,11 +105,11 @@ async function startMember({ name, url, peers, flags }: Plan): Promise<Etcd> {
     get pid() {
       return member.pid ?? 0;
     },
-    pause: () => member.kill('SIGSTOP'),
+    pause: () => suspend(member),
     resume: () => member.kill('SIGCONT'),
     kill,
     snapshot: () => {
-      member.kill('SIGSTOP');
+      suspend(member);
       cpSync(folder.pathOf(`data-${data}`), folder.pathOf(`data-${data + 1}`), { recursive: true });
       member.kill('SIGCONT');
     },

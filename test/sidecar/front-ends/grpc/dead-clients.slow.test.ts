@@ -7,6 +7,7 @@ import { connect } from 'node:net';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { Ending } from '../../../../proto/gen/flyball/v1/limits_service_pb.ts';
 import type { LimitsView } from '../../../../sidecar/observe/views/limits-view.ts';
+import { suspend } from '../../../suspend.ts';
 import { policyOf } from '../../governed.ts';
 import { until } from '../../until.ts';
 import { LimitsClient } from './limits-client.ts';
@@ -53,7 +54,7 @@ describe.each(TRANSPORTS)('an unresponsive client over %s', (transport) => {
     const killed = await startClient(world, 0);
     expect(await inUse(world)).toBe(2);
     expect(await world.metrics()).toMatch(/^flyball_concurrency_in_use\{.*limit="slots".*\} 2$/m);
-    suspended.process.kill('SIGSTOP');
+    suspend(suspended.process);
     killed.process.kill('SIGKILL');
     expect(await endingAt(1, world, killed)).toBe(Ending.CONNECTION_CLOSED);
   });
@@ -63,7 +64,7 @@ describe.each(TRANSPORTS)('an unresponsive client over %s', (transport) => {
     const bound = await startClient(world, 0);
     expect(await inUse(world)).toBe(1);
     const timed = await startClient(world, 2_000);
-    for (const client of [timed, bound]) client.process.kill('SIGSTOP');
+    for (const client of [timed, bound]) suspend(client.process);
     expect(await endingAt(1, world, timed)).toBe(Ending.EXPIRED);
     expect(await endingAt(0, world, bound)).toBe(Ending.CONNECTION_CLOSED);
     // The client that responded quickly is still connected.
