@@ -1,7 +1,7 @@
 // Suspends a process that a test started.
 
 import type { ChildProcess } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { readProcStat } from '../cli/command/proc-stat.ts';
 
 const DEADLINE_MS = 50_000;
 
@@ -12,7 +12,9 @@ const DEADLINE_MS = 50_000;
 export function suspend(child: ChildProcess): void {
   if (!child.kill('SIGSTOP') || process.platform !== 'linux') return;
   const endMs = performance.now() + DEADLINE_MS;
-  while (!/^State:\s+[TZ]/m.test(readFileSync(`/proc/${child.pid}/status`, 'utf8')))
-    if (performance.now() > endMs)
-      throw new Error(`process ${child.pid} did not stop within ${DEADLINE_MS} ms`);
+  while (performance.now() <= endMs) {
+    const { isStopped, isZombie } = readProcStat(child.pid ?? 0);
+    if (isStopped || isZombie) return;
+  }
+  throw new Error(`process ${child.pid} did not stop within ${DEADLINE_MS} ms`);
 }
