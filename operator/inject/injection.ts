@@ -101,11 +101,11 @@ function isRequested(
   | { readonly kind: 'valid'; readonly value: boolean }
   | { readonly kind: 'invalid'; readonly problem: string } {
   if (injectLabel !== undefined || inject !== undefined)
-    return { kind: 'valid', value: injectLabel !== 'disabled' && inject !== false };
+    return { kind: 'valid', value: injectLabel !== false && inject !== false };
   const label = readPodKey(POD_KEYS.injectLabel, namespaceLabels);
   if (label?.kind === 'invalid')
     return { kind: 'invalid', problem: `namespace ${namespace}: ${label.problem}` };
-  return { kind: 'valid', value: label?.value === 'enabled' };
+  return { kind: 'valid', value: label?.value ?? false };
 }
 
 /** Patches containers that were added after the sidecar was injected. Returns undefined if the pod has no sidecar. */

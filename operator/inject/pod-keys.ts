@@ -35,20 +35,34 @@ function toAnnotation<T>(row: SettingRow<T> & { readonly flag: string }): PodKey
   return { key: PREFIX + flag.slice('--'.length), kind: 'annotation', parser, otherwise, doc };
 }
 
+/** Parses `flyball.dev/inject`. The namespace selectors in the chart's webhook.yaml list the values that mean true. */
+function injectValue(): SettingParser<boolean> {
+  const words = oneOf(['enabled', 'disabled', 'true', 'false']);
+  return {
+    ...words,
+    parse: (text) => {
+      const word = words.parse(text);
+      return word.kind === 'valid'
+        ? { kind: 'valid', value: word.value === 'enabled' || word.value === 'true' }
+        : word;
+    },
+  };
+}
+
 export const POD_KEYS = {
   injectLabel: {
     key: `${PREFIX}inject`,
     kind: 'label',
-    parser: oneOf(['enabled', 'disabled']),
+    parser: injectValue(),
     otherwise: "the namespace's label, else disabled",
     doc: 'Whether a pod gets a sidecar. On a namespace it is the default for all its pods.',
   },
   inject: {
     key: `${PREFIX}inject`,
     kind: 'annotation',
-    parser: boolean(),
+    parser: injectValue(),
     otherwise: 'the value of the label',
-    doc: 'Whether this pod gets a sidecar. If the label and the annotation differ, the pod gets no sidecar.',
+    doc: "Whether this pod gets a sidecar. If either the pod's label or its annotation opts out, the pod gets no sidecar.",
   },
   agent: {
     key: `${PREFIX}agent`,
@@ -183,6 +197,12 @@ export function readPodKey<T>(
     kind: 'invalid',
     problem: `${kind} ${key}: ${value} ${parsed.problem}${describeFix(parser, String(text), spellSetting)}`,
   };
+}
+
+/** Whether the inject label opts in or out. Undefined if the label is absent or invalid. */
+export function readInjectLabel(labels: LabelSet = {}): boolean | undefined {
+  const label = readPodKey(POD_KEYS.injectLabel, labels);
+  return label?.kind === 'valid' ? label.value : undefined;
 }
 
 /** Converts a pod's valid setting annotations to sidecar environment variables. */

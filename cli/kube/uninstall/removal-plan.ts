@@ -4,7 +4,7 @@ import type { V1DeploymentSpec, V1StatefulSetSpec } from '@kubernetes/client-nod
 import type { LabelSet } from '../../../core/policy/value/selector.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
 import type { Json, PodMetadata } from '../../../operator/inject/pod.ts';
-import { POD_KEYS } from '../../../operator/inject/pod-keys.ts';
+import { POD_KEYS, readInjectLabel } from '../../../operator/inject/pod-keys.ts';
 import { SIDECAR } from '../../../operator/inject/sidecar-container.ts';
 import type { Resource } from '../../../operator/kube/api/resource.ts';
 import { byWorkload, governedPods, isOurs, operatorsOf, type PodGroup } from '../../doctor/components.ts';
@@ -58,7 +58,13 @@ export type RemovalPlan = {
  * The namespace labels to remove. `flyball.dev/enforce` is included because it would reject pods without a sidecar.
  * Opt-out labels are kept for a later installation.
  */
-const LABELS: LabelSet = { 'flyball.dev/enforce': 'true', [POD_KEYS.injectLabel.key]: 'enabled' };
+function labelsToRemove(labels: LabelSet): string[] {
+  const enforce = 'flyball.dev/enforce';
+  return [
+    ...(labels[enforce] === 'true' ? [enforce] : []),
+    ...(readInjectLabel(labels) ? [POD_KEYS.injectLabel.key] : []),
+  ];
+}
 
 /**
  * Annotations that make a pod depend on its sidecar. Without the sidecar, the pod's containers would lack an API key or
@@ -89,7 +95,7 @@ export function planRemoval(survey: RemovalSurvey): RemovalPlan {
     namespaces: namespaces
       .map(({ metadata: { name, labels = {} } }) => ({
         name,
-        labels: Object.keys(LABELS).filter((key) => labels[key] === LABELS[key]),
+        labels: labelsToRemove(labels),
       }))
       .filter(({ labels }) => labels.length > 0),
     webhookConfigurations: webhookConfigurations.filter(isOurs).map(({ metadata }) => metadata.name),

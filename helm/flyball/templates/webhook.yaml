@@ -26,8 +26,8 @@ webhooks:
   rules: [{apiGroups: [''], apiVersions: [v1], operations: [CREATE], resources: [pods]}]
   clientConfig: {service: {namespace: {{ .Release.Namespace }}, name: {{ .Release.Name }}, path: /pods}}
   namespaceSelector:
-    matchLabels: {flyball.dev/inject: enabled}
     matchExpressions:
+    - {key: flyball.dev/inject, operator: In, values: [enabled, 'true']}
     - {key: kubernetes.io/metadata.name, operator: NotIn, values: [kube-system, {{ .Release.Namespace }}]}
 # Injects the sidecar into pods that opt in individually, in any namespace.
 - name: pods.flyball.dev
@@ -37,7 +37,7 @@ webhooks:
   clientConfig: {service: {namespace: {{ .Release.Namespace }}, name: {{ .Release.Name }}, path: /pods}}
   namespaceSelector:
     matchExpressions:
-    - {key: flyball.dev/inject, operator: NotIn, values: [enabled]}
+    - {key: flyball.dev/inject, operator: NotIn, values: [enabled, 'true']}
     - {key: kubernetes.io/metadata.name, operator: NotIn, values: [kube-system, {{ .Release.Namespace }}]}
   matchConditions:
   - name: asks-for-it

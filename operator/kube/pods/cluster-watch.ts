@@ -6,7 +6,7 @@ import type { Log } from '../../../lib/runtime/log.ts';
 import { within } from '../../../lib/runtime/within.ts';
 import type { PodLabels } from '../../../lib/wire/pod-labels.ts';
 import type { RecordedPod } from '../../agent-records.ts';
-import { POD_KEYS } from '../../inject/pod-keys.ts';
+import { POD_KEYS, readInjectLabel } from '../../inject/pod-keys.ts';
 import type { LabelListener, LabelSource } from '../../sidecars/label-push.ts';
 import { nameOf, type SidecarIdentity } from '../../sidecars/sidecar-hello.ts';
 import { ADMISSION_WAIT_MS, type ApiClient } from '../api/api-client.ts';
@@ -112,7 +112,7 @@ export class ClusterWatch implements LabelSource {
    */
   async labelsOf(namespace: string): Promise<LabelSet> {
     const known = this.namespaceLabels.get(namespace);
-    if (known?.[POD_KEYS.injectLabel.key] === 'enabled') return known;
+    if (known !== undefined && readInjectLabel(known)) return known;
     const read = await within(ADMISSION_WAIT_MS, this.#read(namespace)).catch(() => undefined);
     if (read !== undefined) return read;
     const latest = this.namespaceLabels.get(namespace);

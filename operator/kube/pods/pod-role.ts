@@ -51,9 +51,7 @@ function readPreference(labels: LabelSet, annotations: LabelSet): 'opted-in' | '
   const label = readPodKey(POD_KEYS.injectLabel, labels);
   const annotation = readPodKey(POD_KEYS.inject, annotations);
   if (label === undefined && annotation === undefined) return undefined;
-  const saysNo = [label, annotation].some(
-    (read) => read?.kind === 'valid' && (read.value === 'disabled' || read.value === false),
-  );
+  const saysNo = [label, annotation].some((read) => read?.kind === 'valid' && !read.value);
   return saysNo ? 'opted-out' : 'opted-in';
 }
 

@@ -3,7 +3,7 @@
 
 import type { Policy } from '../../../core/policy/policy.ts';
 import { type LabelSet, matchesLabels, type Selector } from '../../../core/policy/value/selector.ts';
-import { POD_KEYS } from '../../inject/pod-keys.ts';
+import { readInjectLabel } from '../../inject/pod-keys.ts';
 import type { AgentPod } from '../pods/agent-pod.ts';
 
 /** The pods and namespace labels that selectors are matched against. Both maps are keyed by namespace. */
@@ -41,8 +41,8 @@ export function selectPods<Pod extends AgentPod>(
     if (!matchesLabels(namespaceSelector, labels)) return [];
     const all = view.pods.get(name) ?? [];
     const isBare = !all.some(({ isInjected }) => isInjected);
-    const preference = labels[POD_KEYS.injectLabel.key];
-    const countsUnknown = preference === 'enabled' || requiresLabel(selector) || (isBare && namesNamespace);
+    const preference = readInjectLabel(labels);
+    const countsUnknown = preference === true || requiresLabel(selector) || (isBare && namesNamespace);
     const counts = (pod: Pod): boolean =>
       pod.isInjected || (!isExempt(pod, preference) && (pod.role !== 'unknown' || countsUnknown));
     const matching = all.filter((pod) => matchesLabels(selector, pod.labels));
@@ -69,13 +69,13 @@ export function isAgent({ role }: AgentPod): boolean {
 }
 
 /** Whether a pod is exempt from needing a sidecar. `preference` is the inject label of the pod's namespace. */
-function isExempt(pod: AgentPod, preference: string | undefined): boolean {
+function isExempt(pod: AgentPod, preference: boolean | undefined): boolean {
   return pod.role === 'system' || pod.role === 'database' || hasOptedOut(pod, preference);
 }
 
-function hasOptedOut({ role }: AgentPod, preference: string | undefined): boolean {
+function hasOptedOut({ role }: AgentPod, preference: boolean | undefined): boolean {
   if (role === 'opted-out' || role === 'opted-out-agent') return true;
-  return preference === 'disabled' && (role === 'agent' || role === 'unknown');
+  return preference === false && (role === 'agent' || role === 'unknown');
 }
 
 /** True if the selector requires a label. A selector that only excludes also matches unrelated pods. */

@@ -6,7 +6,7 @@ import type { Policy } from '../../../core/policy/policy.ts';
 import { describeProblem } from '../../../core/policy/problem.ts';
 import { toPrintable } from '../../../lib/runtime/printable.ts';
 import type { BypassConnection } from '../../../lib/wire/pod-traffic.ts';
-import { POD_KEYS } from '../../inject/pod-keys.ts';
+import { readInjectLabel } from '../../inject/pod-keys.ts';
 import { conditionOf } from '../api/resource.ts';
 import type { AgentPod } from '../pods/agent-pod.ts';
 import { toBypassVerdict } from '../pods/bypassing-calls.ts';
@@ -240,7 +240,7 @@ function toSidecarVerdict(selection: PodSelection<AgentPod>, view: ClusterView):
   const bare = selection.pods.filter(({ isInjected }) => !isInjected);
   const agents = selection.optedOut.filter(isAgent);
   const isRequested = ({ role, namespace }: AgentPod): boolean =>
-    role === 'opted-in' || view.namespaceLabels.get(namespace)?.[POD_KEYS.injectLabel.key] === 'enabled';
+    role === 'opted-in' || readInjectLabel(view.namespaceLabels.get(namespace)) === true;
   const causes = [
     { pods: bare, what: 'have no sidecar', fix: bare.every(isRequested) ? RESTART : INJECT },
     { pods: agents, what: 'opted out but set a provider environment variable', fix: OPT_IN },

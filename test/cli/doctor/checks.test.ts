@@ -579,7 +579,7 @@ describe('the doctor', () => {
 
   it.each([
     [{ 'flyball.dev/injection': 'enabled' }, 'flyball.dev/injection- flyball.dev/inject=enabled'],
-    [{ 'flyball.dev/inject': 'true' }, '--overwrite flyball.dev/inject=enabled'],
+    [{ 'flyball.dev/inject': 'yes' }, '--overwrite flyball.dev/inject=enabled'],
   ])('reports a misspelled label: %j', (labels, fix) => {
     const found = lines({ ...HEALTHY, ...namespaceWith(labels) });
     expect(found).toContainEqual(expect.stringMatching(/^label-misspelt namespace agents/));

@@ -146,6 +146,7 @@ function decide({ label, annotation, namespace, spec, annotations }: Asked): str
 }
 
 const NOT_ASKED = 'skipped: no label or annotation requests a sidecar';
+const EXPECTED = 'must be one of enabled, disabled, true, false';
 
 describe('pod selection for injection', () => {
   it.each<[Asked, string]>([
@@ -159,15 +160,16 @@ describe('pod selection for injection', () => {
     [{ namespace: 'enabled', annotation: 'false' }, NOT_ASKED],
     [{ label: 'enabled', annotation: 'false' }, NOT_ASKED],
     [{ label: 'disabled', annotation: 'true' }, NOT_ASKED],
-    [{ label: 'yes' }, 'refused: label flyball.dev/inject: the value "yes" must be one of enabled, disabled'],
-    [
-      { namespace: 'true' },
-      'refused: namespace agents: label flyball.dev/inject: the value "true" must be one of enabled, disabled',
-    ],
-    [
-      { annotation: 'enabled' },
-      'refused: annotation flyball.dev/inject: the value "enabled" must be true or false',
-    ],
+    [{ annotation: 'enabled' }, 'injected'],
+    [{ label: 'true' }, 'injected'],
+    [{ namespace: 'true' }, 'injected'],
+    [{ label: 'true', annotation: 'enabled' }, 'injected'],
+    [{ namespace: 'false' }, NOT_ASKED],
+    [{ namespace: 'true', annotation: 'disabled' }, NOT_ASKED],
+    [{ namespace: 'enabled', label: 'false' }, NOT_ASKED],
+    [{ label: 'yes' }, `refused: label flyball.dev/inject: the value "yes" ${EXPECTED}`],
+    [{ namespace: 'on' }, `refused: namespace agents: label flyball.dev/inject: the value "on" ${EXPECTED}`],
+    [{ annotation: 'Enabled' }, `refused: annotation flyball.dev/inject: the value "Enabled" ${EXPECTED}`],
   ])('%j: %s', (asked, decided) => {
     expect(decide(asked)).toBe(decided);
   });

@@ -72,7 +72,10 @@ it.each([
   expect(plan).toMatchObject({ restarts: [], kept: [{ why: expect.stringContaining(why) }] });
 });
 
-it('ignores pods without a sidecar, opt-out labels and third-party webhooks', () => {
+it.each([
+  ['enabled', 'disabled'],
+  ['true', 'false'],
+])('removes the label %s, but ignores the label %s, pods without a sidecar and third-party webhooks', (on, off) => {
   const labelled = (name: string, inject: string) => ({
     metadata: { name, labels: { 'flyball.dev/inject': inject } },
   });
@@ -81,7 +84,7 @@ it('ignores pods without a sidecar, opt-out labels and third-party webhooks', ()
     ...EMPTY,
     pods: [barePod()],
     webhookConfigurations: [other, webhooksOf('flyball')],
-    namespaces: [labelled('agents', 'enabled'), labelled('shop', 'disabled')],
+    namespaces: [labelled('agents', on), labelled('shop', off)],
   });
   expect(plan).toMatchObject({ restarts: [], kept: [], webhookConfigurations: ['flyball'] });
   expect(plan.namespaces).toEqual([{ name: 'agents', labels: ['flyball.dev/inject'] }]);

@@ -20,9 +20,13 @@ async function lagBehind(api: FakeApi, labels: object): Promise<ClusterWatch> {
 }
 
 describe("a new pod's namespace labels", () => {
-  it('need no API request if the namespace is known to have injection enabled', async () => {
+  it.each([
+    'enabled',
+    'true',
+  ])('need no API request if the injection label is known to be %s', async (value) => {
+    const labels = { ...LABELLED, 'flyball.dev/inject': value };
     const api = new FakeApi();
-    expect(await (await lagBehind(api, LABELLED)).labelsOf('agents')).toEqual(LABELLED);
+    expect(await (await lagBehind(api, labels)).labelsOf('agents')).toEqual(labels);
     expect(api.requests).toEqual([]);
   });
 

@@ -76,6 +76,19 @@ it.each([
   );
 });
 
+it.each([
+  ['true', 'enabled'],
+  ['false', 'disabled'],
+])('%s means %s in a namespace label, a pod label and an annotation', (one, other) => {
+  const statusesOf = (value: string): Resource[] => [
+    statusOf(ANY, [GOVERNED, pod('agents/x')], value),
+    ...['labels', 'annotations'].map((kind) =>
+      statusOf(ANY, [GOVERNED, pod('agents/x', {}, { [kind]: { [INJECT]: value } })]),
+    ),
+  ];
+  expect(statusesOf(one)).toEqual(statusesOf(other));
+});
+
 it('the cluster-wide example is enforced alongside non-agent pods and reports what it excludes', () => {
   const others = [
     ...[pod('agents/db', POSTGRES), pod('agents/web', {}, OPTED_OUT), pod('shop/cart')],
