@@ -1,54 +1,74 @@
-// A cluster in Docker: https://kind.sigs.k8s.io
+// A cluster in Docker or Podman: https://kind.sigs.k8s.io
 
-import { mkdirSync } from 'node:fs';
+import { mkdirSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { toShellWord } from '../../cli/command/shell-word.ts';
 import type { Cluster } from './cluster.ts';
+import { findClientPath, toShortPath } from './kind/clients.ts';
+import { toKindConfig } from './kind/config.ts';
+import { requireContainerEngine } from './kind/engine.ts';
 import { runProgram } from './program.ts';
 
-const ROOT = join(import.meta.dirname, '../..');
-const CONFIG = join(import.meta.dirname, 'kind.yaml');
+export { findContainerEngine } from './kind/engine.ts';
+
+const KUBECONFIGS = join(import.meta.dirname, '../../.cache/kind');
+
+/** kind's own `--wait` ignores DNS, and succeeds even if it times out. */
+const WAIT_FOR_DNS = ['rollout', 'status', 'deployment/coredns', '--namespace=kube-system', '--timeout=3m'];
 
 /**
  * Starts a cluster, replacing any existing one with this name. `KUBE` in `given` selects the version, such as v1.35.0.
- * Each cluster has its own kubeconfig, so tests can neither change nor use the user's current context.
+ * Each cluster has its own kubeconfig, so tests can neither change nor use the user's current context. After a failure,
+ * only the node image and the network remain, which all kind clusters share.
  */
 export async function createKindCluster(name: string, given: NodeJS.ProcessEnv): Promise<Cluster> {
-  const kubeconfig = join(ROOT, '.cache/kind', `${name}.kubeconfig`);
-  const env = { ...given, KUBECONFIG: kubeconfig, PATH: await findPrograms(given) };
+  const config = toKindConfig(given);
+  const kubeconfig = join(KUBECONFIGS, `${name}.kubeconfig`);
+  const isolated = withKubeconfig(given, kubeconfig);
+  const engine = await requireContainerEngine(isolated);
+  const env = { ...isolated, KIND_EXPERIMENTAL_PROVIDER: engine, PATH: await findClientPath(isolated) };
+  const node = `${name}-control-plane`;
+
   const run = (program: string, args: readonly string[], input?: string): Promise<string> =>
     runProgram(program, args, { env, input });
-  const kind = async (...args: readonly string[]): Promise<void> => {
-    await run('kind', [...args, '--name', name]);
+  const kind = async (args: readonly string[], input?: string): Promise<void> => {
+    await run('kind', [...args, '--name', name], input);
   };
-  await run('docker', ['info']).catch((error: Error) => {
-    throw new Error(
-      `kind needs a running Docker engine: start one, or unset FLYBALL_KIND (${error.message})`,
-    );
-  });
+  const stop = async (): Promise<void> => {
+    await kind(['delete', 'cluster']);
+    rmSync(kubeconfig, { force: true });
+    if (engine !== 'podman') return;
+    // kind creates a node's volume before its container, and deletes it only if that container exists.
+    const volumes = await run(engine, ['volume', 'ls', '--quiet', '--filter', `label=${node}`]);
+    for (const volume of volumes.match(/\S+/g) ?? []) await run(engine, ['volume', 'rm', volume]);
+  };
+
   mkdirSync(dirname(kubeconfig), { recursive: true });
-  const image = given.KUBE ? ['--image', `kindest/node:${given.KUBE}`] : [];
-  await kind('delete', 'cluster');
-  await kind('create', 'cluster', '--config', CONFIG, '--wait', '2m', ...image);
-  const folders = await run('sh', ['-c', 'dirname "$(command -v kind)"; dirname "$(command -v kubectl)"']);
-  const shell = `KUBECONFIG=${kubeconfig} PATH=${folders.replaceAll('\n', ':')}$PATH`;
+  await stop();
+  try {
+    await kind(['create', 'cluster', '--config', '-'], config);
+    await run('kubectl', WAIT_FOR_DNS);
+  } catch (error) {
+    // A failed cleanup must not hide the cause.
+    await stop().catch(() => undefined);
+    throw error;
+  }
+
+  const command = `KUBECONFIG=${toShellWord(kubeconfig)} PATH=${toShellWord(toShortPath(env.PATH))}:"$PATH"`;
   return {
     run,
-    onNode: (command) => run('docker', ['exec', `${name}-control-plane`, 'sh', '-c', command]),
-    load: (archive) => kind('load', 'image-archive', archive),
+    onNode: (script) => run(engine, ['exec', node, 'sh', '-c', script]),
+    load: (archive) => kind(['load', 'image-archive', archive]),
     // kind's network plugin always enforces NetworkPolicies.
     enforceNetworkPolicies: async () => undefined,
-    command: shell,
-    end: `${shell} kind delete cluster --name ${name}`,
-    stop: () => kind('delete', 'cluster'),
+    command,
+    end: `${command} KIND_EXPERIMENTAL_PROVIDER=${engine} kind delete cluster --name ${name}`,
+    stop,
   };
 }
 
-/** Returns a PATH that includes kubectl and helm, preferring the user's own. The Makefile adds kind to the PATH. */
-async function findPrograms(env: NodeJS.ProcessEnv): Promise<string> {
-  const ifMissing = 'command -v kubectl >/dev/null && command -v helm >/dev/null || "$0"';
-  const installed = await runProgram('sh', ['-c', ifMissing, join(ROOT, 'scripts/kube-programs')], {
-    // conda-forge has fewer versions than kind.
-    env: { ...env, KUBE: '' },
-  });
-  return [env.PATH, installed.trim()].filter(Boolean).join(':');
+/** Also removes the variables with which helm would override the kubeconfig, such as `HELM_KUBEAPISERVER`. */
+function withKubeconfig(env: NodeJS.ProcessEnv, kubeconfig: string): NodeJS.ProcessEnv {
+  const kept = Object.entries(env).filter(([variable]) => !/^HELM_(?:KUBE|NAMESPACE$)/.test(variable));
+  return { ...Object.fromEntries(kept), KUBECONFIG: kubeconfig };
 }

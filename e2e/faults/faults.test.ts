@@ -33,6 +33,7 @@ function kill(signal: string, part: string, most = 100): Promise<string> {
 /** Patterns for command lines. The brackets around the first letter keep a pattern from matching itself. */
 const OPERATOR = '[m]ain.js operator';
 const SIDECAR = '[m]ain.js serve';
+const KUBELET = '[k]ubelet .*--config=';
 
 type FaultCase = readonly [what: string, happening: () => Promise<unknown>];
 
@@ -54,9 +55,9 @@ describe('the limit is enforced and agents keep running when', () => {
     [
       'kubelet stops for half a minute',
       async () => {
-        await kill('STOP', '[k]ubelet --config');
+        await kill('STOP', KUBELET);
         await pause(30_000);
-        await kill('CONT', '[k]ubelet --config');
+        await kill('CONT', KUBELET);
       },
     ],
     ['the chart is upgraded', () => flyball.install('resources.requests.cpu=90m')],
