@@ -3,11 +3,10 @@
 
 import { type Document, isAlias, isScalar, isSeq, visit } from 'yaml';
 import { parseJsonText } from '../../core/common/json-text.ts';
-import { isMap } from '../../core/common/plain-value.ts';
+import { mapOf } from '../../core/common/plain-value.ts';
+import type { LabelSet } from '../../core/policy/value/selector.ts';
 import type { Injection } from '../../operator/inject/injection.ts';
 import { type JsonPatchOperation, stepsOf } from '../../operator/inject/json-patch.ts';
-import type { Pod } from '../../operator/inject/pod.ts';
-import { itemsOf } from '../policy/resource-list.ts';
 import {
   describeError,
   errorsOf,
@@ -15,50 +14,66 @@ import {
   readDocuments,
   type YamlDocument,
 } from '../policy/yaml-document.ts';
+import {
+  type FoundPod,
+  type FoundResource,
+  findPods,
+  findResources,
+  type SkippedResource,
+} from './find-pods.ts';
 
 /** The injection result for one pod. */
 export type InjectedPod = { readonly found: FoundPod; readonly injection: Injection };
 
 export type InjectedYaml =
-  | { readonly kind: 'read'; readonly text: string; readonly pods: readonly InjectedPod[] }
+  | {
+      readonly kind: 'read';
+      readonly text: string;
+      readonly pods: readonly InjectedPod[];
+      readonly skipped: readonly SkippedResource[];
+    }
   /** The text is not valid YAML. Each problem is one sentence. */
   | { readonly kind: 'invalid'; readonly problems: readonly string[] };
 
-/** A pod or a pod template, with its path in the resource. */
-type FoundPod = {
-  readonly path: readonly (string | number)[];
-  /** The pod. If it comes from a template, it includes the owner reference that the real pods will have. */
-  readonly pod: Pod;
-  /** The resource's kind and name, such as `Deployment coder`. */
-  readonly resource: string;
-  readonly namespace: string | undefined;
-};
-
-/** The path of the pod in each kind of resource. */
-const POD_PATHS: Readonly<Record<string, readonly string[]>> = {
-  'v1 Pod': [],
-  'v1 ReplicationController': ['spec', 'template'],
-  'apps/v1 Deployment': ['spec', 'template'],
-  'apps/v1 StatefulSet': ['spec', 'template'],
-  'apps/v1 DaemonSet': ['spec', 'template'],
-  'apps/v1 ReplicaSet': ['spec', 'template'],
-  'batch/v1 Job': ['spec', 'template'],
-  'batch/v1 CronJob': ['spec', 'jobTemplate', 'spec', 'template'],
-};
+/** The labels of each Namespace in a file, by its name. */
+type DeclaredNamespaces = ReadonlyMap<string, LabelSet>;
 
 /** Injects a sidecar into every pod for which `inject` returns a patch. Preserves comments. */
-export function injectYaml(text: string, inject: (found: FoundPod) => Injection): InjectedYaml {
+export function injectYaml(
+  text: string,
+  inject: (found: FoundPod, namespaces: DeclaredNamespaces) => Injection,
+): InjectedYaml {
   const documents = readDocuments(text);
-  if (documents.length === 0) return { kind: 'read', text, pods: [] };
+  if (documents.length === 0) return { kind: 'read', text, pods: [], skipped: [] };
   const problems = documents.flatMap(problemsOf);
   if (problems.length > 0) return { kind: 'invalid', problems };
+  const read = documents.map((document) => ({ document, resources: findResources(document.parsed.toJS()) }));
+  const namespaces = namespacesOf(read.flatMap(({ resources }) => resources));
   const pods: InjectedPod[] = [];
-  const parts = documents.map((document) => {
-    const decided = findPods(document.parsed.toJS()).map((found) => ({ found, injection: inject(found) }));
+  const skipped: SkippedResource[] = [];
+  const parts = read.map(({ document, resources }) => {
+    const all = resources.flatMap(findPods);
+    const decided = all
+      .filter((found) => found.kind === 'pod')
+      .map((found) => ({ found, injection: inject(found, namespaces) }));
     pods.push(...decided);
+    skipped.push(...all.filter((found) => found.kind === 'skipped'));
     return injectDocument(document, decided);
   });
-  return { kind: 'read', text: parts.join(''), pods };
+  return { kind: 'read', text: parts.join(''), pods, skipped };
+}
+
+function namespacesOf(resources: readonly FoundResource[]): DeclaredNamespaces {
+  const namespaces = resources.filter(
+    ({ fields }) => fields.apiVersion === 'v1' && fields.kind === 'Namespace',
+  );
+  return new Map(
+    namespaces.map(({ fields }) => {
+      const { name, labels } = mapOf(fields.metadata);
+      const pairs = Object.entries(mapOf(labels)).map(([key, value]) => [key, String(value ?? '')]);
+      return [String(name), Object.fromEntries(pairs)];
+    }),
+  );
 }
 
 function problemsOf(document: YamlDocument): string[] {
@@ -83,7 +98,9 @@ function injectDocument({ parsed, text, span }: YamlDocument, pods: readonly Inj
     injection.kind === 'injected' ? injection.patch.map((change) => ({ path: found.path, change })) : [],
   );
   if (changes.length === 0) return written;
-  const changed = hasAlias(parsed) ? withoutAliases(parsed) : parsed;
+  // A path does not match a key that YAML reads as a number or a boolean. The copy has only string keys.
+  const needsCopy = hasAlias(parsed) || pods.some(({ found }) => !parsed.hasIn(found.path));
+  const changed = needsCopy ? withoutAliases(parsed) : parsed;
   for (const { path, change } of changes) apply(changed, path, change);
   // White space before the document's marker is not part of the document, so it is copied.
   const before = /^\s*/.exec(written)?.[0] ?? '';
@@ -131,32 +148,4 @@ function withoutAliases(document: Document): Document {
   const copy = document.clone();
   copy.contents = copy.createNode(document.toJS(), { aliasDuplicateObjects: false });
   return copy;
-}
-
-/** Every pod of a resource or of a list. Resources without a pod or without containers are skipped. */
-function findPods(resource: unknown): FoundPod[] {
-  if (!isMap(resource)) return [];
-  const { apiVersion, kind } = resource;
-  const items = itemsOf(resource);
-  if (items !== undefined)
-    return items.flatMap((item, position) =>
-      findPods(item).map((found) => ({ ...found, path: ['items', position, ...found.path] })),
-    );
-  const path = POD_PATHS[`${apiVersion} ${kind}`];
-  const template = path?.reduce<unknown>((value, key) => (isMap(value) ? value[key] : undefined), resource);
-  if (path === undefined || !isPod(template)) return [];
-  const {
-    generateName,
-    name = generateName,
-    namespace,
-  } = (isMap(resource.metadata) ? resource.metadata : {}) as Record<string, string>;
-  const ownerReferences = [{ kind: String(kind), name: name ?? '', controller: true }];
-  const pod =
-    path.length === 0 ? template : { ...template, metadata: { ...template.metadata, ownerReferences } };
-  return [{ path, pod, resource: `${kind} ${name}`, namespace }];
-}
-
-/** Checks only the minimal structure of a pod. The API server validates the rest. */
-function isPod(value: unknown): value is Pod {
-  return isMap(value) && isMap(value.spec) && Array.isArray(value.spec.containers);
 }

@@ -101,12 +101,20 @@ export async function injectFile(
   { settings, placeOf }: InjectionTarget,
 ): Promise<number> {
   const text = await read(file);
-  const injected = injectYaml(text, ({ pod, namespace: named }) => {
-    const { namespaceLabels, ...place } = placeOf(named);
-    const labels = { [POD_KEYS.injectLabel.key]: 'enabled', ...namespaceLabels };
-    return injectSidecar(pod, { ...place, namespaceLabels: labels }, settings);
+  const injected = injectYaml(text, ({ pod, namespace }, declared) => {
+    const place = placeOf(namespace);
+    // The admission policy compares these with the labels that the namespace has once the file is applied.
+    const namespaceLabels = { ...place.namespaceLabels, ...declared.get(place.namespace) };
+    const injectsByDefault = !(POD_KEYS.injectLabel.key in place.namespaceLabels);
+    return injectSidecar(pod, { ...place, namespaceLabels, injectsByDefault }, settings);
   });
-  const messages = injected.kind === 'invalid' ? injected.problems : injected.pods.flatMap(describe);
+  const messages =
+    injected.kind === 'invalid'
+      ? injected.problems
+      : [
+          ...injected.pods.flatMap(describe),
+          ...injected.skipped.map(({ resource, reason }) => `${resource}: unchanged: ${reason}`),
+        ];
   for (const line of [...describeOddCharacter(text), ...messages])
     terminal.err(`flyball inject: ${toPrintable(line, MAX_LINE)}\n`);
   if (injected.kind === 'invalid' || injected.pods.some(isRejected)) return EXIT.problems;

@@ -47,6 +47,8 @@ const EVICTABLE = 'cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes'
 export type InjectionPlace = {
   readonly namespace: string;
   readonly namespaceLabels: LabelSet;
+  /** If true, a pod gets a sidecar unless it opts out, whatever the labels of the namespace are. */
+  readonly injectsByDefault?: boolean;
   /** The namespace's LimitRanges and quotas; undefined when running without a cluster. */
   readonly bounds?: NamespaceBounds | undefined;
   /** Set only on OpenShift. */
@@ -96,12 +98,13 @@ type ValidPodKeys = Extract<ReadPodKeys, { kind: 'valid' }>;
  */
 function isRequested(
   { injectLabel, inject }: ValidPodKeys['values'],
-  { namespace, namespaceLabels }: InjectionPlace,
+  { namespace, namespaceLabels, injectsByDefault }: InjectionPlace,
 ):
   | { readonly kind: 'valid'; readonly value: boolean }
   | { readonly kind: 'invalid'; readonly problem: string } {
   if (injectLabel !== undefined || inject !== undefined)
     return { kind: 'valid', value: injectLabel !== false && inject !== false };
+  if (injectsByDefault) return { kind: 'valid', value: true };
   const label = readPodKey(POD_KEYS.injectLabel, namespaceLabels);
   if (label?.kind === 'invalid')
     return { kind: 'invalid', problem: `namespace ${namespace}: ${label.problem}` };

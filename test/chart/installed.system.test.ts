@@ -250,7 +250,7 @@ describe('an enforcing namespace', () => {
     [
       "rejects a sidecar with another namespace's labels",
       injected(podOf(), {}, { team: 'other' }),
-      'or a modified one',
+      'labels that differ from those of the namespace',
     ],
     [
       'rejects a sidecar with another control plane address',

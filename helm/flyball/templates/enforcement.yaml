@@ -52,12 +52,15 @@ spec:
       c.?env.orValue([]).filter(e, e.name.startsWith('FLYBALL_') && !e.name.matches('^FLYBALL_[0-9]+_'))
       .all(e, e.name.matches(variables.names) && c.env.exists_one(other, other.name == e.name)) &&
       c.?volumeMounts.orValue([]).all(m, m.mountPath.startsWith('/var/run/') && !m.mountPath.contains('..')))
-  # Otherwise a pod could choose which cluster policies, or which namespace's policies, apply to it.
-  - name: isOfHere
+  # Otherwise a pod could choose which cluster policies apply to it.
+  - name: hasLabels
     expression: >-
       variables.inits.exists(c, c.name == 'flyball' && c.?env.orValue([]).exists(e, e.name == 'FLYBALL_NAMESPACE_LABELS' &&
       e.?value.orValue('').split(',').size() == variables.labels.size() &&
-      variables.labels.all(l, l in e.?value.orValue('').split(',')))) &&
+      variables.labels.all(l, l in e.?value.orValue('').split(','))))
+  # Otherwise a pod could choose which control plane it gets its policies from.
+  - name: isOfHere
+    expression: >-
       !object.spec.?hostAliases.orValue([]).exists(a, a.?hostnames.orValue([]).exists(h,
       h.startsWith('{{ .Release.Name }}.{{ .Release.Namespace }}.svc')))
   # The volume in which the sidecar saves its policies.
@@ -94,6 +97,11 @@ spec:
       this namespace accepts only pods with the Flyball sidecar (label flyball.dev/enforce). This pod has no sidecar,
       or a modified one. Check that the pod or its namespace is labelled flyball.dev/inject=enabled, and that the
       control plane is running.
+  - expression: request.operation == 'UPDATE' || variables.hasLabels
+    messageExpression: >-
+      'this namespace accepts only pods with the Flyball sidecar (label flyball.dev/enforce). The sidecar of this pod ' +
+      'was injected with labels that differ from those of the namespace. Inject the original manifest again with ' +
+      'kubectl flyball inject, or with flyball inject --namespace-label ' + variables.labels.join(',')
   - expression: >-
       request.operation == 'UPDATE' ||
       (object.spec.containers + variables.inits.filter(c, c.name != 'flyball'))

@@ -29,6 +29,13 @@ describe('flyball inject', () => {
     expect(out).toContain('image: example.com/flyball:1');
   });
 
+  it('names a resource that it skips', async () => {
+    const workflow = 'apiVersion: argoproj.io/v1alpha1\nkind: Workflow\nmetadata: {name: report}\n';
+    const { code, out, err } = await inject(['-f', '-', ...IMAGE, ...CONTROL], workflow);
+    expect([code, out]).toEqual([0, workflow]);
+    expect(err).toContain('Workflow report: unchanged: no pod template found');
+  });
+
   it.each(SAVED_FORMS)('accepts a file in %s', (_form, save) => {
     const read = (text: string) =>
       injectYaml(text, (found) => injectSidecar(found.pod, PLACE, injectionSettings()));

@@ -1,0 +1,103 @@
+// Tests on a real API server which pods reach the chart's webhooks, and that its admission policy accepts the output of
+// `flyball inject`.
+
+import { execFileSync } from 'node:child_process';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { parseAllDocuments, stringify } from 'yaml';
+import type { LabelSet } from '../../core/policy/value/selector.ts';
+import { POD_KEYS, readInjectLabel } from '../../operator/inject/pod-keys.ts';
+import { FLYBALL } from '../cli/flyball.ts';
+import { type ApiServer, startApiServer } from '../operator/kube/api-server/api-server.ts';
+import { until } from '../sidecar/until.ts';
+import { render } from './chart.ts';
+
+const INJECT = POD_KEYS.injectLabel.key;
+const ENFORCE = { 'flyball.dev/enforce': 'true' };
+const IMAGE = 'example.com/flyball';
+const TEMPLATE = {
+  spec: { serviceAccountName: 'default', containers: [{ name: 'agent', image: 'example.com/agent:1' }] },
+};
+const POD = { apiVersion: 'v1', kind: 'Pod', metadata: { name: 'agent' }, ...TEMPLATE };
+
+let server: ApiServer;
+
+async function createNamespace(name: string, labels: LabelSet): Promise<object> {
+  const body = { apiVersion: 'v1', kind: 'Namespace', metadata: { name, labels } };
+  await server.call({ method: 'POST', path: '/api/v1/namespaces', body });
+  return body;
+}
+
+/** Resolves to `created`, or to the rejection. Retries until the admission plugins know the namespace. */
+function create(namespace: string, template: object, metadata: object = {}): Promise<string> {
+  const body = { ...POD, ...template, metadata: { ...POD.metadata, ...metadata } };
+  const path = `/api/v1/namespaces/${namespace}/pods?dryRun=All`;
+  return until(
+    async () => {
+      const response = await server.call({ method: 'POST', path, body });
+      return response.status === 201 ? 'created' : JSON.stringify(response.body);
+    },
+    (text) => !/namespaces? \S+ not found/.test(text),
+  );
+}
+
+/** Returns the first resource after injection. */
+function inject(resources: readonly object[], ...flags: readonly string[]) {
+  const sidecar = [
+    '--sidecar-image',
+    `${IMAGE}:1`,
+    '--sidecar-control',
+    'https://limits.governance.svc:15590',
+  ];
+  const input = resources.map((resource) => stringify(resource)).join('---\n');
+  const out = execFileSync(FLYBALL, ['inject', '-f', '-', ...sidecar, ...flags], { input, stdio: 'pipe' });
+  return parseAllDocuments(String(out))[0]?.toJS();
+}
+
+// The webhooks have no Service here, so a pod that reaches one is rejected with the webhook's name.
+beforeAll(async () => {
+  server = await startApiServer(['--disable-admission-plugins', 'ServiceAccount']);
+  for (const body of render(`image.repository=${IMAGE}`, 'webhook.failurePolicy=Fail')) {
+    const plural = `${body.kind.toLowerCase().replace(/y$/, 'ie')}s`;
+    if (body.apiVersion.startsWith('admissionregistration'))
+      await server.call({ method: 'POST', path: `/apis/${body.apiVersion}/${plural}`, body });
+  }
+  await createNamespace('strict', ENFORCE);
+  await until(
+    () => Promise.all([create('strict', POD), create('default', POD, { labels: { [INJECT]: 'enabled' } })]),
+    (outcomes) => !outcomes.includes('created'),
+  );
+});
+afterAll(() => server?.stop());
+
+it.each(
+  POD_KEYS.injectLabel.parser.form.split('|'),
+)('the webhook selectors read the value %s as the operator does', async (value) => {
+  const keys = { [INJECT]: value };
+  await createNamespace(value, keys);
+  expect(await create(value, POD)).toContain(readInjectLabel(keys) ? 'namespaces.flyball.dev' : 'created');
+  expect(await create('default', POD, { labels: keys })).toContain('pods.flyball.dev');
+  expect(await create('default', POD, { annotations: keys })).toContain('pods.flyball.dev');
+});
+
+it('an enforcing namespace without the inject label accepts the injected template of a custom workload', async () => {
+  const cluster = {
+    apiVersion: 'ray.io/v1',
+    kind: 'RayCluster',
+    metadata: { name: 'research' },
+    spec: { headGroupSpec: { template: TEMPLATE } },
+  };
+  const { spec } = inject([cluster], '--namespace-label', 'flyball.dev/enforce=true');
+  expect(await create('strict', spec.headGroupSpec.template)).toBe('created');
+});
+
+it('an enforcing namespace accepts a pod that was injected together with its manifest', async () => {
+  const namespace = await createNamespace('new', { ...ENFORCE, team: '', [INJECT]: 'disabled' });
+  expect(await create('new', inject([POD, namespace], '--namespace', 'new'))).toBe('created');
+});
+
+it('the rejection of a pod that was injected without the labels of its namespace names the flag that fixes it', async () => {
+  await createNamespace('team', { ...ENFORCE, team: 'a' });
+  const [flag = ''] = /--namespace-label [^\s"]+/.exec(await create('team', inject([POD]))) ?? [];
+  expect(flag).toContain('team=a');
+  expect(await create('team', inject([POD], ...flag.split(' ')))).toBe('created');
+});
