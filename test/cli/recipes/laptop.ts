@@ -24,9 +24,12 @@ for name in sys.argv[1:] or ["agent"]:
     except urllib.error.HTTPError as error: print(name, error.code)
 `;
 
-/** systemd and Docker create cgroups, so the laptop gets a subtree, which is removed at the end. */
-const OUTER = `mkdir cgroups; mount -t cgroup2 none cgroups
-own=cgroups$(sed -n 's/^0:://p' /proc/self/cgroup)/flyball-test-$$
+/**
+ * systemd and Docker create cgroups, so the laptop gets a subtree, which is removed at the end. Mounting it from a new
+ * cgroup namespace leaves the machine's options, such as `nsdelegate`, unchanged.
+ */
+const OUTER = `mkdir cgroups; unshare --cgroup mount -t cgroup2 none cgroups
+own=cgroups/flyball-test-$$
 mkdir $own; trap 'while grep -q "populated 1" $own/cgroup.events; do sleep 0.05; done; find $own -depth -type d -exec rmdir {} +' EXIT
 sh -ec "echo 0 > $own/cgroup.procs
   exec timeout --signal=KILL $1 unshare --cgroup --mount --net --pid --fork --mount-proc --kill-child bash -e laptop.sh"
@@ -34,7 +37,8 @@ sh -ec "echo 0 > $own/cgroup.procs
 
 /** The package is packed by hand, because `npm pack` would rebuild it. pack.system.test.ts runs the real installation. */
 const SETUP = `ip link set lo up
-mount -t cgroup2 none /sys/fs/cgroup
+# With cgroup v2, the kernel refuses to mount the hierarchy directly on top of itself.
+mount -t tmpfs tmpfs /sys/fs/cgroup; mount -t cgroup2 none /sys/fs/cgroup
 mount -t tmpfs -o mode=755 tmpfs /run
 mkdir -p ${CHECKOUT} /run/laptop /run/bin
 mount --rbind ${ROOT} ${CHECKOUT}; mount --bind . /run/laptop; cd /run/laptop/home; mount -t tmpfs tmpfs /tmp
