@@ -1,12 +1,12 @@
 // Finds the processes that outlive a run and still have its proxy or base URLs, such as tmux or a build daemon. Their
 // calls fail once the sidecar has closed. A daemon detaches from its parent, so only its environment identifies it.
 
-import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { attempt } from '../../../core/common/attempt.ts';
 import { toPrintable } from '../../../lib/runtime/printable.ts';
 import { readProcStat } from '../../command/proc-stat.ts';
+import { scanWithPs } from './ps-scan.ts';
 
 /** An entry of `leftoverProcesses` in the JSON summary. It has no arguments, because they may contain secrets. */
 export type LeftoverProcess = { readonly pid: number; readonly name: string };
@@ -19,8 +19,6 @@ const SCANS: Partial<Record<NodeJS.Platform, ProcessScan>> = { linux: scanProc, 
 /** A command's helpers, such as MCP servers, exit shortly after it. Only a run that has left a process waits. */
 const GRACE = { rounds: 5, intervalMs: 60 } as const;
 
-const PS_TIMEOUT_MS = 2_000;
-const MAX_PS_BYTES = 64 * 2 ** 20;
 const MAX_NAME_LENGTH = 32;
 const MAX_SHOWN = 5;
 
@@ -71,18 +69,4 @@ function scanProc(entries: readonly string[]): readonly LeftoverProcess[] {
       ? [{ pid: Number(pid), name: stat.name }]
       : [];
   });
-}
-
-/** With `-E`, the `ps` of macOS prints the environment of the user's processes after their arguments. */
-function scanWithPs(entries: readonly string[], env: NodeJS.ProcessEnv): readonly LeftoverProcess[] {
-  const ps = (...options: readonly string[]): readonly (readonly [pid: number, text: string])[] => {
-    const limits = { timeout: PS_TIMEOUT_MS, maxBuffer: MAX_PS_BYTES };
-    const { stdout } = spawnSync('ps', options, { env, encoding: 'utf8', ...limits });
-    return [...stdout.matchAll(/^ *(\d+) (.*)$/gm)].map(([, pid, text = '']) => [Number(pid), text.trim()]);
-  };
-  const pids = ps('-xEww', '-o', 'pid=', '-o', 'command=')
-    .filter(([, text]) => entries.some((entry) => `${text} `.includes(` ${entry} `)))
-    .map(([pid]) => pid);
-  if (pids.length === 0) return [];
-  return ps('-o', 'pid=', '-o', 'ucomm=', '-p', pids.join(',')).map(([pid, name]) => ({ pid, name }));
 }

@@ -37,7 +37,8 @@ describe('on this platform', () => {
     expect(found).toEqual([{ pid, name: 'node' }]);
   });
 
-  it('omits arguments that a process has put into its name', async () => {
+  // On macOS, a title hides the environment.
+  it.runIf(process.platform === 'linux')('omits arguments that a process has put into its name', async () => {
     const run = { FLYBALL_URL: newUrl() };
     await startWith(run, 'process.title = "npm exec secret"');
     const found = await findLeftoverProcesses(run, process.env, process.platform);
@@ -61,6 +62,50 @@ describe('on macOS', () => {
       *'ucomm= -p 812') echo '812 tmux            ' ;;
     esac`);
     expect(await findLeftoverProcesses(run, env, 'darwin')).toEqual([{ pid: 812, name: 'tmux' }]);
+  });
+
+  describe('a process whose environment is hidden, as by a title', () => {
+    const SELF = process.pid;
+    const [SHELL, SERVER, NPM, OTHER] = [SELF + 1, SELF + 2, SELF + 3, SELF + 4];
+    type Row = readonly [pid: number, parent: number, group: number, command: string, state?: string];
+    const asJob: Row = [SELF, SHELL, SELF, 'flyball run HOME=/'];
+    const inScript: Row = [SELF, SHELL, SHELL, 'flyball run HOME=/'];
+    const server = `node server.js HTTPS_PROXY=${run.HTTPS_PROXY}`;
+
+    it.each<readonly [rule: string, rows: readonly Row[], expected: readonly number[]]>([
+      [
+        'is found as an orphan of the run, with its children',
+        [asJob, [OTHER, NPM, OTHER, 'next-server'], [NPM, 1, SELF, 'npm run dev']],
+        [NPM, OTHER],
+      ],
+      [
+        'is found in the process group of a leftover process',
+        [inScript, [NPM, 1, NPM, 'npm start --port=1'], [SERVER, NPM, NPM, server]],
+        [SERVER, NPM],
+      ],
+      [
+        'is found as the child of a leftover process',
+        [inScript, [SERVER, 1, SERVER, server], [NPM, SERVER, NPM, 'npm start']],
+        [SERVER, NPM],
+      ],
+      ["is omitted if it is part of the run's pipeline", [asJob, [OTHER, SHELL, SELF, 'tee log']], []],
+      ['is omitted if it is unrelated', [asJob, [NPM, 1, NPM, 'npm start']], []],
+      [
+        'is omitted if it may belong to the script that started the run',
+        [inScript, [SHELL, 1, SHELL, 'sh script'], [NPM, 1, SHELL, 'npm start'], [SERVER, 1, SHELL, server]],
+        [SERVER],
+      ],
+      ['is omitted if it is a zombie', [asJob, [NPM, 1, SELF, '<defunct>', 'Z+']], []],
+      ['is not confused with one that has dropped the URLs', [asJob, [OTHER, 1, SELF, 'node HOME=/']], []],
+    ])('%s', async (_rule, rows, expected) => {
+      const env = withPs(`case "$*" in
+        -xEww*) echo '${rows.map(([pid, , , command]) => `${pid} ${command}`).join('\n')}' ;;
+        '-x -o pid= -o ppid= -o pgid= -o state=')
+          echo '${rows.map(([pid, parent, group, , state = 'S']) => ` ${pid}  ${parent}  ${group} ${state}`).join('\n')}' ;;
+        *) IFS=,; printf '%s node\\n' $6 ;;
+      esac`);
+      expect((await findLeftoverProcesses(run, env, 'darwin')).map(({ pid }) => pid)).toEqual(expected);
+    });
   });
 
   it('omits a process that exits just after the command', async () => {
