@@ -1,11 +1,11 @@
-// Starts a local etcd for the control plane of a demo.
+// Starts a local etcd for the control plane of a benchmark or a test.
 
 import { execFileSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { type Member, startMember } from './member.ts';
 
 /**
- * Starts an etcd on free ports, with its state in `data`. It does not wait for disk writes, because a demo need not
+ * Starts an etcd on free ports, with its state in `data`. It does not wait for disk writes, because its data need not
  * survive a machine crash.
  */
 export async function startEtcd(data: string): Promise<Member & { readonly url: string }> {

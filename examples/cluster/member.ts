@@ -1,4 +1,4 @@
-// Runs each member of the cluster as a separate process that can be frozen and killed.
+// Runs each member of the cluster as a separate process.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -11,9 +11,6 @@ export type Member = {
   readonly pid: number;
   /** The match of the `ready` pattern in the process's standard error. */
   readonly said: RegExpExecArray;
-  /** Suspends the process until `resume` (SIGSTOP), like a machine that swaps or is suspended. */
-  freeze(): void;
-  resume(): void;
   /** Shuts the process down gracefully (SIGTERM), even if it is frozen. Resolves when it has exited. */
   stop(): Promise<void>;
   /** Kills the process (SIGKILL). Resolves when it has exited. */
@@ -46,8 +43,6 @@ export async function startMember(program: string, words: readonly string[], rea
   return {
     pid: child.pid ?? 0,
     said,
-    freeze: () => void child.kill('SIGSTOP'),
-    resume: () => void child.kill('SIGCONT'),
     stop: async () => {
       for (const signal of ['SIGCONT', 'SIGTERM'] as const) child.kill(signal);
       await exited;

@@ -17,7 +17,7 @@ export function isPassed(findings: readonly Finding[]): boolean {
 }
 
 /** The rows of the table, header row first. */
-export function toRows(findings: readonly Finding[]): readonly (readonly string[])[] {
+function toRows(findings: readonly Finding[]): readonly (readonly string[])[] {
   return [
     ['', 'with Flyball', 'without', 'must be', ''],
     ...findings.map(({ what, governed, without, demand }) => [
