@@ -30,13 +30,20 @@ node_modules/.installed: package.json scripts/bundled/package.json package-lock.
 build: node_modules/.installed ## install the packages and build bin/flyball
 	@$(NODE) scripts/build.ts
 
+.PHONY: demo-kubernetes
+demo-kubernetes: node_modules/.installed ## create a cluster in which three pods share one limit; KEEP=1 leaves it running
+	@$(NODE) e2e/demo/main.ts
+
+# These variables count only on the command line, so that an exported REGISTRY pushes nothing.
+given = '$(if $(filter command line,$(origin $(1))),$($(1)))'
+
+.PHONY: image
+image: node_modules/.installed ## build the images; LOAD=kind or LOAD=minikube loads them, and REGISTRY=HOST/PATH pushes them
+	@$(NODE) scripts/build-image.ts $(call given,REGISTRY) $(call given,LOAD) $(call given,ARCH)
+
 .PHONY: demo
 demo: build ## run three agents on a mock provider, with and without limits
 	@$(NODE) examples/demo/main.ts
-
-.PHONY: demo-real
-demo-real: build ## govern a real model on Ollama
-	@$(NODE) examples/real-model/main.ts
 
 ##@ Change it
 

@@ -19,6 +19,7 @@ const SYSTEM = 'test/**/*.system.test.ts';
 const FAULTS = 'test/faults/*.system.test.ts';
 const MODEL = 'test/real-model/*.test.ts';
 const IDENTITY = 'test/identity-provider/*.test.ts';
+const DOCKERFILE = 'test/dockerfile/*.test.ts';
 
 /** The timeouts leave room for a busy machine, on which a test can take ten times as long. */
 function tier(
@@ -91,7 +92,7 @@ export default defineConfig({
   test: {
     reporters: ['default', new SummaryReporter()],
     projects: [
-      ...withVirtualTime('fast', 60_000, 'test/**/*.test.ts', [SLOW, SYSTEM, MODEL, IDENTITY]),
+      ...withVirtualTime('fast', 60_000, 'test/**/*.test.ts', [SLOW, SYSTEM, MODEL, IDENTITY, DOCKERFILE]),
       ...withVirtualTime('slow', 180_000, SLOW, [SIMULATIONS]),
       // They never wait, so `make test-all` runs them at a low priority.
       tier('slow-core', 1_200_000, [SIMULATIONS]),
@@ -99,6 +100,7 @@ export default defineConfig({
       tier('faults', 180_000, [FAULTS]),
       tier('model', 180_000, [MODEL]),
       tier('identity', 600_000, [IDENTITY]),
+      tier('dockerfile', 1_800_000, [DOCKERFILE]),
     ],
   },
 });

@@ -2,21 +2,25 @@
 // Flyball.
 
 import { execFileSync } from 'node:child_process';
-import { copyFileSync, globSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { cpSync, globSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { rolldown } from 'rolldown';
+import { bundleSingleFile } from '../scripts/bundle/single-file.ts';
 import { APP_START, createAppLayer } from '../scripts/image/app-layer.ts';
-import { createNodeLayer } from '../scripts/image/node-layer.ts';
+import { createNodeLayer, NODE_PROGRAM } from '../scripts/image/node-layer.ts';
 import { writeImage } from '../scripts/image/oci-image.ts';
-import { ETCD_VERSION, VERSION } from '../scripts/release/version.ts';
+import { ETCD_REPOSITORY, ETCD_VERSION, IMAGE } from '../scripts/release/version.ts';
 
 const ROOT = new URL('../', import.meta.url).pathname;
-const NODE = '/usr/local/bin/node';
 
-/** The image tags used by the current chart and by the charts in `fixtures/`. Both refer to the same build. */
-const FLYBALL_TAGS = [VERSION, '0.1.0'];
-const ETCD_TAGS = [ETCD_VERSION, '3.6.8'];
+/** The name under which the charts in `fixtures/` run the current build. */
+const FIXTURE_IMAGE = 'flyball.dev/flyball:0.1.0';
+
+/** The etcd of the current chart. */
+const ETCD_IMAGE = `${ETCD_REPOSITORY}:v${ETCD_VERSION}`;
+
+/** The etcds of the earlier charts. */
+const EARLIER_ETCD_IMAGES = ['flyball.dev/etcd:3.6.8', 'flyball.dev/etcd:3.6.18'];
 
 /** Program source files, keyed by image name. */
 export type Programs = Readonly<Record<string, string>>;
@@ -63,20 +67,29 @@ function createImageFolder(): string {
 
 async function writeUsualImages(folder: string): Promise<void> {
   await createAppLayer(join(folder, 'app'));
-  for (const tag of FLYBALL_TAGS)
-    await writeArchive(folder, `flyball.dev/flyball:${tag}`, ['node', 'app'], APP_START.command);
-  mkdirSync(join(folder, 'etcd/usr/local/bin'), { recursive: true });
-  const etcd = execFileSync(join(ROOT, 'scripts/etcd'), { encoding: 'utf8' }).trim();
-  copyFileSync(etcd, join(folder, 'etcd/usr/local/bin/etcd'));
-  for (const tag of ETCD_TAGS)
-    await writeArchive(folder, `flyball.dev/etcd:${tag}`, ['etcd'], ['/usr/local/bin/etcd']);
+  for (const name of [IMAGE, FIXTURE_IMAGE])
+    await writeArchive(folder, name, ['node', 'app'], APP_START.command);
+  for (const name of [ETCD_IMAGE, ...EARLIER_ETCD_IMAGES]) await writeEtcdStandIn(folder, name);
   await writeProgramImages(folder, PROGRAMS);
+}
+
+/**
+ * Writes a stand-in for etcd's official image to `folder`, because the testbed cannot pull, and resolves to its archive.
+ * It follows etcd's Dockerfile: the user is root, there is no entry point, and root owns /var/lib/etcd.
+ */
+export async function writeEtcdStandIn(folder: string, name = ETCD_IMAGE): Promise<string> {
+  const [layer, archive] = [join(folder, 'etcd'), toArchivePath(folder, name)];
+  mkdirSync(join(layer, 'var/lib/etcd'), { recursive: true });
+  const etcd = execFileSync(join(ROOT, 'scripts/etcd'), { encoding: 'utf8' }).trim();
+  cpSync(etcd, join(layer, 'usr/local/bin/etcd'), { dereference: true });
+  await writeImage({ name, layers: [layer], user: '0:0', command: [] }, archive);
+  return archive;
 }
 
 async function writeProgramImages(folder: string, programs: Programs): Promise<void> {
   for (const [name, source] of Object.entries(programs)) {
-    await bundle(source, join(folder, 'program/app/main.js'));
-    await writeArchive(folder, name, ['node', 'program'], [NODE, '/app/main.js']);
+    await bundleSingleFile(source, join(folder, 'program/app/main.js'));
+    await writeArchive(folder, name, ['node', 'program'], [NODE_PROGRAM, '/app/main.js']);
   }
 }
 
@@ -88,12 +101,10 @@ function writeArchive(
 ): Promise<void> {
   return writeImage(
     { name, layers: layers.map((layer) => join(folder, layer)), user: APP_START.user, command },
-    join(folder, `${encodeURIComponent(name)}.tar`),
+    toArchivePath(folder, name),
   );
 }
 
-async function bundle(source: string, file: string): Promise<void> {
-  const written = await rolldown({ input: join(ROOT, source), platform: 'node' });
-  await written.write({ file, format: 'esm', codeSplitting: false });
-  await written.close();
+function toArchivePath(folder: string, name: string): string {
+  return join(folder, `${encodeURIComponent(name)}.tar`);
 }

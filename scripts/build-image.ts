@@ -1,22 +1,23 @@
-// Builds the image of Flyball without Docker. Run: node scripts/build-image.ts FILE.tar [NAME:TAG]
+// `make image`: builds the images into the current folder, and delivers them.
+// Run: node scripts/build-image.ts [REGISTRY] [LOAD] [ARCH], with an empty string for a value that you skip.
 
-import { mkdtempSync, rmSync, statSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { APP_START, createAppLayer } from './image/app-layer.ts';
-import { readFlyballLabels } from './image/labels.ts';
-import { createNodeLayer } from './image/node-layer.ts';
-import { writeImage } from './image/oci-image.ts';
-import { IMAGE } from './release/version.ts';
+import { statSync } from 'node:fs';
+import { writeArchives } from './image/archives.ts';
+import { createDelivery, describeNextStep } from './image/delivery.ts';
+import { parseImageOptions } from './image/options.ts';
 
-const [file = 'flyball.tar', name = IMAGE] = process.argv.slice(2);
-const folder = mkdtempSync(join(tmpdir(), 'flyball-layers-'));
 try {
-  const [node, app] = [join(folder, 'node'), join(folder, 'app')];
-  createNodeLayer(node);
-  await createAppLayer(app);
-  await writeImage({ name, layers: [node, app], labels: readFlyballLabels(), ...APP_START }, file);
-  console.log(`${name}: ${Math.round(statSync(file).size / 2 ** 20)} MiB in ${file}`);
-} finally {
-  rmSync(folder, { recursive: true });
+  const options = parseImageOptions(process.argv.slice(2));
+  const deliver = await createDelivery(options.destination);
+  console.log(`Building the images for linux/${options.architecture}`);
+  for (const archive of await writeArchives(options)) {
+    console.log(
+      `${archive.name}: ${Math.round(statSync(archive.file).size / 2 ** 20)} MiB in ${archive.file}`,
+    );
+    deliver(archive);
+  }
+  console.log(describeNextStep(options));
+} catch (error) {
+  console.error(`make image: ${error instanceof Error ? error.message : error}`);
+  process.exitCode = 1;
 }

@@ -2,17 +2,13 @@
 
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
-import { build } from 'rolldown';
+import { bundleSingleFile } from './bundle/single-file.ts';
 import { writeDist } from './bundle/write-dist.ts';
 
 const ROOT = join(import.meta.dirname, '..');
 
 // An installed package cannot run the mock from its sources: Node strips no types below node_modules.
-const mock = await build({
-  input: join(ROOT, 'examples/provider/main.ts'),
-  platform: 'node',
-  output: { file: join(ROOT, 'dist/mock-provider.mjs'), codeSplitting: false },
-});
+const mock = await bundleSingleFile('examples/provider/main.ts', join(ROOT, 'dist/mock-provider.mjs'));
 await writeDist(ROOT, { bundles: [mock] });
 execFileSync(process.execPath, ['node_modules/typescript/bin/tsc', '-b', 'clients/typescript'], {
   cwd: ROOT,

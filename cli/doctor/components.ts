@@ -71,7 +71,7 @@ export function releaseOf({ metadata }: LabelledResource): string {
 /** The install command, as documented in docs/kubernetes/install.md#the-chart. */
 export const INSTALL =
   'helm install flyball helm/flyball --namespace flyball --create-namespace --wait ' +
-  '--set image.repository=REGISTRY/flyball,etcd.image.repository=REGISTRY/etcd';
+  '--set image.repository=REGISTRY/flyball';
 
 /** The pods that are running or pending, and are not being deleted. */
 export function livePods({ pods }: Pick<ClusterSnapshot, 'pods'>): readonly PodResource[] {
@@ -155,7 +155,7 @@ export function orNetworkPolicy(
 ): string {
   const found = networkPolicies.find(({ metadata }) => namespaces.includes(metadata.namespace));
   if (found === undefined) return '';
-  return `; a NetworkPolicy in ${found.metadata.namespace} may be blocking traffic: docs/kubernetes/install.md#networkpolicies`;
+  return `; a NetworkPolicy in ${found.metadata.namespace} may be blocking traffic: docs/kubernetes/security.md#networkpolicies`;
 }
 
 /** Formats a pod count, such as `1 pod` or `3 pods`. */

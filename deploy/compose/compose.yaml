@@ -1,7 +1,8 @@
 # Runs an agent container alongside Flyball: docs/guides/recipes.md#docker-compose.
 services:
   flyball:
-    image: flyball.dev/flyball:0.5.0
+    # This image cannot be pulled. In a checkout, run: make image && docker load -i flyball.tar
+    image: flyball.invalid/flyball:0.5.0
     command: [serve, --shared-state, --policies, /etc/flyball/policies]
     environment:
       XDG_STATE_HOME: /var/lib

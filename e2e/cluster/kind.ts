@@ -3,13 +3,11 @@
 import { mkdirSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { toShellWord } from '../../cli/command/shell-word.ts';
+import { requireContainerEngine } from '../../scripts/image/container-engine.ts';
 import type { Cluster } from './cluster.ts';
 import { findClientPath, toShortPath } from './kind/clients.ts';
 import { toKindConfig } from './kind/config.ts';
-import { requireContainerEngine } from './kind/engine.ts';
 import { runProgram } from './program.ts';
-
-export { findContainerEngine } from './kind/engine.ts';
 
 const KUBECONFIGS = join(import.meta.dirname, '../../.cache/kind');
 
@@ -25,7 +23,7 @@ export async function createKindCluster(name: string, given: NodeJS.ProcessEnv):
   const config = toKindConfig(given);
   const kubeconfig = join(KUBECONFIGS, `${name}.kubeconfig`);
   const isolated = withKubeconfig(given, kubeconfig);
-  const engine = await requireContainerEngine(isolated);
+  const engine = await requireContainerEngine('kind', isolated);
   const env = { ...isolated, KIND_EXPERIMENTAL_PROVIDER: engine, PATH: await findClientPath(isolated) };
   const node = `${name}-control-plane`;
 

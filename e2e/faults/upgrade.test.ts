@@ -1,7 +1,5 @@
 // An installation of the released version, with its own chart and image, is upgraded as the manual says while agents call.
 
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { IMAGE, VERSION } from '../../scripts/release/version.ts';
@@ -37,16 +35,23 @@ const CALLS_OF_ANN = `
   console.log(String(allowed));`;
 
 let flyball: Installation;
+let releasedImage: string;
 
 beforeAll(async () => {
   flyball = await Installation.create('flyball-upgrade');
-  const folder = mkdtempSync(join(tmpdir(), 'flyball-released-'));
-  const archive = join(folder, 'image.tar');
-  const build = [join(RELEASED, 'scripts/build-image.ts'), archive, 'flyball.dev/flyball:released'];
-  await runProgram(process.execPath, build);
-  await flyball.cluster.load(archive).finally(() => rmSync(folder, { recursive: true }));
-  const where = ['--namespace', 'flyball', '--create-namespace', '--wait', '--set', 'image.tag=released'];
+  await runProgram('make', ['-C', RELEASED, 'image']);
+  await flyball.cluster.load(join(RELEASED, 'flyball.tar'));
+  const where = ['--namespace', 'flyball', '--create-namespace', '--wait'];
   await flyball.cluster.run('helm', ['install', 'flyball', join(RELEASED, 'helm/flyball'), ...where]);
+  releasedImage = await flyball.kubectl(
+    'get',
+    'deployment/flyball',
+    '-n',
+    'flyball',
+    '-o',
+    'jsonpath={..image}',
+  );
+  expect(releasedImage).not.toBe(IMAGE);
   await flyball.startAgents();
   await flyball.apply('policy.yaml');
   await flyball.cluster.run('kubectl', ['apply', '-f', '-'], BUDGET);
@@ -82,7 +87,7 @@ async function readAuditEntries(): Promise<readonly string[]> {
 
 /** Checks that old sidecars receive a policy update. */
 async function expectOldSidecarsServed(): Promise<void> {
-  expect(await ofPods('{.spec.initContainers[0].image}')).toBe('flyball.dev/flyball:released\n'.repeat(4));
+  expect(await ofPods('{.spec.initContainers[0].image}')).toBe(`${releasedImage}\n`.repeat(4));
   await flyball.apply('policy.yaml', (text) => `${text}  restrictedTools: [delete_all]\n`);
   await expect
     .poll(() => flyball.conditionOf('Enforced'), { timeout: 60_000 })

@@ -63,7 +63,7 @@ metadata: {name: unpulled, namespace: agents}
 spec:
   terminationGracePeriodSeconds: 0
   containers: [{name: agent, image: 'example.com/agent:1', command: [node, -e, 'setInterval(() => {}, 1e6)']}]
-  initContainers: [{name: flyball, restartPolicy: Always, image: 'flyball.dev/flyball:0.0.1'}]
+  initContainers: [{name: flyball, restartPolicy: Always, image: 'flyball.invalid/flyball:0.0.1'}]
 ---
 # Policies: one selects nobody because of a letter, one has no such time zone, one counts users alone and restricts a tool.
 apiVersion: flyball.dev/v1alpha1

@@ -20,10 +20,11 @@ spec:
   containers:
   - name: etcd
     image: flyball.dev/etcd:3.6.8
+    command: [etcd]
     args: [--data-dir=/data/etcd, --listen-client-urls=http://0.0.0.0:2379, --advertise-client-urls=http://etcd.shared.svc:2379]
     volumeMounts: [{name: data, mountPath: /data}]
   - name: control
-    image: flyball.dev/flyball:VERSION
+    image: flyball.invalid/flyball:VERSION
     args: [control, --policies=/policies/first.yaml, --etcd=http://127.0.0.1:2379, --health=*:15592, --actor=first]
     readinessProbe: {httpGet: {path: /readyz, port: 15592}, periodSeconds: 1}
     volumeMounts: [{name: policies, mountPath: /policies}]

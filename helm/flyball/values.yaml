@@ -2,8 +2,9 @@
 replicas: 2
 
 image:
-  # Image of the control plane and of injected sidecars, without a tag.
-  repository: flyball.dev/flyball
+  # Image of the control plane and of injected sidecars, without a tag. No registry can have the host flyball.invalid, so
+  # an image of that name must be loaded onto the nodes: see docs/kubernetes/install.md#build-the-images.
+  repository: flyball.invalid/flyball
   # Image tag; by default the chart's appVersion.
   tag: ''
   # Image digest, such as sha256:4f53...; overrides the tag.
@@ -44,7 +45,7 @@ podLabels: {}
 priorityClassName: ''
 
 # Run the control plane's replicas on the host network, for an API server that cannot reach pod addresses: see
-# docs/kubernetes/install.md#host-network.
+# docs/kubernetes/platforms.md#host-network.
 hostNetwork: false
 
 # How much of a budget is leased to sidecars: see docs/kubernetes/guarantees.md#shares-of-budgets. by-use: each sidecar
@@ -86,7 +87,7 @@ serviceAccount:
 sidecar:
   # CPU request. [quantity]
   cpu: 50m
-  # CPU limit. By default a sidecar gets one only if every container of the pod has one: see docs/kubernetes/install.md#cpu-and-memory-of-sidecars. [limit]
+  # CPU limit. By default a sidecar gets one only if every container of the pod has one: see docs/kubernetes/sidecars.md#cpu-and-memory-of-sidecars. [limit]
   cpuLimit: ''
   # Memory request. [quantity]
   memory: 128Mi
@@ -211,8 +212,8 @@ etcd:
   replicas: 1
   image:
     # Any image with etcd 3.6 in its PATH.
-    repository: flyball.dev/etcd
-    # Image tag.
+    repository: gcr.io/etcd-development/etcd
+    # Image tag. For etcd's official repositories, the chart adds the "v" with which their tags begin.
     tag: 3.6.18
     # Image digest; overrides the tag.
     digest: ''

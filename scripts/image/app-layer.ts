@@ -4,18 +4,14 @@ import { chmodSync, cpSync, mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { MAIN } from '../bundle/program-bundle.ts';
 import { writeDist } from '../bundle/write-dist.ts';
+import { NODE_PROGRAM } from './node-layer.ts';
 import type { Image } from './oci-image.ts';
 import { describeSystemLibraries, findSystemLibraries } from './system-libraries.ts';
 
 /** The command and user of an image that has this layer on top of the Node layer. */
 export const APP_START: Pick<Image, 'command' | 'user'> = {
   // The flags are those of bin/flyball: docs/adr/0053-memory-and-start.md.
-  command: [
-    '/usr/local/bin/node',
-    '--max-semi-space-size=8',
-    '--no-concurrent-recompilation',
-    `/app/${MAIN}`,
-  ],
+  command: [NODE_PROGRAM, '--max-semi-space-size=8', '--no-concurrent-recompilation', `/app/${MAIN}`],
   user: '65532:65532',
 };
 
@@ -28,6 +24,6 @@ export async function createAppLayer(directory: string, libraries = findSystemLi
   // Add a command for `docker exec`, which ignores the entry point. The image has no shell to run bin/flyball.
   const command = join(directory, 'usr/local/bin/flyball');
   mkdirSync(dirname(command), { recursive: true });
-  writeFileSync(command, `#!/usr/local/bin/node\nimport('/app/${MAIN}');\n`);
+  writeFileSync(command, `#!${NODE_PROGRAM}\nimport('/app/${MAIN}');\n`);
   chmodSync(command, 0o755);
 }

@@ -7,6 +7,9 @@ import { describeSources, findSystemLibraries, type SystemLibrary } from './syst
 /** The files of Node for one platform. */
 export type NodeFiles = { readonly program: string; readonly license: string };
 
+/** Where the images have Node. */
+export const NODE_PROGRAM = '/usr/local/bin/node';
+
 /** The common licence texts, to which the copyright files of Debian packages refer. */
 const COMMON_LICENSES = ['GPL-3', 'LGPL-2.1'].map((name) => `/usr/share/common-licenses/${name}`);
 
@@ -17,7 +20,7 @@ export function createNodeLayer(
   libraries: readonly SystemLibrary[] = findSystemLibraries(),
 ): void {
   const copy = (from: string, to: string): void => cpSync(from, join(directory, to), { dereference: true });
-  copy(node.program, 'usr/local/bin/node');
+  copy(node.program, NODE_PROGRAM);
   copy(node.license, 'usr/share/doc/node/LICENSE');
   for (const { path, file, owner } of libraries) {
     copy(file, path);
@@ -39,9 +42,11 @@ export function createNodeLayer(
 }
 
 function findOwnNode(): NodeFiles {
+  if (process.platform !== 'linux')
+    throw new Error(`cannot put the Node of ${process.platform} into an image: run this on Linux`);
   // The `node` package installs a platform-specific package, and only that one contains the licence.
   const root = join(import.meta.dirname, '../..');
-  const [license] = globSync('node_modules/{node/node_modules/,}node-{linux,darwin,bin-darwin}-*/LICENSE', {
+  const [license] = globSync('node_modules/{node/node_modules/,}node-linux-*/LICENSE', {
     cwd: root,
   });
   if (license === undefined) throw new Error("Node's licence is not in node_modules: run make clean install");

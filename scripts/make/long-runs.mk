@@ -98,7 +98,8 @@ e2e-faults: build etcd testbed .cache/released/$(RELEASED_COMMIT)/.built ## inje
 
 # The registry listens only inside the test cluster's network.
 .PHONY: release-test
-release-test: build etcd testbed .cache/krew/krew ## build a release, push it to a registry in a test cluster's network, and install from there
+release-test: build etcd testbed .cache/krew/krew ## build a release, push it to a registry in a test cluster's network, and install from there; also test the Dockerfile
 	@scripts/system-packages release
+	vitest run --project dockerfile
 	@$(NODE) scripts/build-release.ts 127.0.0.1:5000/platform
 	FLYBALL_RELEASE=1 vitest run --config e2e/vitest.config.ts e2e/release/

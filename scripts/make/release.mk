@@ -20,10 +20,6 @@ providers: node_modules/.installed .cache/clients/.installed ## update the provi
 recording: build .cache/ci-clients/.installed ## record the README's first command with the real Claude Code, on loopback only; needs Linux and tmux
 	$(NODE) test/cli/capture/namespace.ts $(NODE) test/real-agents/terminal/recording/main.ts
 
-.PHONY: image
-image: node_modules/.installed ## build the container image as flyball.tar, with the name and tag that the chart uses; needs no Docker
-	@$(NODE) scripts/build-image.ts
-
 .PHONY: plugin
 plugin: node_modules/.installed ## build `kubectl flyball` as one file, kubectl-flyball, for this platform; it runs without Node
 	@$(NODE) scripts/build-plugin.ts

@@ -4,12 +4,9 @@ import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { writeTar } from '../image/tar.ts';
 import type { Artifact, ReleaseBuild } from './release-build.ts';
-import { VERSION } from './version.ts';
+import { ETCD_REPOSITORY, LOCAL_REGISTRY, VERSION } from './version.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
-
-/** The registry in the names of the two default images, but not in labels such as flyball.dev/inject. */
-const DEFAULT_REGISTRY = /flyball\.dev(?=\/(?:flyball|etcd)(?![\w-]))/g;
 
 /** Writes the archive that `helm push` takes. */
 export function writeChart({ registry, out, work }: ReleaseBuild): Artifact {
@@ -17,7 +14,12 @@ export function writeChart({ registry, out, work }: ReleaseBuild): Artifact {
   cpSync(join(ROOT, 'helm/flyball'), chart, { recursive: true });
   cpSync(join(ROOT, 'LICENSE'), join(chart, 'LICENSE'));
   for (const file of [join(chart, 'values.yaml'), join(chart, 'README.md')])
-    writeFileSync(file, readFileSync(file, 'utf8').replace(DEFAULT_REGISTRY, registry));
+    writeFileSync(
+      file,
+      readFileSync(file, 'utf8')
+        .replaceAll(`${LOCAL_REGISTRY}/`, `${registry}/`)
+        .replaceAll(ETCD_REPOSITORY, `${registry}/etcd`),
+    );
   const file = `flyball-${VERSION}-chart.tgz`;
   writeTar(join(out, file), join(work, 'chart'), ['flyball']);
   return { file, reference: `${registry}/charts/flyball:${VERSION}` };

@@ -120,7 +120,8 @@ function tryOperator(namespace: string): Promise<string> {
   return shell('echo "$POD" | kubectl create --dry-run=server -f -', { POD: JSON.stringify(pod) });
 }
 
-const INSTALL = 'helm install flyball helm/flyball --namespace flyball --create-namespace';
+/** This API server has no node that could run the check of the image. */
+const INSTALL = 'helm install flyball helm/flyball --namespace flyball --create-namespace --no-hooks';
 
 describe('the doctor, before installation,', { timeout: 600_000 }, () => {
   beforeAll(async () => {
@@ -237,7 +238,7 @@ describe('the doctor, before installation,', { timeout: 600_000 }, () => {
   });
 
   it('reports an installation under another name, and its leftover objects after removal', async () => {
-    await shell('helm install old helm/flyball --namespace old --create-namespace');
+    await shell('helm install old helm/flyball --namespace old --create-namespace --no-hooks');
     const webhook = await shell('kubectl get mutatingwebhookconfiguration old -o json');
     await fix('already-installed');
     await create(webhook);

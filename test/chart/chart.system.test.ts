@@ -40,7 +40,13 @@ function podsOf(manifests: readonly Manifest[]): ReadonlyMap<string, Pod> {
   );
 }
 
-const PODS = ['limits', 'limits-etcd', 'limits-pull-etcd-image', 'limits-test'];
+const PODS = [
+  'limits',
+  'limits-etcd',
+  'limits-needs-its-image--run-make-image',
+  'limits-pull-etcd-image',
+  'limits-test',
+];
 
 /** Returns a role's rules in the operator's own format. */
 function readRights({ rules }: Manifest): readonly Right[] {
@@ -347,7 +353,7 @@ describe('the chart', () => {
   it('survives the loss of a node with values-ha.yaml', () => {
     const text = template('--values', VALUES_HA);
     expect(text.match(/^kind: PodDisruptionBudget$/gm)).toHaveLength(2);
-    expect(text.match(/whenUnsatisfiable: DoNotSchedule/g)).toHaveLength(4);
+    expect(text.match(/whenUnsatisfiable: DoNotSchedule/g)).toHaveLength(PODS.length);
     const { webhooks } = find(parse(text), 'MutatingWebhookConfiguration', 'limits');
     expect(webhooks.slice(0, 2)).toMatchObject([{ failurePolicy: 'Fail' }, { failurePolicy: 'Fail' }]);
     expect(text).not.toContain('system:authenticated');

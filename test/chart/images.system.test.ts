@@ -18,7 +18,7 @@ import { createFolder } from '../folder.ts';
 import { findPrograms } from '../operator/kube/api-server/api-server.ts';
 import { freePorts } from '../operator/store/etcd.ts';
 import { folderOf } from '../temporary-folder.ts';
-import { find, parse, render } from './chart.ts';
+import { find, parse, render, template } from './chart.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
@@ -92,7 +92,7 @@ it('`make image` builds the image that the chart references, including third-par
   timeout: 600_000,
 }, async () => {
   const [{ path }, run] = [folderOf(), promisify(execFile)];
-  await run('make', ['-o', 'node_modules/.installed', 'image'], { cwd: ROOT });
+  await run('sh', ['-c', 'umask 077; REGISTRY=ignored make -o node_modules/.installed image'], { cwd: ROOT });
   const script = `skopeo copy --quiet oci-archive:${ROOT}flyball.tar:${VERSION} dir:image
     for layer in $(ls -S image | head -2); do tar -xf image/$layer; done`;
   await run('sh', ['-ec', script], { cwd: path });
@@ -104,6 +104,7 @@ it('`make image` builds the image that the chart references, including third-par
     '--version',
   ]);
   expect(stdout).toBe(`${VERSION}\n`);
+  expect((await run('find', ['app', 'usr', 'etc', '!', '-perm', '-o=r'], { cwd: path })).stdout).toBe('');
   expect(read('app/LICENSE')).toContain('Apache License');
   expect(read('app/dist/bundle/licenses.txt')).toMatch(/Pydantic Services[\s\S]+Berri AI/);
   expect(read('usr/share/doc/node/LICENSE')).toContain('Copyright Node.js contributors');
@@ -117,6 +118,57 @@ it('`make image` builds the image that the chart references, including third-par
   });
 });
 
+it('`make image REGISTRY=...` pushes the images that the chart and the examples then name', {
+  timeout: 600_000,
+}, async () => {
+  const { address, shell } = await startRegistry();
+  const REGISTRY = `${address}/team`;
+  const printed = await shell(
+    scriptOf('docs/kubernetes/install.md#build-the-images', { '=REGISTRY': `=${REGISTRY}` }),
+  );
+  const [own] = imagesOf(render(/--set (\S+)/.exec(printed)?.[1] ?? ''));
+  expect(own).toBe(`${REGISTRY}/flyball:${VERSION}`);
+  for (const image of [own, `${REGISTRY}/flyball-examples:${VERSION}`])
+    expect(JSON.parse(await shell(`skopeo inspect --config docker://${image}`)).config.User).toBe(
+      APP_START.user,
+    );
+});
+
+it("every default image is etcd's own, or has an address where nobody can publish", () => {
+  const deployed = [
+    'deploy/compose/compose.yaml',
+    'examples/kubernetes/agents.yaml',
+    'examples/kubernetes/provider.yaml',
+  ];
+  const text = [
+    template('--set', 'etcd.replicas=3,backup.schedule=@hourly,backup.claim=backups'),
+    ...deployed.map((file) => readFileSync(`${ROOT}${file}`, 'utf8')),
+  ].join('\n');
+  expect(new Set(text.match(/(?<= image: |_IMAGE, value: )\w[^:]+/g))).toEqual(
+    new Set(['flyball.invalid/flyball', 'flyball.invalid/flyball-examples', 'gcr.io/etcd-development/etcd']),
+  );
+});
+
+it.each([
+  ['pullPolicy=Always', `gcr.io/etcd-development/etcd:v${ETCD_VERSION}`],
+  ['tag=3.6.8', 'gcr.io/etcd-development/etcd:v3.6.8'],
+  ['tag=v3.6.8', 'gcr.io/etcd-development/etcd:v3.6.8'],
+  ['repository=quay.io/coreos/etcd', `quay.io/coreos/etcd:v${ETCD_VERSION}`],
+  ['repository=example.com/etcd', `example.com/etcd:${ETCD_VERSION}`],
+  ['repository=flyball.dev/etcd', `flyball.dev/etcd:${ETCD_VERSION}`],
+])('with etcd.image.%s, etcd runs %s', (value, image) => {
+  expect(imagesOf(render(`etcd.image.${value}`))[1]).toBe(image);
+});
+
+it('an installation first checks for an image that no node can pull, and for no other', () => {
+  const checksOf = (...values: string[]) =>
+    render(...values).filter(({ metadata }) =>
+      metadata.annotations?.['helm.sh/hook']?.includes('pre-install'),
+    );
+  expect(checksOf()).toMatchObject([{ metadata: { name: expect.stringContaining('run-make-image') } }]);
+  expect(checksOf('image.repository=example.com/flyball')).toEqual([]);
+});
+
 it("a published chart pulls its release's images, and the documented commands mirror them for both architectures", async () => {
   const { address, shell } = await startRegistry();
   const [SOURCE, REGISTRY] = [`${address}/published`, `${address}/mine`];
@@ -127,9 +179,11 @@ it("a published chart pulls its release's images, and the documented commands mi
   const published = imagesOf(parse(chart));
   expect(published).toEqual([`${SOURCE}/flyball:${VERSION}`, `${SOURCE}/etcd:${ETCD_VERSION}`]);
 
-  await shell(scriptOf('docs/kubernetes/install.md#the-images', { SOURCE, REGISTRY, VERSION }));
+  await shell(scriptOf('docs/kubernetes/install.md#mirror-the-images', { SOURCE, REGISTRY, VERSION }));
 
-  const mirrored = imagesOf(render(/--set (\S+)/.exec(INSTALL)?.[1]?.replaceAll('REGISTRY', REGISTRY) ?? ''));
+  const mirrored = imagesOf(
+    render(`image.repository=${REGISTRY}/flyball,etcd.image.repository=${REGISTRY}/etcd`),
+  );
   const indexOf = (image: string): Promise<string> => shell(`skopeo inspect --raw docker://${image}`);
   expect(await Promise.all(mirrored.map(indexOf))).toEqual(await Promise.all(published.map(indexOf)));
   const config = await shell(`skopeo --override-arch arm64 inspect --config docker://${mirrored[1]}`);

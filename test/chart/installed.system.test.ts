@@ -61,7 +61,7 @@ const HOOKED: { readonly lifecycle?: Fields } = {
 function injected(pod: Pod, change: Fields = {}, labels: LabelSet = {}): Pod {
   const settings = {
     ...injectionSettings(),
-    image: 'flyball.dev/flyball:0.1.0',
+    image: 'flyball.invalid/flyball:0.1.0',
     control: [new URL('https://limits.governance.svc:15590')],
     otlpEndpoint: new URL('http://collector.monitoring:4318'),
   };
@@ -170,7 +170,7 @@ describe('an enforcing namespace', () => {
     ],
     [
       'accepts a sidecar of another version',
-      injected(podOf(), { image: 'flyball.dev/flyball@sha256:12' }),
+      injected(podOf(), { image: 'flyball.invalid/flyball@sha256:12' }),
       undefined,
     ],
     ['rejects a pod without a sidecar', podOf(), 'accepts only pods with the Flyball sidecar'],
@@ -345,7 +345,7 @@ describe('an enforcing namespace', () => {
       });
     const run = (image: string): unknown => ({ spec: { initContainers: [{ name: 'flyball', image }] } });
     expect(await patch('', { metadata: { labels: { a: 'b' } } })).toMatchObject({ status: 200 });
-    expect(await patch('', run('flyball.dev/flyball:0.2.0'))).toMatchObject({ status: 200 });
+    expect(await patch('', run('flyball.invalid/flyball:0.2.0'))).toMatchObject({ status: 200 });
     expect(await patch('', run('example.com/other:1'))).toMatchObject({ status: 422 });
     const debug = (fields: Fields): Promise<ApiAnswer> => {
       const container = { name: 'debug', image: 'example.com/shell:1', ...fields };

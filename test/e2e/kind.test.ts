@@ -3,9 +3,9 @@
 import { existsSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { findContainerEngine } from '../../e2e/cluster/kind.ts';
 import { runProgram } from '../../e2e/cluster/program.ts';
 import { startCluster } from '../../e2e/cluster/start-cluster.ts';
+import { findContainerEngine } from '../../scripts/image/container-engine.ts';
 import { createStandIns } from './stand-ins.ts';
 
 const DOCKER = '[ "$1" != -v ] || echo Docker version 28.0.0';
@@ -121,7 +121,7 @@ it.each([
     'a stopped engine',
     { ...ALL, docker: DOCKER + STOPPED },
     {},
-    /no daemon.*podman: not found.*FLYBALL_KIND/s,
+    /no daemon.*podman: not found.*hint: start/s,
   ],
   ['an unsupported engine', ALL, { KIND_EXPERIMENTAL_PROVIDER: 'finch' }, /docker or podman, not "finch"/],
   ['missing programs', { docker: DOCKER }, {}, /brew install kind kubectl helm.*kind\.sigs.*helm\.sh/s],

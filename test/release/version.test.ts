@@ -3,12 +3,15 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { findProblems } from '../../scripts/release/release-build.ts';
-import { IMAGE, VERSION } from '../../scripts/release/version.ts';
+import { IMAGE, LOCAL_REGISTRY, VERSION } from '../../scripts/release/version.ts';
 
 it.each([
   ['package-lock.json', `\n  "version": "${VERSION}",`],
   ['helm/flyball/Chart.yaml', `\nversion: ${VERSION}\nappVersion: ${VERSION}\n`],
   ['deploy/container/Containerfile', `\nARG IMAGE=${IMAGE}\n`],
+  ['deploy/compose/compose.yaml', ` image: ${IMAGE}\n`],
+  ['examples/kubernetes/agents.yaml', ` image: ${LOCAL_REGISTRY}/flyball-examples:${VERSION}\n`],
+  ['examples/kubernetes/provider.yaml', ` image: ${LOCAL_REGISTRY}/flyball-examples:${VERSION}\n`],
   ['clients/typescript/package.json', `\n  "version": "${VERSION}",`],
   ['clients/python/pyproject.toml', `\nversion = "${VERSION}"\n`],
   ['docs/reference/compatibility.md', `| this version | ${VERSION} |`],

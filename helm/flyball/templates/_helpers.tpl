@@ -16,14 +16,21 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{ .Values.serviceAccount.name | default .Release.Name }}
 {{- end }}
 
-{{- /* An image reference from the values. `tag` is the default, used if the values have none. */}}
+{{- /* An image reference from the values. A digest overrides `tag`. */}}
 {{- define "flyball.image" -}}
-{{- $tag := .image.tag | default .tag -}}
-{{ .image.repository }}{{ if .image.digest }}@{{ .image.digest }}{{ else }}:{{ $tag }}{{ end }}
+{{ .image.repository }}{{ if .image.digest }}@{{ .image.digest }}{{ else }}:{{ .tag }}{{ end }}
 {{- end }}
 
 {{- define "flyball.ownImage" -}}
-{{ include "flyball.image" (dict "image" .Values.image "tag" .Chart.AppVersion) }}
+{{ include "flyball.image" (dict "image" .Values.image "tag" (.Values.image.tag | default .Chart.AppVersion)) }}
+{{- end }}
+
+{{- /* The default tag has no "v", because it also applies to the mirrors of users who set only the repository. */}}
+{{- define "flyball.etcdImage" -}}
+{{- $image := .Values.etcd.image -}}
+{{- $isOfficial := has $image.repository (list "gcr.io/etcd-development/etcd" "quay.io/coreos/etcd") -}}
+{{- $prefix := and $isOfficial (regexMatch "^[0-9]" (toString $image.tag)) | ternary "v" "" -}}
+{{ include "flyball.image" (dict "image" $image "tag" (print $prefix $image.tag)) }}
 {{- end }}
 
 {{- define "flyball.control" -}}

@@ -86,7 +86,7 @@ spec:
       {{- end }}
       containers:
       - name: etcd
-        image: {{ include "flyball.image" .Values.etcd }}
+        image: {{ include "flyball.etcdImage" . }}
         imagePullPolicy: {{ .Values.etcd.image.pullPolicy }}
         command: [etcd]
         {{- if $several }}

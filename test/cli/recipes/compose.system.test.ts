@@ -2,19 +2,10 @@
 
 import { expect, it } from 'vitest';
 import { scriptOf } from '../../../e2e/manual.ts';
+import { START_DOCKER } from './docker.ts';
 import { CHECKOUT, runOnLaptop } from './laptop.ts';
 
-/** The laptop's network is isolated, so the engine needs no iptables. containerd writes to /opt. */
-const START_DOCKER = `export PATH=${CHECKOUT}/.cache/docker/usr/bin:${CHECKOUT}/.cache/docker/usr/sbin:$PATH
-mkdir -p ~/.docker/cli-plugins && ln -s ${CHECKOUT}/.cache/docker/compose/bin/docker-compose ~/.docker/cli-plugins/
-echo '{"deprecated-key-path": "/run/docker-key.json"}' > /run/daemon.json
-mkdir /run/opt /run/work; mount -t overlay overlay -o lowerdir=/opt,upperdir=/run/opt,workdir=/run/work /opt
-dockerd --log-level error --config-file /run/daemon.json --data-root /run/laptop/docker --iptables=false --ip-forward=false >/run/journal 2>&1 &
-trap 'cat /run/journal >&2; docker compose logs >&2' ERR
-until docker version >/dev/null 2>&1; do kill -0 $!; sleep 0.05; done
-`;
-
-const BUILD_IMAGES = `(cd ${CHECKOUT} && node_modules/node/bin/node scripts/build-image.ts /run/laptop/flyball.tar)
+const BUILD_IMAGES = `(cd /run/laptop && ${CHECKOUT}/node_modules/node/bin/node ${CHECKOUT}/scripts/build-image.ts)
 docker load -i /run/laptop/flyball.tar
 printf 'FROM %s\\nCOPY agent.mjs /\\nENTRYPOINT ["node", "/agent.mjs"]\\n' "$(docker images --format '{{.Repository}}:{{.Tag}}')" > image/Dockerfile
 docker build --quiet --tag my-agent image

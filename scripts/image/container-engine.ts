@@ -2,7 +2,7 @@
 
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { findExecutable } from '../../../cli/command/local-files.ts';
+import { findExecutable } from '../../cli/command/local-files.ts';
 
 const ENGINES = ['docker', 'podman'] as const;
 export type ContainerEngine = (typeof ENGINES)[number];
@@ -12,11 +12,14 @@ const TIMEOUT_MS = 30_000;
 
 /** Resolves to an engine that responds, or to undefined. `KIND_EXPERIMENTAL_PROVIDER` restricts the choice to one. */
 export function findContainerEngine(env: NodeJS.ProcessEnv): Promise<ContainerEngine | undefined> {
-  return requireContainerEngine(env).catch(() => undefined);
+  return requireContainerEngine('this command', env).catch(() => undefined);
 }
 
-/** Like {@link findContainerEngine}, but rejects with the problem of each engine if none responds. */
-export async function requireContainerEngine(env: NodeJS.ProcessEnv): Promise<ContainerEngine> {
+/** Like {@link findContainerEngine}, but rejects with the problem of each engine if none responds. `subject` needs it. */
+export async function requireContainerEngine(
+  subject: string,
+  env: NodeJS.ProcessEnv,
+): Promise<ContainerEngine> {
   const chosen = env.KIND_EXPERIMENTAL_PROVIDER;
   const candidates = ENGINES.filter((engine) => !chosen || engine === chosen);
   if (candidates.length === 0)
@@ -29,8 +32,8 @@ export async function requireContainerEngine(env: NodeJS.ProcessEnv): Promise<Co
     if (problem === undefined) return engine;
     problems.push(`  ${engine}: ${problem}`);
   }
-  const hint = `hint: start ${candidates.join(' or ')}, or unset FLYBALL_KIND to use the testbed as root on Debian`;
-  throw new Error(['kind needs a running container engine:', ...problems, hint].join('\n'));
+  const hint = `hint: start ${candidates.join(' or ')}`;
+  throw new Error([`${subject} needs a running container engine:`, ...problems, hint].join('\n'));
 }
 
 /** Resolves to the reason why the client is unusable, if there is one. Rejects if its engine does not respond. */
