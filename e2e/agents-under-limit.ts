@@ -1,7 +1,7 @@
 // Agents whose demand exceeds a limit. The provider's meter shows how many calls got through.
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { type Arrived, excessOf } from '../examples/provider/excess.ts';
+import { type Arrived, excessOf, toArrived } from '../examples/provider/excess.ts';
 import type { Installation } from './installation.ts';
 
 /** The limit in `manifests/policy.yaml`. */
@@ -72,8 +72,6 @@ export class AgentsUnderLimit {
   async #arrived(): Promise<readonly Arrived[]> {
     const { arrivals } = await this.#flyball.meter();
     // Exclude the agents from spenders.ts, which have other limits.
-    return arrivals
-      .filter(({ account }) => !account.startsWith('spender-'))
-      .map(({ atMs, travelMs = 0 }) => ({ sentMs: atMs - travelMs, arrivedMs: atMs }));
+    return arrivals.filter(({ account }) => !account.startsWith('spender-')).map(toArrived);
   }
 }

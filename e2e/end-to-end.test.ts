@@ -1,7 +1,6 @@
-// A user's first steps on a real cluster, beginning with the installation. Each test builds on the previous ones.
+// What a user does after the tutorial, which demo.test.ts runs. Each test builds on the previous ones.
 
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { AgentsUnderLimit } from './agents-under-limit.ts';
 import { Installation } from './installation.ts';
 
 const OPERATOR = 'app.kubernetes.io/component=operator';
@@ -47,10 +46,11 @@ async function findNewestPod(): Promise<string> {
 
 describe('a cluster user', () => {
   it('installs Flyball with helm', async () => {
+    await flyball.kubectl('flyball', 'doctor', '--before-install');
     // The images are on the node under the chart's default names.
     const withPage = '--wait --set page.url=http://flyball.flyball.svc:15598';
     await flyball.follow('docs/kubernetes/install.md#the-chart', {
-      REGISTRY: 'flyball.dev',
+      REGISTRY: 'flyball.invalid',
       '--wait': withPage,
     });
     expect(await flyball.kubectl('get', 'deployment', 'flyball', '-n', 'flyball')).toContain('2/2');
@@ -70,8 +70,8 @@ describe('a cluster user', () => {
       });
   }, 120_000);
 
-  it('labels the namespace, restarts the agents, and sees the policy enforced in every pod', async () => {
-    // The limit from policy.yaml, which the provider's meter is checked against below.
+  it('annotates the agents, and sees the policy enforced in every pod', async () => {
+    // The limit from policy.yaml, which denies at once.
     const limit = { 'window: 1m}]': 'window: 1m, burst: 10}], onLimit: {action: Deny}' };
     expect(await flyball.follow('docs/kubernetes/install.md#the-first-policy', limit)).toMatch(
       /^code-review +Enforce /m,
@@ -81,12 +81,6 @@ describe('a cluster user', () => {
       .poll(() => flyball.conditionOf('Enforced'), { timeout: 60_000 })
       .toMatchObject({ message: expect.stringContaining('3/3 sidecars') });
   }, 120_000);
-
-  it('sees all pods share one limit, which is almost fully used and never exceeded', async () => {
-    const seen = await new AgentsUnderLimit(flyball).undisturbed();
-    expect(seen).toMatchObject({ over: 0 });
-    expect(seen.usedPercent).toBeGreaterThan(90);
-  }, 240_000);
 
   it('stops the agents with one command, and resumes them', async () => {
     const pod = await findNewestPod();

@@ -51,7 +51,7 @@ beforeAll(async () => {
     `--key=${at('tls.key')}`,
   );
   await flyball.kubectl('create', 'namespace', 'agents');
-  await flyball.follow('docs/kubernetes/install.md#sidecar-injection');
+  await flyball.follow('docs/kubernetes/sidecars.md#sidecar-injection');
   await inAgents('label', 'namespace', 'agents', 'flyball.dev/enforce=true');
   await inAgents('create', 'configmap', 'own-ca', `--from-file=ca.crt=${at('ca.crt')}`);
   // Until the API server reaches the webhook, the namespace rejects all pods.
@@ -245,7 +245,7 @@ describe('a private CA', () => {
       expect(await call(await reviewer(), 'openai')).toMatch(
         /502 The upstream's certificate .* flyball\.dev\/upstream-ca/,
       );
-      await flyball.follow('docs/kubernetes/install.md#private-cas', { CA_FILE: at('ca.crt') });
+      await flyball.follow('docs/kubernetes/sidecars.md#private-cas', { CA_FILE: at('ca.crt') });
       expect(await call(await reviewer(), 'openai')).toBe('served');
     },
     STEP_MS,
@@ -333,9 +333,9 @@ describe('other sidecar settings', () => {
   it(
     'prices set in the chart reach a running sidecar, and a policy can be generated from its decision log',
     async () => {
-      await flyball.follow('docs/kubernetes/install.md#the-decision-log');
+      await flyball.follow('docs/kubernetes/sidecars.md#the-decision-log');
       const pod = await reviewer();
-      await flyball.follow('docs/kubernetes/install.md#prices-and-user-keys', {
+      await flyball.follow('docs/kubernetes/sidecars.md#prices-and-user-keys', {
         PRICES_FILE: at('prices.json'),
       });
       const dearestMicros = async (): Promise<number> => {
@@ -345,7 +345,7 @@ describe('other sidecar settings', () => {
       };
       await expect.poll(dearestMicros, PATIENCE).toBeGreaterThan(1e6);
       const suggested = await flyball.follow(
-        'docs/kubernetes/install.md#suggest-limits-from-the-decision-log',
+        'docs/kubernetes/sidecars.md#suggest-limits-from-the-decision-log',
       );
       const applied = await flyball.cluster.run(
         'kubectl',

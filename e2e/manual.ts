@@ -20,14 +20,19 @@ export function readCommands(page: string, wanted = 'sh'): ReadonlyMap<string, r
   return sections;
 }
 
+/** A section's code blocks in one language. */
+export function readSection(section: Section, language = 'sh'): readonly string[] {
+  const [page = '', anchor = ''] = section.split('#');
+  return readCommands(page, language).get(anchor) ?? [];
+}
+
 /**
  * Returns all commands of a section as one script. Throws if the section has no commands or lacks one of the
  * placeholders.
  */
 export function scriptOf(section: Section, placeholders: Placeholders = {}): string {
-  const [page = '', anchor = ''] = section.split('#');
-  let script = readCommands(page).get(anchor)?.join('');
-  if (script === undefined) throw new Error(`${section} has no commands`);
+  let script = readSection(section).join('');
+  if (script === '') throw new Error(`${section} has no commands`);
   for (const [placeholder, value] of Object.entries(placeholders)) {
     if (!script.includes(placeholder)) throw new Error(`${section} does not say ${placeholder}`);
     script = script.split(placeholder).join(value);

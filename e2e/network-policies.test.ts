@@ -1,4 +1,4 @@
-// With a default-deny NetworkPolicy, the policies of the chart and of docs/kubernetes/install.md allow exactly what Flyball
+// With a default-deny NetworkPolicy, the policies of the chart and of docs/kubernetes/security.md allow exactly what Flyball
 // needs.
 
 import { readFileSync } from 'node:fs';
@@ -18,9 +18,9 @@ beforeAll(async () => {
 
 afterAll(() => flyball?.cluster.stop());
 
-/** Returns the NetworkPolicy that docs/kubernetes/install.md recommends for agents. */
+/** Returns the NetworkPolicy that docs/kubernetes/security.md recommends for agents. */
 function policyOfPage(): string {
-  const page = readFileSync(new URL('../docs/kubernetes/install.md', import.meta.url), 'utf8');
+  const page = readFileSync(new URL('../docs/kubernetes/security.md', import.meta.url), 'utf8');
   const [, policy] = /```yaml\n([^`]*kind: NetworkPolicy[^`]*)```/.exec(page) ?? [];
   if (policy === undefined) throw new Error('the page has no NetworkPolicy');
   return policy;

@@ -1,4 +1,4 @@
-// Follows docs/kubernetes/install.md#an-operator-outside-the-cluster. The operator and its etcd run as local processes.
+// Follows docs/kubernetes/platforms.md#an-operator-outside-the-cluster. The operator and its etcd run as local processes.
 
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -43,8 +43,8 @@ async function findAddress(): Promise<string> {
 
 it('an operator outside the cluster injects sidecars, and they enforce its policies', async () => {
   const ADDRESS = await findAddress();
-  await flyball.follow('docs/kubernetes/install.md#prepare-the-cluster', { ADDRESS });
-  await flyball.follow('docs/kubernetes/install.md#give-the-operator-a-kubeconfig', { FOLDER: folder });
+  await flyball.follow('docs/kubernetes/platforms.md#prepare-the-cluster', { ADDRESS });
+  await flyball.follow('docs/kubernetes/platforms.md#give-the-operator-a-kubeconfig', { FOLDER: folder });
   const etcd = execFileSync(new URL('../scripts/etcd', import.meta.url).pathname, {
     encoding: 'utf8',
   }).trim();
@@ -52,7 +52,7 @@ it('an operator outside the cluster injects sidecars, and they enforce its polic
   await start('etcd.log', `${etcd} --data-dir ${join(folder, 'etcd')} --unsafe-no-fsync ${urls}`);
   const image = { 'REGISTRY/flyball:VERSION': IMAGE };
   const placeholders = { ...image, FOLDER: folder, ETCD_URL, ADDRESS };
-  await start('operator.log', scriptOf('docs/kubernetes/install.md#run-the-operator', placeholders));
+  await start('operator.log', scriptOf('docs/kubernetes/platforms.md#run-the-operator', placeholders));
   onTestFailed(() => void process.stderr.write(logOf('operator.log')));
   await expect.poll(() => logOf('operator.log'), { timeout: 120_000 }).toContain('listening for sidecars');
 

@@ -1,4 +1,4 @@
-// The table of docs/kubernetes/install.md#platforms: each platform's rule, imitated on a plain cluster. Each test builds on
+// The table of docs/kubernetes/platforms.md#platforms: each platform's rule, imitated on a plain cluster. Each test builds on
 // the previous ones.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -48,7 +48,7 @@ async function replaceNodeRules(table: string, chain: string): Promise<void> {
 
 describe("under OpenShift's assigned user ids", { timeout: 600_000 }, () => {
   it('etcd, the operators and the `helm test` pod start', async () => {
-    await flyball.install('etcd.replicas=3', 'etcd.image.tag=3.6.8');
+    await flyball.install('etcd.replicas=3', 'etcd.image.repository=flyball.dev/etcd');
     const printed = await flyball.cluster.run('helm', ['test', 'flyball', '--namespace', 'flyball']);
     expect(printed).toContain('Phase:          Succeeded');
   });

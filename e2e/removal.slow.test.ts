@@ -119,7 +119,14 @@ describe('a cluster with agents, a database and other services', () => {
 
   it("allows an uninstall when no operator can start, and counts the skipped webhook in the API server's fail-open metric", async () => {
     const helm = (...words: readonly string[]) => flyball.cluster.run('helm', [...words, '-n', 'flyball']);
-    await helm('install', 'flyball', CHART, '--set', 'image.tag=missing,etcd.image.tag=missing');
+    await helm(
+      'install',
+      'flyball',
+      CHART,
+      '--no-hooks',
+      '--set',
+      'image.tag=missing,etcd.image.tag=missing',
+    );
     await flyball.follow('docs/kubernetes/install.md#remove-only-the-control-plane');
     const failures = 'apiserver_admission_webhook_fail_open_count{name="uninstall.flyball.dev"';
     expect(await shell('kubectl get --raw /metrics | grep -F "$1"', failures)).toMatch(/} [1-9]/);

@@ -1,7 +1,7 @@
 // Agents that spend from a large and a small budget during a fault, then pause so that the accounting can be checked.
 
 import { expect } from 'vitest';
-import { excessOf } from '../examples/provider/excess.ts';
+import { excessOf, toArrived } from '../examples/provider/excess.ts';
 import { Auditor, type Books, unexplainedOf } from './books.ts';
 import type { Installation } from './installation.ts';
 import type { SpenderState } from './programs/spender.ts';
@@ -118,7 +118,7 @@ export class Spenders {
     const [large, small] = await Promise.all([this.#auditors.large.audit(), this.#auditors.small.audit()]);
     const calls = (await this.#flyball.meter()).arrivals
       .filter(({ account }) => account === 'spender-rate')
-      .map(({ atMs, travelMs = 0 }) => ({ sentMs: atMs - travelMs, arrivedMs: atMs }));
+      .map(toArrived);
     const over = {
       rate: excessOf(calls, RATE),
       small: Math.max(0, (await this.#metered('small')) - BUDGETS.small),

@@ -2,7 +2,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { listOf, mapOf } from '../core/common/plain-value.ts';
-import { type Allowed, excessOf } from '../examples/provider/excess.ts';
+import { type Allowed, excessOf, toArrived } from '../examples/provider/excess.ts';
 import type { Arrival } from '../examples/provider/meter.ts';
 import { conditionOf, type Resource } from '../operator/kube/api/resource.ts';
 import type { Installation } from './installation.ts';
@@ -87,7 +87,7 @@ export class StatusSamples {
     if (first === undefined || last === undefined || !(nowMs - confirmedMs <= 60_000)) return;
     const calls = arrivals
       .filter(({ account }) => promised.selects(account) && (this.#unseenMs.get(account) ?? 0) < confirmedMs)
-      .map(({ atMs, travelMs = 0 }) => ({ sentMs: atMs - travelMs, arrivedMs: atMs }))
+      .map(toArrived)
       .filter(({ sentMs, arrivedMs }) => sentMs > first.meterMs && arrivedMs <= last.meterMs);
     const over = excessOf(calls, promised);
     if (over > 0) this.contradictions.push(`${new Date(nowMs).toISOString()} ${policy}: ${over} calls over`);

@@ -18,7 +18,7 @@ beforeAll(async () => {
   await flyball.cluster.enforceNetworkPolicies();
   await flyball.kubectl('create', 'namespace', 'agents');
   await flyball.kubectl('label', 'namespace', 'agents', 'flyball.dev/inject=enabled');
-  await flyball.follow('docs/kubernetes/install.md#warm-pools', {
+  await flyball.follow('docs/kubernetes/platforms.md#warm-pools', {
     IMAGE,
     'https://api.openai.com': 'http://provider.models.svc',
   });

@@ -75,6 +75,15 @@ jobs:
         with: { node-version: 24, package-manager-cache: false }
       - uses: mamba-org/setup-micromamba@v2
       - run: make test-cluster
+  # The runner has Docker, kind, kubectl and Helm, so the demo takes the path of most users.
+  kind:
+    runs-on: ubuntu-latest
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v5
+      - uses: ./.github/actions/cache
+      - run: make demo-kubernetes
+      - run: docker build .
   # Lists changes of core/ that no test notices, and fails nothing.
   mutate:
     if: github.event_name == 'pull_request'

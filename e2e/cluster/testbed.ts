@@ -49,10 +49,15 @@ export async function createTestbedCluster(name: string, given: NodeJS.ProcessEn
       try {
         await enforcing;
       } finally {
-        await run('down', []);
+        await deleteTestbedCluster(name, given);
       }
     },
   };
+}
+
+/** Deletes a testbed cluster with its logs, even one that failed to start. */
+export async function deleteTestbedCluster(name: string, env: NodeJS.ProcessEnv): Promise<void> {
+  await runProgram(join(SCRIPTS, 'down'), [], { env: { ...env, KUBE_NETNS: name } });
 }
 
 /** Builds the image of the container that holds a pod's namespaces. testbed/node-init refers to it by name. */

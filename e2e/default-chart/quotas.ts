@@ -49,7 +49,7 @@ export function describeQuotas(installation: () => Installation): void {
       await flyball.kubectl('scale', 'deployment/small', '-n', 'tight', '--replicas=1');
       await rolledOut('agents');
       await flyball.waitFor('Enforced=True');
-      expect(await flyball.follow('docs/kubernetes/install.md#cpu-and-memory-of-sidecars')).toMatch(
+      expect(await flyball.follow('docs/kubernetes/sidecars.md#cpu-and-memory-of-sidecars')).toMatch(
         /^code-review-\S+ +Burstable +100m +128Mi +400m +256Mi$/m,
       );
     });

@@ -1,7 +1,14 @@
 // Checks whether more calls were allowed than a limit permits, using only the send and arrival time of each call.
 
+import type { Arrival } from './meter.ts';
+
 /** A call that reached the provider, with its send and arrival times in milliseconds on the same clock. */
 export type Arrived = { readonly sentMs: number; readonly arrivedMs: number };
+
+/** The times of a call in the provider's meter. */
+export function toArrived({ atMs, travelMs = 0 }: Arrival): Arrived {
+  return { sentMs: atMs - travelMs, arrivedMs: atMs };
+}
 
 /** A token bucket with a capacity of `burst` calls that refills at `perSecond`. */
 export type Allowed = { readonly burst: number; readonly perSecond: number };

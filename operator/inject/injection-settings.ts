@@ -45,7 +45,7 @@ export const INJECTION_SETTINGS = {
     flag: '--sidecar-cpu-limit',
     env: 'FLYBALL_SIDECAR_CPU_LIMIT',
     parser: quantity(),
-    doc: 'The CPU limit of an injected sidecar. By default it has one only if every container of the pod has one: docs/kubernetes/install.md#cpu-and-memory-of-sidecars.',
+    doc: 'The CPU limit of an injected sidecar. By default it has one only if every container of the pod has one: docs/kubernetes/sidecars.md#cpu-and-memory-of-sidecars.',
   },
   memory: {
     flag: '--sidecar-memory',

@@ -111,7 +111,7 @@ export const POD_KEYS = {
     kind: 'annotation',
     parser: configMapEntry(),
     otherwise: 'the CAs that containers mount from volumes',
-    doc: 'Additional [CA certificates](../kubernetes/install.md#private-cas) to trust for upstreams, in PEM. The key defaults to `ca.crt`.',
+    doc: 'Additional [CA certificates](../kubernetes/sidecars.md#private-cas) to trust for upstreams, in PEM. The key defaults to `ca.crt`.',
   },
   decisionLog: {
     key: `${PREFIX}decision-log`,
@@ -147,7 +147,7 @@ export const POD_KEYS = {
     kind: 'annotation',
     parser: quantity(),
     otherwise:
-      "the installation's setting, else [derived from the pod](../kubernetes/install.md#cpu-and-memory-of-sidecars)",
+      "the installation's setting, else [derived from the pod](../kubernetes/sidecars.md#cpu-and-memory-of-sidecars)",
     doc: "The CPU limit of the pod's sidecar.",
   },
 } as const satisfies Readonly<Record<string, PodKey>>;

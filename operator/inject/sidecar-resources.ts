@@ -1,6 +1,6 @@
 // Fits the sidecar's CPU and memory to its pod and namespace, staying as close as possible to the configured values.
 // Adding the sidecar never makes the API server reject a pod, and a Guaranteed pod stays Guaranteed. See
-// docs/kubernetes/install.md#cpu-and-memory-of-sidecars for the rules.
+// docs/kubernetes/sidecars.md#cpu-and-memory-of-sidecars for the rules.
 
 import type { InjectionSettings } from './injection-settings.ts';
 import { type JsonPatchOperation, pointer } from './json-patch.ts';

@@ -9,17 +9,20 @@ import { readCommands } from '../../e2e/manual.ts';
 const ROOT = join(import.meta.dirname, '../..');
 
 const PAGES = [
+  'docs/start/kubernetes.md',
   'docs/start/quick-start.md',
   'docs/guides/recipes.md',
   'docs/guides/team-server.md',
   'docs/kubernetes/install.md',
+  'docs/kubernetes/sidecars.md',
+  'docs/kubernetes/platforms.md',
   'docs/kubernetes/production.md',
   'docs/kubernetes/security.md',
   'docs/help/troubleshooting.md',
 ];
 
 const TESTS = globSync(
-  ['{e2e,test}/**/*.test.ts', 'e2e/default-chart/*.ts', 'test/real-agents/service/*.ts'],
+  ['{e2e,test}/**/*.test.ts', 'e2e/{default-chart,demo}/*.ts', 'test/real-agents/service/*.ts'],
   { cwd: ROOT },
 )
   .filter((file) => join(ROOT, file) !== import.meta.filename)
@@ -33,7 +36,8 @@ it.each(PAGES)('the commands in each section of %s are run by a test', (page) =>
 });
 
 /** Sections that build from source, and say so. */
-const BUILDS = ['docs/kubernetes/install.md#the-kubectl-plugin'];
+const BUILDS =
+  /^docs\/(?:start\/kubernetes\.md#|kubernetes\/install\.md#(?:the-kubectl-plugin|build-the-images)$)/;
 
 /**
  * The make targets and repository paths that a script uses without having copied them from the installed package. The
@@ -58,7 +62,7 @@ const SECTIONS = globSync('docs/{start,guides,kubernetes,help,reference}/*.md', 
 );
 
 it('no command for users needs a checkout', () => {
-  const uses = SECTIONS.filter(({ name }) => !BUILDS.includes(name)).flatMap(({ name, script }) =>
+  const uses = SECTIONS.filter(({ name }) => !BUILDS.test(name)).flatMap(({ name, script }) =>
     findCheckoutUses(script).map((use) => `${name}: ${use}`),
   );
   expect(uses).toEqual([]);

@@ -2,7 +2,7 @@
 // meter.
 
 import { shardOf } from '../../core/lease/protocol/shard.ts';
-import { type Allowed, excessOf } from '../../examples/provider/excess.ts';
+import { type Allowed, excessOf, toArrived } from '../../examples/provider/excess.ts';
 import type { Arrival, Meter } from '../../examples/provider/meter.ts';
 
 /** A budget is a bucket that never refills. */
@@ -65,7 +65,7 @@ export function createJudge(meter: Meter): (limit: ToolLimit) => Verdict {
     if (byNumber.size < total.calls) throw new Error('the meter has dropped calls before they were judged');
     const arrived = [...byNumber.values()]
       .filter(({ path }) => path === `/tools/${limit.tool}`)
-      .map(({ atMs, travelMs = 0 }) => ({ sentMs: atMs - travelMs, arrivedMs: atMs }));
+      .map(toArrived);
     return { calls: arrived.length, over: excessOf(arrived, limit) };
   };
 }

@@ -13,6 +13,7 @@ die() { echo "error: $*" >&2; exit 1; }
 STATE=${XDG_CACHE_HOME:-${HOME:-/tmp}/.cache}/flyball/testbed/$KUBE_NETNS
 CGROUP=testbed-$KUBE_NETNS
 export PATH=$STATE/bin:$PATH:/usr/sbin KUBECONFIG=$STATE/kubeconfig
+unset HELM_NAMESPACE "${!HELM_KUBE@}" # they would override that kubeconfig
 
 # These addresses exist only in the cluster's network namespaces.
 NODE_NET=10.95.0 # node N is $NODE_NET.N

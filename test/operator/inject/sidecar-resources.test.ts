@@ -1,4 +1,4 @@
-// Checks the amounts documented in docs/kubernetes/install.md#cpu-and-memory-of-sidecars.
+// Checks the amounts documented in docs/kubernetes/sidecars.md#cpu-and-memory-of-sidecars.
 // test/operator/kube/api-server/resources.system.test.ts checks that a real API server admits them.
 
 import { describe, expect, it } from 'vitest';
