@@ -1,4 +1,4 @@
-// Every metric of a control replica in one table. `make generate` writes docs/reference/metrics.md from it.
+// Every metric of a control replica. `make generate` writes docs/reference/metrics.md from these tables.
 
 import { WRITE_OFF_CAUSES } from '../core/budgets/write-off.ts';
 import { NOTICE_METRICS } from '../lib/notices/notice-metrics.ts';
@@ -140,3 +140,35 @@ export const CONTROL_METRICS = {
 
 /** An instrument for each row of the table. */
 export type ControlMetrics = Instruments<typeof CONTROL_METRICS>;
+
+/** The usage of all sidecars. Prometheus sets `namespace` to that of the replica, so the agent's has another name. */
+export const USAGE_METRICS = {
+  spend: {
+    name: 'flyball_control_spend_micros_total',
+    type: 'counter',
+    unit: '',
+    labels: { agent_namespace: 'open', agent: 'open', upstream: 'open', model: 'open', since: 'open' },
+    doc: 'Spend in millionths of a US dollar; every replica counts all sidecars',
+  },
+  tokens: {
+    name: 'flyball_control_tokens_total',
+    type: 'counter',
+    unit: '',
+    labels: {
+      agent_namespace: 'open',
+      agent: 'open',
+      upstream: 'open',
+      model: 'open',
+      direction: ['input', 'cache_read', 'cache_write', 'output'],
+      since: 'open',
+    },
+    doc: 'Tokens of settled calls; every replica counts all sidecars',
+  },
+  decisions: {
+    name: 'flyball_control_decisions_total',
+    type: 'counter',
+    unit: '',
+    labels: { agent_namespace: 'open', outcome: ['allow', 'hold', 'deny'], since: 'open' },
+    doc: 'Decisions; `hold`: the call was allowed after a wait; every replica counts all sidecars',
+  },
+} as const satisfies MetricsTable;

@@ -7,7 +7,7 @@ import type { LimitsSource } from '../core/view/limit-view.ts';
 import { adminRoutes, type ReplicaAdmin } from '../lib/admin/admin.ts';
 import type { NoticeSettings } from '../lib/notices/notice-settings.ts';
 import type { PriceSettings } from '../lib/prices/price-settings.ts';
-import { createClock } from '../lib/runtime/clock.ts';
+import { type Clock, createClock } from '../lib/runtime/clock.ts';
 import { watchClock } from '../lib/runtime/clock-watch.ts';
 import { createHealthServer, type PrivateRoutes, type ReadinessCheck } from '../lib/runtime/health-server.ts';
 import { createInstruments, observeProcess } from '../lib/runtime/instruments.ts';
@@ -23,6 +23,7 @@ import type { HubSettings } from './clusters/hub-settings.ts';
 import { ControlReplica } from './control-replica.ts';
 import type { ControlSettings } from './control-settings.ts';
 import { toControlView } from './control-view.ts';
+import { UsageExporter } from './history/usage-exporter.ts';
 import { CONTROL_METRICS } from './metrics.ts';
 import { type ReplicaPage, servePage } from './page/replica-page.ts';
 import { StoredPrices } from './prices/stored-prices.ts';
@@ -45,6 +46,8 @@ export type ReplicaParts = Pick<ControlReplicaOptions, 'onBudgetLoss' | 'onAdmin
   readonly log: Log;
   /** The telemetry that holds the other metrics of this process; a new one by default. */
   readonly telemetry?: Telemetry;
+  /** The clock of `/metrics`, for its cache and the age of usage series; the system clock by default. */
+  readonly scrapeClock?: Clock | undefined;
   readonly agentPods?: ControlReplicaOptions['agentPods'];
   /** The certificates of `access` and `store`, for the metrics of their expiry. */
   readonly certificates?: CertificateSources;
@@ -134,8 +137,9 @@ async function start(
   lifecycle: Lifecycle,
 ): Promise<Omit<RunningReplica, 'close' | 'pagePort'>> {
   const clock = createClock();
-  const { telemetry = createTelemetry(clock), page, certificates, ...hooks } = parts;
+  const { telemetry = createTelemetry(clock), scrapeClock = clock, page, certificates, ...hooks } = parts;
   const metrics = createInstruments(CONTROL_METRICS, telemetry);
+  const usage = new UsageExporter(telemetry, { store, clock: scrapeClock, log });
   observeProcess(metrics);
   observeCertificates(metrics, { ...certificates, ...settings.hubLink?.certificates }, () => clock.wallMs());
   const toCommand: ToCommand = (words) =>
@@ -157,9 +161,9 @@ async function start(
   const health = await createHealthServer({
     ...settings.health,
     readiness: () => checks(replica.state),
-    scrape: () => telemetry.scrape(),
+    scrape: () => usage.refresh().then(() => telemetry.scrape()),
     ...toRoutes(replica, store, page?.routes ?? {}),
-    clock,
+    clock: scrapeClock,
     onError: (error) => log.warn('the health server failed', { error }),
   });
   lifecycle.onStop('health server', () => health.close(CLOSE_GRACE_MS), CLOSE_GRACE_MS);

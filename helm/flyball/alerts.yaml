@@ -158,10 +158,13 @@ groups:
 - name: flyball-creep
   interval: 15m
   rules:
-  # Models: thousands of tokens by agent. Other upstreams: calls by pod.
+  # Models: thousands of tokens by agent, which every replica counts for all pods. Other upstreams: calls by pod.
   - record: subject:flyball_use:increase1d
     expr: >-
-      sum by (upstream, model, namespace, agent) (increase(flyball_tokens_total[1d])) / 1000
+      sum by (upstream, model, namespace, agent) (label_replace(
+      max by (agent_namespace, agent, upstream, model, direction, since) (max_over_time(flyball_control_tokens_total[1d]))
+      - min by (agent_namespace, agent, upstream, model, direction, since) (min_over_time(flyball_control_tokens_total[1d])),
+      "namespace", "$1", "agent_namespace", "(.*)")) / 1000
       or sum by (upstream, instance) (increase(flyball_calls_total{kind!="LLM"}[1d]))
   - record: target:flyball_use:without_top2
     expr: >-

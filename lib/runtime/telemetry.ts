@@ -59,6 +59,8 @@ export interface Telemetry {
   counter<L extends MetricLabels>(definition: CounterDefinition<L>): Counter<L>;
   gauge<L extends MetricLabels>(definition: GaugeDefinition<L>): Gauge<L>;
   histogram<L extends MetricLabels>(definition: HistogramDefinition<L>): Histogram<L>;
+  /** Defines a metric whose series are kept and bounded elsewhere. `read` is called at each scrape. */
+  collect(definition: MetricDefinition, read: () => MetricSnapshot['points']): void;
   /**
    * Renders all metrics in the Prometheus text format 0.0.4. Scrapes that overlap share one result. Yields to other
    * work between metrics, so that a full table does not block calls.
@@ -110,6 +112,7 @@ export function createTelemetry(clock: Clock, maxSeries: number = MAX_SERIES): T
       startAtZero(definition, table);
       return table;
     },
+    collect: register,
     snapshot,
     async scrape() {
       exposition ??= load().catch((error: unknown) => {

@@ -5,6 +5,7 @@ import { Problem } from '../../lib/runtime/problem.ts';
 import { digestOf } from '../../lib/wire/digest.ts';
 import { BOOKS } from '../approvals/etcd-approval-store.ts';
 import { OUTAGES_PREFIX } from '../clusters/outage-exchange.ts';
+import { COUNTERS_KEY } from '../history/history-layout.ts';
 import { CLUSTER_PREFIX, readCluster } from '../membership/cluster-layout.ts';
 import { HEAD_KEY, readHead } from '../registry/registry-layout.ts';
 import { LAST_REPORTS_PREFIX } from '../shards/last-reports.ts';
@@ -30,6 +31,7 @@ export const RESTORE_HOLDER = 'unfinished-restore';
 /**
  * Keys that are not restored. Keys of running replicas would be stale. Open approval requests could have their verdicts
  * used twice. The list of clusters that have reported to a hub is dropped, so that the hub waits for all of them again.
+ * The usage counters would decrease, so they begin again as new series.
  */
 const TRANSIENT = [
   CLUSTER_PREFIX,
@@ -39,6 +41,7 @@ const TRANSIENT = [
   BOOKS,
   AWAITED_PREFIX,
   OUTAGES_PREFIX,
+  COUNTERS_KEY,
 ];
 
 /** True for a key that must not be restored. */

@@ -4,6 +4,7 @@
 //   open/at/head        the list of pieces, and the progress of journal compaction
 //   open/journal/007    reports as received, with duplicates. A ring buffer: if it is full, sidecars keep their reports
 //   open/marks          the last report of each sidecar that is in the pieces
+//   open/counters       running totals for Prometheus, without the entries that are still in the journal
 //   pieces/ID           the sums of one hour, or of one day. Never changed: replaced together with the head
 //
 // One read of open/, plus the pieces that it names, yields every sum exactly once.
@@ -20,6 +21,7 @@ export const TAIL_KEY = `${ENDS_PREFIX}tail`;
 export const HEAD_KEY = `${ENDS_PREFIX}head`;
 export const JOURNAL_PREFIX = `${OPEN_PREFIX}journal/`;
 export const MARKS_KEY = `${OPEN_PREFIX}marks`;
+export const COUNTERS_KEY = `${OPEN_PREFIX}counters`;
 
 /** The capacity of the journal, which is small enough for one transaction to delete all entries. */
 export const JOURNAL_CAPACITY = 120;
@@ -57,6 +59,11 @@ export type Head = {
 
 export function entryOf({ entries }: Reading, key: string): StoreEntry | undefined {
   return entries.find((entry) => entry.key === key);
+}
+
+/** Returns a text that changes whenever the head or the tail changes. */
+export function versionOf({ entries }: Reading): string {
+  return entries.flatMap(({ key, modRevision }) => (key.startsWith(ENDS_PREFIX) ? modRevision : [])).join();
 }
 
 /** Parses the head; an empty one if the key is absent. */

@@ -8,6 +8,7 @@ import { HOUR_MS, type HourSum } from '../../core/history/hour-sum.ts';
 import { inSteps } from '../../lib/runtime/in-steps.ts';
 import { isAsRead, type Reading, type Store, type StoreChange, type StoreEntry } from '../store/store.ts';
 import {
+  COUNTERS_KEY,
   ENDS_PREFIX,
   entryOf,
   HEAD_KEY,
@@ -23,6 +24,7 @@ import { JournalReader } from './journal.ts';
 import { pack, unpack } from './packed.ts';
 import { toRetainedMarks } from './report-marks.ts';
 import { type SumTable, toSums, toTable } from './sum-table.ts';
+import { readCounters } from './usage-counters.ts';
 
 /**
  * The size limits of each kind of piece. Age is counted only in days that have usage data, so a wrong clock cannot
@@ -98,6 +100,7 @@ class Fold {
     }
     return this.#write({ folding: undefined, folded: revision }, [
       { kind: 'put', key: MARKS_KEY, value: await pack([...toRetainedMarks(marks, this.#wallMs)]) },
+      { kind: 'put', key: COUNTERS_KEY, value: await pack(await readCounters(open, entries)) },
       ...entries.map(({ key }): StoreChange => ({ kind: 'delete', key })),
     ]);
   }

@@ -56,10 +56,14 @@ export async function addToJournal(
   return 0;
 }
 
-/** A journal entry, without the sums that are duplicates or are already compacted into a piece. */
+/** A journal entry, without the sums that are duplicates. */
 export type OpenEntry = {
   readonly key: string;
   readonly revision: number;
+  /** When the entry was appended. */
+  readonly atMs: number;
+  readonly allSums: readonly HourSum[];
+  /** The sums that are not compacted into a piece yet. */
   readonly sums: readonly HourSum[];
 };
 
@@ -95,10 +99,13 @@ export class JournalReader {
       const entry = this.#entries.get(value) ?? (await unpackEntry(value));
       known.set(value, entry);
       const folded = new Set(folding !== undefined && revision <= folding.revision ? folding.hoursMs : []);
+      const allSums = countedOf(entry, marks);
       entries.push({
         key,
         revision,
-        sums: countedOf(entry, marks).filter(({ hourMs }) => !folded.has(hourMs)),
+        atMs: entry.atMs,
+        allSums,
+        sums: allSums.filter(({ hourMs }) => !folded.has(hourMs)),
       });
     }
     this.#entries = known;

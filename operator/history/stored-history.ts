@@ -7,7 +7,7 @@ import { BoundedMap } from '../../core/common/bounded-map.ts';
 import { addAmounts, DIMENSIONS, type HourSum, NO_AMOUNTS } from '../../core/history/hour-sum.ts';
 import type { HistoryQuery, HistoryReader, HistoryRow, Span } from '../../core/history/usage-history.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
-import type { Reading, Store } from '../store/store.ts';
+import type { Store } from '../store/store.ts';
 import {
   ENDS_PREFIX,
   type HistoryPiece,
@@ -15,6 +15,7 @@ import {
   OPEN_PREFIX,
   pieceKey,
   readHead,
+  versionOf,
 } from './history-layout.ts';
 import { JournalReader, type OpenEntry } from './journal.ts';
 import { unpack } from './packed.ts';
@@ -164,10 +165,6 @@ export class StoredHistory implements HistoryReader {
     }
     return table;
   }
-}
-
-function versionOf({ entries }: Reading): string {
-  return entries.flatMap(({ key, modRevision }) => (key.startsWith(ENDS_PREFIX) ? modRevision : [])).join();
 }
 
 function touches({ hoursMs }: { readonly hoursMs: readonly number[] }, { fromMs, toMs }: Span): boolean {

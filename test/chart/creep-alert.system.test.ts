@@ -37,7 +37,7 @@ it('the alert for gradually rising usage fires across sidecars, but not for one 
   const test = {
     interval: '1h',
     input_series: [
-      ...toSeries('flyball_tokens_total{model="m"', 1_000, USES),
+      ...toSeries('flyball_control_tokens_total{model="m"', 1_000, USES),
       ...toSeries('flyball_calls_total{kind="Tool"', 1, { creep }),
     ],
     promql_expr_test: [

@@ -1,6 +1,5 @@
 // The queries of dashboard and alerts on a real Prometheus, which scrapes a sidecar, a replica and etcd.
 
-import { readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import { createClock } from '../../lib/runtime/clock.ts';
@@ -16,21 +15,7 @@ import { askChat, chatBody } from '../sidecar/front-ends/http/chat.ts';
 import { policyOf } from '../sidecar/governed.ts';
 import { until } from '../sidecar/until.ts';
 import { GROUPS } from './alert-rules.ts';
-
-type Dashboard = {
-  readonly templating: { readonly list: readonly { readonly name: string; readonly query: string }[] };
-  readonly panels: readonly {
-    readonly targets: readonly { readonly expr: string; readonly legendFormat: string }[];
-  }[];
-};
-type Sample = {
-  readonly metric: Readonly<Record<string, string>>;
-  readonly value: readonly [number, string];
-};
-
-const DASHBOARD: Dashboard = JSON.parse(
-  readFileSync(new URL('../../helm/flyball/dashboard.json', import.meta.url), 'utf8'),
-);
+import { DASHBOARD, type Sample, toQuery } from './dashboard-panels.ts';
 
 const POLICY = policyOf([
   '{name: money, unit: USD, budget: {limit: 1000, period: Total}}',
@@ -55,7 +40,13 @@ async function startScraped() {
   const world = new ControlWorld();
   onTestFinished(() => world.close().then(() => etcd.stop()));
   const store = createEtcdStore({ address: { urls: [etcd.url] }, clock: createClock() });
-  const replica = await world.start(POLICY, { store, settings: { noticeSlack: new Secret([slack.url]) } });
+  // No series counts as new, so none stays at 0 for its first minute.
+  const scrapeClock = { ...createClock(), wallMs: () => Number.POSITIVE_INFINITY };
+  const replica = await world.start(POLICY, {
+    store,
+    scrapeClock,
+    settings: { noticeSlack: new Secret([slack.url]) },
+  });
   const governed = await startControlled([replica.address], {
     provider: { behaviour: { thinkMs: 20 } },
     upstreams: { tools: '/tools' },
@@ -70,7 +61,7 @@ async function startScraped() {
     labels: { namespace, pod },
   });
   const targets = [
-    target(governed.sidecar.healthPort, 'team', 'agent-0'),
+    target(governed.sidecar.healthPort, 'default', 'agent-0'),
     target(replica.healthPort, 'flyball', 'flyball-0'),
     target(etcd.url.port, 'flyball', 'flyball-etcd-0'),
   ];
@@ -85,7 +76,10 @@ async function startScraped() {
 
 it('every dashboard and alert query returns series, and alerts fire when the control plane is unavailable', async () => {
   const { replica, governed, ask, query } = await startScraped();
-  const targets = DASHBOARD.panels.flatMap(({ targets }) => targets);
+  // No policy is in Shadow mode here. dashboard.system.test.ts checks that query, and the values of all.
+  const targets = DASHBOARD.panels
+    .flatMap(({ targets }) => targets)
+    .filter(({ expr }) => !expr.includes('shadow'));
   const findEmpty = async (): Promise<string[]> => {
     await Promise.all(
       ['gpt-5-mini', 'gpt-5-mini', 'gpt-5'].map((model) => askChat(governed, chatBody({ model }))),
@@ -93,9 +87,7 @@ it('every dashboard and alert query returns series, and alerts fire when the con
     await (await fetch(`${governed.url}/upstream/tools/search`, { method: 'POST', body: '{}' })).text();
     const empty: string[] = [];
     for (const { expr, legendFormat } of targets) {
-      const samples = await query(
-        expr.replaceAll('$namespace', 'team').replace(/\$__(rate_interval|range)/g, '5m'),
-      );
+      const samples = await query(toQuery(expr, 'default', 300));
       const labels = [...legendFormat.matchAll(/{{(\w+)}}/g)].map(([, label = '']) => label);
       // These are nonzero only after a failure or a one-off event.
       const least = /silence|notices/.test(expr) ? 0 : Number.MIN_VALUE;
@@ -112,7 +104,7 @@ it('every dashboard and alert query returns series, and alerts fire when the con
   await until(findEmpty, (empty) => empty.length === 0);
   const [, metric = '', label = ''] =
     /label_values\((\w+), (\w+)\)/.exec(DASHBOARD.templating.list[1]?.query ?? '') ?? [];
-  expect(await ask(`label/${label}/values`, { 'match[]': metric })).toEqual(['team']);
+  expect(await ask(`label/${label}/values`, { 'match[]': metric })).toEqual(['default']);
 
   const findAlerts = async (): Promise<string> => {
     await call(governed);

@@ -8,7 +8,12 @@ import type { SharesView } from '../../operator/shares-view.ts';
 import { type AccessSettings, FileAccess } from '../../operator/sidecars/file-access.ts';
 import type { LabelSource } from '../../operator/sidecars/label-push.ts';
 import type { SidecarAccess } from '../../operator/sidecars/sidecar-access.ts';
-import { type ReplicaSettings, type RunningReplica, startReplica } from '../../operator/start-replica.ts';
+import {
+  type ReplicaParts,
+  type ReplicaSettings,
+  type RunningReplica,
+  startReplica,
+} from '../../operator/start-replica.ts';
 import type { Store } from '../../operator/store/store.ts';
 import { SILENT } from '../silent-log.ts';
 import { createTextSource } from '../text-source.ts';
@@ -31,6 +36,7 @@ export type StartOptions = {
   /** Overrides the sidecar access rules in `settings`. */
   readonly access?: SidecarAccess;
   readonly podLabels?: LabelSource;
+  readonly scrapeClock?: ReplicaParts['scrapeClock'];
   readonly log?: Log;
   readonly settings?: Partial<ReplicaSettings & AccessSettings>;
 };
@@ -56,7 +62,7 @@ export class ControlWorld {
   /** Starts another replica, with either a folder of these policies (YAML documents) or another policy source. */
   async start(
     policies: string | PolicySource,
-    { store, access, podLabels, log = SILENT, settings }: StartOptions = {},
+    { store, access, podLabels, scrapeClock, log = SILENT, settings }: StartOptions = {},
   ): Promise<WorldReplica> {
     const directory = createTextSource(typeof policies === 'string' ? policies : '');
     const name = `replica-${this.#replicas.length + 1}`;
@@ -66,6 +72,7 @@ export class ControlWorld {
       store: store ?? createMemoryStore(createClock(), this.keys),
       source: typeof policies === 'string' ? directory : policies,
       podLabels,
+      scrapeClock,
       log,
       policiesRead: () => undefined,
     });

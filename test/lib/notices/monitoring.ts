@@ -1,7 +1,8 @@
 // The real Prometheus and Alertmanager, on loopback. They are stopped when the test ends.
 
-import { spawn, spawnSync } from 'node:child_process';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
 import { onTestFinished } from 'vitest';
 import { createFolder } from '../../folder.ts';
 import { until } from '../../sidecar/until.ts';
@@ -71,11 +72,16 @@ export async function startAlertmanager() {
   return { url: new URL(origin), alerts, firing };
 }
 
-/** Starts Prometheus and resolves to a client for its API. */
-export async function startPrometheus(config: object) {
-  const origin = await startServer(findProgram(['prometheus'], 'prometheus'), config, (data) => [
-    `--storage.tsdb.path=${data}`,
-  ]);
+/** Starts Prometheus and resolves to a client for its API. `samples` are lines in the OpenMetrics format to import. */
+export async function startPrometheus(config: object, samples: readonly string[] = []) {
+  const origin = await startServer(findProgram(['prometheus'], 'prometheus'), config, (data) => {
+    if (samples.length > 0) {
+      writeFileSync(`${data}.txt`, [...samples, '# EOF\n'].join('\n'));
+      const words = ['tsdb', 'create-blocks-from', 'openmetrics', `${data}.txt`, data];
+      execFileSync(findProgram(['promtool'], 'prometheus'), words);
+    }
+    return [`--storage.tsdb.path=${data}`];
+  });
   return async <Data>(path: string, query: Record<string, string> = {}): Promise<Data> => {
     const response = await fetch(`${origin}/api/v1/${path}?${new URLSearchParams(query)}`);
     const { data, error } = (await response.json()) as { data: Data; error?: string };

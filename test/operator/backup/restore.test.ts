@@ -5,6 +5,7 @@ import { shardOf } from '../../../core/lease/protocol/shard.ts';
 import { createClock } from '../../../lib/runtime/clock.ts';
 import { type Backup, formatBackup, parseBackup, takeBackup } from '../../../operator/backup/backup.ts';
 import { type RestoreOptions, restore } from '../../../operator/backup/restore.ts';
+import { COUNTERS_KEY } from '../../../operator/history/history-layout.ts';
 import { foldJournal } from '../../../operator/history/journal-fold.ts';
 import { UsageIntake } from '../../../operator/history/replica-history.ts';
 import { StoredHistory } from '../../../operator/history/stored-history.ts';
@@ -205,6 +206,12 @@ describe('a restore', () => {
     await new UsageTable(lost, { shard: SHARD, epoch }).save({ forgotten: [], records: [record] });
     await restoreFrom(await save());
     expect((await readSavedUsage(store, SHARD)).map(({ used }) => used)).toEqual(expected);
+  });
+
+  it('drops the usage counters, so that Prometheus sees new series instead of a decrease', async () => {
+    await lost.write([], [{ kind: 'put', key: COUNTERS_KEY, value: '' }]);
+    await restoreFrom(await save());
+    expect((await store.read(COUNTERS_KEY)).entries).toEqual([]);
   });
 
   it('counts each call in the usage history once, even if the backup was taken during a compaction', async () => {

@@ -6,9 +6,12 @@ import { HOUR_MS, type HourSum } from '../../../core/history/hour-sum.ts';
 import { createClock } from '../../../lib/runtime/clock.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
 import { readUsage } from '../../../lib/wire/usage-message.ts';
+import { OPEN_PREFIX } from '../../../operator/history/history-layout.ts';
+import { JournalReader } from '../../../operator/history/journal.ts';
 import { foldJournal, type PieceRooms, ROOMS } from '../../../operator/history/journal-fold.ts';
 import { UsageIntake } from '../../../operator/history/replica-history.ts';
 import { StoredHistory } from '../../../operator/history/stored-history.ts';
+import { readCounters } from '../../../operator/history/usage-counters.ts';
 import type { Store } from '../../../operator/store/store.ts';
 import { UsageOutbox } from '../../../sidecar/control/usage-reporter.ts';
 import { randomFrom } from '../../core/workloads.ts';
@@ -147,6 +150,27 @@ describe('under message loss, duplication and failures', () => {
     expect(sorted(await new StoredHistory(world.sound).query({ ...EVER, by }))).toEqual(
       grouped(world.used, by),
     );
+  });
+
+  it.each(
+    seeds.slice(0, 1),
+  )('the spend counters never decrease, and add up to the spend (seed %i)', async (seed) => {
+    const world = new World(seed);
+    const seen = new Map<string, number>();
+    const scrape = async (): Promise<void> => {
+      const open = await world.sound.read(OPEN_PREFIX);
+      const counters = await readCounters(open, (await new JournalReader().read(open)).entries);
+      for (const { namespace, names, sinceMs, value } of counters.filter(
+        ({ metric }) => metric === 'spend',
+      )) {
+        const series = `${namespace} ${names} ${sinceMs}`;
+        expect(value).toBeGreaterThanOrEqual(seen.get(series) ?? 0);
+        seen.set(series, value);
+      }
+    };
+    for (let step = 0; step < STEPS; step++) await world.step().then(scrape);
+    await world.heal().then(scrape);
+    expect([...seen.values()].reduce((a, b) => a + b)).toBe(grouped(world.used, [])[0]?.spendMicros);
   });
 
   it.each(seeds)("each agent's total is preserved, however small the size limit (seed %i)", async (seed) => {
