@@ -11,9 +11,6 @@ import { runProgram } from './program.ts';
 
 const KUBECONFIGS = join(import.meta.dirname, '../../.cache/kind');
 
-/** kind's own `--wait` ignores DNS, and succeeds even if it times out. */
-const WAIT_FOR_DNS = ['rollout', 'status', 'deployment/coredns', '--namespace=kube-system', '--timeout=3m'];
-
 /**
  * Starts a cluster, replacing any existing one with this name. `KUBE` in `given` selects the version, such as v1.35.0.
  * Each cluster has its own kubeconfig, so tests can neither change nor use the user's current context. After a failure,
@@ -45,7 +42,7 @@ export async function createKindCluster(name: string, given: NodeJS.ProcessEnv):
   await stop();
   try {
     await kind(['create', 'cluster', '--config', '-'], config);
-    await run('kubectl', WAIT_FOR_DNS);
+    await waitForDns(run);
   } catch (error) {
     // A failed cleanup must not hide the cause.
     await stop().catch(() => undefined);
@@ -63,6 +60,19 @@ export async function createKindCluster(name: string, given: NodeJS.ProcessEnv):
     end: `${command} KIND_EXPERIMENTAL_PROVIDER=${engine} kind delete cluster --name ${name}`,
     stop,
   };
+}
+
+/** kind's own `--wait` ignores DNS, and succeeds even if it times out. */
+async function waitForDns(run: Cluster['run']): Promise<void> {
+  const namespace = '--namespace=kube-system';
+  await run('kubectl', ['rollout', 'status', 'deployment/coredns', namespace, '--timeout=3m']).catch(
+    async (error: Error) => {
+      // The cluster is about to be deleted, so the user cannot inspect it.
+      const pods = await run('kubectl', ['get', 'pods', namespace]).catch(() => '');
+      const hint = 'hint: see https://kind.sigs.k8s.io/docs/user/known-issues/';
+      throw new Error(`the cluster did not become ready: ${error.message}\n${pods}${hint}`);
+    },
+  );
 }
 
 /** Also removes the variables with which helm would override the kubeconfig, such as `HELM_KUBEAPISERVER`. */

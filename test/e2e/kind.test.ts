@@ -143,6 +143,11 @@ describe('a failed creation', () => {
     expect(existsSync(read('created'))).toBe(false);
   });
 
+  it('lists the pods of a cluster that does not become ready', async () => {
+    const { env } = machineWith({ ...ALL, kubectl: '[ "$1" = get ] && echo coredns CrashLoopBackOff' });
+    await expect(startCluster('one', env)).rejects.toThrow(/did not become ready.*CrashLoopBackOff/s);
+  });
+
   it('deletes the Podman volume of a node that was never created', async () => {
     const podman = `${PODMAN}; [ "$*" != 'volume ls --quiet --filter label=one-control-plane' ] || echo 4f2a`;
     const { env, calls } = machineWith({ ...CLIENTS, podman, kind: `${KIND}; [ "$1" != create ]` });
