@@ -4,7 +4,7 @@ import { standardProviders } from '../../lib/agent-env/base-urls.ts';
 import type { BypassConnection, PodTraffic } from '../../lib/wire/pod-traffic.ts';
 import { POD_KEYS } from '../../operator/inject/pod-keys.ts';
 import { SIDECAR } from '../../operator/inject/sidecar-container.ts';
-import { newestTraffic } from '../../operator/kube/pods/bypassing-calls.ts';
+import { newestTraffic, toBypassFix } from '../../operator/kube/pods/bypassing-calls.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import { toDuration } from '../terminal/duration.ts';
@@ -61,10 +61,14 @@ const BASE_URLS = standardProviders(PROVIDERS)
   .map(({ baseUrlVariables }) => baseUrlVariables[0])
   .join(' or ');
 
-function toFix({ upstream }: BypassConnection, orCapture: string): string {
+function toFix(seen: BypassConnection, orCapture: string): string {
+  const { upstream } = seen;
   const variable = PROVIDERS.find(({ name }) => name === upstream)?.baseUrlVariables[0];
   const base = variable ?? `FLYBALL_URL, followed by /upstream/${upstream}`;
-  return `configure the agent to read its base URL from ${base}${orCapture}: docs/kubernetes/security.md#fix-a-bypass`;
+  return toBypassFix(
+    seen,
+    `configure the agent to read its base URL from ${base}${orCapture}: docs/kubernetes/security.md#fix-a-bypass`,
+  );
 }
 
 /** Returns a clause suggesting the next broader capture mode, or '' if the pod already uses the broadest. */

@@ -1,6 +1,9 @@
 // Finds the pods whose calls bypass their sidecar, from the reports of those sidecars.
 
+import { PROVIDER_NAMES } from '../../../core/providers/names.ts';
+import { DATABASE_PORTS, DATABASES_PAGE } from '../../../lib/agent-env/database-ports.ts';
 import { BYPASS_MEMORY_MS, type BypassConnection, type PodTraffic } from '../../../lib/wire/pod-traffic.ts';
+import { POD_KEYS } from '../../inject/pod-keys.ts';
 
 /**
  * Returns the newest traffic report for each pod, keyed by `keyOf`. Several replicas list the same sidecar, and a dead
@@ -33,8 +36,23 @@ export function toBypassVerdict<Pod extends { readonly past?: BypassConnection |
   const message = [
     `${passing.length} of ${pods.length} pods make calls that bypass their sidecar and count against no limit: ${namesOf(passing)}`,
     `Detected: ${first.upstream} at ${first.address}`,
-    'Configure the agent to read its base URL from the environment, or annotate its pods with flyball.dev/capture: hooks for Node and Python, all for other programs (docs/kubernetes/security.md#fix-a-bypass)',
+    toBypassFix(
+      first,
+      'configure the agent to read its base URL from the environment, or annotate its pods with flyball.dev/capture: hooks for Node and Python, all for other programs (docs/kubernetes/security.md#fix-a-bypass)',
+    ).replace(/^./, (letter) => letter.toUpperCase()),
     `This clears ${BYPASS_MEMORY_MS / 60_000} minutes after the last such connection`,
   ].join('. ');
   return { status: 'False', reason: 'CallsPastSidecar', message };
+}
+
+/**
+ * Says how to fix a bypass. `overHttp` is the fix for an upstream that uses HTTP, which would break the clients of any
+ * other. A sidecar sees only addresses, so the protocol is inferred from the name and the port.
+ */
+export function toBypassFix({ upstream, address }: BypassConnection, overHttp: string): string {
+  if (PROVIDER_NAMES.includes(upstream)) return overHttp;
+  const otherwise = `remove ${upstream} from the annotation ${POD_KEYS.upstreams.key}, because Flyball does not read database protocols, and limit the tool that sends the queries instead (${DATABASES_PAGE})`;
+  return DATABASE_PORTS.has(Number(address.split(':').at(-1)))
+    ? otherwise
+    : `if ${upstream} uses HTTP, ${overHttp}; otherwise ${otherwise}`;
 }

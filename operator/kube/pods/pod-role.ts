@@ -2,6 +2,7 @@
 
 import type { LabelSet } from '../../../core/policy/value/selector.ts';
 import { isProviderVariable } from '../../../core/providers/names.ts';
+import { DATABASE_PORTS } from '../../../lib/agent-env/database-ports.ts';
 import type { Container, Pod } from '../../inject/pod.ts';
 import { POD_KEYS, readPodKey } from '../../inject/pod-keys.ts';
 
@@ -27,9 +28,6 @@ const DATABASE_IMAGES: ReadonlySet<string> = new Set([
   ...['redis', 'redis-stack-server', 'valkey', 'memcached', 'etcd', 'mongo', 'mongodb', 'cassandra'],
   ...['elasticsearch', 'opensearch', 'clickhouse-server', 'neo4j', 'qdrant', 'weaviate', 'milvus', 'chroma'],
 ]);
-
-/** The ports of PostgreSQL, MySQL, SQL Server, Redis, Memcached, MongoDB and Cassandra, for images with other names. */
-const DATABASE_PORTS: ReadonlySet<number> = new Set([5432, 3306, 1433, 6379, 11_211, 27_017, 9042]);
 
 /** Classifies a pod object from the API server. */
 export function readPodRole({ metadata, spec }: Partial<Pod>): PodRole {

@@ -9,6 +9,7 @@
 
 import { createServer, type Server, type Socket } from 'node:net';
 import type { Server as TlsServer } from 'node:tls';
+import { DATABASES_PAGE } from '../../../lib/agent-env/database-ports.ts';
 import { listen } from '../../../lib/runtime/listen.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import { fieldValue, NO_FIELDS } from '../../transport/http1/fields.ts';
@@ -69,6 +70,8 @@ const MAX_NAMED_HOSTS = 100;
 
 const REFUSED =
   "a call failed because the program does not trust Flyball's certificate for this host: configure the program to use the base URL or, with capture set to all, to trust the CAs in $SSL_CERT_FILE (docs/reference/capture.md#captured-hosts-and-certificates)";
+
+const NOT_HTTP = `a captured connection does not use HTTP, and cannot be forwarded: if an upstream is a database, remove it from the upstreams (${DATABASES_PAGE})`;
 
 const GRPC = 'gRPC calls to this host are not governed: switch the client to its REST transport';
 
@@ -134,11 +137,13 @@ export class CapturePort {
       socket.write(toEstablished(NO_FIELDS), 'latin1');
       this.#read(socket, rest, request);
     } else if (this.#isCaptured(opening)) proxy.accept(takeOverAfter(socket, bytes), requests.http);
-    else
+    else {
+      if (request === undefined) this.#warnOnce(NOT_HTTP, tunnel?.target ?? 'unknown');
       others(
         socket,
         hosts.hasPlainRemote || request?.target.startsWith('https:') ? withConnectionClose(opening) : opening,
       );
+    }
   }
 
   #isCaptured({ bytes, request }: InitialBytes): boolean {

@@ -2,6 +2,7 @@
 
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
 import { coversHost, GovernedHosts } from '../../../core/providers/hosts.ts';
+import { DATABASE_PORTS } from '../../../lib/agent-env/database-ports.ts';
 import { hostOf, portOf } from './destination.ts';
 import { Host, type HostSources, isSameOrigin, namesOf, OWN_MACHINE, USUAL_OLLAMA } from './host.ts';
 import { findAllProxy } from './next-hop.ts';
@@ -76,7 +77,11 @@ export class HostTable {
 
 const isPlain = ({ protocol }: URL): boolean => protocol === 'http:';
 
-/** Whether calls to this URL can be captured. A certificate covers only valid DNS names and IP addresses. */
+/**
+ * Whether calls to this URL can be captured. A certificate covers only valid DNS names and IP addresses. Hooks redirect
+ * a connection before its protocol is known, so capturing a database would break its clients.
+ */
 function isCapturable(url: URL): boolean {
+  if (DATABASE_PORTS.has(portOf(url))) return false;
   return isPlain(url) || /^[a-z\d.:-]+$/.test(hostOf(url));
 }

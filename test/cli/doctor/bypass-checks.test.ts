@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { diagnose } from '../../../cli/doctor/checks.ts';
 import type { PodTraffic } from '../../../lib/wire/pod-traffic.ts';
+import { toBypassVerdict } from '../../../operator/kube/pods/bypassing-calls.ts';
 import { agentPod, HEALTHY, NOW_MS, replicaOf } from './healthy-cluster.ts';
 
 const OPENAI = { upstream: 'openai', address: '10.96.0.7:80' };
@@ -50,4 +51,26 @@ it('a pod is not reported until it has gone ten minutes without a first call', (
 it("a pod's most recent report is used, whichever replica received it", () => {
   expect(lines({ past: OPENAI }, {})).toEqual([]);
   expect(lines({}, { past: OPENAI })).toHaveLength(1);
+});
+
+it.each([
+  '10.0.0.5:5432',
+  '10.0.0.5:3306',
+  '[fd00::5]:6379',
+])('neither the doctor nor the status suggests capture for the database at %s', (address) => {
+  const past = { upstream: 'billing-db', address };
+  for (const text of [
+    ...lines({ past }),
+    ...lines({ mayGoPast: past }),
+    toBypassVerdict([{ past }], String)?.message,
+  ]) {
+    expect(text).toMatch(/does not read database protocols.*tools-and-approvals.md#databases/);
+    expect(text).not.toMatch(/capture|base URL/);
+  }
+});
+
+it('the fix for a tool server on another port applies only if the server uses HTTP', () => {
+  const past = { upstream: 'billing-db', address: '10.0.0.5:25060' };
+  for (const text of [...lines({ past }), toBypassVerdict([{ past }], String)?.message])
+    expect(text).toMatch(/if billing-db uses HTTP, configure .*otherwise remove billing-db from/i);
 });

@@ -145,3 +145,17 @@ it("a sidecar fails to start if it cannot write the hook files or if its proxy s
   rmSync(hookFolder, { recursive: true });
   await expect(start()).rejects.toThrow('failed to write the capture hooks');
 });
+
+it('an upstream on the port of a database is not captured, so that its clients keep working', async () => {
+  const urls = ['http://db.test:5432', 'https://db.test:3306', 'http://db.test:6379', 'http://db.test:8123'];
+  const upstreams = new Map(urls.map((url, at) => [`db${at}`, new URL(url)]));
+  const { addresses, names } = await createPod().start({ settings: { upstreams } });
+  expect([...addresses, ...names].filter((each) => each.startsWith('db.test'))).toEqual(['db.test:8123']);
+});
+
+it('a captured connection in another protocol logs why it failed', async () => {
+  const { start, warnings } = createPod();
+  const socket = createConnection((await start()).port, '127.0.0.1');
+  await once(socket.end('*1\r\n$4\r\nPING\r\n').resume(), 'close');
+  expect(warnings).toEqual([expect.stringMatching(/does not use HTTP.*#databases/)]);
+});
