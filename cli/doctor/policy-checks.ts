@@ -65,15 +65,21 @@ const selectsNothing: Check = {
 
 const unmatched: Check = {
   name: 'policy-part-without-effect',
-  title: 'A model, agent or label in a policy matches nothing, or an override or a stop has expired.',
+  title:
+    'A model, upstream, agent or label in a policy matches nothing, or an override or a stop has expired.',
   severity: 'risk',
   // Rely on the status written by the operator, which also takes names in the usage history into account.
-  find: ({ policies }) =>
-    policies.flatMap((resource) => {
+  find: (cluster) =>
+    cluster.policies.flatMap((resource) => {
       const { status, message, observedGeneration } = conditionOf(mapOf(resource.status), 'Warning');
       if (status !== 'True' || observedGeneration !== mapOf(resource.metadata).generation) return [];
+      // `tools-not-covered` reports most unknown upstreams too.
+      const reported = uncoveredTools
+        .find({ ...cluster, policies: [resource] })
+        .map(({ problem }) => subjectOf(problem));
       return String(message)
         .split('; ')
+        .filter((problem) => !reported.includes(subjectOf(problem)))
         .map((problem) => ({ where: whereOf(resource), problem, fix: `kubectl edit ${wordsOf(resource)}` }));
     }),
 };
@@ -142,6 +148,11 @@ export const POLICY_CHECKS: readonly Check[] = [
   uncoveredTools,
   unconfirmed,
 ];
+
+/** Returns the part of a warning that names the field and its value. */
+function subjectOf(warning: string): string {
+  return warning.replace(/, which .*/, '');
+}
 
 function findIdleRules(
   { resource, policy, pods }: SelectingPolicy,

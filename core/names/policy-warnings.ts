@@ -4,10 +4,14 @@
 import { toTimestamp } from '../common/timestamp.ts';
 import type { Policy } from '../policy/policy.ts';
 import { matchesGlob } from '../policy/value/glob.ts';
+import { PROVIDER_NAMES } from '../providers/names.ts';
 import type { ListedModels } from './listed-models.ts';
 import { nearestGlob } from './nearest-glob.ts';
 import { nearestProvider } from './nearest-provider.ts';
 import { type WrittenName, writtenNames } from './written-names.ts';
+
+/** The upstreams that pods have in addition to the providers. With a forward proxy, every host is one too. */
+export type PodUpstreams = { readonly names: readonly string[]; readonly hasForwardProxy: boolean };
 
 /** The names that exist where a policy applies. */
 export type KnownNames = {
@@ -15,6 +19,8 @@ export type KnownNames = {
   /** The model names seen in recent calls, including deployment names and the user's own models. */
   readonly usedModels: readonly string[];
   readonly agents: readonly string[];
+  /** Undefined outside a cluster, and while the policy selects no pod with a sidecar. */
+  readonly upstreams?: PodUpstreams | undefined;
   /** The values of each label. */
   readonly labels: ReadonlyMap<string, readonly string[]>;
   /** If false, other agents and labels may exist, so only a name that resembles a known one gets a warning. */
@@ -43,7 +49,8 @@ export function warnAboutNames(policy: Policy, findKnown: () => KnownNames): str
 }
 
 function warnAboutName(name: WrittenName, known: KnownNames): string | undefined {
-  if (name.kind === 'upstream') return warnAboutUpstream(name);
+  if (name.kind === 'upstream')
+    return known.upstreams ? warnAboutPodUpstream(name, known.upstreams) : warnAboutUpstream(name);
   return name.kind === 'model' ? warnAboutModel(name, known) : warnAboutAgentOrLabel(name, known);
 }
 
@@ -51,6 +58,19 @@ function warnAboutName(name: WrittenName, known: KnownNames): string | undefined
 function warnAboutUpstream({ path, glob }: WrittenName): string | undefined {
   const meant = nearestProvider(glob);
   return meant && `${path} contains "${glob}", which matches no provider${toHint(meant)}`;
+}
+
+function warnAboutPodUpstream(
+  { path, glob }: WrittenName,
+  { names, hasForwardProxy }: PodUpstreams,
+): string | undefined {
+  // A single word is more likely an undeclared upstream than a host. If it is a host, its first call clears the warning.
+  if (hasForwardProxy && /[.:*?]/.test(glob)) return undefined;
+  if ([...names, ...PROVIDER_NAMES].some((name) => matchesGlob(glob, name))) return undefined;
+  const hint =
+    toHint(nearestGlob(glob, names) ?? nearestProvider(glob)) ||
+    ': if it is an HTTP or MCP server, add it to the pod annotation flyball.dev/upstreams (database protocols are not read)';
+  return `${path} contains "${glob}", which matches no upstream of the selected pods or of their recent calls${hint}`;
 }
 
 function warnAboutModel(

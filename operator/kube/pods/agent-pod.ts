@@ -1,10 +1,13 @@
 // The fields of a pod that decide whether policies are enforced in it.
 
 import type { V1Pod } from '@kubernetes/client-node';
+import type { PodUpstreams } from '../../../core/names/policy-warnings.ts';
 import type { Selectable } from '../../../core/policy/plan.ts';
 import { type LabelSet, NAMESPACE_NAME_LABEL } from '../../../core/policy/value/selector.ts';
 import { UNGOVERNED } from '../../inject/injection.ts';
+import { namedVariables } from '../../inject/own-variables.ts';
 import type { Container, Json, Pod } from '../../inject/pod.ts';
+import { POD_KEYS } from '../../inject/pod-keys.ts';
 import { SIDECAR } from '../../inject/sidecar-container.ts';
 import type { Resource } from '../api/resource.ts';
 import { type PodClaim, readPodClaim } from './pod-claim.ts';
@@ -21,6 +24,8 @@ export type AgentPod = {
   readonly isInjected: boolean;
   /** The labels with which its sidecar starts. Set only for a pod with a sidecar. */
   readonly injectedLabels?: Selectable;
+  /** Set only for a pod with a sidecar. */
+  readonly upstreams?: PodUpstreams;
   /** Whether the pod needs a sidecar. Set only for a pod without one. */
   readonly role?: PodRole;
   /** The pod's agent and owner. Set only for a pod that has a sidecar, or appears to need one. */
@@ -71,10 +76,20 @@ function readInjected(
   pod: Partial<Pod> & Json<Pick<V1Pod, 'status'>>,
   sidecar: Container,
   agent: string | undefined,
-): Pick<AgentPod, 'injectedLabels' | 'startup' | 'claim'> {
+): Pick<AgentPod, 'injectedLabels' | 'startup' | 'claim' | 'upstreams'> {
   const injectedLabels = readInjectedLabels(sidecar, String(pod.metadata?.namespace));
   const claim = readPodClaim(pod, { agent, labels: injectedLabels.labels });
-  return { injectedLabels, startup: readStartupPeriod(pod), claim };
+  return { injectedLabels, startup: readStartupPeriod(pod), claim, upstreams: readUpstreams(sidecar) };
+}
+
+/** Reads the sidecar's variables, because an annotation that was changed after injection has no effect. */
+function readUpstreams(sidecar: Container): PodUpstreams {
+  const { FLYBALL_UPSTREAMS = '', FLYBALL_FORWARD_PROXY } = namedVariables(sidecar);
+  const named = POD_KEYS.upstreams.parser.parse(FLYBALL_UPSTREAMS);
+  return {
+    names: named.kind === 'valid' ? [...named.value.keys()] : [],
+    hasForwardProxy: FLYBALL_FORWARD_PROXY === 'true',
+  };
 }
 
 /** Reads the variables that injection has given to the sidecar's container. */

@@ -2,7 +2,12 @@
 
 import type { HistoryQuery, HistoryRow } from '../../../core/history/usage-history.ts';
 import { ListedModels } from '../../../core/names/listed-models.ts';
-import { type KnownNames, warnAboutExpired, warnAboutNames } from '../../../core/names/policy-warnings.ts';
+import {
+  type KnownNames,
+  type PodUpstreams,
+  warnAboutExpired,
+  warnAboutNames,
+} from '../../../core/names/policy-warnings.ts';
 import { namesIn, recentNamesQuery } from '../../../core/names/used-names.ts';
 import type { Policy } from '../../../core/policy/policy.ts';
 import { type LabelSet, matchesLabels } from '../../../core/policy/value/selector.ts';
@@ -90,10 +95,15 @@ export class PolicyWarnings {
     // The history has no labels, so it is used only for agents that have no pod now.
     const withPods = new Set(pods.flatMap(agentNamesOf));
     const withoutPods = namesIn(used, 'agent').filter((agent) => !withPods.has(agent));
+    const agents = new Set([...selected.flatMap(agentNamesOf), ...withoutPods]);
     return {
       listedModels: this.#listedModels,
       usedModels: namesIn(used, 'model'),
-      agents: [...new Set(selected.flatMap(agentNamesOf)), ...withoutPods],
+      agents: [...agents],
+      upstreams: upstreamsOf(
+        selected,
+        used.filter(({ agent = '' }) => agents.has(agent)),
+      ),
       labels: valuesByLabel([...namespaces.values(), ...selected.map(({ labels }) => labels)]),
       isComplete: true,
     };
@@ -117,6 +127,16 @@ export class PolicyWarnings {
 function agentNamesOf({ workload, claim }: AgentPod): string[] {
   const names = claim?.names ?? workload;
   return [names?.agent, names?.alias].filter((name) => name !== undefined);
+}
+
+/** Includes the upstreams of recent calls, because `flyball mcp`, `limited()` and gRPC callers declare none. */
+function upstreamsOf(pods: readonly AgentPod[], used: readonly HistoryRow[]): PodUpstreams | undefined {
+  const declared = pods.flatMap(({ upstreams }) => upstreams ?? []);
+  if (declared.length === 0) return undefined;
+  return {
+    names: [...new Set([...declared.flatMap(({ names }) => names), ...namesIn(used, 'upstream')])],
+    hasForwardProxy: declared.some(({ hasForwardProxy }) => hasForwardProxy),
+  };
 }
 
 function valuesByLabel(all: readonly LabelSet[]): Map<string, string[]> {

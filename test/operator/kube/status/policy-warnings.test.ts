@@ -8,11 +8,16 @@ import { PolicyWarnings } from '../../../../operator/kube/status/policy-warnings
 import { createFakeClock } from '../../../lib/runtime/fake-clock.ts';
 import { allow, readPolicy } from '../sample-policies.ts';
 
-function podOf(namespace: string, agent: string, labels: LabelSet, alias?: string): [string, AgentPod] {
-  const env = [
-    { name: 'FLYBALL_AGENT', value: agent },
-    { name: 'FLYBALL_AGENT_ALIAS', value: alias },
-  ].filter(({ value }) => value !== undefined);
+function podOf(
+  namespace: string,
+  agent: string,
+  labels: LabelSet,
+  variables: LabelSet = {},
+): [string, AgentPod] {
+  const env = Object.entries({ FLYBALL_AGENT: agent, ...variables }).map(([name, value]) => ({
+    name,
+    value,
+  }));
   const spec = { containers: [], initContainers: [{ name: 'flyball', env }] };
   return [`${namespace}/${agent}`, readAgentPod({ metadata: { namespace, name: agent, labels }, spec })];
 }
@@ -26,7 +31,7 @@ const CLUSTER = {
   ]),
   pods: new Map([
     podOf('agents', 'bot', { app: 'bot' }),
-    podOf('agents', 'nightly', { app: 'job' }, 'nightly-29000000'),
+    podOf('agents', 'nightly', { app: 'job' }, { FLYBALL_AGENT_ALIAS: 'nightly-29000000' }),
     podOf('private', 'hidden', {}),
   ]),
 };
@@ -156,4 +161,58 @@ it('an override gets a warning once it expires, even if the policy is unchanged'
   expect(own.find(policy).expired).toEqual([
     expect.stringMatching(/^spec\.limits\[0\]\.overrides\[0\] expired at 2/),
   ]);
+});
+
+describe('a limit on an upstream', () => {
+  const MAIL = { FLYBALL_UPSTREAMS: 'mail=http://mail:9000,opena=http://own:80' };
+  const PROXY = { FLYBALL_FORWARD_PROXY: 'true' };
+  const limitOn = (upstream: string, app = 'bot'): Policy =>
+    policyWith({ match: { upstreams: [upstream] } }, { selector: { matchLabels: { app } } });
+  const warningsWith = (variables: LabelSet): PolicyWarnings => {
+    const pods = new Map([
+      podOf('agents', 'bot', { app: 'bot' }, variables),
+      podOf('agents', 'other', {}, { FLYBALL_UPSTREAMS: 'billing-db=http://db:5432' }),
+    ]);
+    return new PolicyWarnings({ ...CLUSTER, pods }, clock);
+  };
+
+  it.each([
+    [
+      'billing-db',
+      {},
+      /"billing-db", which matches no upstream of the selected pods.*flyball.dev\/upstreams/,
+    ],
+    ['billing-db', PROXY, /"billing-db", which matches no upstream/],
+    ['billing-*', MAIL, /"billing-\*", which matches no upstream/],
+    ['api.github.com', {}, /matches no upstream/],
+    ['mial', MAIL, /did you mean "mail"/],
+    ['antropic', {}, /did you mean "anthropic"/],
+  ])('gets a warning if no selected pod has it: %s in a pod with %j', (upstream, variables, expected) => {
+    expect(warningsWith(variables).find(limitOn(upstream)).names).toEqual([expect.stringMatching(expected)]);
+  });
+
+  it.each([
+    ['openai', {}],
+    ['mai*', MAIL],
+    ['opena', MAIL],
+    ['api.github.com', PROXY],
+    ['*hub*', PROXY],
+  ])('gets no warning if a selected pod can call it: %s in a pod with %j', (upstream, variables) => {
+    expect(warningsWith(variables).find(limitOn(upstream)).names).toEqual([]);
+  });
+
+  it('gets no warning before the policy has a pod', () => {
+    expect(warningsWith({}).find(limitOn('mail', 'later')).names).toEqual([]);
+  });
+
+  it('gets no warning once a selected agent has called it, as through flyball mcp', async () => {
+    const own = warningsWith({});
+    const rows = [
+      { ...row('agents', 'bot', 'unknown'), upstream: 'files' },
+      { ...row('agents', 'other', 'unknown'), upstream: 'billing-db' },
+    ];
+    own.history = { usage: async ({ by }) => (by.includes('upstream') ? rows : []) };
+    expect(await own.findAtAdmission(limitOn('files'))).toEqual([]);
+    expect(await own.findAtAdmission(limitOn('billing-db'))).toHaveLength(1);
+  });
 });
