@@ -223,8 +223,8 @@ export function clusterNamesOf(release: string): Readonly<Record<string, readonl
     ClusterRoleBinding: [release, `${release}-admin-requests`],
     MutatingWebhookConfiguration: [release],
     ValidatingWebhookConfiguration: [release],
-    ValidatingAdmissionPolicy: [`${release}-enforce`],
-    ValidatingAdmissionPolicyBinding: [`${release}-enforce`],
+    ValidatingAdmissionPolicy: [`${release}-enforce`, `${release}-pod-template`],
+    ValidatingAdmissionPolicyBinding: [`${release}-enforce`, `${release}-pod-template`],
   };
 }
 

@@ -1,5 +1,6 @@
 // Identifies findings that are symptoms of other findings, so that they do not obscure the root cause.
 
+import { POD_KEYS } from '../../operator/inject/pod-keys.ts';
 import type { Diagnosis } from './check.ts';
 
 /**
@@ -54,6 +55,12 @@ export const CONSEQUENCES: readonly Consequence[] = [
   { cause: 'webhook-distrusted', effects: NO_INJECTION },
   { cause: 'crd-old', effects: ['field-dropped'], when: isOfItsKind },
   { cause: 'label-misspelt', effects: ['namespace-not-labelled'], when: hasSameLocation },
+  {
+    cause: 'not-on-pod-template',
+    effects: ['namespace-not-labelled'],
+    when: (cause, { where }) =>
+      cause.problem.includes(POD_KEYS.inject.key) && where === `namespace ${namespaceOf(cause)}`,
+  },
   {
     cause: 'control-plane-hidden',
     effects: ['sidecar-not-ready', 'sidecar-not-connected'],

@@ -10,6 +10,7 @@ import type {
   NodeLease,
   PodResource,
   ResourceQuota,
+  TemplateOwner,
   WebhookConfiguration,
   WorkloadResource,
 } from './resources.ts';
@@ -34,6 +35,8 @@ export type ClusterSnapshot = {
   readonly pods: readonly PodResource[];
   readonly deployments: readonly WorkloadResource[];
   readonly statefulSets: readonly WorkloadResource[];
+  /** The DaemonSets, Jobs and CronJobs. */
+  readonly otherWorkloads: readonly TemplateOwner[];
   readonly endpointSlices: readonly EndpointSlice[];
   readonly webhookConfigurations: readonly WebhookConfiguration[];
   readonly networkPolicies: readonly NetworkPolicy[];

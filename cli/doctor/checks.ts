@@ -11,6 +11,7 @@ import { INSTALLATION_CHECKS } from './installation-checks.ts';
 import { POLICY_CHECKS } from './policy-checks.ts';
 import { QUOTA_CHECKS } from './quota-checks.ts';
 import { SIDECAR_CHECKS } from './sidecar-checks.ts';
+import { TEMPLATE_CHECKS } from './template-checks.ts';
 import { WEBHOOK_CHECKS } from './webhook-checks.ts';
 
 export const CHECKS: readonly Check[] = [
@@ -18,6 +19,7 @@ export const CHECKS: readonly Check[] = [
   ...HUB_CHECKS,
   ...DEFINITION_CHECKS,
   ...WEBHOOK_CHECKS,
+  ...TEMPLATE_CHECKS,
   ...INJECTION_CHECKS,
   ...QUOTA_CHECKS,
   ...SIDECAR_CHECKS,

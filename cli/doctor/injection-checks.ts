@@ -4,6 +4,7 @@ import { didYouMean } from '../../core/policy/did-you-mean.ts';
 import type { LabelSet } from '../../core/policy/value/selector.ts';
 import { type Injection, injectSidecar, UNGOVERNED } from '../../operator/inject/injection.ts';
 import type { InjectionSettings } from '../../operator/inject/injection-settings.ts';
+import type { Pod } from '../../operator/inject/pod.ts';
 import { POD_KEYS, readPodKey } from '../../operator/inject/pod-keys.ts';
 import type { AgentPod } from '../../operator/kube/pods/agent-pod.ts';
 import { readPodRole } from '../../operator/kube/pods/pod-role.ts';
@@ -206,8 +207,8 @@ function ungoverned(cluster: ClusterSnapshot): readonly PodResource[] {
  * Returns the injection decision that the webhook would make for the pod now. The injection settings do not affect the
  * result.
  */
-export function decide(cluster: ClusterSnapshot, pod: PodResource): Injection {
-  const { namespace = '' } = pod.metadata;
+export function decide(cluster: ClusterSnapshot, pod: Pod): Injection {
+  const namespace = pod.metadata?.namespace ?? '';
   return injectSidecar(pod, { namespace, namespaceLabels: labelsOf(cluster, namespace) }, SETTINGS);
 }
 

@@ -31,6 +31,16 @@ export type WorkloadResource = LabelledResource &
     readonly spec: Json<Pick<k8s.V1DeploymentSpec, 'replicas' | 'strategy'>> & { readonly template: Pod };
   };
 
+/** Any workload with a pod template. A CronJob has it in `jobTemplate`. */
+export type TemplateOwner = NamedResource &
+  Pick<Pod, 'metadata'> & {
+    readonly spec: {
+      readonly template?: Pod;
+      readonly jobTemplate?: Pick<Pod, 'metadata'> & { readonly spec: { readonly template: Pod } };
+    };
+    readonly status?: object;
+  };
+
 export type EndpointSlice = LabelledResource & {
   readonly endpoints?: readonly { readonly conditions?: { readonly ready?: boolean } }[] | null;
 };

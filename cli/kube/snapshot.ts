@@ -16,6 +16,7 @@ import type {
   NodeLease,
   PodResource,
   ResourceQuota,
+  TemplateOwner,
   WebhookConfiguration,
   WorkloadResource,
 } from '../doctor/resources.ts';
@@ -32,6 +33,8 @@ const TYPES = [
 ];
 
 const QUOTA_TYPES = ['resourcequotas', 'limitranges'];
+
+const OTHER_WORKLOAD_TYPES = ['daemonsets.apps', 'jobs.batch', 'cronjobs.batch'];
 
 const LEASES = '/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases';
 
@@ -56,9 +59,12 @@ export async function readSnapshot(kubectl: Kubectl): Promise<SnapshotReading> {
     skipped.add(`skipped the checks of ${checks}: ${cause}`);
     return [];
   };
-  const [required, quotas, nodeLeases] = await Promise.all([
+  const [required, quotas, otherWorkloads, nodeLeases] = await Promise.all([
     kubectl.list<Resource & LabelledResource>(TYPES),
     kubectl.list<Resource & LabelledResource>(QUOTA_TYPES).catch((error) => skip('quotas', error)),
+    kubectl
+      .list<TemplateOwner>(OTHER_WORKLOAD_TYPES)
+      .catch((error) => skip('DaemonSets, Jobs and CronJobs', error)),
     readNodeLeases(kubectl).catch((error) => skip("the nodes' clocks", error)),
   ]);
   const found = [...required, ...quotas];
@@ -74,6 +80,7 @@ export async function readSnapshot(kubectl: Kubectl): Promise<SnapshotReading> {
     pods: ofKind<PodResource>('Pod'),
     deployments: ofKind<WorkloadResource>('Deployment'),
     statefulSets: ofKind<WorkloadResource>('StatefulSet'),
+    otherWorkloads,
     endpointSlices: ofKind<EndpointSlice>('EndpointSlice'),
     webhookConfigurations: ofKind<WebhookConfiguration>('MutatingWebhookConfiguration'),
     networkPolicies: ofKind<NetworkPolicy>('NetworkPolicy'),

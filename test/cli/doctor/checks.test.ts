@@ -613,10 +613,21 @@ describe('the doctor', () => {
     expect(lines({ ...HEALTHY, ...recent, wallMs: NOW_MS + 600_000 })).toEqual([]);
   });
 
+  it('reports an unknown upstream once, although the status names it too', () => {
+    const message = 'spec.limits[0].match.upstreams contains "db", which matches no upstream';
+    const status = { conditions: [{ type: 'Warning', status: 'True', message, observedGeneration: 1 }] };
+    const limits = [limitOf('calls', 600, { match: { upstreams: ['db'] } })];
+    const metadata = { name: 'review', namespace: 'agents', generation: 1 };
+    const policy = { ...policyOf('review', { selector: SELECTOR, limits }), metadata, status };
+    expect(diagnose({ ...HEALTHY, policies: [policy] })).toMatchObject([{ check: 'tools-not-covered' }]);
+  });
+
   it('has a test case for every check', () => {
     const covered = new Set([
       ...MISTAKES.map(([check]) => check),
       ...['not-installed', 'label-misspelt', 'namespace-not-labelled', 'control-plane-hidden'],
+      // This check is covered in template-checks.test.ts.
+      'not-on-pod-template',
       // These checks are covered in bypass-checks.test.ts.
       ...BYPASS_CHECKS.map(({ name }) => name),
     ]);

@@ -144,6 +144,7 @@ export const HEALTHY: ClusterSnapshot = {
   pods: [ownPod('operator'), ownPod('etcd'), agentPod()],
   deployments: [operatorOf('flyball')],
   statefulSets: [],
+  otherWorkloads: [],
   endpointSlices: [ENDPOINTS],
   webhookConfigurations: [webhooksOf('flyball')],
   networkPolicies: [],

@@ -178,7 +178,8 @@ const CASES: readonly (readonly [string, Resource, ClusterView, Told])[] = [
     viewOf(pod('a', { isInjected: false })),
     {
       conditions: ['True Valid', 'True Published', 'False PodsNotInjected', 'False PodsNotInjected'],
-      message: /no pod has a sidecar in the namespace agents/,
+      message:
+        /no pod has a sidecar in the namespace agents.*spec\.template\.metadata.*on the Deployment itself/,
     },
   ],
   [
