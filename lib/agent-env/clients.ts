@@ -34,6 +34,13 @@ export type Client = {
    * command made no calls through the sidecar.
    */
   readonly lead?: string;
+  /**
+   * The weakest capture mode that governs the agent in a pod, if the base URL variables do not. A test compares it with
+   * the results of `make clients TABLE=pods`.
+   */
+  readonly needsCapture?: 'hooks' | 'all';
+  /** Variables that locate the agent's own files, and so identify a container that runs it. */
+  readonly homeVariables?: readonly string[];
   /** Maximum hold time for calls that declare no deadline. If omitted, the default applies. */
   readonly holdMs?: number;
   /** The client's default timeout, if it does not declare it and it is shorter than that of Node's `fetch`. */
@@ -155,6 +162,8 @@ const BAD_REQUEST: DenialForm = { ...NOT_RETRIED, status: 400 };
 export const OPENCLAW: Client = {
   name: 'OpenClaw',
   commands: ['openclaw'],
+  needsCapture: 'hooks',
+  homeVariables: ['OPENCLAW_HOME', 'OPENCLAW_STATE_DIR', 'OPENCLAW_CONFIG_DIR', 'OPENCLAW_CONFIG_PATH'],
   ignoresCtrlZ: true,
   ownHosts: ['api.github.com'],
   envFiles: ['.env', '~/.openclaw/.env'],
@@ -165,6 +174,7 @@ export const OPENCLAW: Client = {
 export const CODEX = {
   name: 'Codex',
   commands: ['codex', '@openai/codex'],
+  needsCapture: 'all',
   userAgent: /^codex/i,
   envFiles: ['~/.codex/.env', '$CODEX_HOME/.env'],
   ownHosts: ['ab.chatgpt.com', 'api.github.com', 'github.com', 'raw.githubusercontent.com'],
@@ -225,6 +235,7 @@ export const CLIENTS: readonly Client[] = [
   {
     name: 'Cline',
     commands: ['cline'],
+    needsCapture: 'all',
     ignoresCtrlZ: true,
     ownHosts: ['data.cline.bot', 'models.dev'],
     lead: 'Cline ignores base URL variables: use capture mode all to govern its calls',
@@ -232,6 +243,7 @@ export const CLIENTS: readonly Client[] = [
   {
     name: 'Copilot CLI',
     commands: ['copilot', '@github/copilot'],
+    needsCapture: 'all',
     ownHosts: ['api.github.com'],
     instructions: {
       userAgent: /^(?:OpenAI|Anthropic)\/JS|copilot/i,
@@ -245,6 +257,7 @@ export const CLIENTS: readonly Client[] = [
   {
     name: 'Hermes Agent',
     commands: ['hermes', 'hermes-agent'],
+    needsCapture: 'hooks',
     ownHosts: [
       'github.com',
       'hermes-agent.nousresearch.com',
@@ -273,6 +286,7 @@ export const CLIENTS: readonly Client[] = [
   {
     name: 'pi',
     commands: ['pi', '@mariozechner/pi-coding-agent'],
+    needsCapture: 'hooks',
     userAgent: /^pi \(/,
     instructions: {
       // On a Claude subscription, it sends the `User-Agent` of Claude Code, but without the part in parentheses.
@@ -286,6 +300,7 @@ export const CLIENTS: readonly Client[] = [
   {
     name: 'opencode',
     commands: ['opencode', 'opencode-ai'],
+    needsCapture: 'all',
     ownHosts: ['models.opencode.ai', 'registry.npmjs.org'],
     userAgent: /^opencode\//,
     holdMs: LONG_HOLD_MS,
@@ -327,6 +342,7 @@ export const CLIENTS: readonly Client[] = [
   {
     name: 'aider',
     commands: ['aider', 'aider-chat'],
+    needsCapture: 'hooks',
     ownHosts: ['pypi.org', 'raw.githubusercontent.com'],
     envFiles: ['.env', '~/.env'],
     baseUrlVariables: { GEMINI_API_BASE: 'gemini' },
@@ -419,10 +435,17 @@ export function clientOfWord(word: string): Client | undefined {
  * needs such a hint.
  */
 export function setupHintOf(words: readonly string[]): string | undefined {
-  const parts = words.flatMap((word) => word.split(/[\s;&|()'"]+/));
+  return clientsOfCommand(words).find(({ lead }) => lead !== undefined)?.lead;
+}
+
+/** Returns the clients that a command line names, also inside a shell script. */
+export function clientsOfCommand(words: readonly string[]): Client[] {
+  // Separators are kept, so that a command is not taken for the value of the previous command's last option.
+  const parts = words.flatMap((word) => word.match(/[;&|\n]|[^\s;&|()'"]+/g) ?? []);
   // Skip option values, because a provider can have the same name as a client, as in `--provider gemini`.
-  const programs = parts.filter((_, at) => !/^--\w/.test(parts[at - 1] ?? ''));
-  return programs.map(clientOfWord).find((client) => client?.lead !== undefined)?.lead;
+  // npx's `--yes` takes no value.
+  const programs = parts.filter((_, at) => !/^--(?!yes$)\w/.test(parts[at - 1] ?? ''));
+  return programs.flatMap((word) => clientOfWord(word) ?? []);
 }
 
 /** The client that makes a call, by its `User-Agent`; undefined if unknown. */

@@ -10,7 +10,6 @@ import {
   isUsed,
   type ProviderAddress,
 } from '../../lib/agent-env/base-urls.ts';
-import { GEMINI_CLI, setupHintOf } from '../../lib/agent-env/clients.ts';
 import { containerVariable, keyMarker } from '../../lib/agent-env/container-variables.ts';
 import { KEY_PLACEHOLDER } from '../../lib/agent-env/key-placeholder.ts';
 import { isInNoProxy } from '../../lib/runtime/outbound/egress.ts';
@@ -24,6 +23,7 @@ import {
 import { forwardProxyVariables } from './forward-proxy.ts';
 import type { JsonPatchOperation } from './json-patch.ts';
 import type { KeyCustody, ProviderRoute, RoutedContainer } from './key-custody.ts';
+import { describeNeededSettings, describeUncapturedAgents } from './known-agents.ts';
 import {
   isServerOf,
   namedVariables,
@@ -94,18 +94,20 @@ export function patchContainers(
     const patch = setVariables(path, container, new Map([...variables, ...placeholders]));
     originals.markKeys([...Object.keys(namedVariables(container)), ...keys.placeholdersOf(routed)]);
     const direct = [
-      ...(native?.variables.size ? [] : describeIgnoredBaseUrls(container)),
+      ...describeUncapturedAgents(container, capture),
       ...describeUnnamedAws(container, providers, podKeys),
       ...describeUncapturedProviders(container, podKeys),
     ];
-    // The forward proxy denies direct model calls, and Gemini CLI may have its setting in the image.
-    const bypasses = proxied?.variables.size
-      ? []
-      : direct.filter((each) => !each.endsWith(`${GEMINI_CLI.lead}`));
+    // The forward proxy denies direct model calls.
+    const bypasses = proxied?.variables.size ? [] : direct;
     return {
       patch: capture ? withHooks(path, container, capture, patch) : patch,
       ungoverned: [...warnings, ...[proxied, native].flatMap((each) => each?.warnings ?? []), ...bypasses],
-      warnings: [...governed.warnings, ...direct.filter((each) => !bypasses.includes(each))],
+      warnings: [
+        ...governed.warnings,
+        ...describeNeededSettings(container, governed.variables),
+        ...direct.filter((each) => !bypasses.includes(each)),
+      ],
     };
   });
   return {
@@ -157,13 +159,6 @@ function usedBy(
         provider.usedIfSet === undefined || isNamed(provider) || isOverriddenUnnamed(provider, env),
     )
     .filter((provider) => !isServerOf(container, provider));
-}
-
-/** Warns about a known agent that ignores the base URL variables, unless its arguments pass the sidecar's address. */
-function describeIgnoredBaseUrls({ name, command, args }: Container): string[] {
-  const words = [...(command ?? []), ...(args ?? [])];
-  const hint = words.some((word) => word.includes('OPENAI_BASE_URL')) ? undefined : setupHintOf(words);
-  return hint === undefined ? [] : [`the container ${name}: ${hint}`];
 }
 
 /** Warns if a container appears to use Bedrock but none of its Bedrock endpoints is overridden. */

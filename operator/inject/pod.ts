@@ -30,3 +30,8 @@ export type Resources = Json<k8s.V1ResourceRequirements, null>;
 export type Container = Json<k8s.V1Container, null>;
 export type EnvVariable = Json<k8s.V1EnvVar, null>;
 export type EnvSource = Json<k8s.V1EnvFromSource, null>;
+
+/** The last path segment of a container's image, without its tag or digest. */
+export function imageNameOf({ image }: Partial<Container>): string {
+  return image?.split('/').at(-1)?.split(/[:@]/)[0] ?? '';
+}

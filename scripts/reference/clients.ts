@@ -43,6 +43,11 @@ const CAPTURE_SITUATIONS = {
 
 export type CaptureSituation = keyof typeof CAPTURE_SITUATIONS;
 
+/** The capture modes that an agent in a pod is tested in, weakest first, by column name. */
+export const POD_SITUATIONS = { off: '`off` (default)', hooks: '`hooks`', all: '`all`' } as const;
+
+export type PodSituation = keyof typeof POD_SITUATIONS;
+
 /** The situations that an agent's terminal UI is tested in, one after the other in one home, by column name. */
 const TERMINAL_SITUATIONS = {
   runFirst: 'a run, and the agent alone beside it',
@@ -80,6 +85,9 @@ export const CLIENT_SECTIONS: Sections = {
     ALLOWED_DIFFERENCES.map(({ name, reason }) => [name, reason]),
   ),
 };
+
+/** The table of docs/reference/capture.md. */
+export const CAPTURE_SECTIONS: Sections = { 'seen-in-pods': renderSeen(POD_SITUATIONS, 'real-agents/pods') };
 
 function renderClients(): string {
   return table(

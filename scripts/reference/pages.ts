@@ -1,6 +1,6 @@
 // The pages of docs/reference/ that have generated sections. Their other text is edited in the page.
 
-import { CLIENT_SECTIONS } from './clients.ts';
+import { CAPTURE_SECTIONS, CLIENT_SECTIONS } from './clients.ts';
 import { COMMAND_LINE_SECTIONS } from './command-line.ts';
 import { ERROR_SECTIONS } from './errors.ts';
 import type { Sections } from './markdown.ts';
@@ -14,6 +14,7 @@ import { SDK_SECTIONS } from './sdks.ts';
 import { TOOL_TYPE_SECTIONS } from './tool-types.ts';
 
 export const PAGES: Readonly<Record<string, Sections>> = {
+  'capture.md': CAPTURE_SECTIONS,
   'command-line.md': COMMAND_LINE_SECTIONS,
   'errors.md': { ...ERROR_SECTIONS, ...CLIENT_SECTIONS, ...SDK_SECTIONS },
   'metrics.md': METRIC_SECTIONS,

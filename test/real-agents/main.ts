@@ -26,6 +26,8 @@ import {
   PROGRAMS,
   TOOL_PACKAGES,
 } from './packages.ts';
+import { POD_PACKAGES } from './pods/agents.ts';
+import { tryInPod } from './pods/trial.ts';
 import { LATEST_FOLDER, TERMINAL_AGENTS, type TerminalAgent } from './terminal/agents.ts';
 import { tryTerminal } from './terminal/trial.ts';
 import { recordOffers } from './tools/offers.ts';
@@ -56,7 +58,7 @@ const CAPTURE_STEPS: readonly CaptureSituation[][] = [
 ];
 const GUIDE = 'OpenClaw (guide)';
 
-const TABLES = ['limits', 'tools', 'capture', 'offers', 'notes', 'differences', 'terminal'];
+const TABLES = ['limits', 'tools', 'capture', 'pods', 'offers', 'notes', 'differences', 'terminal'];
 
 const { CLIENT = '', TABLE = '', LATEST } = process.env;
 
@@ -66,7 +68,14 @@ if (Object.keys(networkInterfaces()).some((name) => name !== 'lo')) {
   );
   process.exit(2);
 }
-const names = [...PACKAGES, ...TOOL_PACKAGES, ...NOTED_AGENTS, ...COMPARED_PROGRAMS, ...TERMINAL_AGENTS]
+const names = [
+  ...PACKAGES,
+  ...TOOL_PACKAGES,
+  ...POD_PACKAGES,
+  ...NOTED_AGENTS,
+  ...COMPARED_PROGRAMS,
+  ...TERMINAL_AGENTS,
+]
   .map(({ name }) => name)
   .concat(GUIDE);
 if (!['', ...TABLES].includes(TABLE) || !names.some((name) => name.startsWith(CLIENT))) {
@@ -99,6 +108,14 @@ if ('capture'.startsWith(TABLE)) {
     report(await tryCaptured(client, situation, PROGRAMS)),
   );
   if (GUIDE.startsWith(CLIENT)) console.log(`${GUIDE}: ${report(await followGuide(PROGRAMS))}`);
+}
+if ('pods'.startsWith(TABLE)) {
+  await fillRows('pods/results.json', POD_PACKAGES, async (client) => {
+    const cells: Record<string, string | undefined> = {};
+    for await (const [mode, outcome] of tryInPod(client, PROGRAMS)) cells[mode] = report(outcome);
+    console.log(`${client.name} ${client.version}, in a pod: ${JSON.stringify(cells)}`);
+    return cells;
+  });
 }
 if ('offers'.startsWith(TABLE)) {
   for (const client of [...CAPTURED_PACKAGES, ...TOOL_PACKAGES].filter(({ name }) =>

@@ -55,13 +55,20 @@ export const GEMINI_SETTINGS = {
   privacy: { usageStatisticsEnabled: false },
 };
 
+/** The settings file without which Gemini CLI exits if it has a base URL. */
+export const GEMINI_WITH_BASE_URL = {
+  '.gemini/settings.json': JSON.stringify({
+    ...GEMINI_SETTINGS,
+    security: { ...GEMINI_SETTINGS.security, auth: { selectedType: 'gemini-api-key' } },
+  }),
+};
+
 /** The home and working directory of a client, with the policy, and with the settings that clients need to call the mock. */
 export function createHome(policy: string, provider: Provider): Folder {
-  const security = { ...GEMINI_SETTINGS.security, auth: { selectedType: 'gemini-api-key' } };
   return createFolder({
     'policy.yaml': policy,
     '.codex/config.toml': `openai_base_url = "${provider.openaiBaseUrl}"\n`,
-    '.gemini/settings.json': JSON.stringify({ ...GEMINI_SETTINGS, security }),
+    ...GEMINI_WITH_BASE_URL,
   });
 }
 

@@ -3,7 +3,7 @@
 import type { LabelSet } from '../../../core/policy/value/selector.ts';
 import { isProviderVariable } from '../../../core/providers/names.ts';
 import { DATABASE_PORTS } from '../../../lib/agent-env/database-ports.ts';
-import type { Container, Pod } from '../../inject/pod.ts';
+import { type Container, imageNameOf, type Pod } from '../../inject/pod.ts';
 import { POD_KEYS, readPodKey } from '../../inject/pod-keys.ts';
 
 /**
@@ -53,7 +53,9 @@ function readPreference(labels: LabelSet, annotations: LabelSet): 'opted-in' | '
   return saysNo ? 'opted-out' : 'opted-in';
 }
 
-function isDatabase({ image, ports }: Partial<Container> = {}): boolean {
-  const [name = ''] = String(image).split('/').at(-1)?.split(/[:@]/) ?? [];
-  return DATABASE_IMAGES.has(name) || (ports ?? []).some((port) => DATABASE_PORTS.has(port.containerPort));
+function isDatabase(container: Partial<Container> = {}): boolean {
+  return (
+    DATABASE_IMAGES.has(imageNameOf(container)) ||
+    (container.ports ?? []).some((port) => DATABASE_PORTS.has(port.containerPort))
+  );
 }

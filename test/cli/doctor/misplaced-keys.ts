@@ -4,7 +4,7 @@ import type { LabelSet } from '../../../core/policy/value/selector.ts';
 
 type Keys = { readonly labels?: LabelSet; readonly annotations?: LabelSet };
 type Places = {
-  readonly own?: Keys & { ownerReferences?: object[] };
+  readonly own?: Keys & { ownerReferences?: (typeof OWNER)[] };
   readonly job?: Keys;
   readonly pod?: Keys;
 };

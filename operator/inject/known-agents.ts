@@ -1,0 +1,47 @@
+// Recognizes the known agents in a container, and says what each needs before its calls reach the sidecar.
+
+import { CLIENTS, type Client, CODEX, clientsOfCommand, GEMINI_CLI } from '../../lib/agent-env/clients.ts';
+import type { CapturePlan } from './capture.ts';
+import type { Environment } from './container-environment.ts';
+import { type Container, imageNameOf } from './pod.ts';
+import { POD_KEYS } from './pod-keys.ts';
+
+/** Returns a warning for each agent in the container that needs a stronger capture mode than the pod has. */
+export function describeUncapturedAgents(container: Container, capture: CapturePlan | undefined): string[] {
+  if (capture?.mode === 'all') return [];
+  const hasBaseUrlArgument = wordsOf(container).some((word) => word.includes('OPENAI_BASE_URL'));
+  return agentsIn(container).flatMap((agent) => {
+    const { name, needsCapture, lead } = agent;
+    if (needsCapture === undefined || needsCapture === capture?.mode) return [];
+    // An agent without a `lead` would still call its other providers directly.
+    if (lead !== undefined && hasBaseUrlArgument) return [];
+    const alternative = agent === CODEX ? `, or start it with -c ${CODEX.key}=$(OPENAI_BASE_URL)` : '';
+    return `the container ${container.name} runs ${name}, which can ignore the base URL variables and call providers directly; add the annotation ${POD_KEYS.capture.key}: ${needsCapture}${alternative}`;
+  });
+}
+
+/**
+ * Warns about an agent that needs a setting to start with the `governed` variables. That is not a bypass, and the image
+ * may have the setting already.
+ */
+export function describeNeededSettings(container: Container, governed: Environment['variables']): string[] {
+  return governed.has('GOOGLE_GEMINI_BASE_URL') && agentsIn(container).includes(GEMINI_CLI)
+    ? [`the container ${container.name}: ${GEMINI_CLI.lead}`]
+    : [];
+}
+
+/** A pod does not show the entry point of an image, so the image's name and the variables count too. */
+function agentsIn(container: Container): Client[] {
+  const started = clientsOfCommand(wordsOf(container));
+  const image = imageNameOf(container);
+  return CLIENTS.filter(
+    (client) =>
+      started.includes(client) ||
+      client.commands.some((command) => command.split('/').at(-1) === image) ||
+      container.env?.some(({ name }) => client.homeVariables?.includes(name)),
+  );
+}
+
+function wordsOf({ command, args }: Container): string[] {
+  return [...(command ?? []), ...(args ?? [])];
+}
