@@ -1,4 +1,4 @@
-// The table of docs/kubernetes/platforms.md#platforms: each platform's rule, imitated on a plain cluster. Each test builds on
+// The table of docs/kubernetes/platforms.md: each platform's rule, imitated on a plain cluster. Each test builds on
 // the previous ones.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';

@@ -15,7 +15,7 @@ const ROOT = join(import.meta.dirname, '../..');
 /** Writes the files of a Debian image with Node and npm to `base`. The current folder has the package's manifests. */
 const CREATE_BASE = `mkdir -p base/usr/bin base/usr/lib base/root base/tmp; ln -s usr/bin usr/lib base
 programs="/usr/bin/sh /usr/bin/bash /usr/bin/env /usr/bin/chmod /usr/bin/dpkg-query"
-libraries=$(ldd $programs "$NODE" | sed -n 's,^\t[^/]*\\(/[^ ]*\\).*,\\1,p' | sort -u)
+libraries=$(ldd $programs "$NODE" ${ROOT}/node_modules/@rolldown/binding-linux-*-gnu/*.node | sed -n 's,^\t[^/]*\\(/[^ ]*\\).*,\\1,p' | sort -u)
 cp -rL --parents $programs /usr/bin/ldd $libraries /etc/os-release /etc/passwd /var/lib/dpkg /usr/share/common-licenses \\
   /usr/share/doc/libc6 /usr/share/doc/libatomic1 /usr/share/doc/libgcc-s1 /usr/share/doc/libstdc++6 base
 cp "$NODE" base/usr/bin/node
@@ -37,7 +37,7 @@ function createBase(): string {
 /** Prints an image's settings, and the mode, owner and name of each file. The code cache depends on the build's folder. */
 const DESCRIBE = `describe() {
   docker inspect --format '{{.Config.User}} {{.Config.Env}} {{.Config.Entrypoint}}' "$1"
-  docker export "$(docker create "$1")" | tar -tv | awk '!/compiled\\// {print $1, $2, $6}' | sort
+  docker export "$(docker create "$1")" | tar -tv --numeric-owner | awk '!/compiled\\// {print $1, $2, $6}' | sort
 }`;
 
 const REGISTRY = '127.0.0.1:5000';
