@@ -25,9 +25,14 @@ export class Installation {
    */
   static async create(name: string, programs: Programs = {}, env = process.env): Promise<Installation> {
     const cluster = await startCluster(name, env);
-    await buildImages((archive) => cluster.load(archive), programs);
     const installation = new Installation(cluster);
-    await installation.apply('provider.yaml');
+    try {
+      await buildImages((archive) => cluster.load(archive), programs);
+      await installation.apply('provider.yaml');
+    } catch (error) {
+      await cluster.stop();
+      throw error;
+    }
     return installation;
   }
 

@@ -39,7 +39,7 @@ const notPulled: Check = {
         return {
           where: `${workload} in ${namespace}`,
           problem: `${countPods(pods)} cannot pull the image ${image} (${state?.waiting?.reason})`,
-          note: "correct the image name, push the image, or add imagePullSecrets to the service account; the events show the registry's response",
+          note: "correct the image name, push or load the image with make image, or add imagePullSecrets to the service account; the events show the registry's response",
           fix: `kubectl events --for pod/${pods[0].metadata.name} -n ${namespace}`,
         };
       },

@@ -3,6 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { parse } from 'yaml';
+import { toKindConfig } from '../../e2e/cluster/kind/config.ts';
 import { ALLOWED, findFailures } from '../../e2e/demo/verdict.ts';
 import { readCommands, readSection, scriptOf } from '../../e2e/manual.ts';
 
@@ -47,6 +48,10 @@ it('the tutorial reaches a denial in at most eight commands, which include those
   const inReadme = scriptOf('README.md#on-kubernetes').match(/^(?:helm|kubectl) .*/gm) ?? [];
   expect(inReadme).toHaveLength(3);
   expect(commands).toEqual(expect.arrayContaining(inReadme));
+});
+
+it("the tutorial creates a cluster of the demo's version", () => {
+  expect(scriptOf(`${TUTORIAL}#create-a-cluster`)).toContain(JSON.parse(toKindConfig({})).nodes[0].image);
 });
 
 it('the tutorial loads the images into the cluster that it creates', () => {
