@@ -95,7 +95,7 @@ describe('kubectl flyball', { timeout: 600_000 }, () => {
       await flyball.kubectl('get', 'pod', 'old', '-n', 'agents', '-o', 'json'),
     ) as PodResource;
     // The image has two tags here, and kubelet reports either.
-    const image = expect.stringContaining('flyball.invalid/flyball:');
+    const image = expect.stringMatching(/^flyball\.(?:dev|invalid)\/flyball:/);
     expect(status?.initContainerStatuses).toMatchObject([{ image, ready: true }]);
     expect(status?.containerStatuses).toMatchObject([{ restartCount: 0, ready: true }]);
     // The pod's fake sidecar is connected to no operator, which the doctor would report.

@@ -81,7 +81,8 @@ describe('the troubleshooting guide finds the cause when', { timeout: 900_000 },
         .toMatch(/data-flyball-etcd-0 +Pending.*\nerror etcd-unwell: .*\n(warning .*\n)*$/);
       await doctor.fix('etcd-unwell', { placeholders: { CLASS: 'standard' } });
     };
-    await Promise.all([doctor.fix('not-installed', { placeholders: { REGISTRY: 'flyball.dev' } }), mend()]);
+    const placeholders = { REGISTRY: 'flyball.invalid' };
+    await Promise.all([doctor.fix('not-installed', { placeholders }), mend()]);
   });
 
   it('ENFORCED is not True, because a pod has no sidecar', async () => {

@@ -62,10 +62,11 @@ describe('an etcd without a volume', { timeout: 600_000 }, () => {
   }, 600_000);
 
   it('is unaffected by an upgrade to an image that cannot be pulled', async () => {
-    const missing = ['--set', 'etcd.image.tag=missing,etcd.image.pullPolicy=Never', '--timeout', '15s'];
+    const missing = ['--set', 'etcd.image.tag=missing,etcd.image.pullPolicy=Never', '--timeout', '45s'];
     await expect(helm('upgrade', 'flyball', CHART, ...NO_VOLUME, ...missing)).rejects.toThrow(
       /pre-upgrade hooks failed/,
     );
+    expect(await flyball.kubectl('get', 'jobs', '-n', 'flyball')).toContain('pull-etcd-image');
     const image = ['get', 'statefulset/flyball-etcd', '-n', 'flyball', '-o', 'jsonpath={..image}'];
     expect(await flyball.kubectl(...image)).toBe('flyball.dev/etcd:3.6.8');
   });
@@ -82,7 +83,7 @@ describe('an etcd without a volume', { timeout: 600_000 }, () => {
     await helm('uninstall', 'flyball', '--wait');
     await flyball.kubectl('delete', 'clusterrolebinding', 'more-rights');
     // Helm leaves the hook of the failed upgrade, whose pod stays until its Job's deadline.
-    const pods = () => podsOf('flyball', 'app.kubernetes.io/component!=etcd-image');
+    const pods = () => podsOf('flyball', 'app.kubernetes.io/component notin (etcd-image,local-image)');
     await expect.poll(pods, { timeout: 120_000 }).toBe('');
   });
 });

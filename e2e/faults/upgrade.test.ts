@@ -53,6 +53,7 @@ beforeAll(async () => {
   );
   expect(releasedImage).not.toBe(IMAGE);
   await flyball.startAgents();
+  await flyball.kubectl('label', 'namespace', 'agents', 'flyball.dev/enforce=true');
   await flyball.apply('policy.yaml');
   await flyball.cluster.run('kubectl', ['apply', '-f', '-'], BUDGET);
   const agent = ['--image=example.com/agent:1', '--env=OPENAI_API_KEY=key', '--env=AGENT_CALLS_PER_S=0.001'];
