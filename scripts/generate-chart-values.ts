@@ -166,7 +166,7 @@ helm install flyball helm/flyball --namespace flyball --create-namespace --wait
 helm test flyball --namespace flyball     # checks that a sidecar works
 \`\`\`
 
-A checkout's chart needs its image first. How to build that, and how to operate Flyball: [docs/kubernetes/install.md](../../docs/kubernetes/install.md). Names of release and namespace are free. \`values-ha.yaml\` is
+A checkout's chart needs its image first. How to build that, and how to operate Flyball: [docs/kubernetes/install.md](../../docs/kubernetes/install.md). You can use any release name and namespace. \`values-ha.yaml\` is
 for clusters that must not stop. A value that is not in this table is rejected.
 
 | value | type | default | what it does |

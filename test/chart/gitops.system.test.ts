@@ -148,6 +148,20 @@ image: {tag: next}`);
     expect(server.kubectl('get', ...CONFIGURATIONS, '-o', optOuts)).toBe('true true');
   }, 120_000);
 
+  it('an upgrade from the default images of 0.5 still admits their sidecars, and keeps an etcd that may not be pulled', () => {
+    const chart =
+      'helm template old helm/flyball -n default --kube-version 1.32.0 -s templates/enforcement.yaml -s templates/etcd.yaml';
+    const upgrade = (values: string) => shell(`${chart} --dry-run=server --set ${values}`);
+    expect(upgrade('etcd.image.pullPolicy=Never')).not.toMatch(/flyball\.dev\/(?:flyball|etcd):/);
+    shell(
+      `${chart} --set image.repository=flyball.dev/flyball,etcd.image.repository=flyball.dev/etcd | kubectl create -f -`,
+    );
+    const upgraded = upgrade('etcd.image.pullPolicy=Never');
+    expect(upgraded).toMatch(/'flyball\.invalid\/flyball:'.*'flyball\.dev\/flyball:'/);
+    expect(upgraded).toContain('image: flyball.dev/etcd:3');
+    expect(upgrade('image.repository=example.com/flyball')).not.toMatch(/flyball\.dev\/(?:flyball|etcd):/);
+  }, 120_000);
+
   it('helm rejects an upgrade of a hub that omits hub.clusters', () => {
     shell(`kubectl create namespace hub
 kubectl create deployment hub -n hub --image=flyball

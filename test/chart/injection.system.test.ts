@@ -95,6 +95,27 @@ it('an enforcing namespace accepts a pod that was injected together with its man
   expect(await create('new', inject([POD, namespace], '--namespace', 'new'))).toBe('created');
 });
 
+it('the inject label of an enforcing namespace need not be stated', async () => {
+  await createNamespace('both', { ...ENFORCE, [INJECT]: 'enabled' });
+  // The webhook has no Service here, so exempt this namespace from it.
+  const exemption = [
+    {
+      op: 'add',
+      path: '/webhooks/0/matchConditions',
+      value: [{ name: 'others', expression: "request.namespace != 'both'" }],
+    },
+  ];
+  server.kubectl(
+    'patch',
+    'mutatingwebhookconfiguration/limits',
+    '--type=json',
+    '-p',
+    JSON.stringify(exemption),
+  );
+  const pod = inject([POD], '--namespace-label', 'flyball.dev/enforce=true');
+  await expect.poll(() => create('both', pod)).toBe('created');
+});
+
 it('the rejection of a pod that was injected without the labels of its namespace names the flag that fixes it', async () => {
   await createNamespace('team', { ...ENFORCE, team: 'a' });
   const [flag = ''] = /--namespace-label [^\s"]+/.exec(await create('team', inject([POD]))) ?? [];

@@ -30,7 +30,14 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- $image := .Values.etcd.image -}}
 {{- $isOfficial := has $image.repository (list "gcr.io/etcd-development/etcd" "quay.io/coreos/etcd") -}}
 {{- $prefix := and $isOfficial (regexMatch "^[0-9]" (toString $image.tag)) | ternary "v" "" -}}
-{{ include "flyball.image" (dict "image" $image "tag" (print $prefix $image.tag)) }}
+{{- $reference := include "flyball.image" (dict "image" $image "tag" (print $prefix $image.tag)) -}}
+{{- /* A digest, or a ban on pulling, that was set for the default repository of 0.5 holds only for that repository. */ -}}
+{{- if and $isOfficial (or $image.digest (eq $image.pullPolicy "Never")) -}}
+{{- $earlier := include "flyball.image" (dict "image" (dict "repository" "flyball.dev/etcd" "digest" $image.digest) "tag" $image.tag) -}}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (printf "%s-etcd" .Release.Name) -}}
+{{- if contains (quote $earlier) (toJson $running.spec) }}{{ $reference = $earlier }}{{ end -}}
+{{- end -}}
+{{ $reference }}
 {{- end }}
 
 {{- define "flyball.control" -}}

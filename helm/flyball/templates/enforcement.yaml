@@ -37,10 +37,16 @@ spec:
   # rejected.
   # Numbered variables may hold anything, and are not checked further: thousands of them would exceed the cost budget of
   # the expression.
+  {{- /* Sidecars with the default name of 0.5 stay valid in an installation that has accepted them until now. */}}
+  {{- $repositories := list .Values.image.repository }}
+  {{- $installed := lookup "admissionregistration.k8s.io/v1" "ValidatingAdmissionPolicy" "" (printf "%s-enforce" .Release.Name) }}
+  {{- if and (hasPrefix "flyball.invalid/" .Values.image.repository) (contains "'flyball.dev/flyball:'" (toJson $installed.spec)) }}
+  {{- $repositories = append $repositories "flyball.dev/flyball" }}
+  {{- end }}
   - name: isGoverned
     expression: >-
       variables.inits.exists(c, c.name == 'flyball' &&
-      (c.image.startsWith('{{ .Values.image.repository }}:') || c.image.startsWith('{{ .Values.image.repository }}@')) &&
+      ({{ range $i, $name := $repositories }}{{ if $i }} || {{ end }}c.image.startsWith('{{ $name }}:') || c.image.startsWith('{{ $name }}@'){{ end }}) &&
       !has(c.command) && c.?args.orValue([]) == ['serve'] && c.?restartPolicy.orValue('') == 'Always' &&
       c.?env.orValue([]).exists(e, e.name == 'FLYBALL_CONTROL' && e.?value.orValue('') == '{{ include "flyball.control" . }}') &&
       !has(c.envFrom) && (!has(c.lifecycle) || !has(c.lifecycle.preStop) &&
@@ -52,12 +58,13 @@ spec:
       c.?env.orValue([]).filter(e, e.name.startsWith('FLYBALL_') && !e.name.matches('^FLYBALL_[0-9]+_'))
       .all(e, e.name.matches(variables.names) && c.env.exists_one(other, other.name == e.name)) &&
       c.?volumeMounts.orValue([]).all(m, m.mountPath.startsWith('/var/run/') && !m.mountPath.contains('..')))
-  # Otherwise a pod could choose which cluster policies apply to it.
+  # Otherwise a pod could choose which cluster policies apply to it, until the control plane sends its sidecar the
+  # labels. The inject label may be missing, because users of `flyball inject` need not state it.
   - name: hasLabels
     expression: >-
       variables.inits.exists(c, c.name == 'flyball' && c.?env.orValue([]).exists(e, e.name == 'FLYBALL_NAMESPACE_LABELS' &&
-      e.?value.orValue('').split(',').size() == variables.labels.size() &&
-      variables.labels.all(l, l in e.?value.orValue('').split(','))))
+      e.?value.orValue('').split(',').all(l, l in variables.labels) &&
+      variables.labels.all(l, l == 'flyball.dev/inject=enabled' || l in e.?value.orValue('').split(','))))
   # Otherwise a pod could choose which control plane it gets its policies from.
   - name: isOfHere
     expression: >-
