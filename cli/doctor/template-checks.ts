@@ -48,10 +48,14 @@ function findMisplaced(workload: TemplateOwner, cluster: ClusterSnapshot): Check
       decideFor(template) === decideFor({ ...template, metadata: { [field]: { [key]: value } } });
     return isRedundant ? [] : { kind, key, value };
   });
-  return entries.length === 0 ? [] : [toFinding(workload, entries)];
+  return entries.length === 0 ? [] : [toFinding(workload, template, entries)];
 }
 
-function toFinding({ kind = '', metadata, spec }: TemplateOwner, entries: readonly Entry[]): CheckFinding {
+function toFinding(
+  { kind = '', metadata, spec }: TemplateOwner,
+  template: Pod,
+  entries: readonly Entry[],
+): CheckFinding {
   const workload = `${kind.toLowerCase()}/${metadata.name}`;
   const path = [...(spec.jobTemplate ? ['spec', 'jobTemplate'] : []), 'spec', 'template', 'metadata'];
   const names = entries.map((entry) => `the ${entry.kind} ${entry.key}`).join(' and ');
@@ -61,6 +65,14 @@ function toFinding({ kind = '', metadata, spec }: TemplateOwner, entries: readon
   };
   if (kind === 'Job')
     return { ...found, fix: 'correct the manifest, then delete the Job and create it again' };
+  // Either value may be the intended one, and a patch could weaken a correct template.
+  const { labels, annotations } = template.metadata ?? {};
+  if (entries.some(({ key }) => key in { ...labels, ...annotations }))
+    return {
+      ...found,
+      note: 'the template has a different value; keep the one that you want there, and remove the other',
+      fix: `kubectl edit ${workload} -n ${metadata.namespace}`,
+    };
   const patch = path.reduceRight<object>((inner, field) => ({ [field]: inner }), toMetadataPatch(entries));
   return {
     ...found,
@@ -69,14 +81,9 @@ function toFinding({ kind = '', metadata, spec }: TemplateOwner, entries: readon
   };
 }
 
-/** Returns a merge patch that sets the entries. It removes an inject key that would contradict a new one. */
+/** Returns a merge patch that sets the entries. */
 function toMetadataPatch(entries: readonly Entry[]): object {
-  const removed = entries.some(({ key }) => key === INJECT) && { [INJECT]: null };
-  const valuesOf = (wanted: Entry['kind']) => ({
-    ...removed,
-    ...Object.fromEntries(
-      entries.filter(({ kind }) => kind === wanted).map(({ key, value }) => [key, value]),
-    ),
-  });
+  const valuesOf = (wanted: Entry['kind']) =>
+    Object.fromEntries(entries.filter(({ kind }) => kind === wanted).map(({ key, value }) => [key, value]));
   return { labels: valuesOf('label'), annotations: valuesOf('annotation') };
 }

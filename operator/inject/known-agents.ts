@@ -6,6 +6,12 @@ import type { Environment } from './container-environment.ts';
 import { type Container, imageNameOf } from './pod.ts';
 import { POD_KEYS } from './pod-keys.ts';
 
+/** Agents' commands that also name unrelated images, folders and arguments. */
+const COMMON_WORDS = ['pi', 'hermes'];
+
+/** What precedes a program: the start of a command, a launcher, or a variable assignment. */
+const BEFORE_PROGRAM = String.raw`(?:^|[;&|(\n]|(?:\s-\w*c|\s--|\b(?:exec|env|run|npx|uvx|tini|dumb-init|do|then)|=\S*)\s)`;
+
 /** Returns a warning for each agent in the container that needs a stronger capture mode than the pod has. */
 export function describeUncapturedAgents(container: Container, capture: CapturePlan | undefined): string[] {
   if (capture?.mode === 'all') return [];
@@ -32,13 +38,25 @@ export function describeNeededSettings(container: Container, governed: Environme
 
 /** A pod does not show the entry point of an image, so the image's name and the variables count too. */
 function agentsIn(container: Container): Client[] {
-  const started = clientsOfCommand(wordsOf(container));
+  const started = clientsOfCommand(wordsOf(container)).filter((client) => isStarted(client, container));
   const image = imageNameOf(container);
   return CLIENTS.filter(
     (client) =>
       started.includes(client) ||
-      client.commands.some((command) => command.split('/').at(-1) === image) ||
+      client.commands.some(
+        (command) => command.split('/').at(-1) === image && !COMMON_WORDS.includes(image),
+      ) ||
       container.env?.some(({ name }) => client.homeVariables?.includes(name)),
+  );
+}
+
+/** A command that is a common word counts only where a program stands, and not in `python calc.py pi`. */
+function isStarted({ commands }: Client, container: Container): boolean {
+  const line = wordsOf(container).join(' ');
+  return commands.some((command) =>
+    COMMON_WORDS.includes(command)
+      ? new RegExp(`${BEFORE_PROGRAM}\\s*(?:\\S*/)?${command}(?![\\w./-])`).test(line)
+      : line.includes(command),
   );
 }
 

@@ -24,10 +24,13 @@ async function create({ resource }: (typeof WORKLOADS)[number], query = ''): Pro
   return warnings;
 }
 
+/** Resolves the one contradiction in favor of the template. */
+const KUBE_EDITOR = 'sed -i /inject:.enabled/d';
+
 function shell(line: string): Promise<{ stdout: string; stderr: string }> {
   const PATH = [findPrograms(), dirname(FLYBALL), process.env.PATH].join(':');
   return promisify(execFile)('sh', ['-ec', line], {
-    env: { PATH, HOME: home.path, KUBECONFIG: server.kubeconfig },
+    env: { PATH, HOME: home.path, KUBECONFIG: server.kubeconfig, KUBE_EDITOR },
   });
 }
 

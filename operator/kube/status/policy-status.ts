@@ -256,7 +256,7 @@ function toSidecarVerdict(selection: PodSelection<AgentPod>, view: ClusterView):
 }
 
 const INJECT =
-  'Annotate these pods with flyball.dev/inject: "true" in spec.template.metadata of their workload; on the Deployment itself it has no effect. Or label the namespace flyball.dev/inject=enabled and restart them. Label pods that are not agents flyball.dev/inject=disabled instead';
+  'Annotate these pods with flyball.dev/inject: enabled in spec.template.metadata of their workload; on the Deployment itself it has no effect. Or label the namespace flyball.dev/inject=enabled and restart them. Label pods that are not agents flyball.dev/inject=disabled instead';
 
 const RESTART =
   'Restart the pods that request a sidecar: they may have started before the label was set, or while no operator was running. If they still get no sidecar, run kubectl flyball doctor';

@@ -13,6 +13,15 @@ it.each(WORKLOADS)('reports a key that has no effect outside the pod template: $
   );
 });
 
+it('does not overwrite a value that the template already has', () => {
+  const otherWorkloads = WORKLOADS.filter(({ where }) => where.includes('contradicted')).map(
+    ({ resource }) => resource,
+  );
+  expect(diagnose({ ...HEALTHY, otherWorkloads })).toMatchObject([
+    { fix: 'kubectl edit deployment/contradicted -n plain' },
+  ]);
+});
+
 it('does not also advise labelling the whole namespace', () => {
   const otherWorkloads = WORKLOADS.slice(0, 1).map(({ resource }) => ({
     ...resource,

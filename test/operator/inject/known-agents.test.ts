@@ -78,8 +78,20 @@ it.each<Partial<Container>>([
   },
   { image: 'ghcr.io/openclaw/exporter:openclaw' },
   { image: 'client:1', env: [{ name: 'OPENCLAW_GATEWAY_TOKEN', value: 'a' }] },
+  { command: ['python', 'calc.py', 'pi'] },
+  { command: ['sh', '-c', 'cd /home/pi && ./start'] },
+  { image: 'example.com/hermes:1' },
 ])('reports nothing for %j', (container) => {
   expect(inject(container)).toEqual({ warnings: [], ungoverned: undefined });
+});
+
+it.each([
+  'pi -p task',
+  'cd /work && exec /usr/bin/hermes gateway',
+  'DEBUG=1 pi',
+  'npx @mariozechner/pi-coding-agent',
+])('recognizes the agent in the script "%s"', (script) => {
+  expect(inject({ command: ['bash', '-ec', script] }).ungoverned).toContain('flyball.dev/capture: hooks');
 });
 
 it('Gemini CLI gets its hint whenever its base URL is overridden, because it then exits under capture too', () => {
