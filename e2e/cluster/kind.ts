@@ -1,6 +1,6 @@
 // A cluster in Docker or Podman: https://kind.sigs.k8s.io
 
-import { mkdirSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { toShellWord } from '../../cli/command/shell-word.ts';
 import { requireContainerEngine } from '../../scripts/image/container-engine.ts';
@@ -12,7 +12,7 @@ import { runProgram } from './program.ts';
 const KUBECONFIGS = join(import.meta.dirname, '../../.cache/kind');
 
 /**
- * Starts a cluster, replacing any existing one with this name. `KUBE` in `given` selects the version, such as v1.35.0.
+ * Starts a cluster, replacing one that this checkout left under this name. `KUBE` in `given` selects the version.
  * Each cluster has its own kubeconfig, so tests can neither change nor use the user's current context. After a failure,
  * only the node image and the network remain, which all kind clusters share.
  */
@@ -38,6 +38,10 @@ export async function createKindCluster(name: string, given: NodeJS.ProcessEnv):
     for (const volume of volumes.match(/\S+/g) ?? []) await run(engine, ['volume', 'rm', volume]);
   };
 
+  if ((await run('kind', ['get', 'clusters'])).split('\n').includes(name) && !existsSync(kubeconfig))
+    throw new Error(
+      `kind already has a cluster "${name}", which this checkout did not create\nhint: kind delete cluster --name ${name}`,
+    );
   mkdirSync(dirname(kubeconfig), { recursive: true });
   await stop();
   try {

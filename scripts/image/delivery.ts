@@ -52,7 +52,7 @@ async function createPush(): Promise<Deliver> {
     runVisibly('skopeo', ['copy', `docker-archive:${file}`, `docker://${name}`], { hint });
 }
 
-/** Unlike `helm install`, this also works after an installation has failed for want of the image. */
+/** Unlike `helm install`, this also works after an installation has failed because the image was missing. */
 const INSTALL =
   'helm upgrade --install flyball helm/flyball --namespace flyball --create-namespace --wait --reset-then-reuse-values';
 

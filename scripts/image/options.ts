@@ -25,7 +25,7 @@ export type ImageOptions = {
  */
 export function parseImageOptions([registry = '', load = '', arch = '']: readonly string[]): ImageOptions {
   if (arch !== '' && !ARCHITECTURES.some((known) => known === arch))
-    throw new Error(`ARCH is "${arch}": give ${ARCHITECTURES.join(' or ')}`);
+    throw new Error(`ARCH must be ${ARCHITECTURES.join(' or ')}, not "${arch}"`);
   return {
     registry: registry || LOCAL_REGISTRY,
     architecture: arch || OWN_ARCHITECTURE,
@@ -43,6 +43,6 @@ function parseDestination(registry: string, load: string): Destination {
   if (load === '') return { kind: 'archives' };
   const [, program, cluster] = /^(\w+)(?::(\w[\w.-]*))?$/.exec(load) ?? [];
   if (program !== 'kind' && program !== 'minikube')
-    throw new Error(`LOAD is "${load}": give kind, kind:CLUSTER, minikube or minikube:PROFILE`);
+    throw new Error(`LOAD must be kind, kind:CLUSTER, minikube or minikube:PROFILE, not "${load}"`);
   return { kind: 'nodes', program, cluster };
 }

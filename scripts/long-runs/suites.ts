@@ -30,6 +30,7 @@ export const SUITES: readonly string[] = [
   'clients TABLE=limits',
   'clients TABLE=tools',
   'clients TABLE=capture',
+  'clients TABLE=pods',
   'clients TABLE=offers',
   'clients TABLE=notes',
   'clients TABLE=differences',

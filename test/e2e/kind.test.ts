@@ -70,6 +70,7 @@ it('with kind, every command uses the kubeconfig of its own cluster', async () =
       'docker -v',
       'docker info',
       'kind version',
+      'kind get clusters',
       'kind delete cluster --name one',
       'kind create cluster --config - --name one',
       'kubectl rollout status deployment/coredns --namespace=kube-system --timeout=3m',
@@ -80,6 +81,12 @@ it('with kind, every command uses the kubeconfig of its own cluster', async () =
       'kind delete cluster --name one',
     ].map((call) => `one.kubeconfig: ${call}`),
   );
+});
+
+it("the user's own cluster of the same name is not replaced", async () => {
+  const { env, calls } = machineWith({ ...ALL, kind: 'echo mine' });
+  await expect(startCluster('mine', env)).rejects.toThrow('already has a cluster "mine"');
+  expect(calls().join()).not.toContain('delete');
 });
 
 it("helm does not get the variables that would send it to the user's cluster", async () => {

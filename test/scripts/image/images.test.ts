@@ -23,9 +23,9 @@ it.each([
   [['my-account'], 'REGISTRY is "my-account": give HOST'],
   [['https://example.com'], 'REGISTRY is "https://example.com": give HOST'],
   [['example.com', 'kind'], 'REGISTRY cannot be combined with LOAD'],
-  [['', 'k3d'], 'LOAD is "k3d": give kind, '],
-  [['', 'kind:'], 'LOAD is "kind:": give kind, '],
-  [['', '', 'x86_64'], 'ARCH is "x86_64": give amd64 or arm64'],
+  [['', 'k3d'], 'or minikube:PROFILE, not "k3d"'],
+  [['', 'kind:'], 'LOAD must be kind, '],
+  [['', '', 'x86_64'], 'ARCH must be amd64 or arm64, not "x86_64"'],
 ])('make image rejects %j', (values, message) => {
   expect(() => parseImageOptions(values)).toThrow(message);
 });
