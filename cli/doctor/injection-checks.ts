@@ -125,6 +125,9 @@ const ungovernedCalls: Check = {
     ).map((group) => ({
       where: `${group.workload} in ${group.namespace}`,
       problem: `calls from ${countPods(group.pods)} bypass the sidecar: ${group.pods[0].metadata.annotations?.[UNGOVERNED]}`,
+      ...(group.workload.startsWith('pod/') && {
+        note: 'then recreate the pod, so that it is injected again',
+      }),
       fix: `kubectl edit ${group.workload} -n ${group.namespace}`,
     })),
 };

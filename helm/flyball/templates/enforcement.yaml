@@ -102,12 +102,13 @@ spec:
   - expression: variables.isUnchanged || variables.isGoverned && (request.operation == 'UPDATE' || variables.isOfHere && variables.isStateOwn)
     message: >-
       this namespace accepts only pods with the Flyball sidecar (label flyball.dev/enforce). This pod has no sidecar,
-      or a modified one. Check that the pod or its namespace is labelled flyball.dev/inject=enabled, and that the
-      control plane is running.
+      or a modified one. Check that the pod has the annotation flyball.dev/inject: enabled, or its namespace that label,
+      and that the control plane is running.
   - expression: request.operation == 'UPDATE' || variables.hasLabels
     messageExpression: >-
       'this namespace accepts only pods with the Flyball sidecar (label flyball.dev/enforce). The sidecar of this pod ' +
-      'was injected with labels that differ from those of the namespace. Inject the original manifest again with ' +
+      'was injected with labels that differ from those of the namespace. If they have just changed, try again. ' +
+      'Otherwise inject the original manifest again with ' +
       'kubectl flyball inject, or with flyball inject --namespace-label ' + variables.labels.join(',')
   - expression: >-
       request.operation == 'UPDATE' ||

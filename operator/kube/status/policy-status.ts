@@ -259,7 +259,7 @@ const INJECT =
   'Annotate these pods with flyball.dev/inject: enabled in spec.template.metadata of their workload; on the Deployment itself it has no effect. Or label the namespace flyball.dev/inject=enabled and restart them. Label pods that are not agents flyball.dev/inject=disabled instead';
 
 const RESTART =
-  'Restart the pods that request a sidecar: they may have started before the label was set, or while no operator was running. If they still get no sidecar, run kubectl flyball doctor';
+  'Restart the pods that request a sidecar: they may have started before the label was set, or while no operator was running or responding in time. If they still get no sidecar, run kubectl flyball doctor';
 
 const OPT_IN =
   "Label the agents that opted out flyball.dev/inject=enabled, remove the annotation of the same name if present, and restart them. To exempt them, exclude them in this policy's selector";
