@@ -9,7 +9,7 @@ import { itemsOf } from '../policy/resource-list.ts';
 type Path = readonly (string | number)[];
 
 /** A resource, with its path in the document. */
-export type FoundResource = { readonly path: Path; readonly fields: Readonly<Record<string, unknown>> };
+export type DocumentResource = { readonly path: Path; readonly fields: Readonly<Record<string, unknown>> };
 
 /** A pod or a pod template, with its path in the document. */
 export type FoundPod = {
@@ -35,7 +35,7 @@ const USE_WEBHOOK = `if it creates pods, label their namespace ${POD_KEYS.inject
 const KNOWN_API = /^[^.]*$|\.k8s\.io\/|^flyball\.dev\//;
 
 /** The resource in a document, or the items if it is a list. */
-export function findResources(value: unknown, path: Path = []): FoundResource[] {
+export function findResources(value: unknown, path: Path = []): DocumentResource[] {
   if (!isMap(value)) return [];
   return (
     itemsOf(value)?.flatMap((item, at) => findResources(item, [...path, 'items', at])) ?? [
@@ -45,7 +45,7 @@ export function findResources(value: unknown, path: Path = []): FoundResource[] 
 }
 
 /** Returns the pods of a resource, and the parts that were skipped. The result is never empty. */
-export function findPods({ path: base, fields }: FoundResource): (FoundPod | SkippedResource)[] {
+export function findPods({ path: base, fields }: DocumentResource): (FoundPod | SkippedResource)[] {
   const { apiVersion, kind = 'resource', metadata, status: _, ...body } = fields;
   // The API server validates the types of these fields.
   const { generateName = '', name = generateName, namespace } = mapOf(metadata) as Record<string, string>;

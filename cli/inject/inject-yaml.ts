@@ -15,8 +15,8 @@ import {
   type YamlDocument,
 } from '../policy/yaml-document.ts';
 import {
+  type DocumentResource,
   type FoundPod,
-  type FoundResource,
   findPods,
   findResources,
   type SkippedResource,
@@ -63,7 +63,7 @@ export function injectYaml(
   return { kind: 'read', text: parts.join(''), pods, skipped };
 }
 
-function namespacesOf(resources: readonly FoundResource[]): DeclaredNamespaces {
+function namespacesOf(resources: readonly DocumentResource[]): DeclaredNamespaces {
   const namespaces = resources.filter(
     ({ fields }) => fields.apiVersion === 'v1' && fields.kind === 'Namespace',
   );
