@@ -37,9 +37,12 @@ it('a hub with an external etcd gets no service account token or role', () => {
   expect(manifests.map(({ kind }) => kind).sort()).toEqual([
     'ConfigMap',
     'Deployment',
+    'Job',
     'Service',
     'ServiceAccount',
   ]);
+  const imageCheck = manifests.find(({ kind }) => kind === 'Job');
+  expect(imageCheck?.spec.template.spec.automountServiceAccountToken).toBe(false);
   expect(find(manifests, 'Deployment', 'limits').spec.template.spec).toMatchObject({
     automountServiceAccountToken: false,
     volumes: expect.arrayContaining([{ name: 'etcd', secret: { secretName: 'mine' } }]),
