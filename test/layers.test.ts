@@ -21,7 +21,7 @@ const LAYERS: Readonly<Record<string, string>> = {
     sidecars history page kube backup`,
   'operator/kube': 'api policies page certificates pods status admin admission',
   cli: `launcher command macos terminal machine confirm policy policy-process completion inject prices simulate suggest stops approvals
-    budgets team always-on history serve capture naming init import run explain top page mcp control doctor kube`,
+    budgets team always-on history local-sidecar capture naming init import run|serve explain top page mcp control doctor kube`,
 };
 
 /** These import nothing from the rest of the repository. */
@@ -106,6 +106,8 @@ it.each([
   ['sidecar/call/admission.ts', 'cli/policy/check.ts'],
   ['sidecar/call/admission.ts', 'operator/store/store.ts'],
   ['operator/store/store.ts', 'sidecar/start/sidecar.ts'],
+  ['cli/run/run.ts', 'cli/serve/serve.ts'],
+  ['cli/local-sidecar/environment.ts', 'cli/serve/serve.ts'],
   ['cli/main.ts', 'examples/provider/main.ts'],
   ['clients/typescript/src/index.ts', 'core/common/hash-string.ts'],
 ])('%s may not import %s', (from, to) => {

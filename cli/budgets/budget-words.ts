@@ -3,7 +3,7 @@
 import type { BudgetAction, BudgetDone, BudgetFailure } from '../../core/budgets/budget-action.ts';
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { toKeyFlags, toSearchWords, valuesOf } from '../../core/budgets/budget-search.ts';
-import { toPartName } from '../../core/call/part-name.ts';
+import { toPartName } from '../../core/call/pod-name.ts';
 import type { BucketName } from '../../core/key/durable-usage.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';

@@ -17,11 +17,11 @@ import { type Command, EXIT, type Invocation } from '../command/command.ts';
 import { untilStopped } from '../command/stop-signal.ts';
 import { systemUser } from '../command/system-user.ts';
 import { CONFIRMATION, chooseConfirmation, describeCode } from '../confirm/shown-code.ts';
+import { PAGE_PORT } from '../local-sidecar/local-page.ts';
 import { withCheckedEdits } from '../policy/checked-edits.ts';
 import { describeProblems } from '../policy/load-words.ts';
 import { createPolicyDirectory } from '../policy/policy-directory.ts';
 import { createProcessParser } from '../policy-process/process-parser.ts';
-import { PAGE_PORT } from '../serve/local-page.ts';
 
 const HOST = '127.0.0.1';
 

@@ -9,7 +9,7 @@ import { POD_KEYS, readPodKey } from '../../operator/inject/pod-keys.ts';
 import { conditionOf, type Resource } from '../../operator/kube/api/resource.ts';
 import { confirmedMsOf, findUnconfirmed } from '../../operator/kube/status/confirmation.ts';
 import { UNINSTALLED } from '../../operator/kube/status/uninstalled-status.ts';
-import { findIdleFields, findUnknownUpstreams } from '../run/idle-tool-rules.ts';
+import { findIdleFields, findUnknownUpstreams } from '../run/output/idle-tool-rules.ts';
 import { toDuration } from '../terminal/duration.ts';
 import type { Check, CheckFinding, ClusterSnapshot } from './check.ts';
 import { COMPONENT_LABEL, clusterTimeOf, operatorsOf } from './components.ts';

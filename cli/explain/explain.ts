@@ -5,7 +5,7 @@ import { isAdded } from '../../core/adaptive/added-rules.ts';
 import { UNKNOWN, UNREADABLE_MODEL } from '../../core/call/call.ts';
 import { totalInputTokens } from '../../core/call/counted-tokens.ts';
 import { toRoundedUsd } from '../../core/call/dollars.ts';
-import { toPartName } from '../../core/call/part-name.ts';
+import { toPartName } from '../../core/call/pod-name.ts';
 import { METERED_UNITS, UNITS } from '../../core/call/unit.ts';
 import { PERIODS, periodWords } from '../../core/common/calendar.ts';
 import { isUpstreamFailure, limitLabel, policyLabel } from '../../core/denial/denial.ts';

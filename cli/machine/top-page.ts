@@ -1,7 +1,7 @@
 // Renders agents and limits for `top`.
 
 import { toDollars, toRoundedUsd, type UsdFormat, usdColumn } from '../../core/call/dollars.ts';
-import { toPartName } from '../../core/call/part-name.ts';
+import { toPartName } from '../../core/call/pod-name.ts';
 import { limitLabel } from '../../core/denial/denial.ts';
 import { toSteps } from '../../core/page/shown-limits.ts';
 import { toGuessNote } from '../../core/prices/guess-words.ts';

@@ -3,7 +3,7 @@
 // duplicate the API keys in the file.
 
 import { basename } from 'node:path';
-import { type ConfigFormat, type ConfigValue, readConfigValues } from './config-values.ts';
+import { type ConfigFormat, type ConfigValue, readConfigValues } from '../command/config-values.ts';
 
 /** The command that the client should launch, and its flags other than `--name`. */
 export type Wrapper = { readonly command: string; readonly flags: readonly string[] };

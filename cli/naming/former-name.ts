@@ -13,10 +13,10 @@ import { replay, StopFile } from '../../sidecar/steps/stops/stop-file.ts';
 import { toShellWord } from '../command/shell-word.ts';
 import { NO_STATE, userStateFolder } from '../command/state-folder.ts';
 import type { HistorySource } from '../history/history-source.ts';
+import { probeStateFolder } from '../local-sidecar/state-probe.ts';
 import { createPolicyDirectory } from '../policy/policy-directory.ts';
 import { readFiles } from '../policy/policy-files.ts';
 import { createProcessParser } from '../policy-process/process-parser.ts';
-import { probeStateFolder } from '../serve/state-probe.ts';
 import { isRecorded, type NameChange, recordChange } from './name-change.ts';
 
 export type NamingSettings = Pick<SidecarSettings, 'agent' | 'policies' | 'control' | 'state'> & {

@@ -8,8 +8,8 @@ import { type Command, EXIT } from '../command/command.ts';
 import { reportingProblems } from '../command/problem-command.ts';
 import { checkSavedFolder, SAVED_STATE, userStateFolder } from '../command/state-folder.ts';
 import { untilStopped } from '../command/stop-signal.ts';
+import { openBrowser } from '../local-sidecar/local-page.ts';
 import { findMachine } from '../machine/machine.ts';
-import { openBrowser } from '../serve/local-page.ts';
 import { createTextLog } from '../terminal/text-log.ts';
 import { openSavedSource, READ_ONLY } from './saved-source.ts';
 

@@ -12,7 +12,7 @@ import {
   grpcEnvironment,
   ownUpstreams,
   withForwardProxy,
-} from '../serve/environment.ts';
+} from '../local-sidecar/environment.ts';
 import { describeServers, withoutServers } from './clients/background-servers.ts';
 import { claudeCode } from './clients/claude-code.ts';
 import type { ClientSetup, RunningSidecar, StartedCommand } from './clients/client-setup.ts';

@@ -9,8 +9,8 @@ import type { MemberSettings } from '../../sidecar/front-ends/team/settings.ts';
 import type { ConfiguredUpstream } from '../../sidecar/observe/bypass/destinations.ts';
 import type { Sidecar } from '../../sidecar/start/sidecar.ts';
 import type { Terminal } from '../command/command.ts';
-import type { StandaloneOptions } from '../serve/in-process-sidecar.ts';
-import type { RunUsage, SummaryForm } from '../serve/summary.ts';
+import type { StandaloneOptions } from '../local-sidecar/in-process-sidecar.ts';
+import type { RunUsage, SummaryForm } from '../local-sidecar/output/summary.ts';
 import type { LIMIT_FLAGS } from './flag-limits/flags.ts';
 
 /** The sidecar that governs the command, or the problems that prevent it. */

@@ -13,7 +13,7 @@ import { MIN_UNIQUE_LENGTH } from '../../sidecar/upstream/keyed-dispatcher.ts';
 import { isKey } from '../../sidecar/upstream/provider-key.ts';
 import { ownOriginsOf, type StoredKey } from '../../sidecar/upstream/stored-keys.ts';
 import type { CaptureMode } from '../capture/capture-setting.ts';
-import { ownUpstreams } from '../serve/environment.ts';
+import { ownUpstreams } from '../local-sidecar/environment.ts';
 import type { Remarks } from './command-setup.ts';
 import { readEnvFiles } from './env-files.ts';
 

@@ -13,8 +13,8 @@ import { isLoopback } from '../../lib/runtime/loopback.ts';
 import type { UsageRow } from '../../sidecar/observe/records/usage-totals.ts';
 import type { AboutView, UsageView } from '../../sidecar/observe/views/own-views.ts';
 import { isSidecarAt } from '../../sidecar/upstream/forwarding-loop.ts';
-import { joinedProviders, ownUpstreams } from '../serve/environment.ts';
-import type { RunUsage } from '../serve/summary.ts';
+import { joinedProviders, ownUpstreams } from '../local-sidecar/environment.ts';
+import type { RunUsage } from '../local-sidecar/output/summary.ts';
 
 /**
  * The maximum number of polls while waiting for the command's open calls to be settled. The polls take 2 s in total, or

@@ -10,12 +10,12 @@ import { toProblem } from '../../lib/runtime/problem.ts';
 import type { JoinedAddress } from '../../sidecar/front-ends/join/joined-routes.ts';
 import type { AboutView } from '../../sidecar/observe/views/own-views.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
+import { logOf } from '../local-sidecar/in-process-sidecar.ts';
 import { publishProject } from '../machine/registry.ts';
-import { logOf } from '../serve/in-process-sidecar.ts';
 import type { CommandGovernor, GovernorOptions } from './governor-types.ts';
 import { isHere, join } from './join.ts';
-import { watchJoinedPlans } from './joined-plans.ts';
 import { mergeUsage } from './joined-usage.ts';
+import { watchJoinedPlans } from './output/joined-plans.ts';
 import { findProject } from './project.ts';
 
 type FoundGovernor = Extract<CommandGovernor, { kind: 'found' }>;

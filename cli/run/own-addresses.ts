@@ -8,7 +8,7 @@ import { addressOf, type NamedUpstreams, providersBeside } from '../../lib/agent
 import { CLIENTS, type Client } from '../../lib/agent-env/clients.ts';
 import type { UpstreamUrl } from '../../lib/runtime/name-parsers.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
-import { parseBaseUrl } from '../serve/environment.ts';
+import { parseBaseUrl } from '../local-sidecar/environment.ts';
 import type { EnvFile } from './env-files.ts';
 
 /**

@@ -4,10 +4,10 @@ import type { Policy } from '../../core/policy/policy.ts';
 import type { BudgetFolder } from '../../sidecar/state/persistent-usage.ts';
 import type { Terminal } from '../command/command.ts';
 import { NO_STATE } from '../command/state-folder.ts';
+import type { StandaloneOptions } from '../local-sidecar/in-process-sidecar.ts';
+import { hasBudget } from '../local-sidecar/output/policy-notes.ts';
+import { SERVE_NAME, sharedBudgetFolder } from '../local-sidecar/shared-state.ts';
 import { findLocalSidecars } from '../machine/registry.ts';
-import type { StandaloneOptions } from '../serve/in-process-sidecar.ts';
-import { hasBudget } from '../serve/policy-notes.ts';
-import { SERVE_NAME, sharedBudgetFolder } from '../serve/shared-state.ts';
 
 type RunState = {
   /**

@@ -12,14 +12,14 @@ import { captureCommand } from '../capture/capture-command.ts';
 import { BASE_URLS, CAPTURE, type CaptureMode, goClientCheck } from '../capture/capture-setting.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
 import { CONFIRMATION } from '../confirm/shown-code.ts';
+import { describeUnclearProviders } from '../local-sidecar/environment.ts';
+import { logOf } from '../local-sidecar/in-process-sidecar.ts';
+import { OPEN, openPage, pageProblem } from '../local-sidecar/local-page.ts';
+import { describeEscapes } from '../local-sidecar/outer-sidecars.ts';
+import { RUN_SUMMARY, toSummaryForm } from '../local-sidecar/output/summary.ts';
+import { settingsProblem } from '../local-sidecar/settings-problem.ts';
 import { applySystemSettings } from '../macos/system-settings.ts';
 import type { PolicyFile } from '../policy/policy-yaml.ts';
-import { describeUnclearProviders } from '../serve/environment.ts';
-import { logOf } from '../serve/in-process-sidecar.ts';
-import { OPEN, openPage, pageProblem } from '../serve/local-page.ts';
-import { describeEscapes } from '../serve/outer-sidecars.ts';
-import { settingsProblem } from '../serve/settings-problem.ts';
-import { RUN_SUMMARY, toSummaryForm } from '../serve/summary.ts';
 import { DrawnTerminal } from '../terminal/drawn-terminal.ts';
 import type { AlwaysOnRun } from './always-on.ts';
 import { type ChildEnd, runChild } from './child.ts';
@@ -30,14 +30,14 @@ import { type CommandSetup, type Remarks, setUpCommand } from './command-setup.t
 import { givenLimitFlags, LIMIT_FLAGS, limitFlagsProblem, PRINT_POLICY } from './flag-limits/flags.ts';
 import type { CommandGovernor } from './governor-types.ts';
 import type { KeyHolding } from './hold-keys.ts';
-import { describeIdleToolRules } from './idle-tool-rules.ts';
 import { isJobStep, runInJobStep, STEP_GRACE_MS } from './job-step/job-step.ts';
 import { joinUrl } from './join-url.ts';
-import { announceLimits } from './limits-line.ts';
-import { reportEnd } from './run-end.ts';
-import { trackMatches } from './run-matches.ts';
-import { ContactedHosts } from './summary/contacted-hosts.ts';
-import { findLeftoverProcesses } from './summary/leftover-processes.ts';
+import { ContactedHosts } from './observe/contacted-hosts.ts';
+import { findLeftoverProcesses } from './observe/leftover-processes.ts';
+import { describeIdleToolRules } from './output/idle-tool-rules.ts';
+import { announceLimits } from './output/limits-line.ts';
+import { reportEnd } from './output/run-end.ts';
+import { trackMatches } from './output/run-matches.ts';
 
 const OPTIONAL_NAMES = PROVIDERS.filter(
   ({ usedIfSet, baseUrlVariables }) => usedIfSet && baseUrlVariables.length > 0,

@@ -17,14 +17,19 @@ import { type Command, EXIT, type Invocation, type Terminal } from '../command/c
 import { errStyle } from '../command/output-style.ts';
 import { untilStopped } from '../command/stop-signal.ts';
 import { CONFIRMATION } from '../confirm/shown-code.ts';
+import { describePlainUpstreams, grpcEnvironment } from '../local-sidecar/environment.ts';
+import { podName, type StandaloneStart, startStandalone } from '../local-sidecar/in-process-sidecar.ts';
+import { PAGE_PORT, pageProblem, servePage } from '../local-sidecar/local-page.ts';
+import { renderSummary, SUMMARY, usageOf } from '../local-sidecar/output/summary.ts';
+import { settingsProblem } from '../local-sidecar/settings-problem.ts';
+import {
+  SERVE_NAME,
+  SHARED_STATE,
+  sharedBudgetFolder,
+  sharedStateProblem,
+} from '../local-sidecar/shared-state.ts';
 import { createProjectLookup } from '../machine/registry.ts';
 import { applySystemSettings } from '../macos/system-settings.ts';
-import { describePlainUpstreams, grpcEnvironment } from './environment.ts';
-import { podName, type StandaloneStart, startStandalone } from './in-process-sidecar.ts';
-import { PAGE_PORT, pageProblem, servePage } from './local-page.ts';
-import { settingsProblem } from './settings-problem.ts';
-import { SERVE_NAME, SHARED_STATE, sharedBudgetFolder, sharedStateProblem } from './shared-state.ts';
-import { renderSummary, SUMMARY, usageOf } from './summary.ts';
 
 const TABLE = {
   ...SIDECAR_SETTINGS,

@@ -6,7 +6,7 @@ import { partsOfRule } from '../budgets/budget-name.ts';
 import { namespaceOfBucket, valuesOf } from '../budgets/budget-search.ts';
 import { type BudgetTotal, describeKeys, describeReason, toEntries, toTotals } from '../budgets/incident.ts';
 import type { HistoryRecord } from '../budgets/write-off.ts';
-import { toPartName } from '../call/part-name.ts';
+import { toPartName } from '../call/pod-name.ts';
 import { shortenIds } from '../call/short-ids.ts';
 import { matchesGlob } from '../policy/value/glob.ts';
 import { isQuarantine, type StopAction } from '../stops/stop-action.ts';

@@ -3,7 +3,7 @@
 import type { Approval } from '../approvals/approval.ts';
 import { toVisible } from '../approvals/shown-call.ts';
 import { partsOfRule } from '../budgets/budget-name.ts';
-import { toPartName } from '../call/part-name.ts';
+import { toPartName } from '../call/pod-name.ts';
 import { needsClusterRights } from '../stops/stop-action.ts';
 import { toResetMinute } from '../subscriptions/plan-window.ts';
 import {

@@ -1,7 +1,7 @@
 // The limits that a viewer sees, and which of them belong to a row or to a call.
 
 import { isCustomPart } from '../call/custom-parts.ts';
-import { toPartName } from '../call/part-name.ts';
+import { toPartName } from '../call/pod-name.ts';
 import { UNITS, type Unit } from '../call/unit.ts';
 import { PERIODS, periodAt } from '../common/calendar.ts';
 import { toAmountOf } from '../policy/value/amount.ts';

@@ -8,7 +8,11 @@ import { readTextFileSync } from '../../../lib/runtime/text-file.ts';
 import { isSidecarAt } from '../../../sidecar/upstream/forwarding-loop.ts';
 import { CAPTURE, type CaptureMode } from '../../capture/capture-setting.ts';
 import { toShellWord } from '../../command/shell-word.ts';
-import { describeUnclearProviders, overriddenProviders, ownUpstreams } from '../../serve/environment.ts';
+import {
+  describeUnclearProviders,
+  overriddenProviders,
+  ownUpstreams,
+} from '../../local-sidecar/environment.ts';
 import type { CheckFinding } from '../check.ts';
 import { fromMessage, type Laptop, type LaptopCheck } from './laptop.ts';
 

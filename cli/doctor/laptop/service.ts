@@ -2,9 +2,9 @@
 // docs/guides/recipes.md#base-urls-for-an-editor.
 
 import { isServiceUrl } from '../../always-on/service.ts';
-import { ownUpstreams } from '../../serve/environment.ts';
-import { findOuterSidecars } from '../../serve/outer-sidecars.ts';
-import { SERVE_NAME } from '../../serve/shared-state.ts';
+import { ownUpstreams } from '../../local-sidecar/environment.ts';
+import { findOuterSidecars } from '../../local-sidecar/outer-sidecars.ts';
+import { SERVE_NAME } from '../../local-sidecar/shared-state.ts';
 
 /** The address of the service that governs this shell's programs, even if the always-on service is down. */
 export function findService(env: NodeJS.ProcessEnv): URL | undefined {

@@ -11,7 +11,7 @@ import { parseUpstreamUrl } from '../../../lib/runtime/name-parsers.ts';
 import { PROVIDERS } from '../../../sidecar/protocol/providers.ts';
 import { programAt, withOptions } from '../../capture/started-program.ts';
 import { findExecutable, readText } from '../../command/local-files.ts';
-import { ownUpstreams } from '../../serve/environment.ts';
+import { ownUpstreams } from '../../local-sidecar/environment.ts';
 import type { ClientSetup, StartedCommand } from './client-setup.ts';
 
 /** The folder that contains the `codex` shim, which adds arguments whenever Codex is started by name. */

@@ -9,7 +9,7 @@ import { AddressMatcher, SYSTEM_NAMES } from '../../../sidecar/observe/bypass/ad
 import type { ConfiguredUpstream, Destination } from '../../../sidecar/observe/bypass/destinations.ts';
 import { PROVIDERS } from '../../../sidecar/protocol/providers.ts';
 import type { CaptureMode } from '../../capture/capture-setting.ts';
-import type { ContactedHosts } from '../summary/contacted-hosts.ts';
+import type { ContactedHosts } from '../observe/contacted-hosts.ts';
 import type { Connection, SocketScan } from './socket-scan.ts';
 import { toWatched } from './watched-hosts.ts';
 

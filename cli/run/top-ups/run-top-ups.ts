@@ -10,8 +10,8 @@ import { toShellWord } from '../../command/shell-word.ts';
 import { NO_STATE } from '../../command/state-folder.ts';
 import { canConfirm } from '../../confirm/shown-code.ts';
 import type { GovernorOptions } from '../governor-types.ts';
+import { TopUpGuide } from '../output/top-up-guide.ts';
 import { canBorrowTerminal, type Dialog, Suspension } from './suspension.ts';
-import { TopUpGuide } from './top-up-guide.ts';
 
 export type RunTopUps = {
   readonly guide: TopUpGuide;

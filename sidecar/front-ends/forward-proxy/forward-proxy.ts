@@ -26,7 +26,7 @@ import type { Host, HostSources } from '../hosts/host.ts';
 import { HostTable } from '../hosts/host-table.ts';
 import type { ForwardPort, ProxiedModelCall, ProxyFrontEnd } from '../http/forward-front-end.ts';
 import { upgradeNotForwarded } from '../http/http-denials.ts';
-import { denyHost } from './host-rules.ts';
+import { denyHost } from './host-admission.ts';
 import { Tunnel } from './tunnel.ts';
 import { beginsRequest, toEstablished } from './tunnel-head.ts';
 

@@ -27,7 +27,7 @@ import { DEFAULT_IDLE_TIMEOUT_MS, holdOf, NO_FACTS, RequestCaller } from '../htt
 import type { TrackedRequest } from '../http/forward-front-end.ts';
 import { appendLimitHeaders } from '../http/limit-headers.ts';
 import type { ProxyContext } from '../http/proxy-context.ts';
-import { TUNNEL_COST, toModelTunnel, toTunnelCall } from './host-rules.ts';
+import { TUNNEL_COST, toModelTunnel, toTunnelCall } from './host-admission.ts';
 import { SharedResponse } from './shared-response.ts';
 import { toEstablished } from './tunnel-head.ts';
 

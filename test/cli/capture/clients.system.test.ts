@@ -3,7 +3,7 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
-import type { Coverage } from '../../../cli/run/summary/coverage.ts';
+import type { Coverage } from '../../../cli/run/output/coverage.ts';
 import type { UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { AGENT_KEYS, REGION, ROLE_KEYS } from '../../sidecar/protocol/bedrock/mock/signature.ts';

@@ -3,7 +3,7 @@ import { describeDecision } from '../../../cli/explain/explain.ts';
 import { toCauseFacts } from '../../../cli/explain/logged-cause.ts';
 import { SavedDecisions } from '../../../cli/machine/saved-decisions.ts';
 import { SavedDenials } from '../../../cli/page/saved-denials.ts';
-import { LimitNotes } from '../../../cli/serve/limit-notes.ts';
+import { LimitNotes } from '../../../cli/run/output/limit-notes.ts';
 import { REASONS } from '../../../core/denial/denial.ts';
 import { REASON_RULES } from '../../../core/denial/deny-class.ts';
 import { describeCause } from '../../../core/page/denial-cause.ts';

@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { ContactedHosts } from '../../../cli/run/summary/contacted-hosts.ts';
-import { describeCoverage } from '../../../cli/run/summary/coverage.ts';
+import { ContactedHosts } from '../../../cli/run/observe/contacted-hosts.ts';
+import { describeCoverage } from '../../../cli/run/output/coverage.ts';
 import { CATALOG } from '../../../core/providers/catalog.ts';
 import { CLAUDE_CODE } from '../../../lib/agent-env/clients.ts';
 import { folderOf } from '../../temporary-folder.ts';

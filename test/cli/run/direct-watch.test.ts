@@ -6,8 +6,8 @@ import { watchDirectCalls } from '../../../cli/run/direct/direct-watch.ts';
 import { createLsofScan } from '../../../cli/run/direct/lsof-scan.ts';
 import { createProcScan } from '../../../cli/run/direct/proc-scan.ts';
 import type { SocketScan } from '../../../cli/run/direct/socket-scan.ts';
-import { ContactedHosts } from '../../../cli/run/summary/contacted-hosts.ts';
-import { findCoverageFailure } from '../../../cli/run/summary/coverage.ts';
+import { ContactedHosts } from '../../../cli/run/observe/contacted-hosts.ts';
+import { findCoverageFailure } from '../../../cli/run/output/coverage.ts';
 import { folderOf } from '../../temporary-folder.ts';
 import { checkScan } from './socket-scan-contract.ts';
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import { ownUpstreams } from '../../../cli/local-sidecar/environment.ts';
 import { holdKeys } from '../../../cli/run/hold-keys.ts';
-import { ownUpstreams } from '../../../cli/serve/environment.ts';
 import priceSources from '../../../core/prices/data/sources.json' with { type: 'json' };
 import keyVariables from '../../../core/providers/data/key-variables.json' with { type: 'json' };
 import type { NamedUpstreams } from '../../../lib/agent-env/base-urls.ts';

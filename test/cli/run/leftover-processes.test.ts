@@ -6,7 +6,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import {
   describeLeftoverProcesses,
   findLeftoverProcesses,
-} from '../../../cli/run/summary/leftover-processes.ts';
+} from '../../../cli/run/observe/leftover-processes.ts';
 import { folderOf } from '../../temporary-folder.ts';
 
 /** A URL that no other process has. */

@@ -5,7 +5,7 @@ import { describeDecision } from '../../../cli/explain/explain.ts';
 import { sidecarHistory } from '../../../cli/history/history-source.ts';
 import { mergeViews } from '../../../cli/machine/merge-views.ts';
 import { topPage } from '../../../cli/machine/top-page.ts';
-import { renderJobSummary } from '../../../cli/run/summary/job-summary.ts';
+import { renderJobSummary } from '../../../cli/run/output/job-summary.ts';
 import { renderUsageTable } from '../../../cli/terminal/usage-table.ts';
 import { toDollars } from '../../../core/call/dollars.ts';
 import { call as callTool } from '../../../examples/provider/script/script.ts';

@@ -2,7 +2,7 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { allUpstreams } from '../../../cli/serve/environment.ts';
+import { allUpstreams } from '../../../cli/local-sidecar/environment.ts';
 import { injectSidecar, UNGOVERNED } from '../../../operator/inject/injection.ts';
 import type { Container, EnvVariable, Pod } from '../../../operator/inject/pod.ts';
 import { PROVIDERS } from '../../../sidecar/protocol/providers.ts';

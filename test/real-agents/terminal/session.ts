@@ -1,7 +1,7 @@
 // One use of an agent's terminal UI, with or without `flyball run`.
 
-import type { Coverage } from '../../../cli/run/summary/coverage.ts';
-import type { LeftoverProcess } from '../../../cli/run/summary/leftover-processes.ts';
+import type { LeftoverProcess } from '../../../cli/run/observe/leftover-processes.ts';
+import type { Coverage } from '../../../cli/run/output/coverage.ts';
 import type { UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
 import { type Condition, type TerminalWindow, toShellLine, waitUntil } from './tmux.ts';
 import { lastQuestionOf, type Workstation } from './workstation.ts';

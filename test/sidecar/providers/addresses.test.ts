@@ -6,7 +6,7 @@ import {
   describeUnclearProviders,
   governedEnvironment,
   overriddenProviders,
-} from '../../../cli/serve/environment.ts';
+} from '../../../cli/local-sidecar/environment.ts';
 import { upstreams } from '../../../lib/runtime/name-parsers.ts';
 import { injectSidecar } from '../../../operator/inject/injection.ts';
 import type { Container, Pod } from '../../../operator/inject/pod.ts';

@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 import { Ollama } from 'ollama';
 import { AzureOpenAI } from 'openai';
 import { describe, expect, it } from 'vitest';
-import { governedEnvironment, overriddenProviders } from '../../../cli/serve/environment.ts';
+import { governedEnvironment, overriddenProviders } from '../../../cli/local-sidecar/environment.ts';
 import { PROVIDERS } from '../../../sidecar/protocol/providers.ts';
 import { untilNothingOpen } from '../front-ends/http/books.ts';
 import { DEAD_UPSTREAM, policyOf } from '../governed.ts';

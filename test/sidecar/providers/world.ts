@@ -1,7 +1,11 @@
 // A sidecar whose optional providers are all at the mock, and the environment that an agent gets from it.
 
 import { onTestFinished } from 'vitest';
-import { allUpstreams, governedEnvironment, overriddenProviders } from '../../../cli/serve/environment.ts';
+import {
+  allUpstreams,
+  governedEnvironment,
+  overriddenProviders,
+} from '../../../cli/local-sidecar/environment.ts';
 import { upstreams as upstreamsParser } from '../../../lib/runtime/name-parsers.ts';
 import { DEAD_UPSTREAM, type Governed, type GovernedOptions, startGoverned } from '../governed.ts';
 import { type Hosts, startHosts } from './hosts.ts';

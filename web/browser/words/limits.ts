@@ -1,7 +1,7 @@
 // Formats limits and agent states for display.
 
 import { dollarColumn } from '../../../core/call/dollars.ts';
-import { toPartName } from '../../../core/call/part-name.ts';
+import { toPartName } from '../../../core/call/pod-name.ts';
 import { shortenIds } from '../../../core/call/short-ids.ts';
 import type { AgentState, Blocked, LimitRow } from '../../../core/page/page-api.ts';
 import { exactAmount, figure, unitWord } from './amounts.ts';

@@ -60,7 +60,7 @@ MAX_PATH_LENGTH = 100
 
 
 def report(text, create=os.open, close=os.close):
-    """cli/run/summary/hook-reports.ts describes the format. The defaults are bound before a test can mock them."""
+    """cli/run/observe/hook-reports.ts describes the format. The defaults are bound before a test can mock them."""
     if text in reported or not setting("reports"):
         return
     if len(reported) >= MAX_REPORTED:

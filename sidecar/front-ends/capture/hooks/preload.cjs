@@ -38,7 +38,7 @@ const MAX_REPORTED = 1000;
 /** A report must fit in a file name. */
 const MAX_PATH_LENGTH = 100;
 
-/** Reports a host or request to `flyball run`. The format is described in cli/run/summary/hook-reports.ts. */
+/** Reports a host or request to `flyball run`. The format is described in cli/run/observe/hook-reports.ts. */
 function report(text) {
   if (reported.has(text)) return;
   if (reported.size >= MAX_REPORTED) reported.clear();

@@ -3,7 +3,7 @@
 
 import { fileURLToPath } from 'node:url';
 import { expect, it, onTestFinished } from 'vitest';
-import { announcePolicies } from '../../../../cli/serve/policy-notes.ts';
+import { announcePolicies } from '../../../../cli/local-sidecar/output/policy-notes.ts';
 import { mapOf } from '../../../../core/common/plain-value.ts';
 import { createClock } from '../../../../lib/runtime/clock.ts';
 import { conditionOf } from '../../../../operator/kube/api/resource.ts';

@@ -6,7 +6,7 @@ import {
   governedEnvironment,
   joinedProviders,
   overriddenProviders,
-} from '../../../../cli/serve/environment.ts';
+} from '../../../../cli/local-sidecar/environment.ts';
 import { injectSidecar } from '../../../../operator/inject/injection.ts';
 import type { Pod } from '../../../../operator/inject/pod.ts';
 import { flyball, runWords } from '../../../cli/flyball.ts';

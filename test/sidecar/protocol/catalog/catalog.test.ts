@@ -1,7 +1,7 @@
 // Tests the catalog's providers in a sidecar: their routes, their prices, and conflicts with users' upstream names.
 
 import { expect, it, onTestFinished } from 'vitest';
-import { describePlainUpstreams } from '../../../../cli/serve/environment.ts';
+import { describePlainUpstreams } from '../../../../cli/local-sidecar/environment.ts';
 import { HostTable } from '../../../../sidecar/front-ends/hosts/host-table.ts';
 import { catalogProtocol } from '../../../../sidecar/protocol/catalog/protocol.ts';
 import { OTHER_SERVICE, PROVIDERS } from '../../../../sidecar/protocol/providers.ts';

@@ -1,9 +1,9 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { readPolicyFiles } from '../../../cli/policy/policy-directory.ts';
-import { describeIdleToolRules } from '../../../cli/run/idle-tool-rules.ts';
-import { createFolder } from '../../folder.ts';
-import { defaultSettings } from '../../sidecar/defaults.ts';
-import { DEAD_UPSTREAM, policyOf } from '../../sidecar/governed.ts';
+import { readPolicyFiles } from '../../../../cli/policy/policy-directory.ts';
+import { describeIdleToolRules } from '../../../../cli/run/output/idle-tool-rules.ts';
+import { createFolder } from '../../../folder.ts';
+import { defaultSettings } from '../../../sidecar/defaults.ts';
+import { DEAD_UPSTREAM, policyOf } from '../../../sidecar/governed.ts';
 
 function limitAt(upstreams: string): string {
   return `{name: a, match: {upstreams: [${upstreams}]}, unit: Requests, rates: [{limit: 1, window: 1h}]}`;

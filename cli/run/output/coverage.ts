@@ -5,7 +5,7 @@ import { formatEndpoint } from '../../../sidecar/observe/bypass/endpoint.ts';
 import { sumUsage, type UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
 import { isFlagPolicy } from '../../policy/flag-policy-name.ts';
 import { count } from '../../policy/load-words.ts';
-import type { ContactedHost, HostLists } from './contacted-hosts.ts';
+import type { ContactedHost, HostLists } from '../observe/contacted-hosts.ts';
 
 /** What was and was not governed in a run. These are fields of the JSON summary. */
 export type Coverage = HostLists & {

@@ -3,7 +3,7 @@
 import type { Call } from '../../../core/call/call.ts';
 import type { SettingsOf } from '../../../lib/runtime/settings.ts';
 import type { Terminal } from '../../command/command.ts';
-import { LIMIT_FLAGS } from './flags.ts';
+import { LIMIT_FLAGS } from '../flag-limits/flags.ts';
 
 /** Returns a listener for calls that prints the hint once, or undefined if the run has no budget. */
 export function hintAtSubscription(

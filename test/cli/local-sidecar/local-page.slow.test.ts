@@ -2,7 +2,7 @@
 
 import { chmodSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
-import { servePage } from '../../../cli/serve/local-page.ts';
+import { servePage } from '../../../cli/local-sidecar/local-page.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
 import type { Sidecar } from '../../../sidecar/start/sidecar.ts';
 import { createFolder } from '../../folder.ts';

@@ -1,10 +1,10 @@
 // Tracks which policies and tool patterns of a run match nothing.
 
-import type { Terminal } from '../command/command.ts';
-import { isFlagPolicy } from '../policy/flag-policy-name.ts';
-import { PolicyMatches } from '../serve/policy-matches.ts';
-import type { SummaryForm } from '../serve/summary.ts';
-import { ToolPatternMatches } from '../serve/tool-patterns/pattern-matches.ts';
+import type { Terminal } from '../../command/command.ts';
+import type { SummaryForm } from '../../local-sidecar/output/summary.ts';
+import { PolicyMatches } from '../../local-sidecar/policy-matches.ts';
+import { ToolPatternMatches } from '../../local-sidecar/tool-patterns/pattern-matches.ts';
+import { isFlagPolicy } from '../../policy/flag-policy-name.ts';
 
 /** Warnings are shown at once if the summary is text. They are not buffered, because the summary repeats them. */
 export function trackMatches(

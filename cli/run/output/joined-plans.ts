@@ -1,8 +1,8 @@
 // Warns a joined run about its server's plan ceiling. The server's own warnings go only to its log.
 
-import { describeWindow, isNearCeiling } from '../../core/subscriptions/plan-ceiling.ts';
-import type { Terminal } from '../command/command.ts';
-import type { RunUsage } from '../serve/summary.ts';
+import { describeWindow, isNearCeiling } from '../../../core/subscriptions/plan-ceiling.ts';
+import type { Terminal } from '../../command/command.ts';
+import type { RunUsage } from '../../local-sidecar/output/summary.ts';
 
 const POLL_MS = 5_000;
 

@@ -2,8 +2,8 @@
 
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { appendJobSummary, renderJobSummary } from '../../../cli/run/summary/job-summary.ts';
-import { folderOf } from '../../temporary-folder.ts';
+import { appendJobSummary, renderJobSummary } from '../../../../cli/run/output/job-summary.ts';
+import { folderOf } from '../../../temporary-folder.ts';
 
 const ROW = {
   agent: 'coder',

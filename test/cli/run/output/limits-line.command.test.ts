@@ -1,9 +1,9 @@
 // The first line of a run, and the width of its summary.
 
 import { expect, it, onTestFinished } from 'vitest';
-import { createFolder } from '../../folder.ts';
-import { policyOf } from '../../sidecar/governed.ts';
-import { flyball } from '../flyball.ts';
+import { createFolder } from '../../../folder.ts';
+import { policyOf } from '../../../sidecar/governed.ts';
+import { flyball } from '../../flyball.ts';
 
 const LIMIT = '{name: calls, unit: Requests, rates: [{limit: 9, window: 1h}]}';
 

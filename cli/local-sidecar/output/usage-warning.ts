@@ -1,14 +1,14 @@
 // The terminal message for a limit that has reached one of its `warnAt` thresholds.
 
-import type { BudgetAction, BudgetDone } from '../../core/budgets/budget-action.ts';
-import type { BudgetSearch } from '../../core/budgets/budget-search.ts';
-import { type Call, MAX_ID_LENGTH } from '../../core/call/call.ts';
-import { limitName } from '../../core/denial/violation.ts';
-import { keyValueOf } from '../../core/key/member-rules.ts';
-import { policyOf, ruleLabel } from '../../core/policy/plan.ts';
-import type { LimitStatus } from '../../core/view/limit-status.ts';
-import { toPrintable } from '../../lib/runtime/printable.ts';
-import type { Terminal } from '../command/command.ts';
+import type { BudgetAction, BudgetDone } from '../../../core/budgets/budget-action.ts';
+import type { BudgetSearch } from '../../../core/budgets/budget-search.ts';
+import { type Call, MAX_ID_LENGTH } from '../../../core/call/call.ts';
+import { limitName } from '../../../core/denial/violation.ts';
+import { keyValueOf } from '../../../core/key/member-rules.ts';
+import { policyOf, ruleLabel } from '../../../core/policy/plan.ts';
+import type { LimitStatus } from '../../../core/view/limit-status.ts';
+import { toPrintable } from '../../../lib/runtime/printable.ts';
+import type { Terminal } from '../../command/command.ts';
 
 /** Knows how a person can top up the budgets of a process. */
 export type TopUpAdviser = {

@@ -1,25 +1,20 @@
 // Produces the summary and exit code when `flyball run` finishes.
 
-import { providerAtHost } from '../../core/providers/hosts.ts';
-import type { PlanRow } from '../../core/subscriptions/plan-rows.ts';
-import type { BaseUrlMode, NamedUpstreams } from '../../lib/agent-env/base-urls.ts';
-import type { Client } from '../../lib/agent-env/clients.ts';
-import type { UsageRow } from '../../sidecar/observe/records/usage-totals.ts';
-import type { CaptureMode } from '../capture/capture-setting.ts';
-import { EXIT, type Terminal } from '../command/command.ts';
-import { errStyle } from '../command/output-style.ts';
-import { wrapMessages } from '../command/wrap.ts';
-import type { PolicyMatches } from '../serve/policy-matches.ts';
-import { renderSummary, type SummaryForm, toSummaryForm } from '../serve/summary.ts';
-import { type ChildEnd, exitCodeOf } from './child.ts';
-import type { ContactedHosts } from './summary/contacted-hosts.ts';
-import {
-  type Coverage,
-  countGovernedCalls,
-  describeCoverage,
-  findCoverageFailure,
-} from './summary/coverage.ts';
-import { describeLeftoverProcesses, type LeftoverProcess } from './summary/leftover-processes.ts';
+import { providerAtHost } from '../../../core/providers/hosts.ts';
+import type { PlanRow } from '../../../core/subscriptions/plan-rows.ts';
+import type { BaseUrlMode, NamedUpstreams } from '../../../lib/agent-env/base-urls.ts';
+import type { Client } from '../../../lib/agent-env/clients.ts';
+import type { UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
+import type { CaptureMode } from '../../capture/capture-setting.ts';
+import { EXIT, type Terminal } from '../../command/command.ts';
+import { errStyle } from '../../command/output-style.ts';
+import { wrapMessages } from '../../command/wrap.ts';
+import { renderSummary, type SummaryForm, toSummaryForm } from '../../local-sidecar/output/summary.ts';
+import type { PolicyMatches } from '../../local-sidecar/policy-matches.ts';
+import { type ChildEnd, exitCodeOf } from '../child.ts';
+import type { ContactedHosts } from '../observe/contacted-hosts.ts';
+import { describeLeftoverProcesses, type LeftoverProcess } from '../observe/leftover-processes.ts';
+import { type Coverage, countGovernedCalls, describeCoverage, findCoverageFailure } from './coverage.ts';
 import { describeUngoverned } from './ungoverned.ts';
 
 type RunRequest = {
@@ -78,7 +73,7 @@ export async function reportEnd(request: RunRequest, run: EndedRun): Promise<num
   terminal.err(form === 'text' ? summary + wrap(remarks) : summary);
   if (form !== 'json') terminal.err(wrap(verdict));
   if (settings.summary === 'github')
-    (await import('./summary/job-summary.ts')).appendJobSummary(
+    (await import('./job-summary.ts')).appendJobSummary(
       { usage, plans, remarks: remarks + verdict },
       terminal,
     );

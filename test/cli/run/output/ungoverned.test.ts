@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { describeUngoverned } from '../../../cli/run/ungoverned.ts';
+import { describeUngoverned } from '../../../../cli/run/output/ungoverned.ts';
 
 it.each([
   [['python', 'agent.py'], {}, true],

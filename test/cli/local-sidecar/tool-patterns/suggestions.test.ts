@@ -1,7 +1,7 @@
 // Suggestions for the tools that real agents offer. `make clients TABLE=offers` records those.
 
 import { expect, it } from 'vitest';
-import { suggestFor } from '../../../../cli/serve/tool-patterns/suggestions.ts';
+import { suggestFor } from '../../../../cli/local-sidecar/tool-patterns/suggestions.ts';
 import { readRecordedTools } from '../../../real-agents/tools/offers.ts';
 
 function suggested(pattern: string, offered: readonly string[]): string | undefined {

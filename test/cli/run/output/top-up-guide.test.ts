@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { toFlagRemedy } from '../../../../cli/run/flag-limits/flag-remedy.ts';
-import { TopUpGuide } from '../../../../cli/run/top-ups/top-up-guide.ts';
+import { TopUpGuide } from '../../../../cli/run/output/top-up-guide.ts';
 import type { Call } from '../../../../core/call/call.ts';
 import type { Denial, Violation } from '../../../../core/denial/denial.ts';
 import { toMessage } from '../../../../core/denial/message.ts';

@@ -28,11 +28,11 @@ import { writerOf } from '../terminal/terminal-writer.ts';
 import { createTextLog } from '../terminal/text-log.ts';
 import { allUpstreams } from './environment.ts';
 import { describeOuter, findOuterSidecars, receives } from './outer-sidecars.ts';
+import { announcePolicies } from './output/policy-notes.ts';
+import { type TopUpAdviser, warnOfUsage } from './output/usage-warning.ts';
 import type { PolicyMatches } from './policy-matches.ts';
-import { announcePolicies } from './policy-notes.ts';
 import { openPolicySource } from './policy-source.ts';
 import { probeStateFolder } from './state-probe.ts';
-import { type TopUpAdviser, warnOfUsage } from './usage-warning.ts';
 
 /** The options of `startStandalone`. */
 export type StandaloneOptions = {

@@ -1,17 +1,17 @@
 // Terminal messages about held, denied and failed calls. Each limit, tool, route and host is reported at most once a
 // minute.
 
-import { UNKNOWN } from '../../core/call/call.ts';
-import { limitName } from '../../core/denial/violation.ts';
-import { type CauseFacts, describeCause } from '../../core/page/denial-cause.ts';
-import { toPrintable } from '../../lib/runtime/printable.ts';
-import type { LimitedCall } from '../../sidecar/call/host-program.ts';
-import { toPlainName } from '../../sidecar/protocol/tool-calls/notice.ts';
-import type { SavedDecisions } from '../machine/saved-decisions.ts';
-import { describeBudgetNote } from '../terminal/budget-note-words.ts';
-import { CHECK_CONNECTION } from '../terminal/check-connection.ts';
-import { toDuration } from '../terminal/duration.ts';
-import { describeModelChange } from '../terminal/model-change-words.ts';
+import { UNKNOWN } from '../../../core/call/call.ts';
+import { limitName } from '../../../core/denial/violation.ts';
+import { type CauseFacts, describeCause } from '../../../core/page/denial-cause.ts';
+import { toPrintable } from '../../../lib/runtime/printable.ts';
+import type { LimitedCall } from '../../../sidecar/call/host-program.ts';
+import { toPlainName } from '../../../sidecar/protocol/tool-calls/notice.ts';
+import type { SavedDecisions } from '../../machine/saved-decisions.ts';
+import { describeBudgetNote } from '../../terminal/budget-note-words.ts';
+import { CHECK_CONNECTION } from '../../terminal/check-connection.ts';
+import { toDuration } from '../../terminal/duration.ts';
+import { describeModelChange } from '../../terminal/model-change-words.ts';
 
 const EVERY_MS = 60_000;
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { SavedDecisions } from '../../../cli/machine/saved-decisions.ts';
-import { LimitNotes } from '../../../cli/serve/limit-notes.ts';
+import { SavedDecisions } from '../../../../cli/machine/saved-decisions.ts';
+import { LimitNotes } from '../../../../cli/run/output/limit-notes.ts';
 
 const DENIED = {
   id: 'ID',

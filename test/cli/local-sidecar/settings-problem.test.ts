@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { settingsProblem } from '../../../cli/serve/settings-problem.ts';
+import { settingsProblem } from '../../../cli/local-sidecar/settings-problem.ts';
 
 /** Settings keyed by the names that the error message must quote. */
 function given(...names: readonly string[]): ReadonlyMap<string, string> {

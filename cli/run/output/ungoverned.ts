@@ -2,13 +2,13 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { isUsed, type NamedUpstreams, standardProviders } from '../../lib/agent-env/base-urls.ts';
-import { setupHintOf } from '../../lib/agent-env/clients.ts';
-import type { UsageRow } from '../../sidecar/observe/records/usage-totals.ts';
-import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
-import type { CaptureMode } from '../capture/capture-setting.ts';
-import { findBedrockFix } from '../serve/environment.ts';
-import { countGovernedCalls } from './summary/coverage.ts';
+import { isUsed, type NamedUpstreams, standardProviders } from '../../../lib/agent-env/base-urls.ts';
+import { setupHintOf } from '../../../lib/agent-env/clients.ts';
+import type { UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
+import { PROVIDERS } from '../../../sidecar/protocol/providers.ts';
+import type { CaptureMode } from '../../capture/capture-setting.ts';
+import { findBedrockFix } from '../../local-sidecar/environment.ts';
+import { countGovernedCalls } from './coverage.ts';
 
 const VARIABLES = standardProviders(PROVIDERS).flatMap(({ baseUrlVariables }) =>
   baseUrlVariables.slice(0, 1),

@@ -1,18 +1,18 @@
 // Warns about policy rules that cannot apply to any call, given the upstreams of a run.
 
-import { CALL_KINDS } from '../../core/call/call.ts';
-import { policyLabel } from '../../core/denial/denial.ts';
-import { selects } from '../../core/policy/plan.ts';
-import type { Policy } from '../../core/policy/policy.ts';
-import { warnAboutUpstreams } from '../../core/policy/warnings/glob-warnings.ts';
-import { fieldsForToolServers, TOOLS_PAGE } from '../../core/policy/warnings/tool-warnings.ts';
-import { type ProviderAddress, providerOf, standardProviders } from '../../lib/agent-env/base-urls.ts';
-import type { UpstreamUrl } from '../../lib/runtime/name-parsers.ts';
-import { ownServerFlag } from '../../sidecar/protocol/own-server.ts';
-import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
-import { agentLabels } from '../../sidecar/settings/agent-labels.ts';
-import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
-import { ownUpstreams } from '../serve/environment.ts';
+import { CALL_KINDS } from '../../../core/call/call.ts';
+import { policyLabel } from '../../../core/denial/denial.ts';
+import { selects } from '../../../core/policy/plan.ts';
+import type { Policy } from '../../../core/policy/policy.ts';
+import { warnAboutUpstreams } from '../../../core/policy/warnings/glob-warnings.ts';
+import { fieldsForToolServers, TOOLS_PAGE } from '../../../core/policy/warnings/tool-warnings.ts';
+import { type ProviderAddress, providerOf, standardProviders } from '../../../lib/agent-env/base-urls.ts';
+import type { UpstreamUrl } from '../../../lib/runtime/name-parsers.ts';
+import { ownServerFlag } from '../../../sidecar/protocol/own-server.ts';
+import { PROVIDERS } from '../../../sidecar/protocol/providers.ts';
+import { agentLabels } from '../../../sidecar/settings/agent-labels.ts';
+import type { SidecarSettings } from '../../../sidecar/settings/settings.ts';
+import { ownUpstreams } from '../../local-sidecar/environment.ts';
 
 const OWN_MACHINE = new URL('http://localhost');
 const OWN_MACHINES_PAGE = 'docs/guides/agents-and-providers.md#local-models';

@@ -1,12 +1,12 @@
 // The usage summary that `run` and `serve` print on exit.
 
-import { type PlanRow, toPlanRows, toPlansField } from '../../core/subscriptions/plan-rows.ts';
-import { oneOf } from '../../lib/runtime/setting-parsers.ts';
-import type { UsageRow } from '../../sidecar/observe/records/usage-totals.ts';
-import type { Sidecar } from '../../sidecar/start/sidecar.ts';
-import type { OutputStyle } from '../command/output-style.ts';
-import { planLines } from '../terminal/plan-table.ts';
-import { renderUsageTable } from '../terminal/usage-table.ts';
+import { type PlanRow, toPlanRows, toPlansField } from '../../../core/subscriptions/plan-rows.ts';
+import { oneOf } from '../../../lib/runtime/setting-parsers.ts';
+import type { UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
+import type { Sidecar } from '../../../sidecar/start/sidecar.ts';
+import type { OutputStyle } from '../../command/output-style.ts';
+import { planLines } from '../../terminal/plan-table.ts';
+import { renderUsageTable } from '../../terminal/usage-table.ts';
 
 /** The setting that selects the summary format. */
 export const SUMMARY = {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { governedEnvironment } from '../../../cli/serve/environment.ts';
+import { governedEnvironment } from '../../../cli/local-sidecar/environment.ts';
 
 const LOOPBACK = '127.0.0.1,localhost,::1';
 

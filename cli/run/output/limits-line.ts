@@ -1,18 +1,18 @@
 // The first line of a run, which confirms its limits.
 
-import { toUsd } from '../../core/call/usd.ts';
-import { selects } from '../../core/policy/plan.ts';
-import type { Policy } from '../../core/policy/policy.ts';
-import { parseAmount } from '../../core/policy/value/amount.ts';
-import { toPrintable } from '../../lib/runtime/printable.ts';
-import type { SettingsOf } from '../../lib/runtime/settings.ts';
-import { agentLabels } from '../../sidecar/settings/agent-labels.ts';
-import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
-import type { Terminal } from '../command/command.ts';
-import { isFlagPolicy } from '../policy/flag-policy-name.ts';
-import { count } from '../policy/load-words.ts';
-import type { SummaryForm } from '../serve/summary.ts';
-import type { LIMIT_FLAGS } from './flag-limits/flags.ts';
+import { toUsd } from '../../../core/call/usd.ts';
+import { selects } from '../../../core/policy/plan.ts';
+import type { Policy } from '../../../core/policy/policy.ts';
+import { parseAmount } from '../../../core/policy/value/amount.ts';
+import { toPrintable } from '../../../lib/runtime/printable.ts';
+import type { SettingsOf } from '../../../lib/runtime/settings.ts';
+import { agentLabels } from '../../../sidecar/settings/agent-labels.ts';
+import type { SidecarSettings } from '../../../sidecar/settings/settings.ts';
+import type { Terminal } from '../../command/command.ts';
+import type { SummaryForm } from '../../local-sidecar/output/summary.ts';
+import { isFlagPolicy } from '../../policy/flag-policy-name.ts';
+import { count } from '../../policy/load-words.ts';
+import type { LIMIT_FLAGS } from '../flag-limits/flags.ts';
 
 type RunLimits = SettingsOf<typeof LIMIT_FLAGS> & SidecarSettings & { readonly join: URL | undefined };
 

@@ -1,21 +1,21 @@
 // Terminal messages about policies, at the start and after each change.
 
-import { policyLabel } from '../../core/denial/denial.ts';
-import { type Selectable, selects } from '../../core/policy/plan.ts';
-import type { Policy } from '../../core/policy/policy.ts';
-import type { PolicyLoad, SourceProblem } from '../../core/policy/policy-source.ts';
+import { policyLabel } from '../../../core/denial/denial.ts';
+import { type Selectable, selects } from '../../../core/policy/plan.ts';
+import type { Policy } from '../../../core/policy/policy.ts';
+import type { PolicyLoad, SourceProblem } from '../../../core/policy/policy-source.ts';
 import {
   type LabelSet,
   matchesLabels,
   type Selector,
   toSelectorText,
-} from '../../core/policy/value/selector.ts';
-import { toPrintable } from '../../lib/runtime/printable.ts';
-import { agentLabels } from '../../sidecar/settings/agent-labels.ts';
-import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
-import type { BudgetFolder } from '../../sidecar/state/persistent-usage.ts';
-import type { Terminal } from '../command/command.ts';
-import { describeProblems } from '../policy/load-words.ts';
+} from '../../../core/policy/value/selector.ts';
+import { toPrintable } from '../../../lib/runtime/printable.ts';
+import { agentLabels } from '../../../sidecar/settings/agent-labels.ts';
+import type { SidecarSettings } from '../../../sidecar/settings/settings.ts';
+import type { BudgetFolder } from '../../../sidecar/state/persistent-usage.ts';
+import type { Terminal } from '../../command/command.ts';
+import { describeProblems } from '../../policy/load-words.ts';
 
 /** The sidecar whose policies are announced, and its terminal. */
 type PolicyNotesOptions = {

@@ -1,8 +1,8 @@
 // The warnings about tool patterns, for sequences of requests, calls and policy edits.
 
 import { expect, it } from 'vitest';
+import { ToolPatternMatches } from '../../../../cli/local-sidecar/tool-patterns/pattern-matches.ts';
 import { parsePolicyFiles } from '../../../../cli/policy/policy-yaml.ts';
-import { ToolPatternMatches } from '../../../../cli/serve/tool-patterns/pattern-matches.ts';
 import { namesOfTool } from '../../../../core/call/tool-name.ts';
 import { policyWith } from '../../../real-agents/tools/scenarios.ts';
 
