@@ -28,12 +28,12 @@ export function toReplyMessage(reply: OwnerReply): ShardReply {
     epoch: BigInt(reply.epoch),
     session: reply.session,
     inReplyTo: BigInt(reply.inReplyTo),
-    answers: reply.answers.map(toReserveReplyMessage),
+    answers: reply.reserveReplies.map(toReserveReplyMessage),
     ended: reply.ended.map(BigInt),
     shares: reply.shares.map(toShareMessage),
-    equalParts: reply.equalParts.map(toEqualAllowanceMessage),
+    equalParts: reply.equalAllowances.map(toEqualAllowanceMessage),
     closed: reply.closed.map(BigInt),
-    spreads: reply.spreads,
+    spreads: reply.leasesShares,
     leasesSlots: reply.leasesSlots === true,
     slotShares: reply.slotShares?.map(toSlotReplyMessage) ?? [],
     holdsMs: reply.holdsMs ?? 0,
@@ -59,7 +59,7 @@ function toDenialFields(denial: SharedDenial) {
     reason: denial.reason,
     // Some waits are computed from averages. BigInt would throw on a fraction and end the process.
     waitMs: BigInt(Math.ceil(denial.waitMs)),
-    limits: [...denial.shorts],
+    limits: [...denial.shortfalls],
     overflow: denial.isOverflow,
   };
 }
@@ -75,12 +75,12 @@ export function readReply(message: ShardReply): OwnerReply {
     epoch: readInteger('epoch', message.epoch),
     session: message.session,
     inReplyTo: readInteger('in_reply_to', message.inReplyTo),
-    answers: message.answers.map(readReserveReply),
+    reserveReplies: message.answers.map(readReserveReply),
     ended: message.ended.map((id) => readInteger('ended', id)),
     shares: message.shares.map(readShare),
-    equalParts: message.equalParts.map(readEqualAllowance),
+    equalAllowances: message.equalParts.map(readEqualAllowance),
     closed: message.closed.map((number) => readInteger('closed', number)),
-    spreads: message.spreads,
+    leasesShares: message.spreads,
     ...(message.leasesSlots && { leasesSlots: true }),
     ...(message.slotShares.length > 0 && { slotShares: message.slotShares.map(readSlotReply) }),
     ...(message.holdsMs > 0 && { holdsMs: message.holdsMs }),
@@ -115,7 +115,7 @@ function readDenial({
   return {
     ...readCause(refusedClass, reason),
     waitMs: readInteger('answers.wait_ms', waitMs),
-    shorts: limits.map((limit) => ({
+    shortfalls: limits.map((limit) => ({
       rule: limit.rule,
       remaining: limit.remaining,
       requested: limit.requested,

@@ -79,15 +79,15 @@ export function toReportMessage(report: SidecarReport): ShardReport {
     seq: BigInt(report.seq),
     decided: report.decided.map(BigInt),
     endedBelow: BigInt(report.endedBelow),
-    asks: report.asks.map(toReserveRequestMessage),
+    asks: report.reserveRequests.map(toReserveRequestMessage),
     ends: report.ends.map(({ id, used = [] }) => ({ id: BigInt(id), used })),
     topUps: report.topUps.map(({ id, usedSoFar, held = [] }) => ({ id: BigInt(id), usedSoFar, held })),
     leases: report.leases.map(toLeaseMessage),
     shares: report.shares.map(toShareReportMessage),
-    equalParts: report.equalParts.map(toEqualAllowanceReportMessage),
+    equalParts: report.equalAllowances.map(toEqualAllowanceReportMessage),
     slotShares: report.slotShares?.map(toSlotReportMessage) ?? [],
     leaving: report.leaving,
-    toldRunning: report.toldRunning,
+    toldRunning: report.hasReportedRunning,
     revision: BigInt(report.revision),
     priority: toPriorityWord(report.priorities?.namespace),
     clusterPriority: toPriorityWord(report.priorities?.cluster),
@@ -171,7 +171,7 @@ export function checkFields(request: Uint8Array): void {
     const [number, type] = reader.tag();
     fields += 1;
     if (isInside && number === ASKS_FIELD) asks += 1;
-    if (fields > MAX_FIELDS || asks > REPORT_BOUNDS.asks)
+    if (fields > MAX_FIELDS || asks > REPORT_BOUNDS.reserveRequests)
       throw new Problem('TOO_LARGE', 'report has too many entries; send the rest in the next report');
     if (!isInside && number === REPORT_FIELD && type === WireType.LengthDelimited)
       end = reader.uint32() + reader.pos;
@@ -198,19 +198,19 @@ export function readReport(message: ShardReport): SidecarReport {
       readInteger('decided', id, 1),
     ),
     endedBelow: readInteger('ended_below', message.endedBelow),
-    asks: readList('asks', message.asks, REPORT_BOUNDS.asks).map(readReserveRequest),
+    reserveRequests: readList('asks', message.asks, REPORT_BOUNDS.reserveRequests).map(readReserveRequest),
     ends: readList('ends', message.ends, REPORT_BOUNDS.ends).map(readEnd),
     topUps: readList('top_ups', message.topUps, REPORT_BOUNDS.topUps).map(readTopUp),
     leases: readList('leases', message.leases, REPORT_BOUNDS.shares).map(readLease),
     shares: readList('shares', message.shares, REPORT_BOUNDS.shares).map(readShareReport),
-    equalParts: readList('equal_parts', message.equalParts, REPORT_BOUNDS.equalParts).map(
+    equalAllowances: readList('equal_parts', message.equalParts, REPORT_BOUNDS.equalAllowances).map(
       readEqualAllowanceReport,
     ),
     ...(message.slotShares.length > 0 && {
       slotShares: readList('slot_shares', message.slotShares, REPORT_BOUNDS.slotShares).map(readSlotReport),
     }),
     leaving: message.leaving,
-    toldRunning: message.toldRunning,
+    hasReportedRunning: message.toldRunning,
     revision: readInteger('revision', message.revision),
     ...(message.priority + message.clusterPriority !== '' && {
       priorities: {

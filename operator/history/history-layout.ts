@@ -61,7 +61,7 @@ export function entryOf({ entries }: Reading, key: string): StoreEntry | undefin
   return entries.find((entry) => entry.key === key);
 }
 
-/** Returns a text that changes whenever the head or the tail changes. */
+/** Returns a string that changes whenever the head or the tail changes. */
 export function versionOf({ entries }: Reading): string {
   return entries.flatMap(({ key, modRevision }) => (key.startsWith(ENDS_PREFIX) ? modRevision : [])).join();
 }

@@ -39,7 +39,7 @@ export type ReplicaMember = {
   /** The etcd lease of this run of the replica. */
   readonly lease: string;
   /** True if the replica's version supports shares: see core/lease. */
-  readonly spreads: boolean;
+  readonly supportsShares: boolean;
   /** The etcd revision of the entry. */
   readonly revision: number;
 };
@@ -98,18 +98,18 @@ export function readCluster({ revision, entries }: Reading): Cluster {
  * True if every replica supports shares. Until then, owners lease no shares, because the next owner might ignore them.
  */
 export function allSupportShares({ members }: Cluster): boolean {
-  return members.size > 0 && [...members.values()].every(({ spreads: supportsShares }) => supportsShares);
+  return members.size > 0 && [...members.values()].every(({ supportsShares }) => supportsShares);
 }
 
 function readMember({ key, value, modRevision }: StoreEntry): ReplicaMember | undefined {
-  const { address, healthPort, policies, lease, spreads: supportsShares } = parseJsonMap(value);
+  const { address, healthPort, policies, lease, spreads } = parseJsonMap(value);
   if (!key.startsWith(MEMBERS) || typeof address !== 'string') return undefined;
   return {
     address,
     healthPort: typeof healthPort === 'number' ? healthPort : 0,
     policies: textOf(policies),
     lease: textOf(lease),
-    spreads: supportsShares === true,
+    supportsShares: spreads === true,
     revision: modRevision,
   };
 }

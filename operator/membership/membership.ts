@@ -195,7 +195,7 @@ export class Membership {
     const nowMs = this.#options.clock.nowMs();
     // Plan only with replicas that support shares, so that a shard with leased shares never moves to a replica that
     // would ignore them.
-    const peers = [...members].filter(([, { spreads: supportsShares }]) => supportsShares);
+    const peers = [...members].filter(([, { supportsShares }]) => supportsShares);
     const awaited = nowMs < this.#cutOffMs + REJOIN_MS ? this.#known : [];
     const listed = peers.map(([name]) => [name, this.#known.get(name) ?? nowMs] as const);
     this.#known = new Map([...awaited, ...listed]);

@@ -382,7 +382,7 @@ export class OwnedShard {
 
   #sendReplies(owner: ShardOwner): void {
     for (const [sidecar, reply] of owner.takeReplies(this.#options.clock.nowMs())) {
-      if (reply.answers.some(({ kind }) => kind === 'granted'))
+      if (reply.reserveReplies.some(({ kind }) => kind === 'granted'))
         this.#grantsOverMs = this.#options.clock.nowMs() + GRANT_MEMORY_MS;
       this.#options.send(sidecar, reply);
     }

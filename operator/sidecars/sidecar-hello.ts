@@ -71,13 +71,13 @@ export function readHello(
  */
 export function checkCalls(
   { namespace, name }: SidecarIdentity,
-  { asks, leases, shares, slotShares = [], equalParts }: SidecarReport,
+  { reserveRequests, leases, shares, slotShares = [], equalAllowances }: SidecarReport,
 ): void {
   const leased = [
     ...leases.flatMap(({ before }) => before ?? []),
     ...[...shares, ...slotShares].flatMap(({ of }) => of ?? []),
   ];
-  const foreign = [...asks, ...leased].find(
+  const foreign = [...reserveRequests, ...leased].find(
     ({ call }) => call.tenant !== namespace || call.pod !== name,
   )?.call;
   if (foreign !== undefined)
@@ -86,8 +86,8 @@ export function checkCalls(
       `sidecar ${namespace}/${name} reported a call that belongs to ${foreign.tenant}/${foreign.pod}`,
     );
   const rules = [
-    ...asks.flatMap((request) => request.rules),
-    ...[...leased, ...equalParts].map(({ rule }) => rule),
+    ...reserveRequests.flatMap((request) => request.rules),
+    ...[...leased, ...equalAllowances].map(({ rule }) => rule),
   ];
   const owner = rules.map(namespaceOfRule).find((each) => each !== undefined && each !== namespace);
   if (owner !== undefined)

@@ -15,7 +15,7 @@
  * overwrites it, and can be read at any time or never. A report counts once, and only if it is newer than those that
  * counted before.
  *
- * Time passes in ticks. Clocks drift: GOOD ticks at the owner may be GOOD + ERROR at the sidecar. The number of a
+ * Time passes in ticks. Clocks drift: VALIDITY ticks at the owner may be VALIDITY + ERROR at the sidecar. The number of a
  * report is replaced by what a sidecar derives from it: how long ago the report was sent.
  *
  * Left out: slots and budgets, calls that use less than they reserved, and several limits for one call.
@@ -26,7 +26,7 @@
 #define FAULT 0
 #endif
 #define REPEATED_AS_NEW 1     /* a repeated grant is valid for longer */
-#define GOOD_FOR_EVER 2       /* a sidecar uses a grant however late it comes */
+#define VALID_FOREVER 2       /* a sidecar uses a grant however late it comes */
 #define NO_ROOM 3             /* what is granted and not used yet takes no room in the bucket */
 #define NO_MARGIN 4           /* the owner counts no longer than the sidecar, whose clock may be slower */
 #define CHARGED_AGAIN 5       /* a repeated request is charged again */
@@ -56,14 +56,14 @@
 #define SESSIONS 2 /* of one owner; the sidecar dies only if there is more than one */
 #endif
 
-#define GOOD 1
+#define VALIDITY 1
 #define ERROR 1
-#define AT_OWNER (GOOD + (FAULT == NO_MARGIN -> 0 : ERROR))
+#define AT_OWNER (VALIDITY + (FAULT == NO_MARGIN -> 0 : ERROR))
 
 /* How long ago a report was sent. */
 #define NEVER 0
 #define TOO_LONG 1 /* answers to it have expired */
-#define NOW (TOO_LONG + GOOD + ERROR)
+#define NOW (TOO_LONG + VALIDITY + ERROR)
 
 /* A call at its sidecar: waiting, running, ended with its grant used or unused, or finished and acknowledged. */
 mtype = { WAITS, RUNS, USED, UNUSED, OVER }
@@ -131,7 +131,7 @@ inline report(at) {
 #define IS_NEWER (reply.epoch > epoch || reply.epoch == epoch && reply.session > session)
 #define IS_MINE (reply.epoch == epoch && reply.session == session && reply.in_reply_to)
 #define IS_GRANTED(answer) (answer.id && !answer.refused_class)
-#define IS_GOOD(answer) (answer.as_of > TOO_LONG || FAULT == GOOD_FOR_EVER)
+#define IS_VALID(answer) (answer.as_of > TOO_LONG || FAULT == VALID_FOREVER)
 
 inline hear() {
   d_step {
@@ -143,12 +143,12 @@ inline hear() {
     :: IS_MINE ->
       for (ask : 1 .. ASKS) {
         if
-        :: call[ask] == WAITS && IS_GRANTED(reply.answers[ask]) && IS_GOOD(reply.answers[ask]) ->
+        :: call[ask] == WAITS && IS_GRANTED(reply.answers[ask]) && IS_VALID(reply.answers[ask]) ->
           printf("sidecar: call %d goes out, the limit has %d units left for its %d\n", ask, meter, COST);
           assert(meter >= COST);
           meter = meter - COST;
           call[ask] = RUNS
-        :: call[ask] == WAITS && IS_GRANTED(reply.answers[ask]) && !IS_GOOD(reply.answers[ask]) ->
+        :: call[ask] == WAITS && IS_GRANTED(reply.answers[ask]) && !IS_VALID(reply.answers[ask]) ->
           /* The call may reserve again, as a new request. */
           call[ask] = UNUSED
         :: call[ask] == WAITS && reply.answers[ask].refused_class -> call[ask] = OVER

@@ -1,18 +1,18 @@
 /*
  * Sidecars spend their shares of a limit locally, and use their fallback allowances while the owner is unavailable:
- * core/lease/, docs/project/lease-design.md. Names in this model call an allowance a `part`.
+ * core/lease/, docs/project/lease-design.md.
  *
  * Checked for every order of events: `meter` is the limit itself, a bucket that sees every unit when it is used. It is
  * never overdrawn.
  *
  * A limit has LIMIT parts. Each refills one unit a tick, and holds one. Units leased to a sidecar leave the owner's
- * bucket. An answer of the owner is valid for GOOD ticks from its receipt, or less on a fast clock. After that the
+ * bucket. A reply of the owner is valid for VALIDITY ticks from its receipt, or less on a fast clock. After that the
  * sidecar refills by its allowance. The owner sets those units aside one tick earlier.
  *
  * One sidecar is modelled. All others take directly from the owner's bucket. After an owner dies, they use the parts
  * that it had not given to this sidecar, until they have reported to the next owner.
  *
- * Network: a report or an answer can be lost, late, or overtaken by the next one. Duplicates have no effect, since
+ * Network: a report or a reply can be lost, late, or overtaken by the next one. Duplicates have no effect, since
  * numbers ascend.
  *
  * Left out: the sizes of allowances and shares, and which calls wait, which do not affect safety; and budgets, whose
@@ -32,9 +32,9 @@
 #define FREED_WHEN_SENT 2   /* a reduced allowance frees the difference when it is sent */
 #define GROWN_UNHEARD 3     /* a new owner raises an allowance before all sidecars that may use theirs have reported */
 #define FROM_REPORT 4       /* a new owner counts the time of a sidecar from its report, not from the hello before */
-#define LENT_TO_SILENT 5    /* an owner leases to a sidecar that may be using its allowance */
+#define LEASED_TO_SILENT 5    /* an owner leases to a sidecar that may be using its allowance */
 #define SILENT_GIVES_BACK 6 /* all units that come back from such a sidecar go to others, though it may have refilled them */
-#define SESSION_GOES_ON 7   /* a sidecar that has used its allowance still accepts earlier answers */
+#define SESSION_GOES_ON 7   /* a sidecar that has used its allowance still accepts earlier replies */
 
 /* Bounds of the model. `make verify` also searches larger ones. */
 #ifndef LIMIT
@@ -43,15 +43,15 @@
 #ifndef EPOCHS
 #define EPOCHS 2 /* owners, one after the other */
 #endif
-#ifndef ANSWERS
-#define ANSWERS 2 /* of one session */
+#ifndef REPLIES
+#define REPLIES 2 /* of one session */
 #endif
 #ifndef ASKS
 #define ASKS 0
 #endif
 
-#define GOOD 2
-#define EARLY (FAULT == NO_MARGIN -> GOOD : GOOD - 1)
+#define VALIDITY 2
+#define EARLY (FAULT == NO_MARGIN -> VALIDITY : VALIDITY - 1)
 
 #define MOST(a, b) ((a) > (b) -> (a) : (b))
 #define LEAST(a, b) ((a) < (b) -> (a) : (b))
@@ -67,25 +67,25 @@
 
 byte meter = LIMIT;
 
-/* ---- In transit: the last two reports, and the last answer. `isOwn`: of the sidecar's current session. ---- */
+/* ---- In transit: the last two reports, and the last reply. `isOwn`: of the sidecar's current session. ---- */
 
 bit latest;
 bit isReport[2], reportIsOwn[2];
-byte reportEpoch[2], reportAck[2], reportLent[2], reportGone[2], reportBack[2], reportPart[2];
-byte reportHello[2]; /* ticks since the hello that it answers, down from EARLY */
+byte reportEpoch[2], reportAck[2], reportLeased[2], reportGone[2], reportBack[2], reportAllowance[2];
+byte reportHello[2]; /* ticks since the hello that it replies to, down from EARLY */
 
-bit isSuccess, answerIsOwn;
-byte answerEpoch, answerNumber, answerLent, answerPart, answerHello;
+bit isSuccess, replyIsOwn;
+byte replyEpoch, replyNumber, replyLeased, replyAllowance, replyHello;
 
 /* ---- What the owner knows ---- */
 
 byte ownEpoch = 1;
 byte free = LIMIT;
 bit isKnown = 1, isOwn = 1, othersKnown = 1;
-byte lent, goneSeen, backSeen;
-/* Answers by number: from `acked` to `last` the sidecar may have any. */
+byte leased, goneSeen, backSeen;
+/* Replies by number: from `acked` to `last` the sidecar may have any. */
 byte acked, last;
-byte sentPart[ANSWERS + 1], left[ANSWERS + 1]; /* ticks until it may use that allowance */
+byte sentAllowance[REPLIES + 1], left[REPLIES + 1]; /* ticks until it may use that allowance */
 byte overlap;
 byte unheard; /* allowances of sidecars that have not reported to this owner */
 
@@ -97,19 +97,19 @@ inline count() {
   most = 0;
   isSilent = 0;
   for (i : acked .. last) {
-    most = MOST(most, (FAULT == FREED_WHEN_SENT && i < last -> 0 : sentPart[i]));
+    most = MOST(most, (FAULT == FREED_WHEN_SENT && i < last -> 0 : sentAllowance[i]));
     isSilent = isSilent || left[i] == 0
   }
   isSilent = isSilent && isKnown;
   i = 0
 }
 inline counted() { most = 0; isSilent = 0 }
-#define LENT_NOW (isKnown -> SINCE(lent, goneSeen) : 0)
+#define LEASED_NOW (isKnown -> SINCE(leased, goneSeen) : 0)
 
 /* ---- The sidecar ---- */
 
-byte epoch = 1, ack, gone, part, hello;
-byte good; /* ticks until it uses its allowance; 0: it is using it */
+byte epoch = 1, ack, gone, allowance, hello;
+byte validity; /* ticks until it uses its allowance; 0: it is using it */
 #define HOLDS SINCE(0, gone)
 
 inline report(at) {
@@ -119,12 +119,12 @@ inline report(at) {
     reportIsOwn[at] = 1;
     reportEpoch[at] = epoch;
     reportAck[at] = ack;
-    reportLent[at] = 0;
+    reportLeased[at] = 0;
     reportGone[at] = gone;
     reportBack[at] = 0;
-    reportPart[at] = part;
+    reportAllowance[at] = allowance;
     reportHello[at] = hello;
-    printf("sidecar: reports to owner %d: has answer %d, part %d, holds %d\n", epoch, ack, part, HOLDS)
+    printf("sidecar: reports to owner %d: has reply %d, allowance %d, holds %d\n", epoch, ack, allowance, HOLDS)
   }
 }
 
@@ -136,37 +136,37 @@ inline giveBack(units) {
   printf("sidecar: returns %d\n", units)
 }
 
-inline takeLent() {
-  LESS(isReport[0], reportLent[0], answerLent);
-  LESS(isReport[0], reportGone[0], answerLent);
-  LESS(isReport[1], reportLent[1], answerLent);
-  LESS(isReport[1], reportGone[1], answerLent);
-  LESS(isKnown, lent, answerLent);
-  LESS(isKnown, goneSeen, answerLent);
-  gone = SINCE(gone, answerLent)
+inline takeLeased() {
+  LESS(isReport[0], reportLeased[0], replyLeased);
+  LESS(isReport[0], reportGone[0], replyLeased);
+  LESS(isReport[1], reportLeased[1], replyLeased);
+  LESS(isReport[1], reportGone[1], replyLeased);
+  LESS(isKnown, leased, replyLeased);
+  LESS(isKnown, goneSeen, replyLeased);
+  gone = SINCE(gone, replyLeased)
 }
 
 inline hear() {
   d_step {
-    isSuccess && (answerEpoch > epoch || answerEpoch == epoch && answerIsOwn && answerNumber > ack) ->
+    isSuccess && (replyEpoch > epoch || replyEpoch == epoch && replyIsOwn && replyNumber > ack) ->
     if
-    :: answerEpoch > epoch ->
-      epoch = answerEpoch;
+    :: replyEpoch > epoch ->
+      epoch = replyEpoch;
       ack = 0;
-      hello = answerHello;
+      hello = replyHello;
       printf("sidecar: adopts owner %d\n", epoch)
     :: else ->
-      ack = answerNumber;
+      ack = replyNumber;
       hello = 0;
-      part = answerPart;
-      takeLent();
-      printf("sidecar: takes answer %d: part %d, holds %d\n", ack, part, HOLDS)
+      allowance = replyAllowance;
+      takeLeased();
+      printf("sidecar: takes reply %d: allowance %d, holds %d\n", ack, allowance, HOLDS)
     fi;
     if
-    :: !ASKS && HOLDS > part -> giveBack(HOLDS - part)
+    :: !ASKS && HOLDS > allowance -> giveBack(HOLDS - allowance)
     :: else
     fi;
-    good = GOOD;
+    validity = VALIDITY;
     isSuccess = 0
   }
 }
@@ -176,8 +176,8 @@ active proctype Sidecar() {
   :: report(0)
   :: report(1)
   :: hear()
-  :: d_step { good == GOOD -> good = GOOD - 1; printf("sidecar: its clock is fast\n") }
-  :: d_step { good && HOLDS -> giveBack(1) }
+  :: d_step { validity == VALIDITY -> validity = VALIDITY - 1; printf("sidecar: its clock is fast\n") }
+  :: d_step { validity && HOLDS -> giveBack(1) }
   :: d_step {
       HOLDS ->
       printf("sidecar: uses a unit, the limit has %d\n", meter);
@@ -191,7 +191,7 @@ active proctype Sidecar() {
 /* ---- All other sidecars ---- */
 
 byte kept;     /* allowances that an earlier owner had given them */
-byte keptGood; /* ticks until they use these */
+byte keptValidity; /* ticks until they use these */
 byte others;   /* units that they hold */
 
 inline use(units) {
@@ -218,16 +218,16 @@ inline erase(at) {
   reportIsOwn[at] = 0;
   reportEpoch[at] = 0;
   reportAck[at] = 0;
-  reportLent[at] = 0;
+  reportLeased[at] = 0;
   reportGone[at] = 0;
   reportBack[at] = 0;
-  reportPart[at] = 0;
+  reportAllowance[at] = 0;
   reportHello[at] = 0
 }
 
 inline clear() {
-  for (i : 0 .. ANSWERS) {
-    sentPart[i] = 0;
+  for (i : 0 .. REPLIES) {
+    sentAllowance[i] = 0;
     left[i] = 0
   }
   i = 0;
@@ -238,20 +238,20 @@ inline clear() {
 /* Units come back. Those that the sidecar refilled itself are charged by the same report, so they add nothing. */
 inline credit() {
   count();
-  free = free + MINUS((isSilent -> LEAST(back, LENT_NOW) : back), (FAULT == SILENT_GIVES_BACK -> 0 : overlap));
+  free = free + MINUS((isSilent -> LEAST(back, LEASED_NOW) : back), (FAULT == SILENT_GIVES_BACK -> 0 : overlap));
   back = 0;
   counted()
 }
 
 /* The first report of a sidecar, or of one that has used its allowance. Leases that it has not received are void. */
 inline meet(at) {
-  back = (isKnown -> SINCE(reportBack[at], backSeen) + SINCE(lent, reportLent[at]) : 0);
+  back = (isKnown -> SINCE(reportBack[at], backSeen) + SINCE(leased, reportLeased[at]) : 0);
   credit();
   clear();
-  lent = reportLent[at];
-  sentPart[0] = reportPart[at];
+  leased = reportLeased[at];
+  sentAllowance[0] = reportAllowance[at];
   left[0] = (FAULT == FROM_REPORT -> EARLY : reportHello[at]);
-  unheard = (othersKnown -> 0 : (isKnown -> unheard : MINUS(unheard, reportPart[at])));
+  unheard = (othersKnown -> 0 : (isKnown -> unheard : MINUS(unheard, reportAllowance[at])));
   isKnown = 1;
   isOwn = reportIsOwn[at]
 }
@@ -259,7 +259,7 @@ inline meet(at) {
 inline acknowledge(at) {
   do
   :: acked < reportAck[at] ->
-    sentPart[acked] = 0;
+    sentAllowance[acked] = 0;
     left[acked] = 0;
     acked++
   :: else -> break
@@ -271,7 +271,7 @@ inline acknowledge(at) {
 inline take(at) {
   d_step {
     isReport[at] && reportEpoch[at] == ownEpoch && (reportIsOwn[at] || !isOwn) ->
-    printf("owner %d: takes a report that has answer %d\n", ownEpoch, reportAck[at]);
+    printf("owner %d: takes a report that has reply %d\n", ownEpoch, reportAck[at]);
     if
     :: isKnown && reportIsOwn[at] == isOwn -> acknowledge(at)
     :: else -> meet(at)
@@ -279,7 +279,7 @@ inline take(at) {
     backSeen = reportBack[at];
     goneSeen = reportGone[at];
     count();
-    overlap = (isSilent -> MOST(overlap, LEAST(most, LENT_NOW)) : 0);
+    overlap = (isSilent -> MOST(overlap, LEAST(most, LEASED_NOW)) : 0);
     counted();
     erase(at);
     if
@@ -291,12 +291,12 @@ inline take(at) {
 
 inline lend() {
   d_step {
-    isKnown && free && (ASKS || LENT_NOW < sentPart[last]) ->
+    isKnown && free && (ASKS || LEASED_NOW < sentAllowance[last]) ->
     count();
     if
-    :: !isSilent || FAULT == LENT_TO_SILENT ->
+    :: !isSilent || FAULT == LEASED_TO_SILENT ->
       free--;
-      lent = PLUS(lent, 1);
+      leased = PLUS(leased, 1);
       printf("owner %d: leases a unit\n", ownEpoch)
     :: else
     fi;
@@ -304,23 +304,23 @@ inline lend() {
   }
 }
 
-inline answer(parts) {
+inline reply(parts) {
   d_step {
-    isKnown && last < ANSWERS ->
+    isKnown && last < REPLIES ->
     count();
     if
     :: parts <= most || !isSilent && parts <= LIMIT - (FAULT == GROWN_UNHEARD -> 0 : unheard) ->
       last++;
-      sentPart[last] = parts;
+      sentAllowance[last] = parts;
       left[last] = EARLY;
       isSuccess = 1;
-      answerIsOwn = isOwn;
-      answerEpoch = ownEpoch;
-      answerNumber = last;
-      answerLent = lent;
-      answerPart = parts;
-      answerHello = 0;
-      printf("owner %d: answer %d, part %d\n", ownEpoch, last, parts)
+      replyIsOwn = isOwn;
+      replyEpoch = ownEpoch;
+      replyNumber = last;
+      replyLeased = leased;
+      replyAllowance = parts;
+      replyHello = 0;
+      printf("owner %d: reply %d, allowance %d\n", ownEpoch, last, parts)
     :: else
     fi;
     counted()
@@ -331,12 +331,12 @@ inline greet() {
   d_step {
     !isKnown ->
     isSuccess = 1;
-    answerIsOwn = 0;
-    answerEpoch = ownEpoch;
-    answerNumber = 0;
-    answerLent = 0;
-    answerPart = 0;
-    answerHello = EARLY;
+    replyIsOwn = 0;
+    replyEpoch = ownEpoch;
+    replyNumber = 0;
+    replyLeased = 0;
+    replyAllowance = 0;
+    replyHello = EARLY;
     printf("owner %d: says hello\n", ownEpoch)
   }
 }
@@ -346,7 +346,7 @@ inline takeOver() {
     ownEpoch < EPOCHS && isKnown ->
     count();
     kept = kept + MINUS(LIMIT, most + unheard);
-    keptGood = GOOD - EARLY;
+    keptValidity = VALIDITY - EARLY;
     others = (others + free < kept -> others + free : kept);
     counted();
     clear();
@@ -354,7 +354,7 @@ inline takeOver() {
     overlap = 0;
     isKnown = 0;
     othersKnown = 0;
-    lent = 0;
+    leased = 0;
     goneSeen = 0;
     backSeen = 0;
     unheard = LIMIT;
@@ -380,10 +380,10 @@ active proctype Owner() {
   :: take(0)
   :: take(1)
   :: lend()
-  :: answer(0)
-  :: answer(1)
+  :: reply(0)
+  :: reply(1)
 #if LIMIT > 1
-  :: answer(2)
+  :: reply(2)
 #endif
   :: greet()
   :: takeOver()
@@ -398,30 +398,30 @@ active proctype Owner() {
 active proctype Time() {
   do
   :: d_step {
-      PASS(answerHello);
+      PASS(replyHello);
       PASS(hello);
       PASS(reportHello[0]);
       PASS(reportHello[1]);
-      for (i : 0 .. ANSWERS) { PASS(left[i]) }
+      for (i : 0 .. REPLIES) { PASS(left[i]) }
       i = 0;
       meter = LIMIT;
       if
-      :: good == 1 && FAULT != SESSION_GOES_ON ->
+      :: validity == 1 && FAULT != SESSION_GOES_ON ->
         ack = 0;
         hello = 0;
         isOwn = 0;
-        answerIsOwn = 0;
+        replyIsOwn = 0;
         reportIsOwn[0] = 0;
         reportIsOwn[1] = 0
       :: else
       fi;
-      PASS(good);
-      gone = (good == 0 && HOLDS < part -> SINCE(0, part) : gone);
-      PASS(keptGood);
-      others = (keptGood == 0 -> MOST(others, kept) : others);
+      PASS(validity);
+      gone = (validity == 0 && HOLDS < allowance -> SINCE(0, allowance) : gone);
+      PASS(keptValidity);
+      others = (keptValidity == 0 -> MOST(others, kept) : others);
       count();
-      overlap = (isSilent -> LEAST(most, LENT_NOW) : 0);
-      free = MINUS(LIMIT, (isSilent -> most : 0) + unheard + LENT_NOW - overlap);
+      overlap = (isSilent -> LEAST(most, LEASED_NOW) : 0);
+      free = MINUS(LIMIT, (isSilent -> most : 0) + unheard + LEASED_NOW - overlap);
       counted();
       printf("a tick: the sidecar holds %d, others %d, the owner %d\n", HOLDS, others, free)
     }

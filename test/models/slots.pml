@@ -5,7 +5,7 @@
  * Checked for every order of events: at most MAX calls run at once.
  *
  * One sidecar starts calls on leased slots, with or without an owner. All others reserve at the owner. The last report
- * and the last answer that were sent may arrive at any time, many times, or never. A lease does not expire, so the model
+ * and the last reply that were sent may arrive at any time, many times, or never. A lease does not expire, so the model
  * has no clock. An owner may be of an earlier version, which leases nothing and counts only running calls.
  *
  * Left out, and covered by ask.pml: that overtaken messages are ignored, and that a new owner learns the calls of the
@@ -29,14 +29,14 @@
 #define SAVED_UNTIL_DONE 4  /* the owner relies on the saved number while a lower one is being written */
 #define RECALL_FREES 5      /* recalled slots count as free before the sidecar has returned them */
 #define RETURNS_RUNNING 6   /* the sidecar returns slots on which calls still run */
-#define OLD_ANSWER 7        /* the sidecar applies an answer of an earlier owner */
+#define OLD_REPLY 7        /* the sidecar applies a reply of an earlier owner */
 #define KEPT_AT_OLD_OWNER 8 /* the sidecar keeps its idle slots under an owner that leases none */
 #define SPENT_UNSAVED 9     /* the cluster spends a unit before that is saved */
 #define RETURN_UNSAVED 10   /* the cluster reports a return before that is saved */
 #define SAME_HOLDER 11      /* a restored cluster keeps its holder id */
 #define NO_BEFORE 12        /* a new holder does not count earlier leases as used */
 #define NO_WAIT 13          /* a restored hub leases before the cluster has reported */
-#define OLD_HUB 14          /* the cluster applies an answer from before the hub's restore */
+#define OLD_HUB 14          /* the cluster applies a reply from before the hub's restore */
 #define BEHIND_COUNTS 15    /* a chunk of an earlier period ends the hub's wait */
 #define AHEAD_COUNTS 16     /* an empty chunk of a later period ends the hub's wait */
 #define NO_CARRY 17         /* a new period sets nothing aside for the shares of the cluster's sidecars */
@@ -90,7 +90,7 @@ byte share, running;
 /* ---- The network ---- */
 
 byte reportEpoch, reportGot, reportGaveBack;
-byte answerEpoch, answerLeased, answerShare;
+byte replyEpoch, replyLeased, replyShare;
 
 #if !BUDGET
 
@@ -102,10 +102,10 @@ inline returnExcess() {
   gaveBack = got - LEAST(HELD, (FAULT == RETURNS_RUNNING -> share : MOST(share, running)))
 }
 
-inline answer(slots) {
-  answerEpoch = epoch;
-  answerLeased = leased;
-  answerShare = slots
+inline reply(slots) {
+  replyEpoch = epoch;
+  replyLeased = leased;
+  replyShare = slots
 }
 
 inline beginWrite(slots) {
@@ -140,11 +140,11 @@ active proctype Sidecar() {
       printf("sidecar: reports to owner %d that it holds %d\n", adopted, HELD)
     }
   :: d_step {
-      !isDead && answerEpoch > 0 && (answerEpoch == adopted || FAULT == OLD_ANSWER) ->
-      got = MOST(got, answerLeased);
-      share = answerShare;
+      !isDead && replyEpoch > 0 && (replyEpoch == adopted || FAULT == OLD_REPLY) ->
+      got = MOST(got, replyLeased);
+      share = replyShare;
       returnExcess();
-      printf("sidecar: takes an answer of owner %d, and holds %d\n", answerEpoch, HELD)
+      printf("sidecar: takes a reply of owner %d, and holds %d\n", replyEpoch, HELD)
     }
   :: d_step {
       !isDead && adopted < epoch ->
@@ -183,10 +183,10 @@ active proctype Owner() {
   :: d_step {
       hasAccount && FREE > 0 && leased < LEASES && CHARGED < (FAULT == LEASED_UNSAVED -> SHARE : LEAST(SHARE, saved)) ->
       leased++;
-      answer(SHARE);
+      reply(SHARE);
       printf("owner: leases a slot, and counts %d\n", CHARGED)
     }
-  :: d_step { hasAccount -> answer(0); returned = (FAULT == RECALL_FREES -> leased : returned); printf("owner: recalls the slots\n") }
+  :: d_step { hasAccount -> reply(0); returned = (FAULT == RECALL_FREES -> leased : returned); printf("owner: recalls the slots\n") }
   :: d_step { isDead -> hasAccount = 0; leased = 0; returned = 0; aside = 0; printf("owner: learns of the death\n") }
   :: d_step { epoch < EPOCHS -> takeOver(0) }
   :: d_step { epoch < EPOCHS -> takeOver(1) }
@@ -208,9 +208,9 @@ byte holder = 1;
 byte used, most; /* `used` includes `share`, which its sidecars hold */
 byte storedGot, storedGaveBack, storedUsed, storedMost;
 
-bit reportPeriod, answerPeriod;
+bit reportPeriod, replyPeriod;
 byte reportHolder, reportDebt, reportMost;
-byte answerHolder, answerReturned, answerBefore, answerMost;
+byte replyHolder, replyReturned, replyBefore, replyMost;
 
 inline spend(when) {
   spent[when]++;
@@ -272,12 +272,12 @@ active proctype Cluster() {
       printf("cluster: reports to hub %d that it holds %d and owes %d\n", adopted, HELD, reportDebt)
     }
   :: d_step {
-      answerHolder == holder && answerPeriod == period && (answerEpoch == adopted || FAULT == OLD_HUB) ->
-      used = (answerBefore > got && FAULT != NO_BEFORE -> MOST(used, answerBefore - answerReturned) : used);
-      got = MOST(got, answerLeased);
-      gaveBack = MOST(gaveBack, answerReturned);
-      most = MOST(most, answerMost);
-      printf("cluster: takes an answer of hub %d, holds %d and has used %d\n", answerEpoch, HELD, used)
+      replyHolder == holder && replyPeriod == period && (replyEpoch == adopted || FAULT == OLD_HUB) ->
+      used = (replyBefore > got && FAULT != NO_BEFORE -> MOST(used, replyBefore - replyReturned) : used);
+      got = MOST(got, replyLeased);
+      gaveBack = MOST(gaveBack, replyReturned);
+      most = MOST(most, replyMost);
+      printf("cluster: takes a reply of hub %d, holds %d and has used %d\n", replyEpoch, HELD, used)
     }
   :: d_step { adopted < epoch -> adopted = epoch; printf("cluster: adopts hub %d\n", epoch) }
   :: d_step {
@@ -326,14 +326,14 @@ active proctype Hub() {
   :: d_step { hasAccount && hubPeriod == 0 && mostAtHub == 0 -> mostAtHub = 1; printf("hub: allows a share\n") }
   :: d_step {
       hasAccount ->
-      answerEpoch = epoch;
-      answerPeriod = hubPeriod;
-      answerHolder = holderAtHub;
-      answerLeased = leased;
-      answerReturned = returned;
-      answerBefore = leasedBefore;
-      answerMost = mostAtHub;
-      printf("hub: answers\n")
+      replyEpoch = epoch;
+      replyPeriod = hubPeriod;
+      replyHolder = holderAtHub;
+      replyLeased = leased;
+      replyReturned = returned;
+      replyBefore = leasedBefore;
+      replyMost = mostAtHub;
+      printf("hub: replies\n")
     }
   :: d_step {
       !hasLostStore ->

@@ -23,7 +23,7 @@ type SentReply = { readonly number: number; readonly allowance: number; readonly
 type Entry = {
   session: number;
   /** The number of the last reply. */
-  answered: number;
+  lastReplyNumber: number;
   /** The largest allowance that the sidecar may have. */
   allowance: number;
   /** The replies that the sidecar may have applied. Any of them could be its current one. */
@@ -101,7 +101,7 @@ export class AllowanceTable {
    */
   report(
     id: string,
-    { session, acked, part: allowance, isOver }: AllowanceReport & { readonly isOver?: boolean },
+    { session, acked, allowance, isOver }: AllowanceReport & { readonly isOver?: boolean },
     sinceMs: number | undefined,
     nowMs: number,
   ): void {
@@ -111,7 +111,8 @@ export class AllowanceTable {
     if (session > entry.session) {
       // Replies from earlier sessions are obsolete. The sidecar's report replaces them.
       entry.session = session;
-      entry.sent = sinceMs === undefined ? [] : [{ number: entry.answered, allowance, untilMs: sinceMs }];
+      entry.sent =
+        sinceMs === undefined ? [] : [{ number: entry.lastReplyNumber, allowance, untilMs: sinceMs }];
     }
     entry.sent = entry.sent.filter(({ number }) => number >= acked);
     const largest = entry.sent.reduce((most, sent) => Math.max(most, sent.allowance), 0);
@@ -141,9 +142,9 @@ export class AllowanceTable {
     allowance: number,
     validityMs: number,
     nowMs: number,
-  ): Omit<AllowanceReply, 'isCalm'> {
+  ): Omit<AllowanceReply, 'isLightlyUsed'> {
     const entry = this.#entryOf(id);
-    entry.answered += 1;
+    entry.lastReplyNumber += 1;
     // A merged reply has the larger allowance and the earlier expiry, so enough is always set aside.
     const merged = entry.sent.length < this.#maxUnacknowledged ? undefined : entry.sent.pop();
     const untilMs = Math.min(
@@ -151,12 +152,12 @@ export class AllowanceTable {
       merged?.untilMs ?? Number.POSITIVE_INFINITY,
     );
     entry.sent.push({
-      number: entry.answered,
+      number: entry.lastReplyNumber,
       allowance: Math.max(allowance, merged?.allowance ?? 0),
       untilMs,
     });
     this.#checkBy(id, entry, untilMs);
-    return { session: entry.session, number: entry.answered, part: allowance, goodMs: validityMs };
+    return { session: entry.session, number: entry.lastReplyNumber, allowance, validityMs };
   }
 
   /** Marks the sidecars whose replies have expired as disconnected. */
@@ -194,7 +195,7 @@ export class AllowanceTable {
     this.#inherited += allowance - again;
     const entry = {
       session: -1,
-      answered: acked,
+      lastReplyNumber: acked,
       allowance: 0,
       sent: [],
       checkAtMs: Number.POSITIVE_INFINITY,

@@ -111,7 +111,7 @@ export class BucketShares implements BucketStatus {
   }
 
   /** True if less than half of the limit's rate and less than half of its burst are in use. */
-  isCalm(nowMs: number): boolean {
+  isLightlyUsed(nowMs: number): boolean {
     this.free.refill(nowMs);
     return this.granter.isLight(nowMs) && 2 * this.left > this.#limit.burst;
   }
@@ -186,7 +186,7 @@ export class BucketShares implements BucketStatus {
     const { report, denied } = account;
     account.denied = NOT_DENIED;
     const validityMs = this.limitShares.validityMs(report.isIdle);
-    const { session, number, part } = this.allowances.recordReply(
+    const { session, number, allowance } = this.allowances.recordReply(
       id,
       this.granter.grow(account, nowMs),
       validityMs,
@@ -196,17 +196,17 @@ export class BucketShares implements BucketStatus {
       bucket: report.bucket,
       session,
       number,
-      part,
-      goodMs: validityMs,
+      allowance,
+      validityMs,
       asOf: report.seq,
       leasedTotal: account.leasedTotal,
       share: this.granter.targetShare(account, nowMs),
-      isCalm: this.isCalm(nowMs),
+      isLightlyUsed: this.isLightlyUsed(nowMs),
       periodEndMs: this.#period.endMs,
       elsewhere: Math.max(0, this.left - account.leased) + this.free.outside,
       deniedUnits: denied.deniedUnits,
       denyMs: denied.denyMs,
-      turnMs: this.granter.roundWaitMs(account, nowMs),
+      roundWaitMs: this.granter.roundWaitMs(account, nowMs),
     };
   }
 
@@ -377,7 +377,7 @@ export class BucketShares implements BucketStatus {
    * leased.
    */
   #openAccount(id: string, report: ShareReport, nowMs: number): ShareAccount {
-    const { owner, isSizedByUsage: isSizedByUse, allowances: equalAllowances } = this.limitShares;
+    const { owner, isSizedByUsage, allowances: equalAllowances } = this.limitShares;
     const sidecarUnits = Math.max(0, report.level);
     const usage = {
       held: sidecarUnits + report.spentUnknown,
@@ -387,7 +387,7 @@ export class BucketShares implements BucketStatus {
     const account = {
       id,
       recentUsage: new FadingSum(),
-      hourlyUsage: isSizedByUse ? new HourlyUsage(usage, owner.tuning.budgets, nowMs) : undefined,
+      hourlyUsage: isSizedByUsage ? new HourlyUsage(usage, owner.tuning.budgets, nowMs) : undefined,
       // Start from the acknowledged refill, so that `#applyReport` charges the units that no previous owner
       // acknowledged.
       report: { ...report, refilled: report.refilledKnown },
@@ -405,7 +405,7 @@ export class BucketShares implements BucketStatus {
     if (isNew && this.#accounts.size <= owner.tuning.budgets.maxMarks)
       owner.decider.durable?.rewrite(this.free.row);
     const sinceMs = equalAllowances.inUseOf(id)?.sinceMs ?? this.limitShares.missingSinceMs(nowMs);
-    this.allowances.report(id, report, report.part + sidecarUnits > 0 ? sinceMs : undefined, nowMs);
+    this.allowances.report(id, report, report.allowance + sidecarUnits > 0 ? sinceMs : undefined, nowMs);
     this.#setLeased(account, sidecarUnits);
     this.#chargeInherited(id, report, nowMs);
     return account;

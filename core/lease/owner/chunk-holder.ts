@@ -46,7 +46,7 @@ export class ChunkHolder {
   /** The chunks not yet reported in this session. Undefined once the hub knows that the listing is complete. */
   #unlisted: Set<ListedChunk> | undefined;
   #open: OpenDraw | undefined;
-  #isCutOff = false;
+  #isDisconnected = false;
   #isAwaited = false;
   #drawnMs = Number.NEGATIVE_INFINITY;
   #nextCheckMs = Number.POSITIVE_INFINITY;
@@ -109,7 +109,7 @@ export class ChunkHolder {
     if (!this.#hasHub || this.#rules === undefined || this.#open !== undefined)
       return Number.POSITIVE_INFINITY;
     const isUrgent = this.#isAwaited || this.#due.size > 0 || this.#unlisted !== undefined;
-    const pauseMs = isUrgent && !this.#isCutOff ? this.#owner.tuning.chunks.pauseMs : this.#idleMs;
+    const pauseMs = isUrgent && !this.#isDisconnected ? this.#owner.tuning.chunks.pauseMs : this.#idleMs;
     // Wait for missing sidecars: one may still have a share from the previous period, which must be reported to the hub
     // as debt.
     return Math.max(this.#drawnMs + pauseMs, this.#owner.takeover.reportedByMs);
@@ -136,7 +136,7 @@ export class ChunkHolder {
     if (this.#open === undefined) return;
     const { isComplete, reports } = this.#open;
     this.#open = undefined;
-    this.#isCutOff = false;
+    this.#isDisconnected = false;
     for (const [listed, report] of reports) {
       this.#forget(listed);
       if (listed instanceof LeasedChunk) listed.reported(report);
@@ -155,7 +155,7 @@ export class ChunkHolder {
   failed(nowMs: number): void {
     this.#open = undefined;
     this.#drawnMs = nowMs;
-    this.#isCutOff = true;
+    this.#isDisconnected = true;
   }
 
   /**
@@ -174,7 +174,7 @@ export class ChunkHolder {
     if (outlooks.includes('refused')) return 'unavailable';
     if (!outlooks.includes('possible')) return 'decide';
     this.#isAwaited = true;
-    return this.#isCutOff ? 'unavailable' : 'wait';
+    return this.#isDisconnected ? 'unavailable' : 'wait';
   }
 
   get #idleMs(): number {

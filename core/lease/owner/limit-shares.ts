@@ -182,13 +182,17 @@ export class LimitShares {
   /** Applies a report. Returns units that may have been spent from every bucket. */
   report(id: string, report: EqualAllowanceReport, nowMs: number): number {
     const known = this.#members.get(id);
-    if (known === undefined && report.part > 0) this.#boundOutage(report.silentMs, nowMs);
+    if (known === undefined && report.allowance > 0) this.#boundOutage(report.silentMs, nowMs);
     const isNewAmongOld =
-      known?.isNewAmongOld ?? (report.part === 0 && this.missingEqual + this.allowances.inherited > 0);
-    this.#members.set(id, { isIdle: report.isIdle, lastSent: known?.lastSent ?? report.part, isNewAmongOld });
+      known?.isNewAmongOld ?? (report.allowance === 0 && this.missingEqual + this.allowances.inherited > 0);
+    this.#members.set(id, {
+      isIdle: report.isIdle,
+      lastSent: known?.lastSent ?? report.allowance,
+      isNewAmongOld,
+    });
     // A previously missing sidecar is treated as disconnected until it acknowledges a reply.
     const sinceMs = known === undefined ? this.missingSinceMs(nowMs) : nowMs;
-    this.allowances.report(id, report, report.part > 0 ? sinceMs : undefined, nowMs);
+    this.allowances.report(id, report, report.allowance > 0 ? sinceMs : undefined, nowMs);
     this.#isChanged = true;
     return known === undefined
       ? Math.min(report.spentBefore, refilledIn(this.#limit, nowMs - this.emptyAtMs))
@@ -196,7 +200,7 @@ export class LimitShares {
   }
 
   /** Builds the reply with a sidecar's equal allowance; undefined if the sidecar has not reported. */
-  reply(id: string, isCalm: boolean, nowMs: number): EqualAllowanceReply | undefined {
+  reply(id: string, isLightlyUsed: boolean, nowMs: number): EqualAllowanceReply | undefined {
     const member = this.#members.get(id);
     if (member === undefined) return undefined;
     member.lastSent = this.#grow(id);
@@ -209,7 +213,7 @@ export class LimitShares {
       this.missingEqual > 0 ? this.missingSinceMs(nowMs) : nowMs,
     );
     const reply = this.allowances.recordReply(id, member.lastSent, validityMs, nowMs);
-    return { ...reply, rule: this.#rule.id, isCalm, silentMs: nowMs - sinceMs };
+    return { ...reply, rule: this.#rule.id, isLightlyUsed, silentMs: nowMs - sinceMs };
   }
 
   /**

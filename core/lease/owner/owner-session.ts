@@ -127,7 +127,7 @@ export class OwnerSession {
    * the sidecar's newest report, or undefined if they are not saved yet.
    */
   takeReply(
-    from: Pick<OwnerReply, 'shard' | 'epoch' | 'spreads' | 'leasesSlots'>,
+    from: Pick<OwnerReply, 'shard' | 'epoch' | 'leasesShares' | 'leasesSlots'>,
     findShares: (sidecar: string) => ShareReplies | undefined,
   ): OwnerReply | undefined {
     this.#pending.delete(this);
@@ -142,7 +142,7 @@ export class OwnerSession {
     this.#mustSendShares = shares === undefined;
     const [replies, ended] = [this.#replies.splice(0), this.#ended.splice(0)];
     const extra = { ...(shares ?? NO_SHARE_REPLIES), ...this.#consumeHold() };
-    return { ...from, session: this.number, inReplyTo, answers: replies, ended, ...extra };
+    return { ...from, session: this.number, inReplyTo, reserveReplies: replies, ended, ...extra };
   }
 
   #consumeHold(): Pick<OwnerReply, 'holdsMs'> {

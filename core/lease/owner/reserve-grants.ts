@@ -68,7 +68,7 @@ export class ReserveGrants {
       kind: 'granted',
       reservation,
       chain,
-      answer: { kind: 'granted', ...given, asOf: 0, limits, outputCap: cap?.tokens, shadow },
+      reply: { kind: 'granted', ...given, asOf: 0, limits, outputCap: cap?.tokens, shadow },
     };
     this.#open.add(open);
     this.#unsaved.set(open, this.#decider.durable?.version ?? 0);
@@ -76,7 +76,7 @@ export class ReserveGrants {
 
   /** The grant that was already sent for this request, so that it can be sent again; undefined if there is none. */
   sentGrantOf(open: OpenRequest): GrantedReply | undefined {
-    return open.state.kind === 'granted' && !this.#unsaved.has(open) ? open.state.answer : undefined;
+    return open.state.kind === 'granted' && !this.#unsaved.has(open) ? open.state.reply : undefined;
   }
 
   /** Releases the capacity withheld for a grant that the sidecar has used or will never use. */
@@ -134,7 +134,7 @@ export class ReserveGrants {
       // Wait until the usage is saved. If the owner died before that, its successor would grant these units again.
       if (this.#due !== undefined && this.#decider.durable?.isUnsaved(state.chain.rows, version)) continue;
       this.#unsaved.delete(open);
-      open.state = { ...state, answer: { ...state.answer, asOf: seqOf(open.sidecar) } };
+      open.state = { ...state, reply: { ...state.reply, asOf: seqOf(open.sidecar) } };
       this.#inFlight.push({ open, untilMs: nowMs + GRANT_MEMORY_MS });
       saved.push(open);
     }

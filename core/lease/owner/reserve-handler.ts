@@ -56,7 +56,7 @@ export class ReserveHandler {
   applyReport(
     sidecar: string,
     session: OwnerSession,
-    { asks, decided, endedBelow, ends, topUps }: SidecarReport,
+    { reserveRequests, decided, endedBelow, ends, topUps }: SidecarReport,
     nowMs: number,
   ): void {
     for (const id of decided) {
@@ -64,13 +64,15 @@ export class ReserveHandler {
       this.#owner.grants.release(session.requests.open.get(id), nowMs);
     }
     session.requests.forgetBelow(endedBelow);
-    for (const request of asks) if (request.isRunning) this.#receive(sidecar, session, request, nowMs);
+    for (const request of reserveRequests)
+      if (request.isRunning) this.#receive(sidecar, session, request, nowMs);
     for (const { id, usedSoFar, held } of topUps) {
       const state = session.requests.open.get(id)?.state;
       if (state?.kind === 'granted') this.#owner.decider.topUp(state.reservation, usedSoFar, nowMs, held);
     }
     for (const { id, used } of ends) this.#end(session, id, used, nowMs);
-    for (const request of asks) if (!request.isRunning) this.#receive(sidecar, session, request, nowMs);
+    for (const request of reserveRequests)
+      if (!request.isRunning) this.#receive(sidecar, session, request, nowMs);
   }
 
   /** Decides the waiting requests that can be decided now. */

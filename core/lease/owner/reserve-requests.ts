@@ -22,12 +22,12 @@ export type OpenRequest = {
   /** `notBeforeMs` is the earliest time at which a retry can succeed. */
     | { readonly kind: 'early'; readonly notBeforeMs?: number }
     | { readonly kind: 'held'; readonly held: HeldCall }
-    /** The units are reserved. `answer` is sent once their usage is saved. */
+    /** The units are reserved. `reply` is sent once their usage is saved. */
     | {
         readonly kind: 'granted';
         readonly reservation: ReservationId;
         readonly chain: Chain;
-        readonly answer: GrantedReply;
+        readonly reply: GrantedReply;
       };
   /** Whether the grant still withholds capacity in its buckets, because the sidecar may not have used it yet. */
   isWithheld: boolean;

@@ -216,14 +216,14 @@ export class ShardOwner {
     this.#shares.addOldLeases(sidecar, report.leases, nowMs);
     // The sidecar may hold shares of limits that this owner has not received yet. Those shares cannot be counted from
     // this report.
-    const { equalParts, shares, slotShares = [] } = report;
+    const { equalAllowances, shares, slotShares = [] } = report;
     const knowsRules = this.#revision >= report.revision;
-    const isCounted = knowsRules || equalParts.length + shares.length + slotShares.length === 0;
+    const isCounted = knowsRules || equalAllowances.length + shares.length + slotShares.length === 0;
     if (this.#leasesSlots) this.#slots.report(sidecar, slotShares, knowsRules, nowMs);
     if (this.#supportsShares && this.#revision >= 0) this.#applyShareReports(sidecar, report, nowMs);
-    // A sidecar's first report lists all its allowances and shares. If `toldRunning` is set, the owner also knows all
+    // A sidecar's first report lists all its allowances and shares. If `hasReportedRunning` is set, the owner also knows all
     // its running calls.
-    if (report.toldRunning && isCounted) this.#markReported(sidecar, nowMs);
+    if (report.hasReportedRunning && isCounted) this.#markReported(sidecar, nowMs);
     this.#handler.applyReport(sidecar, session, report, nowMs);
     if (report.leaving) this.removeSidecar(sidecar, nowMs, 'permanent');
     // Returned units go to waiting calls first.
@@ -355,7 +355,7 @@ export class ShardOwner {
     const from = {
       shard: this.#shard,
       epoch: this.#epoch,
-      spreads: this.#supportsShares,
+      leasesShares: this.#supportsShares,
       ...(this.#leasesSlots && { leasesSlots: true as const }),
     };
     for (const session of this.#pending.ready) {
@@ -506,7 +506,7 @@ export class ShardOwner {
     this.#departed.set(sidecar, true);
     this.#catchUp(nowMs);
     const closed = shares.filter(({ isOver }) => isOver);
-    if (this.#supportsShares) this.#shares.report(sidecar, { equalParts: [], shares: closed }, nowMs);
+    if (this.#supportsShares) this.#shares.report(sidecar, { equalAllowances: [], shares: closed }, nowMs);
     this.#books.lastReportApplied(sidecar);
     this.#markReported(sidecar, nowMs);
     this.removeSidecar(sidecar, nowMs, 'permanent');
@@ -556,7 +556,7 @@ export class ShardOwner {
         ({ rows: slots, version }) => this.#decider.durable?.isUnsaved(slots, version) === true,
       );
     for (const { sidecar, state } of saved)
-      if (state.kind === 'granted') this.#sessions.get(sidecar)?.reply(state.answer);
+      if (state.kind === 'granted') this.#sessions.get(sidecar)?.reply(state.reply);
   }
 }
 

@@ -215,17 +215,17 @@ export class ShardShares {
   }
 
   /** Applies a sidecar's report of its allowances and shares. */
-  report(sidecar: string, { equalParts, shares }: ShareReports, nowMs: number): void {
-    if (equalParts.length + shares.length === 0) return;
+  report(sidecar: string, { equalAllowances, shares }: ShareReports, nowMs: number): void {
+    if (equalAllowances.length + shares.length === 0) return;
     const account = this.#notify(sidecar);
-    account.unknown = equalParts.filter(({ rule }) => this.#limits?.has(rule) !== true);
+    account.unknown = equalAllowances.filter(({ rule }) => this.#limits?.has(rule) !== true);
     account.closed = shares.filter(({ isOver }) => isOver).map(({ bucket }) => bucket);
     account.overflowed = [];
     account.version = this.#version;
-    for (const report of equalParts) {
+    for (const report of equalAllowances) {
       const limitShares = this.#limits?.get(report.rule);
       if (limitShares === undefined) continue;
-      if (report.acked === 0 && report.part > 0) this.#returnedMs = nowMs;
+      if (report.acked === 0 && report.allowance > 0) this.#returnedMs = nowMs;
       this.#chargeAll(limitShares, limitShares.report(sidecar, report, nowMs), nowMs);
       account.dueLimits.add(limitShares);
       this.#notifyChanged(limitShares);
@@ -261,9 +261,10 @@ export class ShardShares {
     const buckets = [...dueBuckets];
     const rows = buckets.map(({ free }) => free.row);
     if (this.#owner.decider.durable?.isUnsaved(rows, account.version)) return undefined;
-    const equalParts = [...dueLimits].flatMap(
+    const equalAllowances = [...dueLimits].flatMap(
       (limitShares) =>
-        limitShares.reply(sidecar, this.#onlyBuckets.get(limitShares)?.isCalm(nowMs) ?? true, nowMs) ?? [],
+        limitShares.reply(sidecar, this.#onlyBuckets.get(limitShares)?.isLightlyUsed(nowMs) ?? true, nowMs) ??
+        [],
     );
     const shares = buckets.flatMap((bucket) => bucket.buildReply(sidecar, nowMs) ?? []);
     shares.push(...account.overflowed.splice(0));
@@ -271,7 +272,7 @@ export class ShardShares {
     dueLimits.clear();
     account.closed = [];
     account.unknown = [];
-    return { equalParts: [...equalParts, ...unknown.map(toNoAllowance)], shares, closed };
+    return { equalAllowances: [...equalAllowances, ...unknown.map(toNoAllowance)], shares, closed };
   }
 
   /** Call this once every sidecar that may have an allowance from an earlier owner has reported or is dead. */
@@ -535,13 +536,13 @@ function toNoShare(
     number: acked + 1,
     asOf: seq,
     leasedTotal: leasedTotal + Math.max(0, -level),
-    part: 0,
+    allowance: 0,
     share: 0,
-    goodMs: IDLE_VALIDITY_MS,
-    isCalm: false,
+    validityMs: IDLE_VALIDITY_MS,
+    isLightlyUsed: false,
     deniedUnits: 0,
     denyMs: 0,
-    turnMs: 0,
+    roundWaitMs: 0,
     periodEndMs: free.periodEndMs,
     elsewhere: Math.max(0, free.level),
   };
@@ -549,5 +550,13 @@ function toNoShare(
 
 /** An allowance of 0, so that a sidecar with outdated policies cannot fall back on a removed limit. */
 function toNoAllowance({ rule, session, acked }: EqualAllowanceReport): EqualAllowanceReply {
-  return { rule, session, number: acked + 1, part: 0, goodMs: IDLE_VALIDITY_MS, isCalm: false, silentMs: 0 };
+  return {
+    rule,
+    session,
+    number: acked + 1,
+    allowance: 0,
+    validityMs: IDLE_VALIDITY_MS,
+    isLightlyUsed: false,
+    silentMs: 0,
+  };
 }

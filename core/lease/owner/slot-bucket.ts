@@ -36,7 +36,7 @@ export type SlotAccount = {
   /** A lower bound on the slots that are persisted for this sidecar. */
   saved: number;
   /** The number of the last reply. */
-  answered: number;
+  lastReplyNumber: number;
   /** The slots that views show as free. */
   idle: number;
 };
@@ -77,7 +77,14 @@ export class SlotBucket {
   open(sidecar: string, report: SlotReport, nowMs: number): SlotAccount {
     const { leasedTotal, returned } = report;
     const leasedSlots = leasedTotal - returned;
-    const totals = { leasedTotal, returned, share: leasedSlots, saved: leasedSlots, answered: 0, idle: 0 };
+    const totals = {
+      leasedTotal,
+      returned,
+      share: leasedSlots,
+      saved: leasedSlots,
+      lastReplyNumber: 0,
+      idle: 0,
+    };
     const account = { sidecar, bucket: this, report, reportedMs: nowMs, ...totals };
     this.accounts.add(account);
     this.charge(leasedSlots, nowMs);
@@ -134,7 +141,7 @@ export class SlotBucket {
     const isConnected = nowMs < account.reportedMs + this.#tuning.disconnectedMs;
     const before = account.share;
     account.share = Math.min(this.targetOf(account, nowMs), account.saved);
-    if (account.share < before) this.#unacknowledged.set(account, account.answered + 1);
+    if (account.share < before) this.#unacknowledged.set(account, account.lastReplyNumber + 1);
     const room = this.#half - this.#leased;
     // Do not lease if fewer than `room` slots are free. Granted calls then use over half of the limit, so a new lease
     // would soon be recalled.
@@ -147,8 +154,8 @@ export class SlotBucket {
   }
 
   buildReply(account: SlotAccount): SlotReply {
-    account.answered += 1;
-    const { report, answered: number, leasedTotal, share, idle } = account;
+    account.lastReplyNumber += 1;
+    const { report, lastReplyNumber: number, leasedTotal, share, idle } = account;
     const elsewhere = Math.max(0, this.#free + this.#idle - idle);
     return { bucket: report.bucket, number, asOf: report.seq, leasedTotal, share, elsewhere };
   }

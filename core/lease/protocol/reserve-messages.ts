@@ -61,11 +61,11 @@ export type ReserveTopUp = {
  */
 export const REPORT_BOUNDS = {
   decided: 5_000,
-  asks: 100,
+  reserveRequests: 100,
   ends: 1_000,
   topUps: 1_000,
   shares: 100,
-  equalParts: 64,
+  equalAllowances: 64,
   equalText: 40_960,
   text: 65_536,
   shareText: 32_768,
@@ -117,7 +117,7 @@ export type SidecarReport = ShareReports & {
   readonly decided: readonly number[];
   /** All requests with a lower id have ended, and the owner has acknowledged that. */
   readonly endedBelow: number;
-  readonly asks: readonly ReserveRequest[];
+  readonly reserveRequests: readonly ReserveRequest[];
   readonly ends: readonly ReserveEnd[];
   readonly topUps: readonly ReserveTopUp[];
   /** Timed leases, which only older sidecar versions send. */
@@ -126,7 +126,7 @@ export type SidecarReport = ShareReports & {
    * True once the sidecar has reported all running calls that a previous owner granted, and this owner has replied to
    * each. The owner then knows all concurrency slots in use. Reporting those calls may take several reports.
    */
-  readonly toldRunning: boolean;
+  readonly hasReportedRunning: boolean;
   /**
    * True in the sidecar's last report, which closes all its shares. That report may reach an owner of any later epoch,
    * and may reach several.
@@ -162,7 +162,7 @@ export type SharedDenial = {
    * The limits that had too little capacity for the call, starting with the binding limit. For OWNER_MISSING the list
    * is normally empty. If the hub caused that denial, it contains the call's multi-cluster budgets.
    */
-  readonly shorts: readonly Shortfall[];
+  readonly shortfalls: readonly Shortfall[];
   /** Whether the binding bucket is an overflow bucket, shared by the keys that did not fit into the key table. */
   readonly isOverflow: boolean;
 };
@@ -197,7 +197,7 @@ export type OwnerReply = ShareReplies & {
   readonly epoch: number;
   readonly session: number;
   /** True if the owner leases shares. */
-  readonly spreads: boolean;
+  readonly leasesShares: boolean;
   /** Set if the owner also leases shares of concurrency limits. The value is the same in all replies of one epoch. */
   readonly leasesSlots?: true;
   /**
@@ -205,7 +205,7 @@ export type OwnerReply = ShareReplies & {
    * `epoch` and `session`, and report again.
    */
   readonly inReplyTo: number;
-  readonly answers: readonly ReserveReply[];
+  readonly reserveReplies: readonly ReserveReply[];
   /** Ids of the call completions that the owner acknowledges. */
   readonly ended: readonly number[];
   /**

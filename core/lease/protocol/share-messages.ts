@@ -1,6 +1,6 @@
 // The messages about shares and fallback allowances. See docs/project/lease-design.md and test/models/share.pml.
 // A share is units that the owner has leased to one sidecar. A fallback allowance is the fraction of a rate that a
-// sidecar may use while its owner is unavailable. The field `part` always holds an allowance. Units are integers.
+// sidecar may use while its owner is unavailable. Units are integers.
 // Invariant: amounts are totals since the share began, so lost, duplicated and late messages do no harm.
 
 import type { PreviousLease } from './old-lease-messages.ts';
@@ -17,8 +17,8 @@ export type AllowanceReport = {
   readonly session: number;
   /** The number of the last reply that the sidecar applied in this session; 0 for none. */
   readonly acked: number;
-  /** The allowance, from 0 to 1. */
-  readonly part: number;
+  /** A fraction of the rate, from 0 to 1. */
+  readonly allowance: number;
   /** Whether the sidecar has had no call for a minute. */
   readonly isIdle: boolean;
 };
@@ -28,11 +28,11 @@ export type AllowanceReply = {
   readonly session: number;
   /** The reply's sequence number. */
   readonly number: number;
-  readonly part: number;
+  readonly allowance: number;
   /** The reply is valid this long from its receipt. After that the sidecar falls back to its allowance. */
-  readonly goodMs: number;
+  readonly validityMs: number;
   /** Whether less than half of the limit is in use. */
-  readonly isCalm: boolean;
+  readonly isLightlyUsed: boolean;
 };
 
 /** A report of the equal allowance. It applies to every bucket of a rate, used or not. */
@@ -54,7 +54,7 @@ export type EqualAllowanceReply = AllowanceReply & {
 };
 
 /**
- * A sidecar's report of its share of one bucket. `part` is the usage-based allowance, which adds to the equal
+ * A sidecar's report of its share of one bucket. `allowance` is the usage-based one, which adds to the equal
  * allowance.
  */
 export type ShareReport = AllowanceReport & {
@@ -125,7 +125,7 @@ export type ShareReply = AllowanceReply & {
    * The wait until the sidecar's next round at a contended bucket, or 0 for none. Until then it decides calls from its
    * share.
    */
-  readonly turnMs: number;
+  readonly roundWaitMs: number;
 };
 
 /**
@@ -148,7 +148,7 @@ export type SlotReply = Pick<
 
 /** The fields of a report that are about shares. */
 export type ShareReports = {
-  readonly equalParts: readonly EqualAllowanceReport[];
+  readonly equalAllowances: readonly EqualAllowanceReport[];
   readonly shares: readonly ShareReport[];
   /** The reports on slot shares. Omitted if there are none. */
   readonly slotShares?: readonly SlotReport[];
@@ -156,7 +156,7 @@ export type ShareReports = {
 
 /** The fields of a reply that are about shares. */
 export type ShareReplies = {
-  readonly equalParts: readonly EqualAllowanceReply[];
+  readonly equalAllowances: readonly EqualAllowanceReply[];
   readonly shares: readonly ShareReply[];
   /** The numbers of the shares that the owner confirms as closed. */
   readonly closed: readonly number[];
@@ -165,7 +165,7 @@ export type ShareReplies = {
 };
 
 /** The value for a reply without share updates. */
-export const NO_SHARE_REPLIES: ShareReplies = { equalParts: [], shares: [], closed: [] };
+export const NO_SHARE_REPLIES: ShareReplies = { equalAllowances: [], shares: [], closed: [] };
 
 /** The leased units that a sidecar has spent. */
 export function spentOf({ leasedTotal, returned, level }: ShareReport): number {

@@ -13,24 +13,30 @@ const UNLEASED_DETAIL =
 /** Reduces a denial to what the sidecar needs. `rules` are the owner's active rules. */
 export function toSharedDenial(denial: Denial, rules: readonly LimitRule[]): SharedDenial {
   const { class: denyClass, reason, waitMs, violations } = denial;
-  const shorts = violations.map((violation) => ({
+  const shortfalls = violations.map((violation) => ({
     rule: rules.find((rule) => isViolationOf(rule, violation))?.id ?? '',
     remaining: violation.remaining,
     requested: violation.requested,
     ...waitCausesOf(violation),
   }));
-  return { class: denyClass, reason, waitMs, shorts, isOverflow: denial.detail.includes(OVERFLOW_DETAIL) };
+  return {
+    class: denyClass,
+    reason,
+    waitMs,
+    shortfalls,
+    isOverflow: denial.detail.includes(OVERFLOW_DETAIL),
+  };
 }
 
 /** Rebuilds the denial at the sidecar. `rules` are those of the reserve request. */
 export function toFullDenial(shared: SharedDenial, rules: readonly LimitRule[]): Denial {
-  const { class: denyClass, reason, waitMs, shorts } = shared;
-  const violations = shorts.flatMap(({ rule: id, remaining, requested, ...causes }) => {
+  const { class: denyClass, reason, waitMs, shortfalls } = shared;
+  const violations = shortfalls.flatMap(({ rule: id, remaining, requested, ...causes }) => {
     const rule = rules.find((each) => each.id === id);
     return rule === undefined ? [] : [{ ...toViolation(rule, remaining, requested), ...causes }];
   });
   const denial = { class: denyClass, reason, waitMs, violations };
-  if (reason === 'OWNER_MISSING' && shorts.length > 0) return { ...denial, detail: UNLEASED_DETAIL };
+  if (reason === 'OWNER_MISSING' && shortfalls.length > 0) return { ...denial, detail: UNLEASED_DETAIL };
   return { ...denial, detail: shared.isOverflow ? OVERFLOW_DETAIL : '' };
 }
 

@@ -31,7 +31,7 @@ export class EqualAllowance {
    * Whether this process has received a reply. Until then it must not go into debt, because a previous process may
    * already have done so.
    */
-  isAnswered = false;
+  hasOwnerReplied = false;
   readonly #tuning: SidecarTuning;
   /** Whether the sidecar has reconnected but its refill is not yet known to the owner. */
   #isSettling = false;
@@ -71,21 +71,21 @@ export class EqualAllowance {
   }
 
   /** Records how many units were spent while disconnected. Used for buckets whose share is not persisted. */
-  spentAlone(spent: number, limit: SharedLimit): void {
+  spentInFallback(spent: number, limit: SharedLimit): void {
     // Normalize to the widest bucket. The owner scales it back for each bucket.
     const units = Math.ceil(spent / (scaleOf(limit, this.limit) || 1));
     if (units > this.#spent && this.limit.isSlow) this.#spent = spentAhead(units, this.#tuning);
   }
 
   report(nowMs: number): EqualAllowanceReport {
-    const { session, acked, allowance: part } = this.fallback;
+    const { session, acked, allowance } = this.fallback;
     this.fallback.reported(nowMs);
     return {
       rule: this.rule.id,
       session,
       // Withhold the acknowledgement while settling, because it would release the units that the owner has set aside.
       acked: this.#isSettling ? 0 : acked,
-      part,
+      allowance,
       isIdle: nowMs - this.calledAtMs >= this.#tuning.idleMs,
       silentMs: nowMs - this.#outageSinceMs,
       spentBefore: this.#spentBefore,
@@ -95,13 +95,13 @@ export class EqualAllowance {
   /** Applies a reply. Returns false if it is stale. */
   applyReply(reply: EqualAllowanceReply, nowMs: number): boolean {
     this.fallback.expire(nowMs);
-    const { allowance: part, acked } = this.fallback;
+    const { allowance, acked } = this.fallback;
     if (!this.fallback.applyReply(reply, nowMs)) return false;
-    if (reply.part < part - this.#tuning.urgentReduction) this.fallback.hurry();
-    this.#isSettling ||= acked === 0 && part > 0;
+    if (reply.allowance < allowance - this.#tuning.urgentReduction) this.fallback.hurry();
+    this.#isSettling ||= acked === 0 && allowance > 0;
     this.#outageSinceMs = nowMs - reply.silentMs;
     this.#spentBefore = 0;
-    this.isAnswered = true;
+    this.hasOwnerReplied = true;
     return true;
   }
 
@@ -122,33 +122,41 @@ export class EqualAllowance {
   /** Whether restarting from the saved state would restore more than this sidecar has. */
   get mustSave(): boolean {
     const saved = this.#saved;
-    const { allowance: part, goodMs } = this.fallback;
+    const { allowance, validityMs } = this.fallback;
     return (
       saved !== undefined &&
-      (part < saved.part || goodMs > saved.goodMs || this.#spentBefore + this.#spent > saved.spent)
+      (allowance < saved.allowance ||
+        validityMs > saved.validityMs ||
+        this.#spentBefore + this.#spent > saved.spent)
     );
   }
 
   /** Whether restarting from the saved state would restore less than this sidecar has. */
   get maySave(): boolean {
-    const { allowance: part, goodMs, isCalm } = this.fallback;
+    const { allowance, validityMs, isLightlyUsed } = this.fallback;
     const saved = this.#saved;
-    if (saved === undefined) return part > 0;
+    if (saved === undefined) return allowance > 0;
     return (
-      part > saved.part ||
-      goodMs < saved.goodMs ||
-      isCalm !== saved.isCalm ||
+      allowance > saved.allowance ||
+      validityMs < saved.validityMs ||
+      isLightlyUsed !== saved.isLightlyUsed ||
       this.#spentBefore + this.#spent < saved.spent
     );
   }
 
   /** Returns the state to save now, and remembers it; undefined if there is nothing to save. */
   save(): SavedEqualAllowance | undefined {
-    const { allowance: part, goodMs, isCalm } = this.fallback;
+    const { allowance, validityMs, isLightlyUsed } = this.fallback;
     this.#saved =
-      part === 0
+      allowance === 0
         ? undefined
-        : { rule: this.rule.id, part, goodMs, isCalm, spent: this.#spentBefore + this.#spent };
+        : {
+            rule: this.rule.id,
+            allowance,
+            validityMs,
+            isLightlyUsed,
+            spent: this.#spentBefore + this.#spent,
+          };
     return this.#saved;
   }
 }

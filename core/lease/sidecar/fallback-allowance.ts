@@ -6,12 +6,12 @@ import { MAX_VALIDITY_MS } from '../protocol/safety.ts';
 import type { AllowanceReply } from '../protocol/share-messages.ts';
 import type { SidecarTuning } from './tuning.ts';
 
-/** The state of an allowance that persists across restarts. `part` is the allowance. */
+/** The state of an allowance that persists across restarts. */
 export type SavedAllowance = {
-  readonly part: number;
+  readonly allowance: number;
   /** How long to wait after startup before using the allowance, because the owner may not have set it aside yet. */
-  readonly goodMs: number;
-  readonly isCalm: boolean;
+  readonly validityMs: number;
+  readonly isLightlyUsed: boolean;
 };
 
 /** State shared by all allowances of one shard. */
@@ -29,9 +29,9 @@ export class FallbackAllowance {
   /** The number of the last reply applied in this session; 0 for none. */
   acked = 0;
   allowance = 0;
-  isCalm = false;
+  isLightlyUsed = false;
   /** The validity of the last reply; 0 once it has expired. */
-  goodMs = 0;
+  validityMs = 0;
   /** When the last reply expires. The owner has set the allowance aside by then. */
   validUntilMs = Number.NEGATIVE_INFINITY;
   reportedMs = Number.NEGATIVE_INFINITY;
@@ -45,11 +45,11 @@ export class FallbackAllowance {
   }
 
   /** Restores the state that an earlier process saved. */
-  resume({ part, goodMs, isCalm }: SavedAllowance, nowMs: number): void {
-    this.allowance = part;
-    this.isCalm = isCalm;
-    this.goodMs = goodMs;
-    this.validUntilMs = nowMs + goodMs;
+  resume({ allowance, validityMs, isLightlyUsed }: SavedAllowance, nowMs: number): void {
+    this.allowance = allowance;
+    this.isLightlyUsed = isLightlyUsed;
+    this.validityMs = validityMs;
+    this.validUntilMs = nowMs + validityMs;
   }
 
   /** Begins a new session. Replies to earlier reports are ignored from now on. */
@@ -61,8 +61,8 @@ export class FallbackAllowance {
 
   /** Ends the session if the last reply has expired. */
   expire(nowMs: number): void {
-    if (this.goodMs === 0 || nowMs < this.validUntilMs) return;
-    this.goodMs = 0;
+    if (this.validityMs === 0 || nowMs < this.validUntilMs) return;
+    this.validityMs = 0;
     this.beginSession();
   }
 
@@ -74,13 +74,13 @@ export class FallbackAllowance {
     if (reply.session !== this.session || reply.number <= this.acked) return false;
     // The owner relies on the previous reply until this one is acknowledged.
     const wasSetAside = this.acked === 0 && this.validUntilMs > Number.NEGATIVE_INFINITY;
-    if (wasSetAside || (this.acked > 0 && reply.goodMs > this.goodMs)) this.hurry();
+    if (wasSetAside || (this.acked > 0 && reply.validityMs > this.validityMs)) this.hurry();
     this.#hasReply = true;
     this.acked = reply.number;
-    this.allowance = reply.part;
-    this.isCalm = reply.isCalm;
-    this.goodMs = reply.goodMs;
-    this.validUntilMs = nowMs + reply.goodMs;
+    this.allowance = reply.allowance;
+    this.isLightlyUsed = reply.isLightlyUsed;
+    this.validityMs = reply.validityMs;
+    this.validUntilMs = nowMs + reply.validityMs;
     return true;
   }
 
@@ -100,10 +100,11 @@ export class FallbackAllowance {
     if (isSending && this.acked === 0 && this.allowance > 0) return true;
     const { tuning } = this.#context;
     const { retryMs, renewalRetries, minRenewalRetryMs } = tuning;
-    const renewals = this.goodMs > MAX_VALIDITY_MS ? tuning.longRenewals : tuning.renewals;
-    if (this.#hasReply) return sinceMs * (isSending ? 2 * renewals : renewals) >= this.goodMs;
+    const renewals = this.validityMs > MAX_VALIDITY_MS ? tuning.longRenewals : tuning.renewals;
+    if (this.#hasReply) return sinceMs * (isSending ? 2 * renewals : renewals) >= this.validityMs;
     return (
-      sinceMs >= (this.goodMs === 0 ? retryMs : Math.max(minRenewalRetryMs, this.goodMs / renewalRetries))
+      sinceMs >=
+      (this.validityMs === 0 ? retryMs : Math.max(minRenewalRetryMs, this.validityMs / renewalRetries))
     );
   }
 

@@ -155,7 +155,7 @@ export class ReserveClient {
     // Ignore an earlier owner, because the new one may have granted the same units.
     if (isOlder) return [];
     this.#pace.acknowledged(reply.inReplyTo, nowMs);
-    this.#shares?.setOwnerLeases(reply.spreads, nowMs);
+    this.#shares?.setOwnerLeases(reply.leasesShares, nowMs);
     if (reply.epoch !== this.#epoch || reply.session !== this.#session) {
       this.#pace.adopted(nowMs);
       this.#adopt(reply, nowMs);
@@ -163,7 +163,7 @@ export class ReserveClient {
     }
     for (const id of reply.ended) this.#ends.delete(id);
     this.#shares?.applyReplies(reply, nowMs);
-    return reply.answers.flatMap((reserveReply) => this.#applyReserveReply(reserveReply, nowMs) ?? []);
+    return reply.reserveReplies.flatMap((reserveReply) => this.#applyReserveReply(reserveReply, nowMs) ?? []);
   }
 
   /** Consumes the report to send now; undefined if none is due. `revision` is the active policy revision. */
@@ -190,17 +190,17 @@ export class ReserveClient {
     // Order matters: taking the completions adds their calls to the totals of the shares.
     const ends = this.#takeEnds(nowMs);
     if (leaving) this.#shares?.leave(nowMs);
-    const { equalParts = [], shares = [], slotShares } = this.#shares?.takeReports(nowMs) ?? {};
+    const { equalAllowances = [], shares = [], slotShares } = this.#shares?.takeReports(nowMs) ?? {};
     const topUps = this.#takeTopUps(slotShares !== undefined);
     const decided = this.#decided.splice(0, REPORT_BOUNDS.decided);
     this.#decidedDueMs = this.#decided.length === 0 ? Number.POSITIVE_INFINITY : DUE;
     // Before the first reply it is unknown whether the owner leases shares.
     const isFirst = this.#epoch === 0 && this.#shares !== undefined;
     this.#pace.sent(this.#seq, shares.length > 0 || isFirst, nowMs);
-    const asks = this.#takeDue(this.#dueRequests(nowMs), REPORT_BOUNDS.asks, nowMs).map(
+    const reserveRequests = this.#takeDue(this.#dueRequests(nowMs), REPORT_BOUNDS.reserveRequests, nowMs).map(
       ({ request, sinceMs }) => deductWait(request, nowMs - sinceMs),
     );
-    this.#lastSent = Math.max(this.#lastSent, asks.at(-1)?.id ?? 0);
+    this.#lastSent = Math.max(this.#lastSent, reserveRequests.at(-1)?.id ?? 0);
     return {
       shard: this.#shard,
       epoch: this.#epoch,
@@ -209,15 +209,15 @@ export class ReserveClient {
       revision,
       decided,
       endedBelow: Math.min(firstOf(this.#byNumber)?.request.id ?? this.#nextNumber, ...this.#ends.keys()),
-      asks,
+      reserveRequests,
       ends,
       topUps,
       leases: [],
-      equalParts,
+      equalAllowances,
       shares,
       ...(slotShares && { slotShares }),
       // Requests for calls that were already running are sent first.
-      toldRunning: firstOf(this.#waiting)?.request.isRunning !== true,
+      hasReportedRunning: firstOf(this.#waiting)?.request.isRunning !== true,
       leaving,
     };
   }

@@ -38,11 +38,11 @@ export function aheadOf(
   { isSlow, fillMs }: SharedLimit,
   tuning: SidecarTuning,
 ): ShareState {
-  const ofFast = state.isCalm && fillMs >= tuning.minSavedFillMs ? tuning.savedFast : 0;
+  const ofFast = state.isLightlyUsed && fillMs >= tuning.minSavedFillMs ? tuning.savedFast : 0;
   const level = Math.floor(Math.max(0, state.level) * (isSlow ? tuning.savedSlow : ofFast));
   return {
     ...state,
-    part: tuning.savedAllowance * state.part,
+    allowance: tuning.savedAllowance * state.allowance,
     level,
     spent: spentAhead(state.spent, tuning),
   };
@@ -58,7 +58,11 @@ export function isTooMuch(saved: ShareState | undefined, state: ShareState): boo
   if (state.spent > (saved?.spent ?? 0)) return true;
   if (saved === undefined) return false;
   if (saved.level > 0 && (saved.burst ?? 0) < (state.burst ?? 0)) return true;
-  return saved.part > state.part || saved.level > Math.max(0, state.level) || saved.goodMs < state.goodMs;
+  return (
+    saved.allowance > state.allowance ||
+    saved.level > Math.max(0, state.level) ||
+    saved.validityMs < state.validityMs
+  );
 }
 
 /** Whether restarting from `saved` would restore much less than restarting from `ahead`. */
@@ -67,11 +71,15 @@ export function isTooLittle(
   ahead: ShareState,
   tuning: SidecarTuning,
 ): boolean {
-  if (saved === undefined) return ahead.part + ahead.level > 0;
+  if (saved === undefined) return ahead.allowance + ahead.level > 0;
   const isOther =
-    saved.spent > 2 * ahead.spent || saved.goodMs > ahead.goodMs || saved.periodEndMs !== ahead.periodEndMs;
+    saved.spent > 2 * ahead.spent ||
+    saved.validityMs > ahead.validityMs ||
+    saved.periodEndMs !== ahead.periodEndMs;
   if (saved.burst !== ahead.burst) return true;
-  return isOther || 2 * saved.part < ahead.part || saved.level < tuning.savedAllowance * ahead.level;
+  return (
+    isOther || 2 * saved.allowance < ahead.allowance || saved.level < tuning.savedAllowance * ahead.level
+  );
 }
 
 /** The name under which a call's bucket is saved. */

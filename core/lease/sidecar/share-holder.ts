@@ -29,7 +29,7 @@ import type { SidecarTuning } from './tuning.ts';
 
 /** The state that persists across restarts. */
 export type SavedShares = {
-  readonly equalParts: readonly SavedEqualAllowance[];
+  readonly equalAllowances: readonly SavedEqualAllowance[];
   readonly shares: readonly SavedShare[];
 };
 
@@ -130,10 +130,10 @@ export class ShareHolder {
   }
 
   /**
-   * Opens a share of the call's bucket, or returns undefined if that is not possible. `isAlone` is true while the owner
+   * Opens a share of the call's bucket, or returns undefined if that is not possible. `isOwnerUnavailable` is true while the owner
    * is unavailable.
    */
-  open({ rule, row, call }: CallBucket, isAlone: boolean, nowMs: number): Share | undefined {
+  open({ rule, row, call }: CallBucket, isOwnerUnavailable: boolean, nowMs: number): Share | undefined {
     const equal = this.#limits.get(rule.id);
     if (!this.#isOn || equal === undefined) return undefined;
     // An override of 0 turns a strict rate into a sliding window log, which cannot be leased.
@@ -142,7 +142,8 @@ export class ShareHolder {
     const hasRoom =
       this.#shares.size < REPORT_BOUNDS.shares &&
       this.#textLength + nameLengthOf(of) <= REPORT_BOUNDS.shareText;
-    const usesAllowance = equal.fallback.allowance > 0 && (isAlone || nowMs >= equal.fallback.validUntilMs);
+    const usesAllowance =
+      equal.fallback.allowance > 0 && (isOwnerUnavailable || nowMs >= equal.fallback.validUntilMs);
     if (!hasRoom && !usesAllowance) {
       equal.called(nowMs);
       return undefined;
@@ -248,7 +249,7 @@ export class ShareHolder {
     const slotShares = this.slots.takeReports(nowMs);
     const reports = {
       ...(slotShares.length > 0 && { slotShares }),
-      equalParts: due.map((equal) => equal.report(nowMs)),
+      equalAllowances: due.map((equal) => equal.report(nowMs)),
       shares: [...this.#takeClosing(shares, nowMs), ...shares],
     };
     this.#isReportDue = false;
@@ -257,11 +258,11 @@ export class ShareHolder {
     return reports;
   }
 
-  applyReplies({ equalParts, shares, closed, slotShares = [] }: ShareReplies, nowMs: number): void {
+  applyReplies({ equalAllowances, shares, closed, slotShares = [] }: ShareReplies, nowMs: number): void {
     this.slots.applyReplies(slotShares, nowMs);
     for (const number of closed) this.#closing.delete(number);
     for (const reply of shares) this.#shares.get(reply.bucket)?.applyReply(reply, nowMs);
-    for (const reply of equalParts) {
+    for (const reply of equalAllowances) {
       const equal = this.#limits.get(reply.rule);
       if (equal?.applyReply(reply, nowMs)) this.#reconnect(equal, nowMs);
     }
@@ -314,9 +315,9 @@ export class ShareHolder {
   }
 
   /** Restores the state that an earlier process saved. Call it after `apply` and before any call. */
-  resume({ equalParts, shares }: SavedShares, self: SidecarFields, nowMs: number): void {
-    this.#isOn ||= equalParts.length + shares.length > 0;
-    for (const saved of equalParts) this.#limits.get(saved.rule)?.resume(saved, nowMs);
+  resume({ equalAllowances, shares }: SavedShares, self: SidecarFields, nowMs: number): void {
+    this.#isOn ||= equalAllowances.length + shares.length > 0;
+    for (const saved of equalAllowances) this.#limits.get(saved.rule)?.resume(saved, nowMs);
     for (const saved of shares) {
       const rule = this.#limits.get(saved.bucket[0] ?? '')?.rule;
       const call = rule && callFor(saved.bucket, rule, self);
@@ -340,7 +341,7 @@ export class ShareHolder {
       .filter(({ limit }) => !limit.isBudget)
       .filter(({ rule }, at) => {
         length += rule.id.length;
-        return at < REPORT_BOUNDS.equalParts && length <= REPORT_BOUNDS.equalText;
+        return at < REPORT_BOUNDS.equalAllowances && length <= REPORT_BOUNDS.equalText;
       });
   }
 
@@ -432,7 +433,7 @@ export class ShareHolder {
   #write(nowMs: number): void {
     this.#isStale = false;
     this.#save?.({
-      equalParts: this.equalAllowances.flatMap((equal) => equal.save() ?? []),
+      equalAllowances: this.equalAllowances.flatMap((equal) => equal.save() ?? []),
       shares: [...this.#shares.values()].flatMap((share) => share.save(nowMs) ?? []),
     });
   }

@@ -88,7 +88,7 @@ export class Share {
   readonly name: ShareName;
   readonly equal: EqualAllowance;
   /** The usage-based allowance, which adds to the equal allowance. */
-  readonly byUse: FallbackAllowance;
+  readonly byUsage: FallbackAllowance;
   readonly totals = new ShareTotals();
   calledAtMs: number;
   /** True if the share has used the one extra call that `failureMode: Share` allows. Reset by the next reply. */
@@ -125,7 +125,7 @@ export class Share {
 
   constructor(context: ShareContext, equal: EqualAllowance, name: ShareName, nowMs: number) {
     this.#context = context;
-    this.byUse = new FallbackAllowance(context);
+    this.byUsage = new FallbackAllowance(context);
     this.equal = equal;
     this.name = name;
     this.#rule = context.keys.ruleAt(equal.rule, name.row);
@@ -134,7 +134,7 @@ export class Share {
   }
 
   /** True while the share is using its fallback allowance. It becomes false when an owner replies. */
-  get isAlone(): boolean {
+  get isInFallback(): boolean {
     return this.#fallback !== undefined;
   }
 
@@ -158,7 +158,7 @@ export class Share {
 
   /** Whether a call of this size is decided locally rather than reserved at the owner. */
   isLocal(units: number, nowMs: number): boolean {
-    if (nowMs >= this.byUse.validUntilMs) this.#fallBackIfExpired(nowMs);
+    if (nowMs >= this.byUsage.validUntilMs) this.#fallBackIfExpired(nowMs);
     if (this.#fallback !== undefined) this.#owe(units, nowMs);
     const level = this.levelAt(nowMs);
     if (this.#usableOf(level) < units) return this.#isShortLocally(units, nowMs);
@@ -178,7 +178,8 @@ export class Share {
     this.#fallBackIfExpired(nowMs);
     this.#owe(units, nowMs);
     const level = this.levelAt(nowMs);
-    if (this.#usableOf(level) >= units) return this.#maySpend(units, level) ? nowMs : this.byUse.validUntilMs;
+    if (this.#usableOf(level) >= units)
+      return this.#maySpend(units, level) ? nowMs : this.byUsage.validUntilMs;
     const fillsAtMs = this.#fillsAtMs(units, nowMs);
     return fillsAtMs === NEVER && this.#fallback !== undefined && !this.#limit.isBudget ? nowMs : fillsAtMs;
   }
@@ -196,7 +197,7 @@ export class Share {
    * instead, as if the call had reserved less.
    */
   refund(units: number, sinceMs: number): void {
-    if (this.#fallback !== undefined || sinceMs > Math.max(this.byUse.reportedMs, this.#repliedMs)) return;
+    if (this.#fallback !== undefined || sinceMs > Math.max(this.byUsage.reportedMs, this.#repliedMs)) return;
     // Keep the units if the owner may have changed, because a new owner would write them off.
     if (this.#limit.isBudget && this.#context.isInDoubt() && sinceMs >= this.#periodSinceMs) return;
     this.#add(-units);
@@ -225,10 +226,10 @@ export class Share {
   /** See `FallbackAllowance.isDue`. */
   isDue(isSending: boolean, nowMs: number): boolean {
     this.#fallBackIfExpired(nowMs);
-    if (this.byUse.isDue(isSending, nowMs)) return true;
+    if (this.byUsage.isDue(isSending, nowMs)) return true;
     // Always include budget shares in the first report, because a new owner writes off any that are missing from it.
-    if (isSending && this.#limit.isBudget && this.byUse.acked === 0) return true;
-    const sinceMs = nowMs - this.byUse.reportedMs;
+    if (isSending && this.#limit.isBudget && this.byUsage.acked === 0) return true;
+    const sinceMs = nowMs - this.byUsage.reportedMs;
     if (sinceMs < this.#context.tuning.topUpMs) return false;
     const level = this.levelAt(nowMs);
     const isLow = 2 * level < (this.#reply?.share ?? 0);
@@ -242,12 +243,12 @@ export class Share {
    */
   report(mayReturn: boolean, nowMs: number): ShareReport {
     // A lease may have arrived in the meantime. Returning all of it would leave the next calls without units again.
-    if (this.#short > 0 && mayReturn && this.byUse.acked > 0)
+    if (this.#short > 0 && mayReturn && this.byUsage.acked > 0)
       this.#giveBack(Math.max(0, this.levelAt(nowMs) - this.#short), nowMs);
     this.#short = 0;
     this.#round.consume(this.#context.tuning.roundReplyMs, nowMs);
     const report = this.#toReport(nowMs);
-    this.byUse.reported(nowMs);
+    this.byUsage.reported(nowMs);
     this.totals.sent(report, this.#context.tuning.maxPendingReports);
     return report;
   }
@@ -255,7 +256,7 @@ export class Share {
   /** Applies the owner's reply, unless it is stale. Returns units above the target share to the owner. */
   applyReply(reply: ShareReply, nowMs: number): void {
     this.#fallBackIfExpired(nowMs);
-    if (!this.byUse.applyReply(reply, nowMs)) return;
+    if (!this.byUsage.applyReply(reply, nowMs)) return;
     this.reconnect(nowMs);
     if (!this.#hasBucket) this.#setBucket(0, this.#limit.burst, nowMs);
     this.#add(reply.leasedTotal - this.totals.leasedTotal);
@@ -324,7 +325,7 @@ export class Share {
   adopt(): void {
     this.#denied.untilMs = 0;
     this.#round.end();
-    this.byUse.beginSession();
+    this.byUsage.beginSession();
   }
 
   /** Returns all units. Calls are reserved at the owner from now on. */
@@ -362,7 +363,7 @@ export class Share {
   resume(saved: ShareState, nowMs: number): void {
     const { isBudget, burst } = this.#limit;
     // The owner never reclaims a saved budget share, so it can be spent immediately.
-    this.byUse.resume(isBudget ? { ...saved, goodMs: 0 } : saved, nowMs);
+    this.byUsage.resume(isBudget ? { ...saved, validityMs: 0 } : saved, nowMs);
     this.#saved = saved;
     this.#periodEndMs = saved.periodEndMs;
     this.totals.excluded = isBudget ? saved.spent : 0;
@@ -400,38 +401,39 @@ export class Share {
   /** Returns the state to save now, and remembers it; undefined if there is nothing to save. */
   save(nowMs: number): SavedShare | undefined {
     const ahead = aheadOf(this.#stateAt(nowMs), this.#limit, this.#context.tuning);
-    this.#saved = ahead.part + ahead.level + ahead.spent > 0 ? ahead : undefined;
+    this.#saved = ahead.allowance + ahead.level + ahead.spent > 0 ? ahead : undefined;
     return this.#saved && { ...ahead, bucket: bucketOf(this.#rule, toFullCall(this.name.of.call)) };
   }
 
   get #allowance(): number {
-    return this.byUse.allowance + this.equal.fallback.allowance;
+    return this.byUsage.allowance + this.equal.fallback.allowance;
   }
 
   get #fallbackAtMs(): number {
-    return Math.max(this.byUse.validUntilMs, this.equal.fallback.validUntilMs);
+    return Math.max(this.byUsage.validUntilMs, this.equal.fallback.validUntilMs);
   }
 
-  get #isCalm(): boolean {
-    return (this.byUse.validUntilMs === Number.NEGATIVE_INFINITY ? this.equal.fallback : this.byUse).isCalm;
+  get #isLightlyUsed(): boolean {
+    return (this.byUsage.validUntilMs === Number.NEGATIVE_INFINITY ? this.equal.fallback : this.byUsage)
+      .isLightlyUsed;
   }
 
   #stateAt(nowMs: number): ShareState {
-    const { allowance: part, goodMs } = this.byUse;
+    const { allowance, validityMs } = this.byUsage;
     const level = this.levelAt(nowMs) - this.#charging;
     return {
-      part,
-      goodMs,
-      isCalm: this.#isCalm,
+      allowance,
+      validityMs,
+      isLightlyUsed: this.#isLightlyUsed,
       level,
-      spent: this.#spentAlone(level),
+      spent: this.#spentInFallback(level),
       periodEndMs: this.#periodEndMs,
       burst: this.#limit.burst + this.#frozen,
     };
   }
 
   /** For a slow limit, returns the unacknowledged units that were spent or refilled while disconnected. */
-  #spentAlone(level: number): number {
+  #spentInFallback(level: number): number {
     const { isBudget, isSlow } = this.#limit;
     if (isBudget) return this.#fallback === undefined ? 0 : this.totals.spentUnknown(level);
     const { spent = 0, burst = 0, level: before = level } = this.#fallback ?? {};
@@ -446,7 +448,7 @@ export class Share {
     else if (level - units >= (this.#saved?.level ?? 0)) return;
     if (!this.#context.persists()) return;
     this.#charging = units;
-    if (this.name.isExtra) this.equal.spentAlone(this.#spentAlone(level), this.#limit);
+    if (this.name.isExtra) this.equal.spentInFallback(this.#spentInFallback(level), this.#limit);
     if (this.name.isExtra ? this.equal.mustSave : this.mustSave(nowMs)) this.#context.saveNow(nowMs);
     this.#charging = 0;
   }
@@ -491,7 +493,7 @@ export class Share {
   #fillsAtMs(units: number, nowMs: number): number {
     const perMs = this.#allowance * this.#limit.perMs;
     const atMs = Math.max(nowMs, this.#fallbackAtMs) + (units - this.#usableOf(this.levelAt(nowMs))) / perMs;
-    const isWorthIt = this.#isCalm && units <= this.#largest && this.#limit.failureMode !== 'Open';
+    const isWorthIt = this.#isLightlyUsed && units <= this.#largest && this.#limit.failureMode !== 'Open';
     return isWorthIt && atMs <= this.#fallbackAtMs + this.#context.tuning.fillingWaitMs ? atMs : NEVER;
   }
 
@@ -501,7 +503,8 @@ export class Share {
    */
   #owe(units: number, nowMs: number): void {
     const limit = this.#limit;
-    const mayOwe = limit.failureMode === 'Share' && this.equal.isAnswered && this.#isCalm && !this.hasOwed;
+    const mayOwe =
+      limit.failureMode === 'Share' && this.equal.hasOwnerReplied && this.#isLightlyUsed && !this.hasOwed;
     const level = this.levelAt(nowMs);
     if (!mayOwe || level >= units || level < 0 || units > this.#largest) return;
     if (!this.#hasBucket) this.#setBucket(0, limit.burst, nowMs);
@@ -515,7 +518,7 @@ export class Share {
    * allowance. By then the owner has set the allowance aside.
    */
   #fallBackIfExpired(nowMs: number): void {
-    this.byUse.expire(nowMs);
+    this.byUsage.expire(nowMs);
     const sinceMs = this.#fallbackAtMs;
     if (this.#fallback !== undefined || nowMs < sinceMs || sinceMs === Number.NEGATIVE_INFINITY) return;
     const { isBudget, failureMode } = this.#limit;
@@ -575,19 +578,19 @@ export class Share {
   }
 
   #hurry(): void {
-    this.byUse.hurry();
+    this.byUsage.hurry();
     this.#context.hurry();
   }
 
   #toReport(nowMs: number): ShareReport {
-    const { session, acked, allowance: part } = this.byUse;
+    const { session, acked, allowance } = this.byUsage;
     const level = this.levelAt(nowMs);
     return {
       bucket: this.name.number,
       of: acked === 0 ? this.name.of : undefined,
       session,
       acked,
-      part,
+      allowance,
       typical: this.#typical,
       largest: this.#largest,
       periodEndMs: this.#periodEndMs,

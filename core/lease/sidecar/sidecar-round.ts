@@ -17,8 +17,8 @@ export class SidecarRound {
   }
 
   /** Applies the owner's reply. */
-  apply({ turnMs, share }: Pick<ShareReply, 'turnMs' | 'share'>, nowMs: number): void {
-    this.#atMs = turnMs > 0 ? nowMs + turnMs : undefined;
+  apply({ roundWaitMs, share }: Pick<ShareReply, 'roundWaitMs' | 'share'>, nowMs: number): void {
+    this.#atMs = roundWaitMs > 0 ? nowMs + roundWaitMs : undefined;
     this.#share = share;
   }
 

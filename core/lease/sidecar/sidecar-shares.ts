@@ -56,7 +56,8 @@ export class SidecarShares implements SharedBuckets {
     const units = unitsOf(rule, cost);
     if (isNew) share.count(units, nowMs);
     // Only the owner sees the margins of all sidecars. If it is unavailable, the next attempt uses the share.
-    if (isNew && !share.isAlone && this.#tables.buckets.margins.isNeededFor(row, rule, cost)) return false;
+    if (isNew && !share.isInFallback && this.#tables.buckets.margins.isNeededFor(row, rule, cost))
+      return false;
     return share.isLocal(units, nowMs);
   }
 

@@ -247,7 +247,7 @@ export class ReservingCall implements SharedGrant {
     const isShadow = part.rules.every(({ shadow }) => shadow);
     // A denial that names no limit means that this sidecar's policies are outdated. Do not enforce the removed limit
     // locally, because that would bypass the current limits.
-    if (reply.reason === 'OWNER_MISSING' && (isShadow || reply.shorts.length === 0))
+    if (reply.reason === 'OWNER_MISSING' && (isShadow || reply.shortfalls.length === 0))
       this.#continueWithout(part, isShadow);
     else this.#deny('refused', toFullDenial(reply, part.rules));
   }
@@ -260,8 +260,8 @@ export class ReservingCall implements SharedGrant {
     // A budget gives these reasons only while running calls may still leave enough.
     const isWaiting = reply.reason === 'SPEND_RATE_EXCEEDED' || reply.reason === 'TOKEN_RATE_EXCEEDED';
     const isRejected = part.kind === 'extension' && reply.heldMs < MIN_EXPIRED_HOLD_MS;
-    if (!isWaiting || isRejected || reply.shorts.length === 0) return false;
-    const boundsMs = reply.shorts.map((short) => {
+    if (!isWaiting || isRejected || reply.shortfalls.length === 0) return false;
+    const boundsMs = reply.shortfalls.map((short) => {
       const rule = part.rules.find(({ id }) => id === short.rule);
       return rule === undefined ? 0 : longestBudgetWaitMs(rule, this.#options.request.hold);
     });

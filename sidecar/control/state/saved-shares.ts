@@ -2,13 +2,12 @@
 
 import { closeSync, fsyncSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { isMap, isNonNegativeInteger } from '../../../core/common/plain-value.ts';
-import type { SavedEqualAllowance } from '../../../core/lease/sidecar/equal-allowance.ts';
-import type { SavedShare } from '../../../core/lease/sidecar/saved-share.ts';
+import { isMap } from '../../../core/common/plain-value.ts';
 import type { SavedShares } from '../../../core/lease/sidecar/share-holder.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import { makeFolderSync } from '../../../lib/runtime/make-folder.ts';
 import { isMissing } from '../../../lib/state-file/replace-file.ts';
+import { fromFormat1, readSavedShares, toSharesRecord } from '../../../lib/wire/shares-record.ts';
 import { OWN_FILES } from './copied-state.ts';
 
 const FILE = OWN_FILES.shares;
@@ -49,10 +48,8 @@ export class SavedShareFile {
     const path = join(this.#folder, FILE);
     try {
       makeFolderSync(this.#folder);
-      writeFileSync(`${path}.new`, JSON.stringify({ format: FORMAT, shards: [...this.#shards] }), {
-        mode: 0o600,
-        flush,
-      });
+      const shards = Array.from(this.#shards, ([number, shares]) => [number, toSharesRecord(shares)]);
+      writeFileSync(`${path}.new`, JSON.stringify({ format: FORMAT, shards }), { mode: 0o600, flush });
       renameSync(`${path}.new`, path);
       if (flush) flushFolder(this.#folder);
     } catch (error) {
@@ -95,45 +92,9 @@ function readShards(file: unknown): Map<number, SavedShares> {
   if (!isMap(file) || (file.format !== 1 && file.format !== FORMAT) || !Array.isArray(file.shards))
     throw new Error('unknown format');
   return new Map(
-    file.shards.map(([shard, saved]) => {
-      const { equalParts, shares } =
-        file.format === 1 ? { equalParts: [], shares: saved.map(fromFormat1) } : saved;
-      return [
-        Number(shard),
-        { equalParts: equalParts.filter(isEqualAllowance), shares: shares.filter(isShare) },
-      ];
-    }),
-  );
-}
-
-/** Converts an entry from format 1. That format stored only each bucket's allowance, which became usable after 2 s. */
-function fromFormat1([name, part]: readonly [string, unknown]): unknown {
-  return { bucket: JSON.parse(name), part, goodMs: 2_000, isCalm: false, level: 0, spent: 0, periodEndMs: 0 };
-}
-
-function isEqualAllowance(saved: unknown): saved is SavedEqualAllowance {
-  return isMap(saved) && hasAllowance(saved) && typeof saved.rule === 'string';
-}
-
-function isShare(saved: unknown): saved is SavedShare {
-  if (
-    !isMap(saved) ||
-    !hasAllowance(saved) ||
-    !isNonNegativeInteger(saved.level) ||
-    !isNonNegativeInteger(saved.periodEndMs)
-  )
-    return false;
-  if (saved.burst !== undefined && !isNonNegativeInteger(saved.burst)) return false;
-  return Array.isArray(saved.bucket) && saved.bucket.every((value) => typeof value === 'string');
-}
-
-function hasAllowance({ part, goodMs, isCalm, spent }: Readonly<Record<string, unknown>>): boolean {
-  return (
-    typeof part === 'number' &&
-    part >= 0 &&
-    part <= 1 &&
-    isNonNegativeInteger(goodMs) &&
-    isNonNegativeInteger(spent) &&
-    typeof isCalm === 'boolean'
+    file.shards.map(([shard, saved]) => [
+      Number(shard),
+      readSavedShares(file.format === 1 ? fromFormat1(saved) : saved),
+    ]),
   );
 }

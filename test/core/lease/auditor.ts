@@ -27,7 +27,7 @@ type Meter = {
   atMs: number;
   /** The sums of all live sidecars' shares, and of their usage-based allowances. */
   shares: number;
-  byUse: number;
+  byUsage: number;
   bucket: BucketShares | undefined;
   /** The amount that each sidecar has charged to its own share. For a concurrency limit, only running calls count. */
   readonly charged: Map<SimulatedSidecar, number>;
@@ -37,7 +37,7 @@ type Meter = {
 type SeenShare = {
   readonly meter: Meter;
   level: number;
-  byUse: number;
+  byUsage: number;
   balance: number | undefined;
   inherited?: number;
 };
@@ -101,17 +101,17 @@ export class Auditor {
     const seen = this.#seen.get(sidecar) ?? new Map<Share, SeenShare>();
     this.#seen.set(sidecar, seen);
     const shares = sidecar.isDead ? [] : sidecar.shares.all;
-    for (const [share, { meter, level, byUse }] of seen) {
+    for (const [share, { meter, level, byUsage }] of seen) {
       if (shares.includes(share)) continue;
       meter.shares -= level;
-      meter.byUse -= byUse;
+      meter.byUsage -= byUsage;
       seen.delete(share);
     }
     for (const share of shares) {
       const before = seen.get(share) ?? {
         meter: this.#meterOfShare(share),
         level: 0,
-        byUse: 0,
+        byUsage: 0,
         balance: undefined,
       };
       seen.set(share, before);
@@ -157,22 +157,22 @@ export class Auditor {
     if (missingFraction > 0 && missingFraction < 1)
       this.except('the owner guesses what missing sidecars have');
     if (this.exception !== undefined) return;
-    let [equal, byUse] = [0, 0];
+    let [equal, byUsage] = [0, 0];
     for (const [sidecar, allowance] of this.#equal) {
       equal += Math.max(0, allowance - allowances.allowanceOf(sidecar.instance));
       for (const seen of this.#seen.get(sidecar)?.values() ?? [])
         if (seen.meter === meter)
-          byUse += Math.max(0, seen.byUse - bucket.allowances.allowanceOf(sidecar.instance));
+          byUsage += Math.max(0, seen.byUsage - bucket.allowances.allowanceOf(sidecar.instance));
     }
     assertAtMost('limit-shares.ts: equal allowances of missing sidecars ≤ missingEqual', equal, missingEqual);
-    assertAtMost('limit-shares.ts: their allowances by use ≤ missingByUse', byUse, bucket.missingByUsage);
+    assertAtMost('limit-shares.ts: their allowances by use ≤ missingByUse', byUsage, bucket.missingByUsage);
   }
 
   #auditShare(sidecar: SimulatedSidecar, share: Share, seen: SeenShare): void {
     const { leasedTotal, refilled, returned, refunded, inherited } = share.totals;
     const level = sidecar.levelOf(share);
     const charged = seen.meter.charged.get(sidecar) ?? 0;
-    const isConnected = !share.isAlone && !this.#isEdited && level !== undefined;
+    const isConnected = !share.isInFallback && !this.#isEdited && level !== undefined;
     const balance = isConnected ? leasedTotal + refilled - returned - refunded - charged - level : undefined;
     if (balance !== undefined && seen.balance !== undefined) {
       const equation = 'share.ts: level = leasedTotal + refilled - returned - refunded - charged';
@@ -182,19 +182,19 @@ export class Auditor {
     }
     const spendable = Math.max(0, level ?? 0);
     seen.meter.shares += spendable - seen.level;
-    seen.meter.byUse += share.byUse.allowance - seen.byUse;
+    seen.meter.byUsage += share.byUsage.allowance - seen.byUsage;
     seen.level = spendable;
-    seen.byUse = share.byUse.allowance;
+    seen.byUsage = share.byUsage.allowance;
     seen.balance = balance;
     seen.inherited = inherited;
     this.#noteExceptions(sidecar, share);
   }
 
   #noteExceptions(sidecar: SimulatedSidecar, share: Share): void {
-    if (this.#rule.failureMode === 'Open' && share.isAlone) this.except('failureMode is Open');
+    if (this.#rule.failureMode === 'Open' && share.isInFallback) this.except('failureMode is Open');
     if (share.hasOwed) this.except('failureMode allows one extra call');
     if (
-      share.isAlone &&
+      share.isInFallback &&
       sidecar.capacityOf(share) > allowanceOf(share) * this.#rule.shape.capacity &&
       !this.#rule.shape.calendar
     )
@@ -207,13 +207,13 @@ export class Auditor {
     if (bucket === undefined || account?.report.bucket !== share.name.number || this.exception !== undefined)
       return;
     const equation = "allowance-table.ts: a sidecar's allowance ≤ what the owner assumes";
-    assertAtMost(equation, share.byUse.allowance, bucket.allowances.allowanceOf(instance));
+    assertAtMost(equation, share.byUsage.allowance, bucket.allowances.allowanceOf(instance));
     assertAtMost(
       equation,
       share.equal.fallback.allowance,
       bucket.limitShares.allowances.allowanceOf(instance),
     );
-    if (share.isAlone) {
+    if (share.isInFallback) {
       const inUse = (table: BucketShares['allowances']): number => table.inUseOf(instance)?.allowance ?? 0;
       const setAside = inUse(bucket.allowances) + inUse(bucket.limitShares.allowances);
       assertAtMost(
@@ -254,7 +254,7 @@ export class Auditor {
       spendable,
       this.#leftAt(meter, nowMs) + drift,
     );
-    assertAtMost('allowance-table.ts: allowances by use ≤ 1/2', meter.byUse, HALF_OF_RATE);
+    assertAtMost('allowance-table.ts: allowances by use ≤ 1/2', meter.byUsage, HALF_OF_RATE);
   }
 
   #leftAt({ left, atMs }: Meter, nowMs: number): number {
@@ -276,7 +276,7 @@ export class Auditor {
       left: this.#rule.shape.capacity,
       atMs: 0,
       shares: 0,
-      byUse: 0,
+      byUsage: 0,
       bucket: undefined,
       charged: new Map(),
     };
@@ -292,6 +292,6 @@ type AllowedCall = {
   readonly isLocal: boolean;
 };
 
-function allowanceOf({ byUse, equal }: Share): number {
-  return byUse.allowance + equal.fallback.allowance;
+function allowanceOf({ byUsage, equal }: Share): number {
+  return byUsage.allowance + equal.fallback.allowance;
 }

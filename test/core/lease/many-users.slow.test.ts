@@ -89,8 +89,16 @@ it('uses little memory to charge every bucket for what a sidecar may have spent'
   const { call, callAll } = createOwner([rule]);
   callAll(15_000, 2_000);
   const beforeBytes = heapBytes();
-  const part = { rule: rule.id, session: 1, acked: 0, part: 0, isIdle: false, silentMs: 0, spentBefore: 2 };
-  expect(call(0, 1, { equalParts: [part] })).toHaveLength(1);
+  const equal = {
+    rule: rule.id,
+    session: 1,
+    acked: 0,
+    allowance: 0,
+    isIdle: false,
+    silentMs: 0,
+    spentBefore: 2,
+  };
+  expect(call(0, 1, { equalAllowances: [equal] })).toHaveLength(1);
   expect(heapBytes() - beforeBytes).toBeLessThan(20 * 2 ** 20);
   expect(call(14_000, 1)).toHaveLength(1);
 });

@@ -17,6 +17,7 @@ import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { Priority } from '../../../core/policy/policy.ts';
 import { WEIGHTS } from '../../../core/policy/priority.ts';
 import { readReply, toReplyMessage } from '../../../lib/wire/reply-message.ts';
+import { toSharesRecord } from '../../../lib/wire/shares-record.ts';
 import { toRestoredUsage } from '../../../operator/backup/restored-usage.ts';
 import { type Choices, createChoices } from '../../../scripts/corpus/random.ts';
 import { amounts, costOf, createCall } from '../sample-rules.ts';
@@ -316,7 +317,7 @@ export class SharedWorld {
       rule: this.#rule,
       clockRate,
       kept: saved,
-      onSave: (state) => this.#transcript?.add(this.nowMs, `sidecar ${at} saves`, state),
+      onSave: (state) => this.#transcript?.add(this.nowMs, `sidecar ${at} saves`, toSharesRecord(state)),
       send: (report) => {
         const owner = this.#owner;
         this.reports += 1;

@@ -80,7 +80,7 @@ export const reports: fc.Arbitrary<SidecarReport> = fc.record({
   revision: whole,
   decided: fc.array(from1, { maxLength: 4 }),
   endedBelow: whole,
-  asks: fc.array(ask, { maxLength: 4 }),
+  reserveRequests: fc.array(ask, { maxLength: 4 }),
   ends: fc.array(fc.record({ id: from1, used: fc.option(vector, { nil: undefined }) }), { maxLength: 4 }),
   topUps: fc.array(fc.record({ id: from1, usedSoFar: vector, held: fc.option(vector, { nil: undefined }) }), {
     maxLength: 4,
@@ -109,7 +109,7 @@ export const reports: fc.Arbitrary<SidecarReport> = fc.record({
       level: anyWhole,
       refunded: whole,
       refundAgeMs: whole,
-      part: fraction,
+      allowance: fraction,
       typical: amount,
       largest: amount,
       periodEndMs: whole,
@@ -123,12 +123,12 @@ export const reports: fc.Arbitrary<SidecarReport> = fc.record({
     }),
     { maxLength: 4 },
   ),
-  equalParts: fc.array(
+  equalAllowances: fc.array(
     fc.record({
       rule: id,
       session: whole,
       acked: whole,
-      part: fraction,
+      allowance: fraction,
       isIdle: fc.boolean(),
       silentMs: whole,
       spentBefore: whole,
@@ -136,7 +136,7 @@ export const reports: fc.Arbitrary<SidecarReport> = fc.record({
     { maxLength: 4 },
   ),
   leaving: fc.boolean(),
-  toldRunning: fc.boolean(),
+  hasReportedRunning: fc.boolean(),
 });
 
 const denial = {
@@ -144,7 +144,7 @@ const denial = {
   reason: fc.constantFrom(...REASONS),
   waitMs: whole,
   isOverflow: fc.boolean(),
-  shorts: fc.array(fc.record({ rule: id, remaining: left, requested: amount }), { maxLength: 4 }),
+  shortfalls: fc.array(fc.record({ rule: id, remaining: left, requested: amount }), { maxLength: 4 }),
 };
 
 const answer: fc.Arbitrary<ReserveReply> = fc.oneof(
@@ -170,22 +170,22 @@ export const replies: fc.Arbitrary<OwnerReply> = fc.record({
   epoch: whole,
   session: uint32,
   inReplyTo: whole,
-  spreads: fc.boolean(),
+  leasesShares: fc.boolean(),
   holdsMs: fc.integer({ min: 1, max: 15_000 }),
   closed: fc.array(whole, { maxLength: 4 }),
-  equalParts: fc.array(
+  equalAllowances: fc.array(
     fc.record({
       rule: id,
       session: whole,
       number: whole,
-      part: fraction,
-      goodMs: whole,
-      isCalm: fc.boolean(),
+      allowance: fraction,
+      validityMs: whole,
+      isLightlyUsed: fc.boolean(),
       silentMs: whole,
     }),
     { maxLength: 4 },
   ),
-  answers: fc.array(answer, { maxLength: 4 }),
+  reserveReplies: fc.array(answer, { maxLength: 4 }),
   ended: fc.array(from1, { maxLength: 4 }),
   shares: fc.array(
     fc.record({
@@ -193,15 +193,15 @@ export const replies: fc.Arbitrary<OwnerReply> = fc.record({
       session: whole,
       number: whole,
       leasedTotal: whole,
-      part: fraction,
+      allowance: fraction,
       share: whole,
-      isCalm: fc.boolean(),
-      goodMs: whole,
+      isLightlyUsed: fc.boolean(),
+      validityMs: whole,
       elsewhere: whole,
       deniedUnits: whole,
       denyMs: whole,
       asOf: whole,
-      turnMs: whole,
+      roundWaitMs: whole,
       periodEndMs: whole,
     }),
     { maxLength: 4 },

@@ -18,7 +18,7 @@ describe('a reply', () => {
   it('is decoded as a denial even if its reason is from a newer version', () => {
     const answers = [{ id: 1n, refusedClass: 'THROTTLED', reason: 'NEW_REASON', waitMs: 5n }];
     const read = readReply(create(ShardReplySchema, { answers }));
-    expect(read.answers).toMatchObject([{ kind: 'refused', id: 1, class: 'UNAVAILABLE', waitMs: 5 }]);
+    expect(read.reserveReplies).toMatchObject([{ kind: 'refused', id: 1, class: 'UNAVAILABLE', waitMs: 5 }]);
   });
 
   it('is rejected if its grant is negative', () => {

@@ -23,7 +23,9 @@ function overWire(report: SidecarReport): SidecarReport {
 }
 
 const [sample] = fc.sample(
-  reports.filter(({ asks, ends, leases }) => asks.length > 0 && ends.length > 0 && leases.length > 0),
+  reports.filter(
+    ({ reserveRequests: asks, ends, leases }) => asks.length > 0 && ends.length > 0 && leases.length > 0,
+  ),
   { numRuns: 1, seed: 1 },
 ) as [SidecarReport];
 
@@ -37,11 +39,14 @@ describe('a report', () => {
   });
 
   it('carries custom key values, and is rejected if one is invalid or there are too many', () => {
-    const [ask] = sample.asks as [SidecarReport['asks'][number]];
+    const [ask] = sample.reserveRequests as [SidecarReport['reserveRequests'][number]];
     const withKeys = (keys: Record<string, string>): SidecarReport =>
-      overWire({ ...sample, asks: [{ ...ask, rules: ['r'], sums: undefined, call: { ...ask.call, keys } }] });
+      overWire({
+        ...sample,
+        reserveRequests: [{ ...ask, rules: ['r'], sums: undefined, call: { ...ask.call, keys } }],
+      });
     const keys = { 'label:example.com/team': 'research', 'tag:project': 'p' };
-    expect(withKeys(keys).asks[0]?.call.keys).toEqual(keys);
+    expect(withKeys(keys).reserveRequests[0]?.call.keys).toEqual(keys);
     expect(() => withKeys({ 'tag:project': 'a\nb' })).toThrow(
       'asks.keys must be 1 to 256 characters long, without control characters',
     );
@@ -57,13 +62,13 @@ describe('a report', () => {
   });
 
   it('defaults the typical cost to the expected cost if an older sidecar omits it', () => {
-    const [ask] = sample.asks as [SidecarReport['asks'][number]];
+    const [ask] = sample.reserveRequests as [SidecarReport['reserveRequests'][number]];
     const cost = createRequestCost();
-    const message = toReportMessage({ ...sample, asks: [{ ...ask, cost }] });
+    const message = toReportMessage({ ...sample, reserveRequests: [{ ...ask, cost }] });
     const [sent] = message.asks as [(typeof message.asks)[number]];
     const known = sent.costAt.filter((at) => at < 128);
     Object.assign(sent, { costAt: known, costAmounts: sent.costAmounts.slice(0, known.length) });
-    expect(readReport(message).asks[0]?.cost).toEqual(cost);
+    expect(readReport(message).reserveRequests[0]?.cost).toEqual(cost);
   });
 
   it('falls back to plain token counts if the sidecar omits the cache-inclusive counts', () => {
@@ -90,15 +95,21 @@ describe('a report', () => {
       upstream: id,
       pod: id,
     };
-    const [ask] = sample.asks as [SidecarReport['asks'][number]];
+    const [ask] = sample.reserveRequests as [SidecarReport['reserveRequests'][number]];
     const vector = Array(11).fill(1e15);
     const tokens = { input: 1e15, cacheReads: 0, output: 0 };
     const estimate = { learned: tokens, typical: tokens, strict: tokens, known: tokens, outputBounded: true };
     const spend = { learned: 0, strict: 0, knownLearned: 0, knownStrict: 0, typical: 0, prompt: 1e15 };
     const cost = Array.from(createModelCost(estimate, spend)).fill(1e15, 0, PROMPT);
     const longest = { ...ask, call: { ...ask.call, ...names }, cost };
-    const of = { rule: 'x'.repeat(REPORT_BOUNDS.equalText / REPORT_BOUNDS.equalParts), call: longest.call };
-    const most = Math.min(REPORT_BOUNDS.asks, Math.floor(REPORT_BOUNDS.text / textLengthOf(longest)));
+    const of = {
+      rule: 'x'.repeat(REPORT_BOUNDS.equalText / REPORT_BOUNDS.equalAllowances),
+      call: longest.call,
+    };
+    const most = Math.min(
+      REPORT_BOUNDS.reserveRequests,
+      Math.floor(REPORT_BOUNDS.text / textLengthOf(longest)),
+    );
     const slotShares = Array.from({ length: slots }, (_, at) => ({
       of: at * textLengthOf(longest) < REPORT_BOUNDS.slotText ? of : undefined,
       bucket: 1e15,
@@ -113,15 +124,15 @@ describe('a report', () => {
     const full = {
       ...sample,
       decided: Array(REPORT_BOUNDS.decided).fill(1e15),
-      asks: Array(most).fill(longest),
+      reserveRequests: Array(most).fill(longest),
       ends: Array(REPORT_BOUNDS.ends).fill({ id: 1e15, used: vector }),
       topUps: Array(topUps).fill({ id: 1e15, usedSoFar: vector, held: vector }),
       leases: [],
-      equalParts: Array(REPORT_BOUNDS.equalParts).fill({
+      equalAllowances: Array(REPORT_BOUNDS.equalAllowances).fill({
         rule: of.rule,
         session: 1e15,
         acked: 1e15,
-        part: 0.1,
+        allowance: 0.1,
         isIdle: true,
         silentMs: 1e15,
         spentBefore: 1e15,
@@ -136,7 +147,7 @@ describe('a report', () => {
         level: -1e15,
         refunded: 1e15,
         refundAgeMs: 1e15,
-        part: 0.1,
+        allowance: 0.1,
         typical: 1e15,
         largest: 1e15,
         seq: 1e15,
@@ -188,7 +199,7 @@ describe('a report', () => {
     ['slot_shares', { slotShares: Array(REPORT_BOUNDS.slotShares + 1).fill({}) }],
     ['slot_shares', { slotShares: [{ leasedTotal: 5_000n }] }],
     ['slot_shares', { slotShares: [{ leasedTotal: 3n, returned: 2n, level: 2n }] }],
-    ['asks', { asks: Array(REPORT_BOUNDS.asks + 1).fill(ask) }],
+    ['asks', { asks: Array(REPORT_BOUNDS.reserveRequests + 1).fill(ask) }],
     ['ends', { ends: Array(1_000_000).fill({ id: 1n }) }],
     ['asks.id', { asks: [{ ...ask, id: 0n }] }],
     ['asks.rules', { asks: [{ ...ask, rules: [] }] }],
@@ -219,7 +230,7 @@ describe('a report', () => {
   it('is decoded even if a newer version adds unknown parts, which are ignored', () => {
     const later = { ...ask, costAt: [0, 11, 96, 256], costAmounts: [1, 2, 3, 4], metering: 'partly' };
     const ends = [{ id: 1n, used: Array(14).fill(1) }];
-    const { asks } = readReport(create(ShardReportSchema, { ...good, asks: [later], ends }));
+    const { reserveRequests: asks } = readReport(create(ShardReportSchema, { ...good, asks: [later], ends }));
     expect(asks[0]?.metering).toBe('unreadable');
     expect(
       Array.from(asks[0]?.cost ?? []).flatMap((amount, at) => (amount > 0 ? [[at, amount]] : [])),

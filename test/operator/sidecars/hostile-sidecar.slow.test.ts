@@ -51,13 +51,13 @@ const NOTHING: SidecarReport = {
   revision: 1,
   decided: [],
   endedBelow: 1,
-  asks: [],
+  reserveRequests: [],
   ends: [],
   topUps: [],
   leases: [],
   shares: [],
-  equalParts: [],
-  toldRunning: true,
+  equalAllowances: [],
+  hasReportedRunning: true,
   leaving: false,
 };
 
@@ -72,7 +72,7 @@ const NO_LEASE = {
   level: 0,
 } as const;
 
-function askOf(id: number, pod: string): SidecarReport['asks'][number] {
+function askOf(id: number, pod: string): SidecarReport['reserveRequests'][number] {
   return {
     id,
     rules: [RULE],
@@ -175,7 +175,7 @@ describe('a sidecar cannot impersonate another', () => {
     const asks = [{ ...askOf(1, ''), call: createCall(call) }];
     client.say({
       case: 'report',
-      value: toReportMessage({ ...NOTHING, ...(await adopt(client)), seq: 2, asks }),
+      value: toReportMessage({ ...NOTHING, ...(await adopt(client)), seq: 2, reserveRequests: asks }),
     });
     expect(await client.ended).toMatchObject({
       code: status.PERMISSION_DENIED,
@@ -184,7 +184,7 @@ describe('a sidecar cannot impersonate another', () => {
   });
 
   it.each([
-    ['asks', (rule: string) => ({ asks: [{ ...askOf(1, 'thief'), rules: [rule] }] })],
+    ['asks', (rule: string) => ({ reserveRequests: [{ ...askOf(1, 'thief'), rules: [rule] }] })],
     [
       'leases',
       (rule: string) => {
@@ -224,12 +224,18 @@ describe('a sidecar', () => {
     for (const wrong of [{ epoch: adopted.epoch + 1 }, { session: adopted.session + 1 }])
       client.say({
         case: 'report',
-        value: toReportMessage({ ...NOTHING, ...adopted, ...wrong, seq: 9, asks }),
+        value: toReportMessage({ ...NOTHING, ...adopted, ...wrong, seq: 9, reserveRequests: asks }),
       });
-    const report = toReportMessage({ ...NOTHING, ...adopted, seq: 2, asks });
+    const report = toReportMessage({ ...NOTHING, ...adopted, seq: 2, reserveRequests: asks });
     for (let i = 0; i < 50; i++) client.say({ case: 'report', value: report });
     await client.hear('reply', ({ answers }) => answers.length > 0);
-    const next = toReportMessage({ ...NOTHING, ...adopted, seq: 3, decided: [1], asks: [askOf(2, 'liar')] });
+    const next = toReportMessage({
+      ...NOTHING,
+      ...adopted,
+      seq: 3,
+      decided: [1],
+      reserveRequests: [askOf(2, 'liar')],
+    });
     client.say({ case: 'report', value: next });
     const { answers } = await client.hear('reply', (reply) => reply.answers.some(({ id }) => id === 2n));
     // 10 calls an hour: one was charged before this one.
@@ -241,7 +247,7 @@ describe('a sidecar', () => {
     flood.pause();
     const report = toReportMessage({
       ...NOTHING,
-      asks: Array.from({ length: 100 }, (_, i) => askOf(i + 1, 'flood')),
+      reserveRequests: Array.from({ length: 100 }, (_, i) => askOf(i + 1, 'flood')),
     });
     const reports = 3_000;
     for (let i = 0; i < reports; i++) flood.say({ case: 'report', value: report });

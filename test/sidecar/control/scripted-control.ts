@@ -174,7 +174,7 @@ export class ScriptedControl {
   #take(instance: string, report: SidecarReport): void {
     this.reports += 1;
     this.#ownerOf(report.shard).applyReport(instance, report, this.#now());
-    if (report.epoch > 0) for (const { id } of report.asks) this.asks.add(`${instance}/${id}`);
+    if (report.epoch > 0) for (const { id } of report.reserveRequests) this.asks.add(`${instance}/${id}`);
     this.#answer();
   }
 

@@ -22,7 +22,12 @@ function apply(table: AllowanceTable, sent: Sent, { id, event, validityMs }: Ste
   if (replies === undefined || event === 'acknowledge') {
     const last = replies?.slice(-1) ?? [];
     sent.set(id, last);
-    table.report(id, { session: 1, acked: last[0]?.number ?? 0, part: 0, isIdle: false }, undefined, nowMs);
+    table.report(
+      id,
+      { session: 1, acked: last[0]?.number ?? 0, allowance: 0, isIdle: false },
+      undefined,
+      nowMs,
+    );
   } else if (event === 'reply') {
     const { number } = table.recordReply(id, 0, validityMs, nowMs);
     replies.push({ number, untilMs: nowMs + DISCONNECTED_AFTER * validityMs });

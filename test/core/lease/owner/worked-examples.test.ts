@@ -39,9 +39,9 @@ it('free-units.ts: what a disconnected sidecar may refill is set aside, and rele
 it("allowance-table.ts: reducing an allowance frees nothing until acknowledged, and an unresponsive sidecar's allowance is set aside", () => {
   const table = new AllowanceTable(32);
   const report = (id: string, acked: number, nowMs: number): void =>
-    table.report(id, { session: 1, acked, part: 0, isIdle: false }, undefined, nowMs);
+    table.report(id, { session: 1, acked, allowance: 0, isIdle: false }, undefined, nowMs);
   const answer = (id: string, wanted: number, nowMs: number): number =>
-    table.recordReply(id, table.grow(id, wanted, 0), 10_000, nowMs).part;
+    table.recordReply(id, table.grow(id, wanted, 0), 10_000, nowMs).allowance;
   for (const id of ['A', 'B']) report(id, 0, 0);
   expect([answer('A', 1 / 2, 0), answer('A', 1 / 4, 0), table.grow('B', 1 / 4, 0)]).toEqual([
     1 / 2,

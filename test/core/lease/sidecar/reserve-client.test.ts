@@ -15,10 +15,10 @@ const WANTED: NewRequest = {
 
 it('splits an oversized report into several and sends them immediately', () => {
   const client = new ReserveClient(0);
-  const ids = Array.from({ length: 2.5 * REPORT_BOUNDS.asks }, () => client.reserve(WANTED, 0));
+  const ids = Array.from({ length: 2.5 * REPORT_BOUNDS.reserveRequests }, () => client.reserve(WANTED, 0));
   const reports = [0, 0, 0].map((nowMs) => client.takeReport(1, nowMs));
-  expect(reports.map((report) => report?.asks.length)).toEqual([100, 100, 50]);
-  expect(reports.flatMap((report) => report?.asks.map(({ id }) => id))).toEqual(ids);
+  expect(reports.map((report) => report?.reserveRequests.length)).toEqual([100, 100, 50]);
+  expect(reports.flatMap((report) => report?.reserveRequests.map(({ id }) => id))).toEqual(ids);
   expect(client.takeReport(1, 0)).toBeUndefined();
 });
 
@@ -28,6 +28,6 @@ it('sends as many large requests as fit in one report, and at least one', () => 
   for (let i = 0; i < 7; i++) client.reserve({ ...WANTED, rules }, 0);
   client.reserve({ ...WANTED, rules: Array(200).fill('r'.repeat(500)) }, 0);
   const reports = [0, 0, 0, 0].map((nowMs) => client.takeReport(1, nowMs));
-  expect(reports.map((report) => report?.asks.length)).toEqual([3, 3, 1, 1]);
+  expect(reports.map((report) => report?.reserveRequests.length)).toEqual([3, 3, 1, 1]);
   expect(client.takeReport(1, 0)).toBeUndefined();
 });

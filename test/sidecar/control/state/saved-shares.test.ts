@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { SavedShares } from '../../../../core/lease/sidecar/share-holder.ts';
 import { SavedShareFile } from '../../../../sidecar/control/state/saved-shares.ts';
@@ -6,9 +7,14 @@ import { allowedOf } from '../../../core/lease/meter.ts';
 import { SharedWorld } from '../../../core/lease/shared-world.ts';
 import { createFolder, type Folder } from '../../../folder.ts';
 
-const PART = { part: 0.25, goodMs: 10_000, isCalm: true };
-const SHARE = { ...PART, bucket: ['rule', 'claimed', '', 'ann'], level: 7, spent: 0, periodEndMs: 1 };
-const KEPT: SavedShares = { equalParts: [{ ...PART, rule: 'rule', spent: 3 }], shares: [SHARE] };
+const ALLOWANCE = { allowance: 0.25, validityMs: 10_000, isLightlyUsed: true };
+const UNITS = { bucket: ['rule', 'claimed', '', 'ann'], level: 7, spent: 0, periodEndMs: 1 };
+const SHARE = { ...ALLOWANCE, ...UNITS };
+const KEPT: SavedShares = { equalAllowances: [{ ...ALLOWANCE, rule: 'rule', spent: 3 }], shares: [SHARE] };
+
+const FILE_ALLOWANCE = { part: 0.25, goodMs: 10_000, isCalm: true };
+const FILE_SHARE = { ...FILE_ALLOWANCE, ...UNITS };
+const RECORD = { equalParts: [{ ...FILE_ALLOWANCE, rule: 'rule', spent: 3 }], shares: [FILE_SHARE] };
 
 let folder: Folder;
 let said: unknown[];
@@ -31,6 +37,12 @@ it('loads the last saved state of each shard at startup', () => {
   parts.write(1, less);
   expect(Object.fromEntries(open().read())).toEqual({ 1: less, 2: KEPT });
   expect(said).toEqual([]);
+});
+
+it('writes the field names that released versions read', () => {
+  open().write(1, KEPT);
+  const file = JSON.parse(readFileSync(`${folder.path}/control-parts.json`, 'utf8'));
+  expect(file).toEqual({ format: 2, shards: [[1, RECORD]] });
 });
 
 it('a sidecar uses a fallback allowance that was saved in file format 1', () => {
@@ -67,7 +79,7 @@ it.each([
   { goodMs: null },
   { bucket: [1] },
 ])('ignores an invalid share: %j', (wrong) => {
-  const shards = [[1, { ...KEPT, shares: [SHARE, { ...SHARE, ...wrong }] }]];
+  const shards = [[1, { ...RECORD, shares: [FILE_SHARE, { ...FILE_SHARE, ...wrong }] }]];
   folder.write('control-parts.json', JSON.stringify({ format: 2, shards }));
   expect(open().read().get(1)).toEqual(KEPT);
 });
