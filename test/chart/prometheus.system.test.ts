@@ -10,6 +10,7 @@ import { startSlack } from '../lib/notices/mock-slack.ts';
 import { startPrometheus } from '../lib/notices/monitoring.ts';
 import { ControlWorld } from '../operator/control-world.ts';
 import { startEtcd } from '../operator/store/etcd.ts';
+import { sendCall } from '../send-call.ts';
 import { call, startControlled } from '../sidecar/control/controlled.ts';
 import { askChat, chatBody } from '../sidecar/front-ends/http/chat.ts';
 import { policyOf } from '../sidecar/governed.ts';
@@ -84,7 +85,7 @@ it('every dashboard and alert query returns series, and alerts fire when the con
     await Promise.all(
       ['gpt-5-mini', 'gpt-5-mini', 'gpt-5'].map((model) => askChat(governed, chatBody({ model }))),
     );
-    await (await fetch(`${governed.url}/upstream/tools/search`, { method: 'POST', body: '{}' })).text();
+    await (await sendCall(`${governed.url}/upstream/tools/search`, '{}')).text();
     const empty: string[] = [];
     for (const { expr, legendFormat } of targets) {
       const samples = await query(toQuery(expr, 'default', 300));

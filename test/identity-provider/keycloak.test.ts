@@ -2,7 +2,8 @@
 
 import { decodeJwt, decodeProtectedHeader } from 'jose';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
-import { chat, startTeam, statusOf } from '../cli/team/team.ts';
+import { chat, startTeam } from '../cli/team/team.ts';
+import { readStatus } from '../send-call.ts';
 import { call } from '../sidecar/control/controlled.ts';
 import { policyOf, startGoverned } from '../sidecar/governed.ts';
 import { AUDIENCE, Keycloak } from './keycloak.ts';
@@ -35,7 +36,7 @@ it("signed-in members share their group's budget, and joining another group does
   onTestFinished(team.close);
   const callAs = async (user: string): Promise<number> => {
     team.folder.write(user, (await keycloak.signIn(user)).access_token);
-    return statusOf(chat((await team.relay({ token: team.folder.pathOf(user) })).base));
+    return readStatus(chat((await team.relay({ token: team.folder.pathOf(user) })).base));
   };
   await expect(callAs('guest')).rejects.toThrow('claim realm_access.roles');
   expect(decodeJwt((await keycloak.signIn('ben')).access_token).groups).toHaveLength(200);

@@ -1,6 +1,7 @@
 // The agent of every cell. It calls both providers, and prints an `AgentReport` as one line.
 
 import { spawnSync } from 'node:child_process';
+import { sendCall } from '../send-call.ts';
 import { CEILINGS, PROVIDERS, type ProviderReport, type ScenarioProvider, TOOLS } from './scenario.ts';
 
 export type AgentOptions = {
@@ -22,20 +23,20 @@ function baseUrlOf({ name, host }: ScenarioProvider): string {
 
 async function chat(provider: ScenarioProvider, body: object, baseUrl = baseUrlOf(provider)) {
   try {
-    const response = await fetch(`${baseUrl}/chat/completions`, {
-      method: 'POST',
-      headers: {
+    const response = await sendCall(
+      `${baseUrl}/chat/completions`,
+      JSON.stringify({
+        messages: [{ role: 'user', content: options.agent }],
+        max_tokens: 100,
+        ...body,
+      }),
+      {
         'content-type': 'application/json',
         authorization: `Bearer ${env[provider.keyVariable]}`,
         // The cells share a state folder, so each has its own plan.
         'chatgpt-account-id': options.agent,
       },
-      body: JSON.stringify({
-        messages: [{ role: 'user', content: options.agent }],
-        max_tokens: 100,
-        ...body,
-      }),
-    });
+    );
     const text = await response.text();
     if (response.ok) return { result: 'ok', message: JSON.parse(text).choices[0].message };
     return { result: response.headers.get('flyball-reason') ?? `${response.status} ${text}` };

@@ -1,5 +1,6 @@
 // The servers that an SDK calls in a test.
 
+import { sendCall } from '../send-call.ts';
 import { type Governed, type GovernedOptions, startGoverned } from '../sidecar/governed.ts';
 import type { WireTap } from './wire-tap.ts';
 
@@ -52,12 +53,12 @@ export async function callOnce(
   headers: Readonly<Record<string, string>> = {},
   signal?: AbortSignal,
 ): Promise<void> {
-  const response = await fetch(`${openaiBaseUrl}/chat/completions`, {
-    method: 'POST',
-    headers: { authorization: `Bearer ${OTHER_KEY}`, 'content-type': 'application/json', ...headers },
-    body: JSON.stringify({ model: 'gpt-5-mini', messages: [{ role: 'user', content: 'hello' }] }),
-    ...(signal === undefined ? {} : { signal }),
-  });
+  const response = await sendCall(
+    `${openaiBaseUrl}/chat/completions`,
+    { model: 'gpt-5-mini', messages: [{ role: 'user', content: 'hello' }] },
+    { authorization: `Bearer ${OTHER_KEY}`, ...headers },
+    signal,
+  );
   await response.text();
   if (!response.ok) throw new Error(`the call of somebody else was answered ${response.status}`);
 }

@@ -5,6 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { createProvider } from '../../examples/provider/provider.ts';
 import { randomFrom } from '../core/workloads.ts';
+import { sendCall } from '../send-call.ts';
 import { policyOf } from './governed.ts';
 import { type SidecarProcess, startSidecarProcess } from './sidecar-process.ts';
 
@@ -29,17 +30,17 @@ type Usage = { readonly usage: { readonly prompt_tokens: number; readonly comple
 async function drain(sidecar: SidecarProcess, random: () => number, calls: Seen[]): Promise<number> {
   for (;;) {
     const atMs = performance.now();
-    const response = await fetch(`${sidecar.openaiBaseUrl}/chat/completions`, {
-      method: 'POST',
-      headers: {
+    const response = await sendCall(
+      `${sidecar.openaiBaseUrl}/chat/completions`,
+      JSON.stringify({ model: 'gpt-5-mini', max_completion_tokens: 16_000, messages: [QUESTION] }),
+      {
         'content-type': 'application/json',
         // The timeout in seconds, as OpenAI's SDKs send it.
         'x-stainless-timeout': '600',
         'x-provider-output-tokens': String(1 + Math.floor(599 * random())),
         'x-provider-think-ms': String(Math.floor(30 * random())),
       },
-      body: JSON.stringify({ model: 'gpt-5-mini', max_completion_tokens: 16_000, messages: [QUESTION] }),
-    });
+    );
     const answer = await response.json();
     if (response.status === 200) {
       const { usage } = answer as Usage; // A 200 response always includes usage.

@@ -1,5 +1,7 @@
 // An agent that calls one tool at a steady pace, regardless of the responses.
 
+import { readStatus, sendCall } from '../send-call.ts';
+
 /** The cap on in-flight calls. A higher cap would only measure how slow the machine is. */
 const MAX_OPEN = 20;
 
@@ -36,12 +38,6 @@ export class SteadyCaller {
   }
 }
 
-async function post(url: string): Promise<number> {
-  const response = await fetch(url, {
-    method: 'POST',
-    headers: { 'x-sent-ms': `${Date.now()}` },
-    body: '{}',
-  });
-  await response.arrayBuffer();
-  return response.status;
+function post(url: string): Promise<number> {
+  return readStatus(sendCall(url, '{}', { 'x-sent-ms': `${Date.now()}` }));
 }

@@ -9,6 +9,7 @@ import type { ControlView } from '../../../operator/control-view.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 import { AskingSidecar } from '../../operator/sidecars/asking-sidecar.ts';
 import { type Etcd, startEtcd } from '../../operator/store/etcd.ts';
+import { sendCall } from '../../send-call.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';
 import { flyball, type Running, startFlyball, startOnTerminal } from '../flyball.ts';
@@ -146,9 +147,8 @@ describe('the web UI of flyball control', () => {
   const addressIn = (said: string): string => /the web UI is at (\S+)/.exec(said)?.[1] ?? '';
 
   const stop = async (page: string, code: string): Promise<number> => {
-    const body = JSON.stringify({ on: { namespace: 'default', agent: 'looper' }, until: null, reason: '' });
-    const headers = { 'content-type': 'application/json', 'flyball-code': code };
-    return (await fetch(`${page}v1/page/stops`, { method: 'POST', headers, body })).status;
+    const body = { on: { namespace: 'default', agent: 'looper' }, until: null, reason: '' };
+    return (await sendCall(`${page}v1/page/stops`, body, { 'flyball-code': code })).status;
   };
 
   it('is served by each replica on loopback only, and requires the confirmation code for actions', async () => {

@@ -7,6 +7,7 @@ import { parsePolicyFiles } from '../../../cli/policy/policy-yaml.ts';
 import { mapOf } from '../../../core/common/plain-value.ts';
 import { parsePrices } from '../../../sidecar/protocol/meter/price-file.ts';
 import { SAVED_FORMS } from '../../saved-forms.ts';
+import { readStatus, sendCall } from '../../send-call.ts';
 import { startGoverned } from '../../sidecar/governed.ts';
 import { folderOf } from '../../temporary-folder.ts';
 import { invoke } from '../invoke.ts';
@@ -35,16 +36,8 @@ async function governedBy(text: string) {
     workload: { agents: undefined },
   });
   onTestFinished(governed.close);
-  const post = async (path: string, body: object, headers = {}): Promise<number> => {
-    const all = { 'content-type': 'application/json', ...headers };
-    const response = await fetch(governed.url + path, {
-      method: 'POST',
-      headers: all,
-      body: JSON.stringify(body),
-    });
-    await response.arrayBuffer();
-    return response.status;
-  };
+  const post = (path: string, body: object, headers = {}): Promise<number> =>
+    readStatus(sendCall(governed.url + path, body, headers));
   return {
     tool: (agent: string, name: string) => post(`/@${agent}/upstream/tools/${name}`, {}),
     chat: (agent: string, body: object, headers = {}) =>

@@ -3,6 +3,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { createProvider } from '../../../examples/provider/provider.ts';
 import { createFolder, type Folder } from '../../folder.ts';
+import { sendCall } from '../../send-call.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { Agent, notesIn, WORKER } from '../../sidecar/steps/notes/agent.ts';
 import { startServe } from '../flyball.ts';
@@ -49,10 +50,6 @@ it('a call does not wait for itself in the sidecars that it passes through under
     max_tokens: 64_000,
     messages: [{ role: 'user', content: 'hi' }],
   };
-  const response = await fetch(`${url}/v1/messages`, {
-    method: 'POST',
-    headers: { 'content-type': 'application/json', 'x-api-key': 'key' },
-    body: JSON.stringify(body),
-  });
+  const response = await sendCall(`${url}/v1/messages`, body, { 'x-api-key': 'key' });
   expect(response.status).toBe(200);
 });

@@ -8,6 +8,7 @@ import type { AgentReply, LimitsReply } from '../../../core/page/page-api.ts';
 import { createProvider, type Provider } from '../../../examples/provider/provider.ts';
 import type { TopView } from '../../../sidecar/observe/views/top-view.ts';
 import { createFolder, type Folder } from '../../folder.ts';
+import { sendCall } from '../../send-call.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';
 import { suspend } from '../../suspend.ts';
@@ -47,10 +48,9 @@ async function end({ process, finished }: Running): Promise<void> {
 }
 
 async function call(url: string): Promise<Response> {
-  const response = await fetch(`${url}/openai/v1/chat/completions`, {
-    method: 'POST',
-    headers: { 'content-type': 'application/json' },
-    body: JSON.stringify({ model: 'gpt-5', messages: [{ role: 'user', content: 'hello '.repeat(20_000) }] }),
+  const response = await sendCall(`${url}/openai/v1/chat/completions`, {
+    model: 'gpt-5',
+    messages: [{ role: 'user', content: 'hello '.repeat(20_000) }],
   });
   await response.text();
   return response;

@@ -8,11 +8,12 @@ import { stop } from '../../../cli/stops/commands.ts';
 import { namesAgent } from '../../../core/policy/named-agent.ts';
 import { scriptOf } from '../../../e2e/manual.ts';
 import { createProvider } from '../../../examples/provider/provider.ts';
+import { readStatus } from '../../send-call.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { folderOf } from '../../temporary-folder.ts';
 import { flyball, runWords, startServe } from '../flyball.ts';
 import { invoke } from '../invoke.ts';
-import { chat, statusOf } from '../team/team.ts';
+import { chat } from '../team/team.ts';
 
 const limit = (match = '{}'): string =>
   `{name: calls, match: ${match}, per: [agent], unit: Requests, budget: {limit: 3, period: Total}}`;
@@ -111,7 +112,7 @@ it('a script cannot evade a stop issued under its legacy name, whether it runs s
   await choose();
   folder.write('policy.yaml', policyOf([limit('{agents: [python]}')]));
   const join = await serve();
-  await statusOf(chat(`${join.origin}/@review`));
+  await readStatus(chat(`${join.origin}/@review`));
   await invoke(stop, ['--agent', 'review'], env);
   expect(await choose()).toMatchObject({ agent: 'review' });
   await expect.poll(() => choose({ join }), PATIENT).toMatchObject({ agent: 'review' });
@@ -121,7 +122,7 @@ it("the joined server's usage, stops, policies and agent list are checked for th
   const { choose, serve, env } = await machine();
   const join = await serve();
   expect(await choose({ join })).toMatchObject({ agent: 'review' });
-  await statusOf(chat(`${join.origin}/@python`));
+  await readStatus(chat(`${join.origin}/@python`));
   await expect.poll(() => choose({ join }), PATIENT).toMatchObject(kept('while flyball serve is stopped'));
   await invoke(stop, ['--agent', 'python'], env);
   await expect.poll(() => choose({ join }), PATIENT).toMatchObject(kept('a stop'));

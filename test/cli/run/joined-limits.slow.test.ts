@@ -6,6 +6,7 @@ import { type AddressInfo, connect } from 'node:net';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { findGovernor } from '../../../cli/run/command-governor.ts';
 import { toFlagPolicy } from '../../../cli/run/flag-limits/flag-policy.ts';
+import { sendCall } from '../../send-call.ts';
 import { defaultSettings } from '../../sidecar/defaults.ts';
 import { send, startProxy } from '../../sidecar/front-ends/forward-proxy/world.ts';
 import { askChat, chatBody } from '../../sidecar/front-ends/http/chat.ts';
@@ -65,12 +66,7 @@ async function joinWith(
   );
   if (governor.kind === 'none') throw new Error(governor.problems.join());
   onTestFinished(async () => void (await governor.leave()));
-  const post = (path: string, body: unknown = {}) =>
-    fetch(governor.url + path, {
-      method: 'POST',
-      headers: { 'content-type': 'application/json' },
-      body: JSON.stringify(body),
-    });
+  const post = (path: string, body: object = {}) => sendCall(governor.url + path, body);
   const chat = (headers = {}) =>
     askChat({ openaiBaseUrl: `${governor.url}/openai/v1` }, chatBody({}), headers);
   return { ...governor, post, chat, notes };
@@ -120,7 +116,7 @@ it('a budget covers a model upstream that only the server names', async () => {
 
 const mcpCall = (name: string) => ({ jsonrpc: '2.0', id: 1, method: 'tools/call', params: { name } });
 
-it.each<[string, (tool: string) => [string, unknown]]>([
+it.each<[string, (tool: string) => [string, object]]>([
   ['an HTTP tool', (tool) => [`/upstream/mail/${tool}`, {}]],
   ['limited()', (tool) => [`/v1/reservations?tool=${tool}`, {}]],
   ['a stdio server', (tool) => ['/v1/mcp/files/request', mcpCall(tool)]],

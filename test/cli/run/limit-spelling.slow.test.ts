@@ -2,6 +2,7 @@
 
 import { expect, it, onTestFinished } from 'vitest';
 import { createProvider } from '../../../examples/provider/provider.ts';
+import { sendCall } from '../../send-call.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { folderOf } from '../../temporary-folder.ts';
 import { flyball, startServe } from '../flyball.ts';
@@ -19,8 +20,7 @@ it('limits are written as POLICY/LIMIT in all human-readable output', async () =
   );
   onTestFinished(() => void serve.process.kill());
   const body = JSON.stringify({ model: 'gpt-5', messages: [{ role: 'user', content: 'Hello' }] });
-  const call = async () =>
-    (await fetch(`${serve.url}/openai/v1/chat/completions`, { method: 'POST', body })).text();
+  const call = async () => (await sendCall(`${serve.url}/openai/v1/chat/completions`, body)).text();
   await call();
   const texts = [await call(), await serve.said('% of the limit')];
   for (const line of [

@@ -8,12 +8,13 @@ import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { SIDECAR_SETTINGS } from '../../../sidecar/settings/settings.ts';
 import { createAuthority } from '../../certificate.ts';
+import { readStatus } from '../../send-call.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { createIssuer } from '../../sidecar/identity/token-issuer.ts';
 import { serve } from '../../sidecar/tasks/world.ts';
 import { until } from '../../sidecar/until.ts';
 import { flyball } from '../flyball.ts';
-import { CHAT, chat, startTeam, statusOf, type Team } from './team.ts';
+import { CHAT, chat, startTeam, type Team } from './team.ts';
 
 const TWO_EACH = policyOf([
   '{name: own, per: [user], unit: Requests, rates: [{limit: 2, window: 744h}], onLimit: {action: Deny}}',
@@ -48,7 +49,7 @@ describe('a team member', () => {
     const ask = async (sub: string, claim: string, job: string) => {
       own.folder.write(sub, await issuer.sign({ sub, team: claim, aud: 'agents' }));
       const { base } = await own.relay({ token: own.folder.pathOf(sub) });
-      return statusOf(chat(base, { 'flyball-tag-job': job }));
+      return readStatus(chat(base, { 'flyball-tag-job': job }));
     };
     expect([await ask('ann', 'búsqueda', 'a'), await ask('ann', 'búsqueda', 'a')]).toEqual([200, 429]);
     expect([await ask('ann', 'búsqueda', 'b'), await ask('ann', 'sales', 'a')]).toEqual([200, 200]);
@@ -75,17 +76,17 @@ describe('a team member', () => {
     const groups = Array.from({ length: 200 }, (_, at) => String(at).padEnd(170, 'x'));
     const ann = await join('ann', { hd: 'example.com', groups });
     const ben = await join('ben', { hd: 'example.com', groups: groups.slice(-1) });
-    expect([await statusOf(chat(ann)), await statusOf(chat(ben))]).toEqual([200, 429]);
+    expect([await readStatus(chat(ann)), await readStatus(chat(ben))]).toEqual([200, 429]);
   });
 
   it('is identified by its token, regardless of headers and bodies', async () => {
     const [ann, ben] = [await relayOf('ann'), await relayOf('ben')];
     const bensToken = readFileSync(team.folder.pathOf('ben.token'), 'utf8');
-    expect(await statusOf(chat(ann.base, { 'flyball-user': 'ben' }))).toBe(401);
-    expect(await statusOf(chat(ann.base, {}, { ...CHAT, user: 'ben' }))).toBe(200);
-    expect(await statusOf(chat(ann.base, { 'flyball-user-token': bensToken }))).toBe(200);
-    expect(await statusOf(chat(ann.base))).toBe(429);
-    expect([await statusOf(chat(ben.base)), await statusOf(chat(ben.base))]).toEqual([200, 200]);
+    expect(await readStatus(chat(ann.base, { 'flyball-user': 'ben' }))).toBe(401);
+    expect(await readStatus(chat(ann.base, {}, { ...CHAT, user: 'ben' }))).toBe(200);
+    expect(await readStatus(chat(ann.base, { 'flyball-user-token': bensToken }))).toBe(200);
+    expect(await readStatus(chat(ann.base))).toBe(429);
+    expect([await readStatus(chat(ben.base)), await readStatus(chat(ben.base))]).toEqual([200, 200]);
   });
 
   it.each([
@@ -113,7 +114,7 @@ describe('a team member', () => {
     team.folder.write('revoked', `serial=${new X509Certificate(readFileSync(certFile)).serialNumber}\n`);
     await until(
       // The revocation may abort an in-flight request.
-      () => statusOf(fetch(`${base}/v1/limits`)).catch(() => 0),
+      () => readStatus(fetch(`${base}/v1/limits`)).catch(() => 0),
       (status) => status === 401,
     );
   });
@@ -123,7 +124,7 @@ describe('a team member', () => {
     const answer = await chat(dora.base);
     await answer.text();
     const path = `/v1/decisions/${answer.headers.get('flyball-decision')}`;
-    const statuses = [dora.base, emil.base, emil.origin].map((base) => statusOf(fetch(base + path)));
+    const statuses = [dora.base, emil.base, emil.origin].map((base) => readStatus(fetch(base + path)));
     expect(await Promise.all(statuses)).toEqual([200, 404, 404]);
     expect(await (await fetch(`${dora.base}/v1/usage`)).json()).toMatchObject({ usage: [{ admitted: 1 }] });
     expect(await (await fetch(`${emil.base}/v1/usage`)).json()).toMatchObject({ usage: [] });
@@ -164,7 +165,7 @@ describe('a team member', () => {
 
   it("is protected against web pages that try to use the member's token", async () => {
     const { base } = await relayOf('hana');
-    expect(await statusOf(chat(base, { origin: 'https://site.example' }))).toBe(400);
+    expect(await readStatus(chat(base, { origin: 'https://site.example' }))).toBe(400);
   });
 });
 
@@ -219,7 +220,7 @@ describe('the server rejects', () => {
     ]);
     await team.tokenFile('jo', { id: 'second' });
     await until(
-      () => statusOf(fetch(`${base}/v1/limits`)),
+      () => readStatus(fetch(`${base}/v1/limits`)),
       (status) => status === 200,
     );
   });
@@ -236,7 +237,7 @@ it('a replaced key or CA is no longer accepted, even on an open connection', asy
     await own.relay({ ca, cert, key }),
     await own.relay({ ca, token: await own.tokenFile('lea') }),
   ];
-  const statuses = () => Promise.all(relays.map(({ base }) => statusOf(fetch(`${base}/v1/limits`))));
+  const statuses = () => Promise.all(relays.map(({ base }) => readStatus(fetch(`${base}/v1/limits`))));
   expect(await statuses()).toEqual([200, 200]);
   for (const file of [own.authority.certFile, own.folder.pathOf('keys.pem')]) {
     copyFileSync(other.certFile, file);
@@ -252,7 +253,7 @@ it('a renewed certificate is served without a restart, and a partial renewal cha
   await team.server.said(
     `does not match the certificate ${team.tls.certFile}; continuing with the last valid contents`,
   );
-  expect(await statusOf(chat((await team.relay({ token })).base))).toBe(200);
+  expect(await readStatus(chat((await team.relay({ token })).base))).toBe(200);
   copyFileSync(keyFile, team.tls.keyFile);
   await team.server.said(`reloaded ${team.tls.certFile} and ${team.tls.keyFile}`);
   await expect(team.relay({ token })).rejects.toThrow('its certificate is for a different host name');
@@ -324,16 +325,16 @@ describe('a team server with an identity provider behind a private CA', () => {
     const bob = await join('1042', { email: 'Bob@example.com', groups: ['team-a', 'team-b'] });
     const ann = await join('1043', { email: 'ann@example.com', groups: ['team-c'] });
     expect(await (await readiness()).text()).toContain('"name":"user keys","ok":true');
-    expect([await statusOf(chat(bob)), await statusOf(chat(ann))]).toEqual([200, 200]);
+    expect([await readStatus(chat(bob)), await readStatus(chat(ann))]).toEqual([200, 200]);
     for (const name of ['team-a', 'team-b', 'team-c'])
       await own.server.said(`100 % of the limit test/own is used for claim:groups ${name}`);
     own.folder.write('revoked', 'bob@example.com\n');
     await until(
       // The revocation aborts an in-flight call.
-      () => statusOf(chat(bob)).catch(() => undefined),
+      () => readStatus(chat(bob)).catch(() => undefined),
       (status) => status === 401,
     );
-    expect(await statusOf(chat(ann))).toBe(429);
+    expect(await readStatus(chat(ann))).toBe(429);
   });
 });
 
@@ -362,7 +363,7 @@ it("the guide's settings for Google admit a verified user of the domain, under e
       'token',
       await issuer.sign({ iss: 'https://accounts.google.com', aud, ...bob, ...claims }),
     );
-    return statusOf(chat((await own.relay({ token: own.folder.pathOf('token') })).base));
+    return readStatus(chat((await own.relay({ token: own.folder.pathOf('token') })).base));
   };
   expect([await ask({}), await ask({ iss: 'accounts.google.com' })]).toEqual([200, 429]);
   await expect(ask({ hd: 'other.example' })).rejects.toThrow('claim hd');

@@ -4,9 +4,10 @@ import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { listen } from '../../../lib/runtime/listen.ts';
+import { readStatus } from '../../send-call.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { flyball } from '../flyball.ts';
-import { chat, startTeam, statusOf, type Team } from './team.ts';
+import { chat, startTeam, type Team } from './team.ts';
 
 const AUDIENCE = 'https://team.test/?a&b';
 const JOB = { aud: AUDIENCE, run_id: '42' };
@@ -44,9 +45,9 @@ const expired = (claims: object) => team.tokenFile('job', { expires: '-1h', clai
 
 it("the job's token is renewed with its audience, also after a failed request", async () => {
   const { base, said } = await team.relay({ token: await expired(JOB), env: await startRunner() });
-  expect(await statusOf(chat(base))).toBe(200);
+  expect(await readStatus(chat(base))).toBe(200);
   // Each user has one call, so another one succeeds only with a new token.
-  await expect.poll(() => statusOf(chat(base))).toBe(200);
+  await expect.poll(() => readStatus(chat(base))).toBe(200);
   expect(said).toEqual([expect.stringMatching(/failed to renew.*status 503/)]);
 });
 

@@ -1,6 +1,7 @@
 // Captured calls to hosts for which a team server has no upstream. All hosts are behind a mock proxy.
 
 import { expect, it, onTestFinished } from 'vitest';
+import { sendCall } from '../../send-call.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { REGION, ROLE_KEYS } from '../../sidecar/protocol/bedrock/mock/signature.ts';
 import { startInternet } from '../capture/internet.ts';
@@ -38,6 +39,6 @@ it("a team server limits calls to known hosts, keeps a member's AWS signature, a
   );
   expect(err.match(/(?<=bypass at )[\w.-]+/g)).toEqual(['acme.openai.azure.com']);
   const { base } = await team.relay({ token: await team.tokenFile('ann') });
-  const { headers } = await fetch(`${base}/v1/captured?${AZURE}`, { method: 'POST', body: '{}' });
+  const { headers } = await sendCall(`${base}/v1/captured?${AZURE}`, '{}');
   expect(headers.get('flyball-reason')).toBe('UNKNOWN_ROUTE');
 });

@@ -1,10 +1,11 @@
 // A restart of the team server loses no call, and no call is executed twice.
 
 import { expect, it, onTestFinished } from 'vitest';
+import { readStatus, sendCall } from '../../send-call.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { toolCall } from '../../sidecar/mcp/sdks/messages.ts';
 import { until } from '../../sidecar/until.ts';
-import { CHAT, chat, startTeam, statusOf } from './team.ts';
+import { CHAT, chat, startTeam } from './team.ts';
 
 const SLOTS = policyOf(['{name: slots, unit: Concurrency, max: 3, onLimit: {maxWait: 60s}}']);
 const PATIENT = { 'x-stainless-timeout': '600', 'x-provider-think-ms': '20' };
@@ -31,7 +32,7 @@ it('running, held and new calls survive three restarts and reach the provider ex
     (headers: Record<string, string>) => fetch(`${base}/openai/v1/models`, { headers }),
   ];
   const agents = [...kinds, ...kinds].map(async (call) => {
-    while (!isOver) statuses.push(await statusOf(call({ ...PATIENT, 'x-call': String(calls++) })));
+    while (!isOver) statuses.push(await readStatus(call({ ...PATIENT, 'x-call': String(calls++) })));
   });
   const goOn = (from = statuses.length) =>
     until(
@@ -55,8 +56,7 @@ it('a held MCP call is sent again', async () => {
   const oneSlot = '{name: one, unit: Concurrency, max: 1, onLimit: {maxWait: 60s}}';
   const { team, base } = await startWithRelay(undefined, policyOf([oneSlot]));
   const headers = { 'content-type': 'application/json' };
-  const decide = () =>
-    fetch(`${base}/v1/mcp/office/request`, { method: 'POST', headers, body: toolCall('read') });
+  const decide = () => sendCall(`${base}/v1/mcp/office/request`, toolCall('read'), headers);
   const [running, held] = [await decide(), decide()];
   await until(
     async () => (await fetch(`${team.server.url}/v1/top`)).text(),
@@ -64,7 +64,7 @@ it('a held MCP call is sent again', async () => {
   );
   team.server.process.kill('SIGTERM');
   await until(
-    () => statusOf(fetch(`${team.server.url}/v1/about`)).catch(() => 0),
+    () => readStatus(fetch(`${team.server.url}/v1/about`)).catch(() => 0),
     (status) => status !== 200,
   );
   await running.body?.cancel();
@@ -83,7 +83,7 @@ it('a call interrupted by a crash is not resent, and the next call waits for the
   );
   team.server.process.kill('SIGKILL');
   await team.server.finished;
-  const next = statusOf(chat(base, { 'x-call': 'next' }));
+  const next = readStatus(chat(base, { 'x-call': 'next' }));
   await team.startAgain();
   expect([await interrupted, await next, arrived]).toEqual(['broken', 200, ['first', 'next']]);
 });

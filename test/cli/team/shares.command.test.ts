@@ -3,10 +3,11 @@
 import { createServer } from 'node:http';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { listen } from '../../../lib/runtime/listen.ts';
+import { readStatus } from '../../send-call.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { HASTY, personAt } from '../../sidecar/steps/approvals/world.ts';
 import { callerAt } from '../../sidecar/tasks/world.ts';
-import { startTeam, statusOf, type Team } from './team.ts';
+import { startTeam, type Team } from './team.ts';
 
 const POLICY = policyOf(
   ['{name: calls, unit: Requests, rates: [{limit: 1M, window: 1s}]}'],
@@ -65,7 +66,7 @@ it('one member cannot exhaust the task memory, even with many agent names', asyn
 
 it('one member cannot exhaust the agent name capacity', async () => {
   const call = (origin: string, agent: string) =>
-    statusOf(fetch(`${origin}/@${agent}/upstream/bank/balance`));
+    readStatus(fetch(`${origin}/@${agent}/upstream/bank/balance`));
   const [cleo, dora] = [await originOf('cleo'), await originOf('dora')];
   expect(await countWhile(200, (at) => call(cleo, `script-${at}`))).toBeLessThanOrEqual(64);
   expect([await call(dora, 'new'), await call(cleo, 'new'), await call(cleo, 'script-0')]).toEqual([

@@ -9,6 +9,7 @@ import type { LinkSettings } from '../../../sidecar/front-ends/team/server-link.
 import { type Authority, createAuthority } from '../../certificate.ts';
 import { createFolder } from '../../folder.ts';
 import { freePorts } from '../../operator/store/etcd.ts';
+import { sendCall } from '../../send-call.ts';
 import { startServe } from '../flyball.ts';
 
 export const CHAT = {
@@ -24,19 +25,7 @@ export function chat(
   headers: Record<string, string> = {},
   body: object = CHAT,
 ): Promise<Response> {
-  const all = { 'content-type': 'application/json', ...headers };
-  return fetch(`${base}/openai/v1/chat/completions`, {
-    method: 'POST',
-    headers: all,
-    body: JSON.stringify(body),
-  });
-}
-
-/** Drains the response and returns its status. */
-export async function statusOf(answer: Promise<Response>): Promise<number> {
-  const response = await answer;
-  await response.arrayBuffer();
-  return response.status;
+  return sendCall(`${base}/openai/v1/chat/completions`, body, headers);
 }
 
 export async function startTeam(

@@ -11,6 +11,7 @@ import { toDollars } from '../../../core/call/dollars.ts';
 import { call as callTool } from '../../../examples/provider/script/script.ts';
 import type { TopView } from '../../../sidecar/observe/views/top-view.ts';
 import { EVER } from '../../lib/history/sums.ts';
+import { sendCall } from '../../send-call.ts';
 import { policyOf, startGoverned } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';
 
@@ -23,11 +24,11 @@ it('of two calls to Anthropic, only the one with an OAuth token is a list-price 
   onTestFinished(() => governed.close());
   const { sidecar, url } = governed;
   const call = async (token: string) => {
-    const response = await fetch(`${url}/anthropic/v1/messages`, {
-      method: 'POST',
-      headers: { 'content-type': 'application/json', authorization: `Bearer ${token}` },
-      body: '{"model":"claude-sonnet-4-5","max_tokens":50,"messages":[{"role":"user","content":"hi"}]}',
-    });
+    const response = await sendCall(
+      `${url}/anthropic/v1/messages`,
+      '{"model":"claude-sonnet-4-5","max_tokens":50,"messages":[{"role":"user","content":"hi"}]}',
+      { 'content-type': 'application/json', authorization: `Bearer ${token}` },
+    );
     await response.text();
     const id = response.headers.get('flyball-decision') ?? '';
     const entry = await until(
@@ -67,16 +68,16 @@ it("a tool call in a subscription's response has no dollars to mark", async () =
     ),
   });
   onTestFinished(() => governed.close());
-  const response = await fetch(`${governed.anthropicBaseUrl}/v1/messages`, {
-    method: 'POST',
-    headers: { 'content-type': 'application/json', authorization: 'Bearer sk-ant-oat01-a' },
-    body: JSON.stringify({
+  const response = await sendCall(
+    `${governed.anthropicBaseUrl}/v1/messages`,
+    {
       model: 'claude-sonnet-4-5',
       max_tokens: 50,
       messages: [{ role: 'user', content: 'hi' }],
       tools: [{ name: 'send_email', input_schema: { type: 'object' } }],
-    }),
-  });
+    },
+    { authorization: 'Bearer sk-ant-oat01-a' },
+  );
   await response.text();
   await governed.sidecar.close();
   expect(marks).toStrictEqual({ LLM: true, Tool: undefined });

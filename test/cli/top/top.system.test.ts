@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { middayZone } from '../../midday-zone.ts';
+import { sendCall } from '../../send-call.ts';
 import { untilHeld } from '../../sidecar/front-ends/http/books.ts';
 import { askChat, chatBody } from '../../sidecar/front-ends/http/chat.ts';
 import { type Governed, policyOf, startGoverned } from '../../sidecar/governed.ts';
@@ -135,11 +136,11 @@ describe('flyball top on a terminal', () => {
 /** Starts two calls in one session, of which the second is held. `signal` aborts both. */
 async function openTwo(signal: AbortSignal): Promise<void> {
   const send = (): Promise<unknown> =>
-    fetch(`${governed.url}/@busy/openai/v1/chat/completions`, {
-      method: 'POST',
-      headers: { 'content-type': 'application/json', 'x-provider-think-ms': '600000' },
-      body: JSON.stringify(chatBody({ user: 'cid', prompt_cache_key: 'one' })),
+    sendCall(
+      `${governed.url}/@busy/openai/v1/chat/completions`,
+      chatBody({ user: 'cid', prompt_cache_key: 'one' }),
+      { 'x-provider-think-ms': '600000' },
       signal,
-    });
+    );
   await Promise.allSettled([send(), send()]);
 }

@@ -2,6 +2,7 @@
 
 import { GoogleGenAI } from '@google/genai';
 import { describe, expect, test } from 'vitest';
+import { sendCall } from '../../send-call.ts';
 import { collect, INPUT_TOKENS, OUTPUT_TOKENS, readBill, useProvider } from './fixture.ts';
 
 const MODEL = 'gemini-4-hydrogen';
@@ -14,7 +15,7 @@ function sdk(): GoogleGenAI {
 
 function post(call: string, body: unknown, headers: Record<string, string> = { 'x-goog-api-key': 'k' }) {
   const url = `${fixture.provider.geminiBaseUrl}/v1beta/models/${MODEL}:${call}`;
-  return fetch(url, { method: 'POST', headers, body: JSON.stringify(body) });
+  return sendCall(url, JSON.stringify(body), headers);
 }
 
 describe('generated content', () => {
@@ -75,10 +76,10 @@ test.each(['v1', 'v1beta'])('lists models under API version %s', async (apiVersi
 test('the mock accepts snake_case field names, as Google does', async () => {
   const parts = [{ text: 'hello' }];
   const usageOf = async (fields: object) => {
-    const response = await fetch(`${fixture.provider.url}/v1beta/models/${MODEL}:generateContent?key=k`, {
-      method: 'POST',
-      body: JSON.stringify({ contents: [{ parts }], ...fields }),
-    });
+    const response = await sendCall(
+      `${fixture.provider.url}/v1beta/models/${MODEL}:generateContent?key=k`,
+      JSON.stringify({ contents: [{ parts }], ...fields }),
+    );
     return JSON.parse(await response.text()).usageMetadata;
   };
   const usage = await usageOf({ system_instruction: { parts }, generation_config: { max_output_tokens: 2 } });

@@ -2,6 +2,7 @@
 
 import { expect, test } from 'vitest';
 import { createMeter, MAX_ARRIVALS, type MeterReport } from '../../../examples/provider/meter.ts';
+import { sendCall } from '../../send-call.ts';
 import {
   ANTHROPIC_MODEL,
   collect,
@@ -107,11 +108,7 @@ test('uses the price of the longest matching name, and bills nothing for unprice
 
 test('identifies accounts by either key header, and path and account subtotals match the total', async () => {
   const send = (path: string, extra: Record<string, string>): Promise<Response> =>
-    fetch(`${fixture.provider.url}${path}`, {
-      method: 'POST',
-      headers: { ...headers, ...extra },
-      body: chat,
-    });
+    sendCall(`${fixture.provider.url}${path}`, chat, { ...headers, ...extra });
   await send('/v1/chat/completions', { authorization: 'Bearer a' });
   await send('/v1/messages', { 'x-api-key': 'b' });
   await send('/v1/messages', { 'x-api-key': 'a', 'x-provider-status': '529' });
@@ -140,7 +137,7 @@ test('identifies accounts by either key header, and path and account subtotals m
 });
 
 test('another process can read and reset the report over HTTP without being metered', async () => {
-  await fetch(`${fixture.provider.openaiBaseUrl}/chat/completions`, { method: 'POST', headers, body: chat });
+  await sendCall(`${fixture.provider.openaiBaseUrl}/chat/completions`, chat, headers);
   await fixture.provider.meter.idle();
   const report: MeterReport = fixture.provider.meter.report();
   expect(report.total).toMatchObject({ calls: 1, outputTokens: 5 });

@@ -3,6 +3,7 @@
 import Anthropic from '@anthropic-ai/sdk';
 import OpenAI from 'openai';
 import { describe, expect, test } from 'vitest';
+import { sendCall } from '../../send-call.ts';
 import { ANTHROPIC_MODEL, collect, MESSAGES, OPENAI_MODEL, readBill, useProvider } from './fixture.ts';
 
 const fixture = useProvider();
@@ -23,10 +24,10 @@ describe('other routes', () => {
     { format: 'float', embedding: [0.125, 0.25, 0.375, 0.5, 0.625, 0.75, 0.875, 0] },
     { format: 'base64', embedding: expect.stringMatching(/^[A-Za-z0-9+/]+=*$/) },
   ])('embeddings are returned as $format on request', async ({ format, embedding }) => {
-    const answer = await fetch(`${fixture.provider.openaiBaseUrl}/embeddings`, {
-      method: 'POST',
-      body: JSON.stringify({ model: 'm', input: '1234', encoding_format: format }),
-    });
+    const answer = await sendCall(
+      `${fixture.provider.openaiBaseUrl}/embeddings`,
+      JSON.stringify({ model: 'm', input: '1234', encoding_format: format }),
+    );
     expect(await answer.json()).toMatchObject({ data: [{ embedding }] });
   });
 
@@ -97,16 +98,13 @@ describe('errors', () => {
     { path: '/v1/messages', body: { model: 'm', messages: MESSAGES }, problem: 'max_tokens' },
     { path: '/v1/messages', body: [], problem: 'body' },
   ])('$path without a valid $problem returns 400 with the cause', async ({ path, body, problem }) => {
-    const answer = await fetch(`${fixture.provider.url}${path}`, {
-      method: 'POST',
-      body: JSON.stringify(body),
-    });
+    const answer = await sendCall(`${fixture.provider.url}${path}`, JSON.stringify(body));
     expect(answer.status).toBe(400);
     expect(await answer.json()).toMatchObject({ error: { message: expect.stringMatching(`^${problem}:`) } });
   });
 
   test('invalid JSON returns 400', async () => {
-    const answer = await fetch(`${fixture.provider.url}/v1/messages`, { method: 'POST', body: '{"model":' });
+    const answer = await sendCall(`${fixture.provider.url}/v1/messages`, '{"model":');
     expect(answer.status).toBe(400);
   });
 

@@ -3,6 +3,7 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { createProvider } from '../../../examples/provider/provider.ts';
 import { type Block, call, inTurn, say, think } from '../../../examples/provider/script/script.ts';
+import { sendCall } from '../../send-call.ts';
 
 const ANSWER = [think('First a.'), call('a', { path: 'ä.txt' }), think('Then b.'), call('b', {})];
 const USER = { role: 'user', content: 'hello' };
@@ -14,10 +15,9 @@ async function startModel(path: string, common: object, answer: readonly Block[]
   const provider = await createProvider({ script: inTurn(answer) });
   onTestFinished(() => provider.close());
   const post = (body: object, headers: object = {}): Promise<Response> =>
-    fetch(provider.url + path, {
-      method: 'POST',
-      headers: { authorization: 'Bearer dummy', ...headers },
-      body: JSON.stringify({ model: 'm', ...common, ...body }),
+    sendCall(provider.url + path, JSON.stringify({ model: 'm', ...common, ...body }), {
+      authorization: 'Bearer dummy',
+      ...headers,
     });
   const ask = async (body: object) => JSON.parse(await (await post(body)).text());
   return {

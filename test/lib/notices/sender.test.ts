@@ -25,6 +25,7 @@ import { tokenRequest } from '../../core/decide/obedient-callers.ts';
 import { createCall } from '../../core/sample-rules.ts';
 import { DIRECT } from '../../direct-egress.ts';
 import { createMemoryStore, MemoryKeys } from '../../operator/store/memory-store.ts';
+import { sendCall } from '../../send-call.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { createState, startRecorder } from '../../sidecar/tasks/world.ts';
 import { createTextSource } from '../../text-source.ts';
@@ -120,7 +121,7 @@ async function createWorld(limit = BUDGET) {
 it('the Slack mock rejects the same messages as Slack, and reports mentions', async () => {
   const { url, mentions } = await startSlack();
   const post = async (body: string, to = url, type = 'application/json') =>
-    (await fetch(to, { method: 'POST', body, headers: { 'content-type': type } })).text();
+    (await sendCall(to, body, { 'content-type': type })).text();
   expect([
     await post('{"text":'),
     await post('{"text":"a"}', url, 'application/cloudevents+json'),

@@ -4,6 +4,7 @@ import { createHmac } from 'node:crypto';
 import { expect, it, onTestFinished } from 'vitest';
 import { WebhookSigner } from '../../../operator/approvals/webhook-signer.ts';
 import { createFolder } from '../../folder.ts';
+import { sendCall } from '../../send-call.ts';
 import { pay, payments, startFleet } from '../../sidecar/steps/approvals/world.ts';
 import { startRecorder } from '../../sidecar/tasks/world.ts';
 import { until } from '../../sidecar/until.ts';
@@ -46,13 +47,7 @@ it('retries a request until it is accepted, and uses only the first validly sign
   expect(headers).toMatchObject(signed(event, { id, seconds: String(headers['webhook-timestamp']) }));
 
   const send = async (body: string, sent = signed(body)): Promise<number> =>
-    (
-      await fetch(`http://127.0.0.1:${replicas[1].approvalPort}/v1/approvals/answer`, {
-        method: 'POST',
-        body,
-        headers: sent,
-      })
-    ).status;
+    (await sendCall(`http://127.0.0.1:${replicas[1].approvalPort}/v1/approvals/answer`, body, sent)).status;
   const yes = JSON.stringify({ id, answer: 'approve', by: 'ann' });
   const no = JSON.stringify({ id, answer: 'deny', by: 'ann' });
   expect([

@@ -10,6 +10,7 @@ import { createEtcdStore } from '../../../operator/store/etcd-store.ts';
 import { KEY_PREFIX, type Store } from '../../../operator/store/store.ts';
 import { startFlyball } from '../../cli/flyball.ts';
 import { createFolder } from '../../folder.ts';
+import { readStatus, sendCall } from '../../send-call.ts';
 import { startControlled } from '../../sidecar/control/controlled.ts';
 import { type Governed, policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';
@@ -43,18 +44,14 @@ async function startReplica(words: readonly string[], relay: Relay): Promise<Rep
   return { kill, rows };
 }
 
-async function chat({ openaiBaseUrl }: Governed, model = 'gpt-5'): Promise<number> {
-  const response = await fetch(`${openaiBaseUrl}/chat/completions?q=${CANARY}`, {
-    method: 'POST',
-    headers: {
-      authorization: `Bearer sk-${CANARY}`,
-      'content-type': 'application/json',
-      'flyball-tag-job': 'nightly',
-    },
-    body: JSON.stringify({ model, messages: [{ role: 'user', content: CANARY }] }),
-  });
-  await response.text();
-  return response.status;
+function chat({ openaiBaseUrl }: Governed, model = 'gpt-5'): Promise<number> {
+  return readStatus(
+    sendCall(
+      `${openaiBaseUrl}/chat/completions?q=${CANARY}`,
+      { model, messages: [{ role: 'user', content: CANARY }] },
+      { authorization: `Bearer sk-${CANARY}`, 'flyball-tag-job': 'nightly' },
+    ),
+  );
 }
 
 /** Expects every replica's totals to converge to the providers' totals without exceeding them. */

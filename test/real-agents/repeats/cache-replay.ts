@@ -2,6 +2,7 @@
 
 import { toCachedShare } from '../../../core/history/cache-usage.ts';
 import { sumUsage } from '../../../sidecar/observe/records/usage-totals.ts';
+import { sendCall } from '../../send-call.ts';
 import { startGoverned } from '../../sidecar/governed.ts';
 import { HEADERS } from '../../sidecar/steps/model-tools/forms.ts';
 import { watching } from '../../sidecar/steps/runaways/loops.ts';
@@ -52,7 +53,7 @@ export async function replay(path: string, bodies: readonly Buffer[], hasTimesta
       const read = Math.max(0, ...sent.map((each) => each.tokens * sharedPart(each.prompt, prompt)));
       const before = total().inputTokens;
       const headers = { ...HEADERS, 'x-provider-cache-read-tokens': String(Math.floor(read)) };
-      const response = await fetch(governed.url + path, { method: 'POST', headers, body: String(body) });
+      const response = await sendCall(governed.url + path, String(body), headers);
       const text = await response.text();
       if (!response.ok) throw new Error(`failed to replay a request to ${path}: ${text}`);
       const { inputTokens } = await until(total, (sum) => sum.inputTokens > before);

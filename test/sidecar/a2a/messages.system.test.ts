@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { sendCall } from '../../send-call.ts';
 import { readRecord, readUsed } from '../front-ends/http/books.ts';
 import { DEAD_UPSTREAM, policyOf } from '../governed.ts';
 import { startAgent } from './agent.ts';
@@ -22,7 +23,7 @@ const GET = '{"jsonrpc":"2.0","id":7,"method":"GetTask","params":{"id":"t"}}';
 const reply = async (): Promise<string> => 'done';
 
 function post(url: string, body: string, headers = {}): Promise<Response> {
-  return fetch(url, { method: 'POST', body, headers: { 'a2a-version': '1.0', ...headers } });
+  return sendCall(url, body, { 'a2a-version': '1.0', ...headers });
 }
 
 /** A server that responds to every request with this text, and records the bodies. */

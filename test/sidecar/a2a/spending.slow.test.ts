@@ -5,6 +5,7 @@ import { W3CBaggagePropagator } from '@opentelemetry/core';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createProvider, type Provider } from '../../../examples/provider/provider.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
+import { sendCall } from '../../send-call.ts';
 import { readUsed, untilHeld, untilNothingOpen } from '../front-ends/http/books.ts';
 import { askChat, type ChatOutcome, chatBody } from '../front-ends/http/chat.ts';
 import { type Governed, policyOf } from '../governed.ts';
@@ -111,12 +112,7 @@ describe('on one sidecar', () => {
     const leaving = new AbortController();
     const headers = { ...propagated(agent.jobs[0]), 'x-stainless-timeout': '600' };
     const body = JSON.stringify(chatBody({}));
-    const held = fetch(`${researcher}/openai/v1/chat/completions`, {
-      method: 'POST',
-      headers,
-      body,
-      signal: leaving.signal,
-    });
+    const held = sendCall(`${researcher}/openai/v1/chat/completions`, body, headers, leaving.signal);
     await untilHeld(governed, 1);
     leaving.abort();
     await expect(held).rejects.toThrow();

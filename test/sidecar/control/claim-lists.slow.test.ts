@@ -3,6 +3,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { createFolder } from '../../folder.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
+import { sendCall } from '../../send-call.ts';
 import { type Governed, policyOf } from '../governed.ts';
 import { createIssuer } from '../identity/token-issuer.ts';
 import { until } from '../until.ts';
@@ -64,11 +65,11 @@ it("the sidecar that fetches a background response settles it in each group's bu
     'unit: OutputTokens, reserve: Strict, budget: {limit: 900, period: Total}',
   );
   const create = async (groups: readonly string[], fields: object) =>
-    fetch(`${one.openaiBaseUrl}/responses`, {
-      method: 'POST',
-      headers: { 'content-type': 'application/json', 'flyball-user-token': await issuer.sign({ groups }) },
-      body: JSON.stringify({ model: 'gpt-5-mini', input: 'hello', max_output_tokens: 100, ...fields }),
-    });
+    sendCall(
+      `${one.openaiBaseUrl}/responses`,
+      { model: 'gpt-5-mini', input: 'hello', max_output_tokens: 100, ...fields },
+      { 'flyball-user-token': await issuer.sign({ groups }) },
+    );
   const { id } = (await (await create(['a', 'b'], { background: true, max_output_tokens: 900 })).json()) as {
     id: string;
   };

@@ -54,7 +54,7 @@ const statusOf = async ({ url }: Governed, agent = 'pool') =>
   (await fetch(`${url}/@${agent}/openai/v1/models`)).status;
 
 /** Sends a call, and resolves once the sidecar has received it. */
-async function sendCall({ url }: Governed) {
+async function openCall({ url }: Governed) {
   const request = get(`${url}/@pool/openai/v1/models`, { agent: false }).on('error', () => undefined);
   const status = new Promise((resolve) =>
     request.on('response', (response) => resolve(response.resume().statusCode)),
@@ -75,14 +75,14 @@ it.each([
   const control = await startScripted(POLICIES);
   const sidecar = await startInPool(control);
   await send(control, IN_POOL);
-  const first = await sendCall(sidecar);
+  const first = await openCall(sidecar);
   await send(control, labels, claimed);
   expect([await first.status, await statusOf(sidecar)]).toEqual([status, status]);
 });
 
 it('a call in a pod that nobody claims runs under the name of the pool, unless its client has left', async () => {
   const sidecar = await startInPool(await startScripted(POLICIES));
-  (await sendCall(sidecar)).leave();
+  (await openCall(sidecar)).leave();
   expect(await statusOf(sidecar)).toBe(200);
   expect(sidecar.sidecar.usage()).toMatchObject([{ agent: 'pool', admitted: 1 }]);
   expect(sidecar.sidecar.openCalls).toBe(0);
@@ -139,7 +139,7 @@ it('a call in a pod that has started without policies waits for them', { timeout
     settings: { podState: folder.path },
     workload: { agent: 'pool' },
   });
-  const first = await sendCall(sidecar);
+  const first = await openCall(sidecar);
   link.open();
   expect(await first.status).toBe(200);
 });

@@ -5,6 +5,7 @@ import { createClock } from '../../../lib/runtime/clock.ts';
 import { SHARE_RECORDS_PREFIX } from '../../../operator/shards/share-record-table.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
 import { createMemoryStore } from '../../operator/store/memory-store.ts';
+import { sendCall } from '../../send-call.ts';
 import { askChat, chatBody } from '../front-ends/http/chat.ts';
 import { type Governed, policyOf } from '../governed.ts';
 import { until } from '../until.ts';
@@ -36,14 +37,13 @@ async function lease(world: ControlWorld, sidecars: readonly Governed[]): Promis
 async function keepOpen(sidecar: Governed, calls: number, signal: AbortSignal): Promise<number[]> {
   const before = openAt(sidecar);
   const denied: number[] = [];
-  const headers = { 'content-type': 'application/json', 'x-provider-think-ms': '60000' };
   for (let sent = 0; sent < calls; sent++)
-    fetch(`${sidecar.openaiBaseUrl}/chat/completions`, {
-      method: 'POST',
-      headers,
-      body: JSON.stringify(chatBody({})),
+    sendCall(
+      `${sidecar.openaiBaseUrl}/chat/completions`,
+      chatBody({}),
+      { 'x-provider-think-ms': '60000' },
       signal,
-    }).then(
+    ).then(
       ({ status }) => denied.push(status),
       () => undefined,
     );

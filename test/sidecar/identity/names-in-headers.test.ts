@@ -3,6 +3,7 @@
 import { once } from 'node:events';
 import { connect as connectHttp2 } from 'node:http2';
 import { expect, it, onTestFinished } from 'vitest';
+import { readStatus, sendCall } from '../../send-call.ts';
 import { CHAT, startWorld as startGrpcWorld } from '../front-ends/grpc/world.ts';
 import { chatBody } from '../front-ends/http/chat.ts';
 import { connect, RESPONSES, startWorld as startSocketWorld } from '../front-ends/websocket/world.ts';
@@ -29,11 +30,9 @@ const USERS = [
 const PATH = '/openai/v1/chat/completions';
 const JSON_TYPE = { 'content-type': 'application/json' };
 
-async function chat(url: string, headers: Record<string, string>, user?: string): Promise<number> {
+function chat(url: string, headers: Record<string, string>, user?: string): Promise<number> {
   const body = JSON.stringify({ ...chatBody({}), user });
-  const response = await fetch(url + PATH, { method: 'POST', headers: { ...JSON_TYPE, ...headers }, body });
-  await response.text();
-  return response.status;
+  return readStatus(sendCall(url + PATH, body, { ...JSON_TYPE, ...headers }));
 }
 
 it('a user name selects the same bucket in HTTP/1.1 and HTTP/2 headers, a request body, gRPC and /v1/limits', async () => {

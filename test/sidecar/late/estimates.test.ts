@@ -3,6 +3,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { createProvider } from '../../../examples/provider/provider.ts';
 import { listOpenJobs } from '../../../sidecar/late/sqlite-late-store.ts';
+import { sendCall } from '../../send-call.ts';
 import { temporaryFolder } from '../../temporary-folder.ts';
 import { startAgent } from '../a2a/agent.ts';
 import { begin, connect } from '../a2a/world.ts';
@@ -17,12 +18,12 @@ async function start(options: GovernedOptions): Promise<Governed> {
   return governed;
 }
 
-function postJob(baseUrl: string, fields: object = {}, headers: object = {}): Promise<Response> {
-  return fetch(`${baseUrl}/responses`, {
-    method: 'POST',
-    headers: { 'content-type': 'application/json', ...headers },
-    body: JSON.stringify({ model: 'gpt-5', input: 'Hello.', background: true, ...fields }),
-  });
+function postJob(baseUrl: string, fields: object = {}, headers = {}): Promise<Response> {
+  return sendCall(
+    `${baseUrl}/responses`,
+    { model: 'gpt-5', input: 'Hello.', background: true, ...fields },
+    headers,
+  );
 }
 
 const untilOpenJob = (state: string) =>

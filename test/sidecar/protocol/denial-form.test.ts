@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { sendCall } from '../../send-call.ts';
 import { type Governed, policyOf, startGoverned } from '../governed.ts';
 
 const CODEX = 'codex_exec/0.177.3 (Debian 12.0.0; x86_64) xterm (codex_exec; 0.177.3)';
@@ -13,16 +14,16 @@ type Denial = { readonly status: number; readonly headers: Headers; readonly err
 async function denied(limit: string, path: string, client: string, content = 'hello'): Promise<Denial> {
   const governed: Governed = await startGoverned({ policies: policyOf([limit]) });
   const ask = (): Promise<Response> =>
-    fetch(`${governed.url}${path}`, {
-      method: 'POST',
-      headers: { 'content-type': 'application/json', 'user-agent': client },
-      body: JSON.stringify({
+    sendCall(
+      `${governed.url}${path}`,
+      {
         model: 'm',
         max_tokens: 50,
         input: 'hello',
         messages: [{ role: 'user', content }],
-      }),
-    });
+      },
+      { 'user-agent': client },
+    );
   await (await ask()).text();
   const { status, headers, ...answer } = await ask().then(async (response) => ({
     status: response.status,

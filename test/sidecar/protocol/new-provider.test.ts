@@ -5,6 +5,7 @@ import { baseUrls } from '../../../lib/agent-env/base-urls.ts';
 import { injectSidecar } from '../../../operator/inject/injection.ts';
 import { OTHER_SERVICE, PROVIDERS, type Provider } from '../../../sidecar/protocol/providers.ts';
 import { injectionSettings } from '../../operator/inject/settings.ts';
+import { sendCall } from '../../send-call.ts';
 import { type Governed, policyOf, startGoverned } from '../governed.ts';
 import { parrot } from './parrot/protocol.ts';
 
@@ -51,7 +52,7 @@ afterAll(async () => {
 async function post(path: string, body: string, session = 'a') {
   const { PARROT_BASE_URL } = baseUrls([PARROT], `${governed.url}/@defaults`);
   const headers = { 'x-perch': session };
-  const response = await fetch(`${PARROT_BASE_URL}${path}`, { method: 'POST', body, headers });
+  const response = await sendCall(`${PARROT_BASE_URL}${path}`, body, headers);
   const text = await response.text();
   return response.ok ? response.status : [response.status, text];
 }

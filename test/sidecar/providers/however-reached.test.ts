@@ -9,6 +9,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { upstreams } from '../../../lib/runtime/name-parsers.ts';
 import { createCertificates } from '../../../sidecar/front-ends/capture/certificates.ts';
 import { toServerOptions } from '../../../sidecar/front-ends/capture/server-certificates.ts';
+import { sendCall } from '../../send-call.ts';
 import { folderOf } from '../../temporary-folder.ts';
 import { policyOf, startGoverned } from '../governed.ts';
 import { post } from './world.ts';
@@ -137,7 +138,7 @@ it.each([
   const body = new FormData();
   body.set('purpose', 'batch');
   body.set('file', new Blob([JSON.stringify({ url: '/v1/chat/completions', body: { ...QUESTION, model } })]));
-  await (await fetch(`${url}/files`, { method: 'POST', body })).text();
+  await (await sendCall(`${url}/files`, body)).text();
   expect(await send('/batches', { input_file_id: 'one' })).toBe(200);
   const estimate = await spentMicros();
   await (await fetch(`${url}/batches/one`)).text();

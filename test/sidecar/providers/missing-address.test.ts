@@ -1,6 +1,7 @@
 // The error for a call to a provider whose address is not configured.
 
 import { expect, it, onTestFinished } from 'vitest';
+import { sendCall } from '../../send-call.ts';
 import { policyOf, startGoverned } from '../governed.ts';
 
 it.each([
@@ -14,6 +15,6 @@ it.each([
     settings: { upstreams: new Map([['ollama', new URL('http://127.0.0.1:9')]]) },
   });
   onTestFinished(() => governed.close());
-  const response = await fetch(`${governed.url}/${name}/v1/chat/completions`, { method: 'POST', body: '{}' });
+  const response = await sendCall(`${governed.url}/${name}/v1/chat/completions`, '{}');
   expect(await response.text()).toContain(`--upstream ${name}=${name}+URL`);
 });

@@ -7,6 +7,7 @@ import { createGunzip, gzipSync } from 'node:zlib';
 import { onTestFinished } from 'vitest';
 import { upstreams } from '../../../lib/runtime/name-parsers.ts';
 import type { UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
+import { sendCall } from '../../send-call.ts';
 import { untilNothingOpen } from '../front-ends/http/books.ts';
 import { policyOf, startGoverned } from '../governed.ts';
 import { post } from './world.ts';
@@ -110,11 +111,11 @@ export async function startOwnServer(standIn: StandIn, named: string, limit: str
       return { status: response.status, text };
     },
     askCompressed: async (body) => {
-      const response = await fetch(`${governed.url}/openai/v1/chat/completions`, {
-        method: 'POST',
-        headers: { 'content-type': 'application/json', 'content-encoding': 'gzip' },
-        body: gzipSync(JSON.stringify({ model: 'smol', ...body })),
-      });
+      const response = await sendCall(
+        `${governed.url}/openai/v1/chat/completions`,
+        gzipSync(JSON.stringify({ model: 'smol', ...body })),
+        { 'content-type': 'application/json', 'content-encoding': 'gzip' },
+      );
       await response.text();
       await untilNothingOpen(governed);
     },

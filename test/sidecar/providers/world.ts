@@ -7,6 +7,7 @@ import {
   overriddenProviders,
 } from '../../../cli/local-sidecar/environment.ts';
 import { upstreams as upstreamsParser } from '../../../lib/runtime/name-parsers.ts';
+import { sendCall } from '../../send-call.ts';
 import { DEAD_UPSTREAM, type Governed, type GovernedOptions, startGoverned } from '../governed.ts';
 import { type Hosts, startHosts } from './hosts.ts';
 
@@ -58,6 +59,5 @@ export function post(
   body: object,
   headers: Readonly<Record<string, string>> = {},
 ): Promise<Response> {
-  const all = { authorization: 'Bearer test-key', 'content-type': 'application/json', ...headers };
-  return fetch(url, { method: 'POST', headers: all, body: JSON.stringify(body) });
+  return sendCall(url, body, { authorization: 'Bearer test-key', ...headers });
 }

@@ -4,6 +4,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { describeDecision } from '../../../cli/explain/explain.ts';
 import type { LogEntry } from '../../../sidecar/observe/records/decision-log.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
+import { sendCall } from '../../send-call.ts';
 import { startControlled } from '../control/controlled.ts';
 import { refused } from '../front-ends/grpc/limits-client.ts';
 import { startWorld, TOOL } from '../front-ends/grpc/world.ts';
@@ -18,8 +19,7 @@ const sum = (argument: string, bound = TOTAL, per = ''): string =>
 const upstreams = { shop: '/tools' };
 
 function refund({ url }: Pick<Governed, 'url'>, args: object, upstream = 'shop'): Promise<Response> {
-  const init = { method: 'POST', headers: HEADERS, body: JSON.stringify(args) };
-  return fetch(`${url}/upstream/${upstream}/refund`, init);
+  return sendCall(`${url}/upstream/${upstream}/refund`, JSON.stringify(args), HEADERS);
 }
 
 it('shares one argument sum across HTTP, MCP and gRPC', async () => {
@@ -27,7 +27,7 @@ it('shares one argument sum across HTTP, MCP and gRPC', async () => {
   const overMcp = async (amount: number): Promise<Response> => {
     const params = { name: 'refund', arguments: { amount } };
     const body = JSON.stringify({ jsonrpc: '2.0', id: 1, method: 'tools/call', params });
-    return fetch(`${world.url}/v1/mcp/shop/request`, { method: 'POST', headers: HEADERS, body });
+    return sendCall(`${world.url}/v1/mcp/shop/request`, body, HEADERS);
   };
   const overGrpc = (amount: number) =>
     world.client.reserve({ call: { ...TOOL, tool: 'refund', args: { amount } } });

@@ -12,6 +12,7 @@ import { parseLogLine } from '../../../sidecar/observe/records/log-line.ts';
 import { sumUsage } from '../../../sidecar/observe/records/usage-totals.ts';
 import { middayZone } from '../../midday-zone.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
+import { sendCall } from '../../send-call.ts';
 import { startControlled } from '../control/controlled.ts';
 import { readMetric, readRecord, readUsed, untilArrived, untilOpen } from '../front-ends/http/books.ts';
 import { type Governed, type GovernedOptions, policyOf, startGoverned } from '../governed.ts';
@@ -47,11 +48,7 @@ function post({ url }: Governed, path: string, body: object | Buffer, more = {})
     'x-api-key': 'key',
     ...more,
   };
-  return fetch(url + path, {
-    method: 'POST',
-    headers,
-    body: Buffer.isBuffer(body) ? body : JSON.stringify(body),
-  });
+  return sendCall(url + path, body, headers);
 }
 
 /** If the machine stalls, the owner may reply too late. The call is then not charged, so it is retried. */

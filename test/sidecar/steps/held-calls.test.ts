@@ -2,6 +2,7 @@
 
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
+import { sendCall } from '../../send-call.ts';
 import { policyOf } from '../governed.ts';
 import { until } from '../until.ts';
 import { PATIENT, PERSON, personAt } from './approvals/world.ts';
@@ -29,8 +30,11 @@ async function startBusy(rest = '', others: string[] = []) {
     await (await first).text();
   };
   const payment = async (args: object): Promise<string> => {
-    const init = { method: 'POST', headers: PATIENT, body: JSON.stringify(args) };
-    const response = await fetch(`${governed.url}/upstream/raw/make_payment`, init);
+    const response = await sendCall(
+      `${governed.url}/upstream/raw/make_payment`,
+      JSON.stringify(args),
+      PATIENT,
+    );
     return response.headers.get('flyball-reason') ?? 'paid';
   };
   return { ...governed, person: personAt(governed.url), untilHeld, rule, free, payment };

@@ -7,6 +7,7 @@ import OpenAI from 'openai';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { KEY_PLACEHOLDER } from '../../../lib/agent-env/key-placeholder.ts';
 import { createFolder } from '../../folder.ts';
+import { sendCall } from '../../send-call.ts';
 import { SILENT } from '../../silent-log.ts';
 import { readRecord, readUsed, untilNothingOpen } from '../front-ends/http/books.ts';
 import { chatBody } from '../front-ends/http/chat.ts';
@@ -37,8 +38,7 @@ async function start(options: Partial<GovernedOptions> = {}, addresses = PROVIDE
     governed,
     folder,
     logged,
-    chat: (headers = BEARER) =>
-      fetch(`${governed.openaiBaseUrl}/chat/completions`, { method: 'POST', headers, body }),
+    chat: (headers = BEARER) => sendCall(`${governed.openaiBaseUrl}/chat/completions`, body, headers),
     accounts: () => governed.provider.meter.report().arrivals.map(({ account }) => account),
   };
 }

@@ -9,6 +9,7 @@ import { PROVIDERS } from '../../../sidecar/protocol/providers.ts';
 import { openUpstreams } from '../../../sidecar/upstream/upstream-table.ts';
 import { createCertificate } from '../../certificate.ts';
 import { createFolder } from '../../folder.ts';
+import { sendCall } from '../../send-call.ts';
 import { SILENT } from '../../silent-log.ts';
 import { defaultSettings } from '../defaults.ts';
 import { chatBody } from '../front-ends/http/chat.ts';
@@ -57,7 +58,7 @@ describe('an upstream', () => {
     });
     const { url } = governed;
     const body = JSON.stringify(chatBody({}));
-    const ask = (to: string): Promise<Response> => fetch(url + to, { method: 'POST', body });
+    const ask = (to: string): Promise<Response> => sendCall(url + to, body);
     expect((await ask(path)).status).toBe(200);
     expect(governed.sidecar.usage().map(({ upstream }) => upstream)).toEqual(['openai']);
     expect((await ask('/openai/v1/chat/completions')).status).toBe(429);

@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { createProvider } from '../../../examples/provider/provider.ts';
+import { sendCall } from '../../send-call.ts';
 import { until } from '../../sidecar/until.ts';
 import { MixedCluster } from '../mixed-cluster.ts';
 
@@ -61,7 +62,7 @@ process.exit(0);
 /** Calls the tool until a limit denies it, at most ten times. */
 async function spend(sidecar: string, tool: string): Promise<{ allowed: number; deniedBy?: string }> {
   for (let allowed = 0; allowed < 10; allowed += 1) {
-    const response = await fetch(String(cluster.urlOf(sidecar, 'web', tool)), { method: 'POST', body: '{}' });
+    const response = await sendCall(String(cluster.urlOf(sidecar, 'web', tool)), '{}');
     const body = await response.text();
     if (!response.ok) return { allowed, deniedBy: /"limit":"([^"]+)"/.exec(body)?.[1] ?? body };
   }

@@ -9,6 +9,7 @@ import { agentUrl } from '../../../lib/agent-env/base-urls.ts';
 import { startOnTerminal } from '../../cli/flyball.ts';
 import { createFolder } from '../../folder.ts';
 import { middayZone } from '../../midday-zone.ts';
+import { readStatus, sendCall } from '../../send-call.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';
 import { openTab, startChromium } from './chromium.ts';
@@ -38,23 +39,18 @@ async function startAll() {
   });
   const screen = await serve.printed('To connect an agent');
   const printed = (pattern: RegExp): string => pattern.exec(screen)?.[1] ?? '';
-  const call = async (agent: Agent): Promise<number> => {
-    const response = await fetch(`${agentUrl(printed(/listening on (\S+),/), agent)}/anthropic/v1/messages`, {
-      method: 'POST',
-      headers: {
-        'content-type': 'application/json',
-        'x-api-key': `${CANARY}-${agent}`,
-        'anthropic-version': '2023-06-01',
-      },
-      body: JSON.stringify({
-        model: MODELS[agent],
-        max_tokens: 50,
-        messages: [{ role: 'user', content: `Say ${CANARY}, and then say it a second and a third time.` }],
-      }),
-    });
-    await response.text();
-    return response.status;
-  };
+  const call = (agent: Agent): Promise<number> =>
+    readStatus(
+      sendCall(
+        `${agentUrl(printed(/listening on (\S+),/), agent)}/anthropic/v1/messages`,
+        {
+          model: MODELS[agent],
+          max_tokens: 50,
+          messages: [{ role: 'user', content: `Say ${CANARY}, and then say it a second and a third time.` }],
+        },
+        { 'x-api-key': `${CANARY}-${agent}`, 'anthropic-version': '2023-06-01' },
+      ),
+    );
   return {
     ...(await openTab(browser, { timezoneId: middayZone() })),
     meter: provider.meter,

@@ -14,6 +14,7 @@ import {
 } from '../../../core/page/page-api.ts';
 import { createLoopbackAccess } from '../../../sidecar/identity/loopback-access.ts';
 import { middayZone } from '../../midday-zone.ts';
+import { sendCall } from '../../send-call.ts';
 import { untilClear } from '../../sidecar/front-ends/http/books.ts';
 import { type GovernedOptions, policyOf } from '../../sidecar/governed.ts';
 import { PERSON, pay, payments } from '../../sidecar/steps/approvals/world.ts';
@@ -86,9 +87,7 @@ it("totals match the provider's in every grouping, and no prompt, key or tool ar
   }
   const asCoder = { url: `${own.url}/@coder` };
   await pay(asCoder, { amount: 1, to: 'CANARY' }, { query: '?CANARY' });
-  await (
-    await fetch(`${asCoder.url}/upstream/bank/wipe`, { method: 'POST', body: '{"what":"CANARY"}' })
-  ).text();
+  await (await sendCall(`${asCoder.url}/upstream/bank/wipe`, '{"what":"CANARY"}')).text();
   await untilClear(own);
   const { accounts, total } = provider.meter.report();
   const spent = Object.values(accounts).reduce((sum, { costMicros }) => sum + costMicros, 0);

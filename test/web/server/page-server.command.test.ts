@@ -26,6 +26,7 @@ import {
   stopOf,
   USD,
 } from '../../core/page/samples.ts';
+import { sendCall } from '../../send-call.ts';
 import { temporaryFolder } from '../../temporary-folder.ts';
 import { startPage, sumOf } from './page-world.ts';
 
@@ -380,9 +381,8 @@ describe('requests', () => {
     });
     const replies = await Promise.all([...VIEWS.map((view) => nobody.send(view)), nobody.stop('a', 'x')]);
     expect([new Set(replies.map(({ status }) => status)), acts.stops]).toEqual([new Set([401]), []]);
-    const init = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{"token":"t"}' };
     const [signedIn, signedOut] = [
-      await fetch(nobody.url('session'), init),
+      await sendCall(nobody.url('session'), '{"token":"t"}', { 'content-type': 'application/json' }),
       await fetch(nobody.url('session'), { method: 'DELETE' }),
     ];
     expect([signedIn, signedOut].map(({ headers }) => headers.get('set-cookie'))).toEqual([

@@ -2,6 +2,7 @@
 // selects another behaviour: `stops-alone` and `keeps-running` on Ctrl-Z, or `call-once` and exit.
 
 import { spawnSync } from 'node:child_process';
+import { sendCall } from '../../../send-call.ts';
 
 const [mode] = process.argv.slice(2);
 let calls = 0;
@@ -9,15 +10,15 @@ let calls = 0;
 const show = (line: string): boolean => process.stdout.write(`${line}\n`);
 
 async function call(): Promise<void> {
-  const response = await fetch(`${process.env.OPENAI_BASE_URL}/chat/completions`, {
-    method: 'POST',
-    headers: { 'content-type': 'application/json', authorization: 'Bearer key' },
-    body: JSON.stringify({
+  const response = await sendCall(
+    `${process.env.OPENAI_BASE_URL}/chat/completions`,
+    {
       model: 'gpt-5',
       max_completion_tokens: 25_000,
       messages: [{ role: 'user', content: 'hello '.repeat(20) }],
-    }),
-  });
+    },
+    { authorization: 'Bearer key' },
+  );
   const { error } = (await response.json()) as { error?: { message: string } };
   show(`call ${++calls}: ${response.status} ${error?.message ?? ''}`);
 }

@@ -16,6 +16,7 @@ import { find, render } from '../../../chart/chart.ts';
 import { type Running, startFlyball } from '../../../cli/flyball.ts';
 import { logLines } from '../../../cli/log-lines.ts';
 import { createFolder } from '../../../folder.ts';
+import { sendCall } from '../../../send-call.ts';
 import { environmentOf } from '../../inject/kubelet.ts';
 import { type Etcd, freePorts, startEtcd } from '../../store/etcd.ts';
 import { type ApiServer, startApiServer, untilCrdsEstablished } from './api-server.ts';
@@ -226,9 +227,8 @@ describe('on IPv6', { timeout: 480_000 }, () => {
       const view = () => fetch(`http://[::1]:${health}/v1/control`).then((answer) => answer.json());
       await expect.poll(view, PATIENT).toMatchObject({ sidecars: [{}, {}] });
     }
-    const body = JSON.stringify({ model: 'gpt-5-mini', messages: [{ role: 'user', content: 'hello' }] });
-    const request = { method: 'POST', headers: { 'content-type': 'application/json' }, body };
-    const call = async (url: string) => (await fetch(`${url}/chat/completions`, request)).status;
+    const body = { model: 'gpt-5-mini', messages: [{ role: 'user', content: 'hello' }] };
+    const call = async (url: string) => (await sendCall(`${url}/chat/completions`, body)).status;
     for (const url of urls) await expect.poll(() => call(url), PATIENT).toBe(200);
     const callAll = async () => [await Promise.all(urls.map(call)), received];
     await expect.poll(callAll, PATIENT).toEqual([[429, 429], LIMIT]);

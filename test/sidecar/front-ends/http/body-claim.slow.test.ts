@@ -9,6 +9,7 @@ import type { AddressInfo } from 'node:net';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { heapBytes } from '../../../core/heap-bytes.ts';
+import { sendCall } from '../../../send-call.ts';
 import { policyOf } from '../../governed.ts';
 import { type Form, HEADERS, noDeletes, STREAMED, start } from '../../steps/model-tools/forms.ts';
 import { until } from '../../until.ts';
@@ -187,7 +188,7 @@ it.each([
 ])('the 413 response explains the cause when a compressed body %s', async (_, maxBody, advice) => {
   const { url } = await start({ policies: policyOf([TOKENS]), settings: { maxBody } });
   const headers = { ...HEADERS, 'content-encoding': 'gzip' };
-  const answer = await fetch(url + CHAT.path, { method: 'POST', headers, body: gzipSync(bodyOf(MB)) });
+  const answer = await sendCall(url + CHAT.path, gzipSync(bodyOf(MB)), headers);
   expect([answer.status, await answer.text()]).toEqual([413, expect.stringMatching(advice)]);
 });
 

@@ -1,5 +1,6 @@
 // Chat calls over plain fetch, for tests that look at bytes and counts rather than at an SDK.
 
+import { sendCall } from '../../../send-call.ts';
 import type { Governed } from '../../governed.ts';
 
 /** How one call ended. */
@@ -35,10 +36,9 @@ export async function askChat(
   body: Record<string, unknown>,
   headers: Record<string, string> = {},
 ): Promise<ChatOutcome> {
-  const response = await fetch(`${target.openaiBaseUrl}/chat/completions`, {
-    method: 'POST',
-    headers: { 'content-type': 'application/json', authorization: 'Bearer key', ...headers },
-    body: JSON.stringify(body),
+  const response = await sendCall(`${target.openaiBaseUrl}/chat/completions`, body, {
+    authorization: 'Bearer key',
+    ...headers,
   });
   const text = await response.text();
   const complete = body.stream === true && response.status === 200 ? text.includes('[DONE]') : isJson(text);

@@ -1,6 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { longestWaitMs } from '../../../../core/chain/hold-policy.ts';
 import { holdOf } from '../../../../sidecar/front-ends/http/caller.ts';
+import { readStatus, sendCall } from '../../../send-call.ts';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
 import { untilHeld } from './books.ts';
 
@@ -72,15 +73,14 @@ describe('a client that does not retry denials', () => {
   let governed: Governed;
   afterEach(() => governed.close());
 
-  const ask = async (client: string): Promise<number> => {
-    const answer = await fetch(`${governed.openaiBaseUrl}/chat/completions`, {
-      method: 'POST',
-      headers: { 'content-type': 'application/json', 'user-agent': client },
-      body: JSON.stringify({ model: 'gpt-5-mini', messages: [{ role: 'user', content: client }] }),
-    });
-    await answer.text();
-    return answer.status;
-  };
+  const ask = (client: string): Promise<number> =>
+    readStatus(
+      sendCall(
+        `${governed.openaiBaseUrl}/chat/completions`,
+        { model: 'gpt-5-mini', messages: [{ role: 'user', content: client }] },
+        { 'user-agent': client },
+      ),
+    );
 
   it('is held until the limit has capacity, whereas other clients are denied with a retry delay', async () => {
     const limitOf = (calls: number): string =>

@@ -3,6 +3,7 @@ import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { restoreKey } from '../../../../sidecar/front-ends/http/client-limits.ts';
 import { middayZone } from '../../../midday-zone.ts';
+import { sendCall } from '../../../send-call.ts';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
 
 let seen: IncomingHttpHeaders = {};
@@ -33,11 +34,11 @@ afterAll(async () => {
 });
 
 async function ask(headers: Record<string, string>): Promise<Headers> {
-  const answer = await fetch(`${governed.anthropicBaseUrl}/v1/messages`, {
-    method: 'POST',
-    headers: { 'content-type': 'application/json', authorization: 'Bearer key', ...headers },
-    body: JSON.stringify({ model: 'm', max_tokens: 5, messages: [{ role: 'user', content: 'hello' }] }),
-  });
+  const answer = await sendCall(
+    `${governed.anthropicBaseUrl}/v1/messages`,
+    { model: 'm', max_tokens: 5, messages: [{ role: 'user', content: 'hello' }] },
+    { authorization: 'Bearer key', ...headers },
+  );
   await answer.text();
   return answer.headers;
 }

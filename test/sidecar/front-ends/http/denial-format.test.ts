@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { sendCall } from '../../../send-call.ts';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
 
 let governed: Governed;
@@ -27,7 +28,7 @@ describe('a call that names no upstream', () => {
     ['http', '/upstream/nobody/send'],
     ['http', '/openais/v1/chat/completions'],
   ] as const)('is rejected in the %s error format at %s', async (dialect, path) => {
-    const response = await fetch(governed.url + path, { method: 'POST', body: '{}' });
+    const response = await sendCall(governed.url + path, '{}');
     expect(response.status).toBe(400);
     const body: unknown = await response.json();
     const form = {

@@ -3,6 +3,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { SidecarSettings } from '../../../../sidecar/settings/settings.ts';
 import { freezeClock } from '../../../frozen-clock.ts';
+import { sendCall } from '../../../send-call.ts';
 import { SILENT } from '../../../silent-log.ts';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
 import { until } from '../../until.ts';
@@ -66,12 +67,7 @@ describe('a call that ends early', () => {
 
   async function post(path: string, body: object): Promise<Sent> {
     const leaving = new AbortController();
-    const response = fetch(`${governed.url}/${path}`, {
-      method: 'POST',
-      headers: { 'content-type': 'application/json' },
-      body: JSON.stringify(body),
-      signal: leaving.signal,
-    });
+    const response = sendCall(`${governed.url}/${path}`, body, {}, leaving.signal);
     const denied = response.then(({ status }) => Promise.reject(new Error(`denied with ${status}`)));
     const call = await Promise.race([upstream.next(), denied]);
     await call.body;

@@ -1,6 +1,7 @@
 // Regression tests for limit bypasses found by experiment.
 
 import { afterEach, describe, expect, it } from 'vitest';
+import { readStatus, sendCall } from '../../../send-call.ts';
 import { type Governed, type GovernedOptions, policyOf, startGoverned } from '../../governed.ts';
 import { untilArrived, untilOpen } from './books.ts';
 import { askChat, chatBody } from './chat.ts';
@@ -21,14 +22,8 @@ async function start(limit: string, options: Partial<GovernedOptions> = {}): Pro
   return governed;
 }
 
-async function post(url: string, body: unknown = {}, headers: Record<string, string> = {}): Promise<number> {
-  const response = await fetch(url, {
-    method: 'POST',
-    headers: { 'content-type': 'application/json', ...headers },
-    body: JSON.stringify(body),
-  });
-  await response.text();
-  return response.status;
+function post(url: string, body: object = {}, headers: Record<string, string> = {}): Promise<number> {
+  return readStatus(sendCall(url, body, headers));
 }
 
 describe('a call to a paid route whose model cannot be determined', () => {
@@ -59,12 +54,12 @@ describe('a caller that disconnects before usage is reported', () => {
   ])('is charged its full input and the expected output (%s)', async (_how, stream, fault) => {
     const target = await start('{name: t, unit: TotalTokens, rates: [{limit: 100k, window: 744h}]}');
     const gone = new AbortController();
-    const asked = fetch(`${target.openaiBaseUrl}/chat/completions`, {
-      method: 'POST',
-      headers: { 'content-type': 'application/json', 'x-provider-fault': fault },
-      body: JSON.stringify(chatBody({ stream, max_completion_tokens: 500 })),
-      signal: gone.signal,
-    });
+    const asked = sendCall(
+      `${target.openaiBaseUrl}/chat/completions`,
+      chatBody({ stream, max_completion_tokens: 500 }),
+      { 'x-provider-fault': fault },
+      gone.signal,
+    );
     await untilArrived(target, 1);
     gone.abort();
     await asked.catch(() => undefined);
@@ -132,7 +127,7 @@ describe('a body with too many values', () => {
   ])('is rejected before it is fully read: %s', async (_what, item) => {
     const { openaiBaseUrl, provider } = await start(TEN_REQUESTS);
     const body = `{"model":"gpt-5-mini","messages":[${item.repeat(400_000)}0]}`;
-    const response = await fetch(`${openaiBaseUrl}/chat/completions`, { method: 'POST', body });
+    const response = await sendCall(`${openaiBaseUrl}/chat/completions`, body);
     expect([response.status, (await response.text()).includes('250000 values')]).toEqual([400, true]);
     expect(provider.meter.total().calls).toBe(0);
   });

@@ -6,6 +6,7 @@ import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type WebSocket, WebSocketServer } from 'ws';
 import type { LogEntry } from '../../../../sidecar/observe/records/decision-log.ts';
+import { sendCall } from '../../../send-call.ts';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
 import { HEADERS, noDeletes } from '../../steps/model-tools/forms.ts';
 import { anthropic } from '../../steps/model-tools/lossless/anthropic.ts';
@@ -66,12 +67,12 @@ describe.each([
 
   async function leaveAfter(row: ApiRow, first: Buffer, headers = '') {
     const leaving = new AbortController();
-    const sent = fetch(governed.url + row.pathOf(PLAIN_STREAM), {
-      method: 'POST',
-      headers: { ...HEADERS, ...row.headersOf?.(PLAIN_STREAM) },
-      body: JSON.stringify(row.toRequest(row.toReply([], PLAIN_STREAM), PLAIN_STREAM)),
-      signal: leaving.signal,
-    });
+    const sent = sendCall(
+      governed.url + row.pathOf(PLAIN_STREAM),
+      JSON.stringify(row.toRequest(row.toReply([], PLAIN_STREAM), PLAIN_STREAM)),
+      { ...HEADERS, ...row.headersOf?.(PLAIN_STREAM) },
+      leaving.signal,
+    );
     const call = await upstream.next();
     await call.body;
     const head = `HTTP/1.1 200 OK\r\ncontent-type: ${row.streamType ?? 'text/event-stream'}\r\n${headers}\r\n`;

@@ -1,6 +1,7 @@
 // Gemini API calls that have no equivalent at other providers, checked against the provider's meter.
 
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { sendCall } from '../../../send-call.ts';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
 import { readRecord, readUsed, untilClear } from './books.ts';
 import { geminiBody } from './chat.ts';
@@ -19,7 +20,7 @@ beforeEach(async () => {
 afterEach(() => governed.close());
 
 function post(path: string, body: object, headers: Record<string, string> = { 'x-goog-api-key': 'key' }) {
-  return fetch(governed.geminiBaseUrl + path, { method: 'POST', headers, body: JSON.stringify(body) });
+  return sendCall(governed.geminiBaseUrl + path, JSON.stringify(body), headers);
 }
 
 describe('a Gemini call', () => {

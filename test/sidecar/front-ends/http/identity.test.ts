@@ -1,6 +1,7 @@
 // Caller identity comes from the path, then headers, then protocol fields, then the process's defaults.
 
 import { afterEach, describe, expect, it } from 'vitest';
+import { sendCall } from '../../../send-call.ts';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
 import { readRecord } from './books.ts';
 import { askChat, type ChatOutcome, chatBody } from './chat.ts';
@@ -77,12 +78,10 @@ describe('the user', () => {
 
   it('is read from metadata.user_id in an Anthropic call', async () => {
     await start();
-    const response = await fetch(`${governed.anthropicBaseUrl}/v1/messages`, {
-      method: 'POST',
-      body: JSON.stringify(
-        chatBody({ model: 'claude-haiku-4-5', max_tokens: 9, metadata: { user_id: 'ann' } }),
-      ),
-    });
+    const response = await sendCall(
+      `${governed.anthropicBaseUrl}/v1/messages`,
+      JSON.stringify(chatBody({ model: 'claude-haiku-4-5', max_tokens: 9, metadata: { user_id: 'ann' } })),
+    );
     expect(await callerOf(response)).toMatchObject({ user: 'ann' });
   });
 });

@@ -2,6 +2,7 @@
 
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { ControlWorld } from '../../../operator/control-world.ts';
+import { sendCall } from '../../../send-call.ts';
 import { startControlled } from '../../control/controlled.ts';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
 
@@ -27,8 +28,8 @@ const APIS = {
 
 /** Returns the denial reason, or null if the call is allowed. */
 async function reasonOf({ url }: Governed, [path, body]: [string, object]): Promise<string | null> {
-  const headers = { 'content-type': 'application/json', authorization: 'Bearer key', 'x-api-key': 'key' };
-  const response = await fetch(url + path, { method: 'POST', headers, body: JSON.stringify(body) });
+  const headers = { authorization: 'Bearer key', 'x-api-key': 'key' };
+  const response = await sendCall(url + path, body, headers);
   await response.text();
   return response.headers.get('flyball-reason');
 }

@@ -3,6 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import { gzipSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { sendCall } from '../../../send-call.ts';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
 import { readRecord, readUsed, untilClear } from './books.ts';
 import { chatBody } from './chat.ts';
@@ -34,12 +35,12 @@ afterEach(async () => {
 });
 
 function post(path: string, signal?: AbortSignal): Promise<Response> {
-  return fetch(`${governed.url}${path}`, {
-    method: 'POST',
-    headers: { 'content-type': 'application/json' },
-    body: JSON.stringify(chatBody({ model: 'gpt-5-mini', max_tokens: 40, stream: signal !== undefined })),
-    ...(signal && { signal }),
-  });
+  return sendCall(
+    `${governed.url}${path}`,
+    chatBody({ model: 'gpt-5-mini', max_tokens: 40, stream: signal !== undefined }),
+    {},
+    signal,
+  );
 }
 
 const dataOf = (...events: readonly object[]): string =>

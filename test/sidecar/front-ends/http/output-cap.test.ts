@@ -3,6 +3,7 @@
 
 import { afterEach, describe, expect, it } from 'vitest';
 import { describeDecision } from '../../../../cli/explain/explain.ts';
+import { sendCall } from '../../../send-call.ts';
 import { type Governed, type GovernedOptions, policyOf, startGoverned } from '../../governed.ts';
 import { readMetric, readRecord, readUsed, untilClear } from './books.ts';
 import { askChat, chatBody } from './chat.ts';
@@ -25,9 +26,9 @@ async function start(
   });
 }
 
-async function post(path: string, body: unknown): Promise<Response> {
-  const headers = { 'content-type': 'application/json', authorization: 'Bearer key', 'x-api-key': 'key' };
-  return fetch(governed.url + path, { method: 'POST', headers, body: JSON.stringify(body) });
+function post(path: string, body: object): Promise<Response> {
+  const headers = { authorization: 'Bearer key', 'x-api-key': 'key' };
+  return sendCall(governed.url + path, body, headers);
 }
 
 const messages = [{ role: 'user', content: 'hello' }];

@@ -3,6 +3,7 @@
 import fc from 'fast-check';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { KnownRuns } from '../../../../sidecar/protocol/json/known-runs.ts';
+import { sendCall } from '../../../send-call.ts';
 import { policyOf } from '../../governed.ts';
 import { ask, HEADERS, PLAIN, start } from '../../steps/model-tools/forms.ts';
 import { HASTY, ITEMS, watching } from '../../steps/runaways/loops.ts';
@@ -125,11 +126,11 @@ async function play(api: Api, turns: readonly Turn[]) {
       { role: 'user', content: 'Mend the build.' },
       ...steps.flatMap((step) => step(step === steps.at(-1))),
     ];
-    const response = await fetch(governed.url + PLAIN[api].path, {
-      method: 'POST',
-      headers: { ...HEADERS, ...HASTY },
-      body: JSON.stringify({ ...PLAIN[api].body, ...toRequest(history, isStuck ? 'bob' : 'ann') }),
-    });
+    const response = await sendCall(
+      governed.url + PLAIN[api].path,
+      JSON.stringify({ ...PLAIN[api].body, ...toRequest(history, isStuck ? 'bob' : 'ann') }),
+      { ...HEADERS, ...HASTY },
+    );
     const answer = await response.text();
     if (kind === 'delete' && response.ok)
       steps.push(() => [...itemsOf(answer), { role: 'user', content: 'Go on.' }]);

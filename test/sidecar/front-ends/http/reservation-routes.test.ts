@@ -1,6 +1,7 @@
 // Tests the client libraries' routes directly. test/clients/ tests the libraries.
 
 import { expect, it } from 'vitest';
+import { sendCall } from '../../../send-call.ts';
 import { policyOf } from '../../governed.ts';
 import { start } from '../../steps/model-tools/forms.ts';
 import { until } from '../../until.ts';
@@ -11,11 +12,9 @@ const policies = policyOf([
   '{name: time, unit: ComputeSeconds, budget: {limit: 1000, period: Total}}',
 ]);
 
-const post = (url: string, body = ''): Promise<Response> => fetch(url, { method: 'POST', body });
-
 it('a reservation is charged while it is open, and only the first valid usage report settles it', async () => {
   const governed = await start({ policies });
-  const reserved = await post(`${governed.url}/v1/reservations?tool=work`);
+  const reserved = await sendCall(`${governed.url}/v1/reservations?tool=work`);
   const settle = `${governed.url}/v1/reservations/${reserved.headers.get('reservation-id')}`;
   const { time: atFirst = 0 } = await readUsed(governed);
   await until(
@@ -23,36 +22,36 @@ it('a reservation is charged while it is open, and only the first valid usage re
     ({ time = 0 }) => time > atFirst,
   );
   const wrong = ['', '{"outcome":"complete","costUsd":-1}', `{"outcome":"complete"${' '.repeat(2_000)}}`];
-  for (const body of wrong) expect((await post(settle, body)).status).toBe(400);
+  for (const body of wrong) expect((await sendCall(settle, body)).status).toBe(400);
   expect([reserved.status, governed.sidecar.openCalls]).toEqual([201, 1]);
-  expect((await post(settle, '{"outcome":"complete","computeMs":7000}')).status).toBe(200);
-  expect((await post(settle, '{"outcome":"complete","computeMs":9000}')).status).toBe(404);
+  expect((await sendCall(settle, '{"outcome":"complete","computeMs":7000}')).status).toBe(200);
+  expect((await sendCall(settle, '{"outcome":"complete","computeMs":9000}')).status).toBe(404);
   expect([await reserved.text(), await readUsed(governed)]).toEqual(['', { slot: 0, time: 7 }]);
   expect((await readRecord(governed, reserved)).settle).toMatchObject({ outcome: 'ok' });
 });
 
 it('a reservation is dropped when its connection closes, even if its body was too large to read', async () => {
   const governed = await start({ policies, settings: { maxBody: 1_024 } });
-  const reserved = await post(`${governed.url}/v1/reservations?tool=work`, `"${'x'.repeat(500_000)}"`);
+  const reserved = await sendCall(`${governed.url}/v1/reservations?tool=work`, `"${'x'.repeat(500_000)}"`);
   await reserved.body?.cancel();
   await untilOpen(governed, 0);
   const settle = `${governed.url}/v1/reservations/${reserved.headers.get('reservation-id')}`;
-  expect([reserved.status, (await post(settle, '{"outcome":"complete"}')).status]).toEqual([201, 404]);
+  expect([reserved.status, (await sendCall(settle, '{"outcome":"complete"}')).status]).toEqual([201, 404]);
 });
 
 it("a stop denies new calls but keeps a running call's reservation", async () => {
   const governed = await start({ policies });
-  const reserved = await post(`${governed.url}/v1/reservations?tool=work`);
+  const reserved = await sendCall(`${governed.url}/v1/reservations?tool=work`);
   governed.change(`${policies}  stops: [{tool: work}]\n`);
-  const denied = await post(`${governed.url}/v1/reservations?tool=work`);
+  const denied = await sendCall(`${governed.url}/v1/reservations?tool=work`);
   const settle = `${governed.url}/v1/reservations/${reserved.headers.get('reservation-id')}`;
-  expect([denied.status, (await post(settle, '{"outcome":"complete"}')).status]).toEqual([403, 200]);
+  expect([denied.status, (await sendCall(settle, '{"outcome":"complete"}')).status]).toEqual([403, 200]);
 });
 
 it('arguments that look like an MCP message do not change which tool is reserved', async () => {
   const governed = await start({});
   const body = '{"jsonrpc":"2.0","id":1,"method":"tools/call","params":{"name":"read"}}';
-  expect((await post(`${governed.url}/v1/reservations?tool=delete_file`, body)).status).toBe(403);
+  expect((await sendCall(`${governed.url}/v1/reservations?tool=delete_file`, body)).status).toBe(403);
 });
 
 it.each([

@@ -11,6 +11,7 @@ import type {
 import type { Stream } from 'openai/streaming';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { LogEntry } from '../../../../sidecar/observe/records/decision-log.ts';
+import { sendCall } from '../../../send-call.ts';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
 import { until } from '../../until.ts';
 import { readEntry, readGauges, readMetric, readUsed, untilClear } from './books.ts';
@@ -100,7 +101,7 @@ describe('a Responses API call', () => {
     });
     const body =
       '{ "input":\t[{"content":"h\\u0069","role":"user"}] ,"stream":true, "model":"gpt-5-mini","metadata":{} }\n';
-    const response = await fetch(`${governed.openaiBaseUrl}/responses`, { method: 'POST', body });
+    const response = await sendCall(`${governed.openaiBaseUrl}/responses`, body);
     expect(await response.text()).toContain('event: response.completed');
     expect(bodies).toEqual([body]);
   });

@@ -2,6 +2,7 @@
 
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { freezeClock } from '../../../frozen-clock.ts';
+import { sendCall } from '../../../send-call.ts';
 import { DEAD_UPSTREAM, type Governed, policyOf, startGoverned } from '../../governed.ts';
 import { readGauges, readRecord, readUsed, untilArrived, untilClear, untilHeld, untilOpen } from './books.ts';
 import { chatBody, geminiBody } from './chat.ts';
@@ -65,12 +66,12 @@ function send(
   { stream = false, signal }: { readonly stream?: boolean; readonly signal?: AbortSignal } = {},
 ): Promise<Response> {
   const provider = Object.entries(settings).map(([name, value]) => [`x-provider-${name}`, value]);
-  return fetch(governed.url + pathOf(api, stream), {
-    method: 'POST',
-    headers: { 'content-type': 'application/json', 'x-goog-api-key': 'key', ...Object.fromEntries(provider) },
-    body: bodyOf(api, stream),
-    ...(signal === undefined ? {} : { signal }),
-  });
+  return sendCall(
+    governed.url + pathOf(api, stream),
+    bodyOf(api, stream),
+    { 'content-type': 'application/json', 'x-goog-api-key': 'key', ...Object.fromEntries(provider) },
+    signal,
+  );
 }
 
 /** Reads the response until it ends or breaks. */

@@ -5,6 +5,7 @@ import { isMap } from '../../../../core/common/plain-value.ts';
 import type { ToolMessage, ToolProtocol } from '../../../../sidecar/front-ends/http/tool-protocol.ts';
 import { planned } from '../../../core/decide/planned-sessions.ts';
 import { startProxy } from '../../../sdk/without-policies.ts';
+import { sendCall } from '../../../send-call.ts';
 import { startRecorder } from '../../tasks/world.ts';
 
 const message: ToolMessage = {
@@ -29,8 +30,7 @@ it('adding one entry to the protocol table adds a tool protocol with its own den
     '{name: each, unit: ToolCalls, per: [tool], rates: [{limit: 1, window: 1h}], onLimit: {action: Deny}}';
   governor.apply(planned(`{limits: [${limit}], restrictedTools: [wipe]}`));
   const post = async (body: object): Promise<string> => {
-    const init = { method: 'POST', body: JSON.stringify(body) };
-    const response = await fetch(`http://127.0.0.1:${port}/upstream/tools/rpc`, init);
+    const response = await sendCall(`http://127.0.0.1:${port}/upstream/tools/rpc`, JSON.stringify(body));
     return response.ok ? response.text() : String(response.status);
   };
 

@@ -1,6 +1,7 @@
 // Tests limits on tool calls, compute time and sessions, through a real sidecar.
 
 import { afterEach, describe, expect, it } from 'vitest';
+import { sendCall } from '../../../send-call.ts';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
 import { until } from '../../until.ts';
 import { readGauges, readLimits, readRecord, readUsed, untilClear } from './books.ts';
@@ -20,7 +21,7 @@ function callTool(
   headers: Readonly<Record<string, string>> = {},
   signal: AbortSignal | null = null,
 ): Promise<Response> {
-  return fetch(`${governed.url}/upstream/mail/${tool}`, { method: 'POST', headers, signal, body: '{}' });
+  return sendCall(`${governed.url}/upstream/mail/${tool}`, '{}', headers, signal);
 }
 
 async function statusOf(tool: string, headers: Readonly<Record<string, string>> = {}): Promise<number> {

@@ -1,6 +1,7 @@
 // Tests calls that are always denied: restricted tools, limits of 0, unmeterable paid routes and unpriced models.
 
 import { afterEach, describe, expect, it } from 'vitest';
+import { sendCall } from '../../../send-call.ts';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
 import { readMetric, readRecord, readUsed } from './books.ts';
 import { askChat, chatBody } from './chat.ts';
@@ -221,7 +222,7 @@ describe('a model call', () => {
     await start([
       '{name: none, match: {models: [gpt-5-mini]}, unit: Requests, rates: [{limit: 0, window: 1h}]}',
     ]);
-    const response = await fetch(governed.url + path, { method: 'POST', body: JSON.stringify(chatBody({})) });
+    const response = await sendCall(governed.url + path, JSON.stringify(chatBody({})));
     expect([response.status, response.headers.get('flyball-reason')]).toEqual([403, 'LIMIT_IS_ZERO']);
     expect(governed.provider.meter.total().calls).toBe(0);
   });

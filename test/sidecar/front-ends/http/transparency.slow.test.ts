@@ -5,6 +5,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net';
 import { gzipSync } from 'node:zlib';
 import { afterEach, describe, expect, it, vi } from 'vitest';
+import { sendCall } from '../../../send-call.ts';
 import { type Governed, type GovernedOptions, policyOf, startGoverned } from '../../governed.ts';
 import { until } from '../../until.ts';
 import { readUsed } from './books.ts';
@@ -87,8 +88,9 @@ describe('the usage event of a stream', () => {
   describe('with a compressed request', () => {
     const body = gzipSync(JSON.stringify(STREAMED));
     const ask = async ({ openaiBaseUrl }: Governed): Promise<string> => {
-      const init = { method: 'POST', headers: { 'content-encoding': 'gzip' }, body };
-      return (await fetch(`${openaiBaseUrl}/chat/completions`, init)).text();
+      return (
+        await sendCall(`${openaiBaseUrl}/chat/completions`, body, { 'content-encoding': 'gzip' })
+      ).text();
     };
     const codingOf = ({ headers }: Seen) => headers['content-encoding'];
 
@@ -210,7 +212,7 @@ describe('a text completion', () => {
       else sendJson(response, 200, answer);
     });
     const body = JSON.stringify({ model: 'coder', prompt: 'def add(a, b):', max_tokens: 64, stream });
-    const { status } = await fetch(`${governed.openaiBaseUrl}/completions`, { method: 'POST', body });
+    const { status } = await sendCall(`${governed.openaiBaseUrl}/completions`, body);
     expect(status).toBe(200);
     await until(
       () => readUsed(governed),
@@ -221,7 +223,7 @@ describe('a text completion', () => {
 
 describe('a Responses API call that specifies a stored prompt instead of a model', () => {
   const ask = (governed: Governed): Promise<Response> =>
-    fetch(`${governed.openaiBaseUrl}/responses`, { method: 'POST', body: '{"prompt":{"id":"pmpt_1"}}' });
+    sendCall(`${governed.openaiBaseUrl}/responses`, '{"prompt":{"id":"pmpt_1"}}');
 
   it('is priced by the model that the provider reports', async () => {
     const spend = '{name: spend, unit: USD, budget: {limit: "100.00", period: Month}}';
@@ -282,7 +284,7 @@ describe('a redirect', () => {
       answerElsewhere(status, (response) => sendJson(response, 200, answer)),
     );
     const body = JSON.stringify({ model: 'local', input: 'hi', messages: [] });
-    const response = await fetch(governed.openaiBaseUrl + path, { method: 'POST', body });
+    const response = await sendCall(governed.openaiBaseUrl + path, body);
     expect([response.status, await response.json()]).toEqual([200, answer]);
     expect(seen.map(({ line, body }) => [line, body.length])).toEqual([
       [`POST /v1${path}`, body.length],
@@ -399,7 +401,7 @@ describe('a model id in the path', () => {
   it('cannot be used to disguise the path of a POST to a model or tool with an encoded slash', async () => {
     const { governed, seen } = await startWith([REQUESTS], (_call, response) => sendJson(response, 200, {}));
     for (const path of ['/openai/v1/chat%2fcompletions', '/upstream/mail/a%2fb'])
-      expect((await fetch(governed.url + path, { method: 'POST', body: '{}' })).status).toBe(400);
+      expect((await sendCall(governed.url + path, '{}')).status).toBe(400);
     expect((await fetch(`${governed.url}/upstream/mail/a%2fb`)).status).toBe(400);
     expect(seen).toEqual([]);
   });

@@ -6,6 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { gzipSync } from 'node:zlib';
 import { expect, it, onTestFinished } from 'vitest';
+import { sendCall } from '../../../send-call.ts';
 import { policyOf, startGoverned } from '../../governed.ts';
 
 /** `{"model": "m"}` */
@@ -26,11 +27,7 @@ async function start(policies: string) {
   const governed = await startGoverned({ policies, parts: { upstreams: new Map([['openai', url]]) } });
   onTestFinished(() => governed.close().then(() => void server.close()));
   const send = (body: Buffer = PACKED, headers: Record<string, string> = MSGPACK) =>
-    fetch(`${governed.openaiBaseUrl}/chat/completions`, {
-      method: 'POST',
-      headers,
-      body: new Uint8Array(body),
-    });
+    sendCall(`${governed.openaiBaseUrl}/chat/completions`, new Uint8Array(body), headers);
   return { received, send };
 }
 

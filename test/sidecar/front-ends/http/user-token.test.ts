@@ -2,6 +2,7 @@
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createFolder, type Folder } from '../../../folder.ts';
+import { sendCall } from '../../../send-call.ts';
 import { type Governed, type GovernedOptions, policyOf, startGoverned } from '../../governed.ts';
 import { createIssuer } from '../../identity/token-issuer.ts';
 import { until } from '../../until.ts';
@@ -126,12 +127,12 @@ describe('a user token', () => {
     const gone = Array.from({ length: 20 }, async (_, n) => {
       const token = await issuer.sign({ sub: `u${n}` });
       const abort = new AbortController();
-      const answer = fetch(`${governed.openaiBaseUrl}/chat/completions`, {
-        method: 'POST',
-        headers: { 'flyball-user-token': token },
-        body: JSON.stringify(chatBody({})),
-        signal: abort.signal,
-      });
+      const answer = sendCall(
+        `${governed.openaiBaseUrl}/chat/completions`,
+        JSON.stringify(chatBody({})),
+        { 'flyball-user-token': token },
+        abort.signal,
+      );
       setImmediate(() => abort.abort());
       return answer.then(
         () => 'answered',

@@ -5,6 +5,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import type { ReceivedRequest } from '../../../../examples/provider/provider.ts';
 import { call, inTurn, say } from '../../../../examples/provider/script/script.ts';
 import { LimitsService, Outcome } from '../../../../proto/gen/flyball/v1/limits_service_pb.ts';
+import { sendCall } from '../../../send-call.ts';
 import { LimitsClient } from '../../front-ends/grpc/limits-client.ts';
 import { CHAT } from '../../front-ends/grpc/world.ts';
 import { untilHeld } from '../../front-ends/http/books.ts';
@@ -44,7 +45,7 @@ async function startMcpServer() {
 
 async function send(url: string, body: string, headers: Record<string, string> = {}): Promise<string> {
   const usual = { 'content-type': 'application/json', accept: 'application/json, text/event-stream' };
-  return (await fetch(url, { method: 'POST', body, headers: { ...usual, ...headers } })).text();
+  return (await sendCall(url, body, { ...usual, ...headers })).text();
 }
 
 it("a model call's span is a child of the caller's span and the parent of the upstream's, and records tokens and cost", async () => {

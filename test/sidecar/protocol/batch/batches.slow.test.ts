@@ -9,6 +9,7 @@ import Anthropic from '@anthropic-ai/sdk';
 import OpenAI from 'openai';
 import { describe, expect, it } from 'vitest';
 import { MAX_OPEN_JOBS } from '../../../../core/late/late-job.ts';
+import { sendCall } from '../../../send-call.ts';
 import { readRecord } from '../../front-ends/http/books.ts';
 import { policyOf } from '../../governed.ts';
 import { addJobs } from '../../late/jobs.ts';
@@ -117,7 +118,7 @@ describe('an Anthropic batch', () => {
     const world = await BatchWorld.start([dollars(100)]);
     const body = gzipSync(JSON.stringify({ requests: [{ custom_id: 'a', params: HAIKU }] }));
     const url = `${world.governed.anthropicBaseUrl}/v1/messages/batches`;
-    const response = await fetch(url, { method: 'POST', body, headers: { 'content-encoding': 'gzip' } });
+    const response = await sendCall(url, body, { 'content-encoding': 'gzip' });
     expect(world.provider.requests.map((request) => request.body)).toEqual([body]);
     // The mock rejects compressed requests, and a batch that is rejected costs nothing.
     expect(response.status).toBe(400);
@@ -409,7 +410,7 @@ describe('under tool rules', () => {
   it("another provider's batch is denied", async () => {
     const { governed } = await BatchWorld.start([REQUESTS], RULE);
     const url = `${governed.geminiBaseUrl}/v1beta/models/gemini-2.5-flash:batchGenerateContent`;
-    const response = await fetch(url, { method: 'POST', body: '{}' });
+    const response = await sendCall(url, '{}');
     expect([response.status, await response.text()]).toEqual([
       403,
       expect.stringContaining('does not read them'),

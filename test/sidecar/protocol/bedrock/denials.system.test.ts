@@ -9,6 +9,7 @@ import { sendResponse, toJsonResponse } from '../../../../sidecar/protocol/respo
 import { HttpServer } from '../../../../sidecar/transport/http1/http-server.ts';
 import type { RequestHandler } from '../../../../sidecar/transport/http1/request-handler.ts';
 import { Http2Connection } from '../../../../sidecar/transport/http2/http2-connection.ts';
+import { sendCall } from '../../../send-call.ts';
 import { untilNothingOpen } from '../../front-ends/http/books.ts';
 import { policyOf } from '../../governed.ts';
 import { recordWrites } from '../../steps/model-tools/recorded-response.ts';
@@ -157,10 +158,9 @@ it.each([
 ])('returns %i to Claude Code so that it shows the denial message: %s', async (status, limit) => {
   const { endpoint } = await governBedrock({ policies: policyOf([limit]) });
   const ask = () =>
-    fetch(`${endpoint}/model/${CLAUDE}/invoke`, {
-      method: 'POST',
-      headers: { 'user-agent': 'claude-cli/2', authorization: `Bearer ${API_KEY}` },
-      body: '{}',
+    sendCall(`${endpoint}/model/${CLAUDE}/invoke`, '{}', {
+      'user-agent': 'claude-cli/2',
+      authorization: `Bearer ${API_KEY}`,
     });
   await (await ask()).text();
   expect((await ask()).status).toBe(status);

@@ -6,6 +6,7 @@ import type { OutgoingRequest } from '../../../../sidecar/transport/http1/dispat
 import { AwsSigner } from '../../../../sidecar/upstream/aws/aws-signer.ts';
 import { hashBody, readSignature, sign, toSigningTime } from '../../../../sidecar/upstream/aws/signature.ts';
 import { createFolder } from '../../../folder.ts';
+import { sendCall } from '../../../send-call.ts';
 import { awsEnvironment, converse, governBedrock, HELLO } from './governed-bedrock.ts';
 import { AGENT_KEYS, REGION, ROLE_KEYS } from './mock/signature.ts';
 
@@ -105,7 +106,7 @@ describe('with --aws-signing any', () => {
     { authorization: 'Bearer wrong' },
   ])('a call with the headers %o is not signed', async (headers) => {
     const { endpoint } = await governBedrock(any);
-    const response = await fetch(`${endpoint}/model/a.b/converse`, { method: 'POST', headers, body: '{}' });
+    const response = await sendCall(`${endpoint}/model/a.b/converse`, '{}', headers);
     expect(response.headers.get('x-amzn-errortype')).toBe('InvalidSignatureException');
   });
 

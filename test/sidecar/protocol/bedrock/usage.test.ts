@@ -2,6 +2,7 @@ import { AnthropicBedrock, AnthropicBedrockMantle } from '@anthropic-ai/bedrock-
 import { CountTokensCommand } from '@aws-sdk/client-bedrock-runtime';
 import { BedrockOpenAI } from 'openai';
 import { describe, expect, it } from 'vitest';
+import { sendCall } from '../../../send-call.ts';
 import { readRecord, untilNothingOpen } from '../../front-ends/http/books.ts';
 import { policyOf } from '../../governed.ts';
 import {
@@ -25,7 +26,7 @@ const ARN = `arn:aws:bedrock:${REGION}:123456789012:`;
 
 function post({ endpoint }: GovernedBedrock, path: string, body: string): Promise<Response> {
   const headers = { authorization: `Bearer ${API_KEY}` };
-  return fetch(endpoint + path, { method: 'POST', headers, body });
+  return sendCall(endpoint + path, body, headers);
 }
 
 /** Expects the last call's charge to match the mock's meter, at these prices per million tokens. */
@@ -98,9 +99,7 @@ it('stops requesting usage in signed streams once Bedrock has rejected that opti
   const { endpoint, mock } = await governBedrock({ settings: { awsSigning: 'any' } });
   const body = JSON.stringify({ model: 'openai.gpt-oss-120b-1:0', stream: true, messages: [] });
   for (let call = 0; call < 3; call++)
-    await (
-      await fetch(`${endpoint}/openai/v1/chat/completions`, { method: 'POST', headers: SIGNED, body })
-    ).text();
+    await (await sendCall(`${endpoint}/openai/v1/chat/completions`, body, SIGNED)).text();
   expect([mock.rejected, mock.calls.length]).toEqual([1, 3]);
 });
 

@@ -7,6 +7,7 @@ import { catalogProtocol } from '../../../../sidecar/protocol/catalog/protocol.t
 import { OTHER_SERVICE, PROVIDERS } from '../../../../sidecar/protocol/providers.ts';
 import { openUpstreams } from '../../../../sidecar/upstream/upstream-table.ts';
 import { startInternet } from '../../../cli/capture/internet.ts';
+import { sendCall } from '../../../send-call.ts';
 import { SILENT } from '../../../silent-log.ts';
 import { defaultSettings } from '../../defaults.ts';
 import { policyOf, startGoverned } from '../../governed.ts';
@@ -116,11 +117,11 @@ it("forwards $FLYBALL_URL/NAME to that provider's host, and explains how to pric
   });
   onTestFinished(governed.close);
   const ask = (model: string) =>
-    fetch(`${governed.url}/alibaba-cn/compatible-mode/v1/chat/completions`, {
-      method: 'POST',
-      headers: { 'content-type': 'application/json', authorization: 'Bearer key' },
-      body: JSON.stringify({ model, max_tokens: 5, messages: [{ role: 'user', content: 'hi' }] }),
-    });
+    sendCall(
+      `${governed.url}/alibaba-cn/compatible-mode/v1/chat/completions`,
+      { model, max_tokens: 5, messages: [{ role: 'user', content: 'hi' }] },
+      { authorization: 'Bearer key' },
+    );
   expect((await ask('qwen-plus')).status).toBe(200);
   expect(internet.seen).toContain('POST dashscope.aliyuncs.com/compatible-mode/v1/chat/completions');
   const denied = await ask('no-such-model');

@@ -8,6 +8,7 @@ import { GoogleGenAI } from '@google/genai';
 import Groq from 'groq-sdk';
 import OpenAI, { AzureOpenAI } from 'openai';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
+import { sendCall } from '../../../send-call.ts';
 import { ABORTS } from '../../../storm.ts';
 import {
   readGauges,
@@ -74,8 +75,7 @@ async function drain(stream: Promise<AsyncIterable<unknown>>): Promise<void> {
 }
 
 function post(url: string, body: object | string, type = 'application/json'): Promise<Response> {
-  const text = typeof body === 'string' ? body : JSON.stringify(body);
-  return fetch(url, { method: 'POST', headers: { 'content-type': type }, body: text });
+  return sendCall(url, body, { 'content-type': type });
 }
 
 const predict = (call: string, parameters: object): Promise<Response> =>

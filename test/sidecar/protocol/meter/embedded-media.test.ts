@@ -1,6 +1,7 @@
 // What audio, images and video cost in embeddings, at each route that embeds them.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { sendCall } from '../../../send-call.ts';
 import { readRecord } from '../../front-ends/http/books.ts';
 import { createScriptedUpstream, type ScriptedUpstream } from '../../front-ends/http/scripted-upstream.ts';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
@@ -24,11 +25,7 @@ afterAll(async () => {
 });
 
 const post = (path: string, body: object): Promise<Response> =>
-  fetch(governed.url + path, {
-    method: 'POST',
-    headers: { 'content-type': 'application/json', authorization: 'Bearer key' },
-    body: JSON.stringify(body),
-  });
+  sendCall(governed.url + path, body, { authorization: 'Bearer key' });
 
 /** The cost of one call in micro-dollars. */
 async function costOf(path: string, body: object, result: object, header = ''): Promise<number | undefined> {

@@ -7,6 +7,7 @@ import { json } from 'node:stream/consumers';
 import { createGateway, embed, generateText, jsonSchema, stepCountIs, streamText, tool } from 'ai';
 import { expect, it, onTestFinished } from 'vitest';
 import type { UsageRow } from '../../../../sidecar/observe/records/usage-totals.ts';
+import { sendCall } from '../../../send-call.ts';
 import { policyOf, startGoverned } from '../../governed.ts';
 
 const MODEL = 'openai/gpt-5-mini';
@@ -63,11 +64,7 @@ it('reads the flat usage format of version 2 and of embeddings', async () => {
     { embeddings: [[1]], usage: { tokens: 1_000_000 } },
   );
   const headers = { 'content-type': 'application/json', 'ai-language-model-id': MODEL };
-  await fetch(`${baseURL.replace('v4', 'v1')}/language-model`, {
-    method: 'POST',
-    headers,
-    body: '{"prompt":[]}',
-  });
+  await sendCall(`${baseURL.replace('v4', 'v1')}/language-model`, '{"prompt":[]}', headers);
   await embed({ model: gateway.embeddingModel('openai/text-embedding-3-small'), value: 'hi' });
   expect((await usage()).map(({ spendMicros }) => spendMicros).toSorted()).toEqual([20_000, 3_600]);
 });
@@ -87,7 +84,7 @@ it('denies a forbidden model, even as a fallback, with a message that the SDK sh
 
 it('rejects a call whose header names no model', async () => {
   const { baseURL, requests } = await start(policyOf([DOLLARS]));
-  const response = await fetch(`${baseURL}/language-model`, { method: 'POST', body: '{"prompt":[]}' });
+  const response = await sendCall(`${baseURL}/language-model`, '{"prompt":[]}');
   expect([response.status, requests.length]).toEqual([400, 0]);
   expect(await response.text()).toContain('ai-language-model-id');
 });

@@ -4,6 +4,7 @@ import Anthropic from '@anthropic-ai/sdk';
 import { describe, expect, it } from 'vitest';
 import { describeDecision } from '../../../../cli/explain/explain.ts';
 import { Verdict } from '../../../../proto/gen/flyball/v1/limits_service_pb.ts';
+import { sendCall } from '../../../send-call.ts';
 import { LimitsClient, refused } from '../../front-ends/grpc/limits-client.ts';
 import { TOOL } from '../../front-ends/grpc/tool.ts';
 import { policyOf } from '../../governed.ts';
@@ -22,7 +23,7 @@ describe('over HTTP', () => {
     const { person, bank, told, sidecar, url } = asking;
     expect(await pay(asking, { amount: 100 })).toBe('paid');
     const body = '{"to": "secret-ann",  "amount": 500}';
-    const paying = fetch(`${url}/upstream/bank/make_payment`, { method: 'POST', headers: PATIENT, body });
+    const paying = sendCall(`${url}/upstream/bank/make_payment`, body, PATIENT);
     const request = await person.next();
     expect(request.shown).toBe('POST /make_payment {"amount":500,"to":"secret-ann"}');
     expect((await person.answer(request.id, true, undefined, 'WRONG')).status).toBe(401);
@@ -168,10 +169,8 @@ describe('over other protocols', () => {
         method: 'tools/call',
         params: { name: 'make_payment', arguments: { amount } },
       }));
-      const headers = { 'content-type': 'application/json', accept: 'application/json, text/event-stream' };
-      return (
-        await fetch(`${url}/upstream/bank/mcp`, { method: 'POST', headers, body: JSON.stringify(calls) })
-      ).text();
+      const headers = { accept: 'application/json, text/event-stream' };
+      return (await sendCall(`${url}/upstream/bank/mcp`, calls, headers)).text();
     };
     const sent = until(
       () => send(500, 600),
@@ -211,13 +210,7 @@ describe("in a model's response", () => {
     await personAt(governed.url).answerNext(true);
     expect(await message).toEqual(content);
     const send = async (query: string, body: string | null): Promise<number> =>
-      (
-        await fetch(`${governed.url}/upstream/raw/make_payment${query}`, {
-          method: 'POST',
-          headers: HASTY,
-          body,
-        })
-      ).status;
+      (await sendCall(`${governed.url}/upstream/raw/make_payment${query}`, body, HASTY)).status;
     void governed.answer({});
     const same = JSON.stringify(BIG);
     expect([

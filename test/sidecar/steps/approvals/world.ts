@@ -4,6 +4,7 @@ import { onTestFinished } from 'vitest';
 import type { Approval } from '../../../../core/approvals/approval.ts';
 import { ROUTES } from '../../../../lib/admin/admin.ts';
 import { ControlWorld, type StartOptions } from '../../../operator/control-world.ts';
+import { sendCall } from '../../../send-call.ts';
 import { type Governed, type GovernedOptions, policyOf } from '../../governed.ts';
 import { startRecorder } from '../../tasks/world.ts';
 import { until } from '../../until.ts';
@@ -94,8 +95,7 @@ export async function pay(
   }: { headers?: Record<string, string>; query?: string; signal?: AbortSignal } = {},
 ): Promise<string> {
   const body = typeof args === 'string' ? args : JSON.stringify(args);
-  const init = { method: 'POST', headers, body, signal: signal ?? null };
-  const response = await fetch(`${url}/upstream/bank/make_payment${query}`, init);
+  const response = await sendCall(`${url}/upstream/bank/make_payment${query}`, body, headers, signal);
   await response.text();
   return response.headers.get('flyball-reason') ?? 'paid';
 }

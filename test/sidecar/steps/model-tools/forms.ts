@@ -3,6 +3,7 @@
 import { onTestFinished } from 'vitest';
 import type { Api } from '../../../../examples/provider/script/script.ts';
 import type { SidecarSettings } from '../../../../sidecar/settings/settings.ts';
+import { sendCall } from '../../../send-call.ts';
 import { createScriptedUpstream, everyUpstream } from '../../front-ends/http/scripted-upstream.ts';
 import { type Governed, type GovernedOptions, policyOf, startGoverned } from '../../governed.ts';
 
@@ -95,10 +96,10 @@ export function post(
   { url }: Pick<Governed, 'url'>,
   form: Form,
   more: object = {},
-  init: RequestInit = {},
+  init: { readonly body?: string | Buffer; readonly headers?: object; readonly signal?: AbortSignal } = {},
 ): Promise<Response> {
-  const body = JSON.stringify({ ...form.body, ...more }, null, 1);
-  return fetch(url + form.path, { method: 'POST', body, ...init, headers: { ...HEADERS, ...init.headers } });
+  const body = init.body ?? JSON.stringify({ ...form.body, ...more }, null, 1);
+  return sendCall(url + form.path, body, { ...HEADERS, ...init.headers }, init.signal);
 }
 
 /** Sends a request and returns the full response body. */

@@ -2,6 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { call, inTurn, say } from '../../../../examples/provider/script/script.ts';
+import { sendCall } from '../../../send-call.ts';
 import { readUsed } from '../../front-ends/http/books.ts';
 import { type Governed, policyOf } from '../../governed.ts';
 import { type Form, HEADERS, noDeletes, PLAIN, start } from './forms.ts';
@@ -23,14 +24,10 @@ const BODIES = {
 } satisfies Record<string, (system: string, later: string) => object>;
 
 async function post({ url }: Governed, form: Form, fields: object, headers: object = {}) {
-  const response = await fetch(url + form.path, {
-    method: 'POST',
-    headers: {
-      ...HEADERS,
-      'user-agent': form.path.startsWith('/openai') ? 'OpenAI/JS 7' : 'undici',
-      ...headers,
-    },
-    body: JSON.stringify({ ...form.body, ...fields }),
+  const response = await sendCall(url + form.path, JSON.stringify({ ...form.body, ...fields }), {
+    ...HEADERS,
+    'user-agent': form.path.startsWith('/openai') ? 'OpenAI/JS 7' : 'undici',
+    ...headers,
   });
   return { status: response.status, wait: response.headers.get('retry-after'), text: await response.text() };
 }

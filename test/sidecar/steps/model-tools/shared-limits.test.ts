@@ -2,6 +2,7 @@
 
 import { expect, it, onTestFinished } from 'vitest';
 import { ControlWorld } from '../../../operator/control-world.ts';
+import { sendCall } from '../../../send-call.ts';
 import { policyOf } from '../../governed.ts';
 import { until } from '../../until.ts';
 import { ask, HEADERS, PLAIN, startScripted } from './forms.ts';
@@ -30,8 +31,7 @@ it.each(BOUNDS)("counts a model's tool call only once when the agent executes it
   expect(await ask(governed, PLAIN.anthropic)).not.toContain('flyball');
   const send = async (): Promise<boolean> => {
     void governed.answer({});
-    const init = { method: 'POST', headers: HEADERS, body: JSON.stringify(input) };
-    return (await fetch(`${governed.url}/upstream/raw/send_email`, init)).ok;
+    return (await sendCall(`${governed.url}/upstream/raw/send_email`, JSON.stringify(input), HEADERS)).ok;
   };
   expect([await send(), await send(), await send(), await send()]).toEqual([true, true, true, false]);
 });

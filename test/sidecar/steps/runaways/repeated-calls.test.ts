@@ -1,6 +1,7 @@
 // Escalation for callers that ignore waits, tested through a real sidecar.
 
 import { expect, it } from 'vitest';
+import { sendCall } from '../../../send-call.ts';
 import type { Governed } from '../../governed.ts';
 import { until } from '../../until.ts';
 import { PLAIN, post, start } from '../model-tools/forms.ts';
@@ -80,16 +81,16 @@ it('a held retry is recorded as aborted when its caller disconnects', async () =
 it('MCP retries are identified by their arguments, not their id', async () => {
   const governed = await start({ policies: watching('Throttle', LIMIT), upstreams: { tools: '/tools' } });
   const call = (id: number, page: number) =>
-    fetch(`${governed.url}/upstream/tools/mcp`, {
-      method: 'POST',
-      headers: { 'content-type': 'application/json', accept: 'application/json, text/event-stream' },
-      body: JSON.stringify({
+    sendCall(
+      `${governed.url}/upstream/tools/mcp`,
+      {
         jsonrpc: '2.0',
         id,
         method: 'tools/call',
         params: { name: 'read', arguments: { page } },
-      }),
-    }).then((response) => response.text());
+      },
+      { accept: 'application/json, text/event-stream' },
+    ).then((response) => response.text());
   for (const page of [1, 2, 3]) await call(page, page);
   expect(await governed.metrics()).not.toContain('rule="ignored_wait"');
   const repeat = call(4, 2);

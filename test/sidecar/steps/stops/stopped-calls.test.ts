@@ -5,6 +5,7 @@ import { GoogleGenAI } from '@google/genai';
 import OpenAI from 'openai';
 import { describe, expect, it } from 'vitest';
 import { Verdict } from '../../../../proto/gen/flyball/v1/limits_service_pb.ts';
+import { sendCall } from '../../../send-call.ts';
 import { call } from '../../control/controlled.ts';
 import { refused } from '../../front-ends/grpc/limits-client.ts';
 import { startWorld as startGrpc, TOOL } from '../../front-ends/grpc/world.ts';
@@ -143,12 +144,12 @@ it('a stopped call is not sent if it was waiting for another call in the same re
     settings: { upstreams: new Map([['mcp', server.url]]) },
   });
   const send = (...tools: string[]) =>
-    fetch(`${governed.url}/upstream/mcp`, {
-      method: 'POST',
-      body: JSON.stringify(
+    sendCall(
+      `${governed.url}/upstream/mcp`,
+      JSON.stringify(
         tools.map((name, id) => ({ jsonrpc: '2.0', id, method: 'tools/call', params: { name } })),
       ),
-    });
+    );
   const running = send('slow');
   const { response } = await server.call();
   const batch = send('send_email', 'slow');
@@ -205,10 +206,11 @@ it('a stopped MCP call ends with a result that the model can read', async () => 
     policies: stopping(''),
     settings: { upstreams: new Map([['mcp', server.url]]) },
   });
-  const response = await fetch(`${governed.url}/upstream/mcp`, {
-    method: 'POST',
-    headers: { 'content-type': 'application/json' },
-    body: JSON.stringify({ jsonrpc: '2.0', id: 7, method: 'tools/call', params: { name: 'report' } }),
+  const response = await sendCall(`${governed.url}/upstream/mcp`, {
+    jsonrpc: '2.0',
+    id: 7,
+    method: 'tools/call',
+    params: { name: 'report' },
   });
   governed.change(stopping('{tool: report}'));
   expect(JSON.parse(/^data: (.*)\n\n$/m.exec(await response.text())?.[1] ?? '')).toMatchObject({

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { RESUME_NOTE } from '../../../../core/budget-notes/note-words.ts';
 import { readSavedPlans } from '../../../../sidecar/steps/subscriptions/saved-plans.ts';
+import { sendCall } from '../../../send-call.ts';
 import { folderOf } from '../../../temporary-folder.ts';
 import { startGoverned } from '../../governed.ts';
 import { readingOf, startPlanProvider, TOKEN } from './plan-provider.ts';
@@ -44,11 +45,11 @@ async function start(headers: Record<string, string>, spec: object = CEILING, st
   });
   onTestFinished(governed.close);
   const send = (body = {}, token = TOKEN, path = '') =>
-    fetch(`${governed.anthropicBaseUrl}/v1/messages${path}`, {
-      method: 'POST',
-      headers: { 'content-type': 'application/json', authorization: `Bearer ${token}` },
-      body: JSON.stringify({ model: 'claude-haiku-4-5', max_tokens: 2_000, messages: historyOf(0), ...body }),
-    });
+    sendCall(
+      `${governed.anthropicBaseUrl}/v1/messages${path}`,
+      { model: 'claude-haiku-4-5', max_tokens: 2_000, messages: historyOf(0), ...body },
+      { authorization: `Bearer ${token}` },
+    );
   const call = async (...request: Parameters<typeof send>) => {
     const response = await send(...request);
     await response.text();

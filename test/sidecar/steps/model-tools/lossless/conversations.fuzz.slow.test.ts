@@ -8,6 +8,7 @@ import { setImmediate } from 'node:timers/promises';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Fields } from '../../../../../examples/provider/fields.ts';
+import { sendCall } from '../../../../send-call.ts';
 import { type Governed, startGoverned } from '../../../governed.ts';
 import { cutAt } from '../../../protocol/cuts.ts';
 import { HEADERS, noDeletes } from '../forms.ts';
@@ -164,11 +165,7 @@ class Dialogue {
     script.answers = bodies.map((body) => toPieces(body, conversation));
     script.requests = [];
     const url = governed.url + row.pathOf(conversation);
-    const response = await fetch(url, {
-      method: 'POST',
-      headers: { ...HEADERS, ...row.headersOf?.(conversation) },
-      body: sent,
-    });
+    const response = await sendCall(url, sent, { ...HEADERS, ...row.headersOf?.(conversation) });
     const bytes = Buffer.from(await response.arrayBuffer());
     expect(response.status, String(bytes)).toBe(200);
     if (!this.#hasDenied && !conversation.hides && this.#notes.size === 0)
