@@ -8,7 +8,6 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { DAY_MS } from '../core/history/coarse-sums.ts';
 import { AMOUNTS, HOUR_MS, type HourSum, NO_AMOUNTS } from '../core/history/hour-sum.ts';
-import { startEtcd } from '../examples/cluster/etcd.ts';
 import { createClock } from '../lib/runtime/clock.ts';
 import { USAGE_PREFIX } from '../operator/history/history-layout.ts';
 import { FOLD_MS, foldJournal } from '../operator/history/journal-fold.ts';
@@ -16,6 +15,7 @@ import { UsageIntake } from '../operator/history/replica-history.ts';
 import { StoredHistory } from '../operator/history/stored-history.ts';
 import { createEtcdStore } from '../operator/store/etcd-store.ts';
 import type { Store } from '../operator/store/store.ts';
+import { startEtcd } from './peers/etcd.ts';
 
 const START_MS = Date.UTC(2026, 0, 1);
 const DAYS = 31;

@@ -5,12 +5,12 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { startEtcd } from '../../examples/cluster/etcd.ts';
-import { type Member, startMember } from '../../examples/cluster/member.ts';
+import { type Member, startMember } from '../../examples/processes/member.ts';
 import type { ControlView } from '../../operator/control-view.ts';
 import { ROOT, temporaryFolder } from '../checkout.ts';
 import type { FleetCounts } from '../churning-fleet.ts';
 import { readMetric } from '../peers/control.ts';
+import { startEtcd } from '../peers/etcd.ts';
 import { cpuMicros, familyBytes } from '../pinned-process.ts';
 import { Generators } from './generators.ts';
 

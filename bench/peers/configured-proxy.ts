@@ -7,7 +7,7 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { findFreePort } from '../../examples/cluster/free-port.ts';
+import { findFreePort } from '../../examples/processes/free-port.ts';
 import { type PinnedProcess, removingAtStop, SUBJECT_CORE, startPinned } from '../pinned-process.ts';
 
 /** The startup timeout. LiteLLM takes tens of seconds to start on a busy machine. */

@@ -5,9 +5,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { startEtcd } from '../../examples/cluster/etcd.ts';
-import { startMember } from '../../examples/cluster/member.ts';
+import { startMember } from '../../examples/processes/member.ts';
 import { cpuMicros, residentBytes } from '../pinned-process.ts';
+import { startEtcd } from './etcd.ts';
 
 /** Counters since startup. */
 type Counts = {

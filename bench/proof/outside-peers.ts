@@ -2,7 +2,7 @@
 // gateway".
 
 import { resolve } from 'node:path';
-import { findFreePort } from '../../examples/cluster/free-port.ts';
+import { findFreePort } from '../../examples/processes/free-port.ts';
 import { type Deployment, type Gateway, INSTANCES, type Site } from './gateway.ts';
 import { outputOf } from './program.ts';
 

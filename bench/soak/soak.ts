@@ -2,7 +2,7 @@
 
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
-import { findFreePort } from '../../examples/cluster/free-port.ts';
+import { findFreePort } from '../../examples/processes/free-port.ts';
 import { startFlyball } from '../peers/flyball.ts';
 import { withoutProxies } from '../peers/peer.ts';
 import type { PinnedProcess } from '../pinned-process.ts';

@@ -1,7 +1,7 @@
 // The peers that also read bodies and count tokens.
 
 import { networkInterfaces } from 'node:os';
-import { findFreePort } from '../../examples/cluster/free-port.ts';
+import { findFreePort } from '../../examples/processes/free-port.ts';
 import { agentRouter } from '../peers/agent-router.ts';
 import { isInstalled, startConfigured } from '../peers/configured-proxy.ts';
 import { liteLlm } from '../peers/litellm.ts';

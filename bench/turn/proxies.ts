@@ -2,7 +2,7 @@
 
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { findFreePort } from '../../examples/cluster/free-port.ts';
+import { findFreePort } from '../../examples/processes/free-port.ts';
 import { type ConfiguredProxy, startConfigured } from '../peers/configured-proxy.ts';
 import { FLYBALL } from '../peers/flyball.ts';
 import { type PeerName, startPeer, withoutProxies } from '../peers/peer.ts';

@@ -4,10 +4,10 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { FLYBALL, startMember } from '../cluster/member.ts';
 import { startLiveView } from '../demo/live-view.ts';
 import { usePrivateFolder } from '../demo/private-folder.ts';
 import { isPassed, renderVerdict } from '../demo/verdict.ts';
+import { FLYBALL, startMember } from '../processes/member.ts';
 import { createProvider, type Provider } from '../provider/provider.ts';
 import { type Books, CALLS_PER_S, type Crowd, findingsOf, NAMES } from './findings.ts';
 

@@ -2,7 +2,7 @@
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { setTimeout as delay } from 'node:timers/promises';
-import { findFreePort } from '../cluster/free-port.ts';
+import { findFreePort } from '../processes/free-port.ts';
 
 const POLL_MS = 50;
 const START_TIMEOUT_MS = 120_000;

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { scriptOf } from '../../e2e/manual.ts';
-import { findFreePort } from '../../examples/cluster/free-port.ts';
+import { findFreePort } from '../../examples/processes/free-port.ts';
 import type { LogEntry } from '../../sidecar/observe/records/decision-log.ts';
 import { flyball, type Running, startServe } from '../cli/flyball.ts';
 import {

@@ -2,8 +2,8 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { suspend } from '../../e2e/suspend.ts';
 import { until } from '../sidecar/until.ts';
-import { suspend } from '../suspend.ts';
 import { Cluster, kill, type Node, restart, type Sidecar } from './cluster.ts';
 import { endure, type Parts, SLOTS, toPolicies } from './trial.ts';
 

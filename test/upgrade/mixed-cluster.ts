@@ -3,8 +3,8 @@
 import { execFile } from 'node:child_process';
 import { readFileSync, renameSync } from 'node:fs';
 import { promisify } from 'node:util';
-import { startEtcd } from '../../examples/cluster/etcd.ts';
-import { type Member, startMember } from '../../examples/cluster/member.ts';
+import { startEtcd } from '../../bench/peers/etcd.ts';
+import { type Member, startMember } from '../../examples/processes/member.ts';
 import type { ControlView } from '../../operator/control-view.ts';
 import type { SharesView } from '../../operator/shares-view.ts';
 import { createFolder, type Folder } from '../folder.ts';

@@ -1,7 +1,7 @@
 // Envoy: two instances that share one rate limit service (envoyproxy/ratelimit), which keeps its counters in Redis.
 
 import { join } from 'node:path';
-import { findFreePort } from '../../../examples/cluster/free-port.ts';
+import { findFreePort } from '../../../examples/processes/free-port.ts';
 import { writeConfiguration } from '../configuration.ts';
 import { type Deployment, type Gateway, INSTANCES, type Instance, type Site } from '../gateway.ts';
 import { installedPath, installedVersion, redisCommand, redisVersion } from '../installed.ts';

@@ -2,8 +2,8 @@
 
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { findFreePort } from '../../../examples/cluster/free-port.ts';
-import { FLYBALL } from '../../../examples/cluster/member.ts';
+import { findFreePort } from '../../../examples/processes/free-port.ts';
+import { FLYBALL } from '../../../examples/processes/member.ts';
 import { writeConfiguration } from '../configuration.ts';
 import { type Deployment, type Gateway, INSTANCES, type Instance, type Site } from '../gateway.ts';
 import { type Command, outputOf } from '../program.ts';

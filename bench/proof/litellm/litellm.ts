@@ -2,7 +2,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
-import { findFreePort } from '../../../examples/cluster/free-port.ts';
+import { findFreePort } from '../../../examples/processes/free-port.ts';
 import { writeConfiguration } from '../configuration.ts';
 import { type Deployment, type Gateway, INSTANCES, type Instance, type Site } from '../gateway.ts';
 import { installedPath, installedVersion, redisCommand, redisVersion } from '../installed.ts';

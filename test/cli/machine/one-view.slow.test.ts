@@ -5,13 +5,13 @@ import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { registerThisProcess } from '../../../cli/machine/registry.ts';
 import type { AgentReply, LimitsReply } from '../../../core/page/page-api.ts';
+import { suspend } from '../../../e2e/suspend.ts';
 import { createProvider, type Provider } from '../../../examples/provider/provider.ts';
 import type { TopView } from '../../../sidecar/observe/views/top-view.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 import { sendCall } from '../../send-call.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';
-import { suspend } from '../../suspend.ts';
 import { pageAt } from '../../web/server/page-client.ts';
 import { FLYBALL, flyball, type Running, startFlyball, startServe } from '../flyball.ts';
 

@@ -1,7 +1,7 @@
 // A shell may still have the base URLs that `flyball serve` printed.
 
 import { expect, it, onTestFinished } from 'vitest';
-import { findFreePort } from '../../../examples/cluster/free-port.ts';
+import { findFreePort } from '../../../examples/processes/free-port.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { folderOf } from '../../temporary-folder.ts';
 import { flyball, startFlyball } from '../flyball.ts';

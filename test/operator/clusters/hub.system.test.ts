@@ -2,13 +2,13 @@
 // against the providers' meters.
 
 import { expect, it, onTestFinished } from 'vitest';
-import { startRelay } from '../../../examples/cluster/relay.ts';
 import type { SharesView } from '../../../operator/shares-view.ts';
 import { createAuthority } from '../../certificate.ts';
 import { flyball, startFlyball } from '../../cli/flyball.ts';
 import { createFolder } from '../../folder.ts';
 import { call, startControlled } from '../../sidecar/control/controlled.ts';
 import { type Governed, policyOf } from '../../sidecar/governed.ts';
+import { startRelay } from '../relay.ts';
 import { freePorts, startEtcd } from '../store/etcd.ts';
 import { writeHubTls } from './hub-files.ts';
 

@@ -5,10 +5,10 @@ import { once } from 'node:events';
 import { cpSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { findFreePort } from '../../../examples/cluster/free-port.ts';
+import { suspend } from '../../../e2e/suspend.ts';
+import { findFreePort } from '../../../examples/processes/free-port.ts';
 import { EtcdClient } from '../../../operator/store/etcd-client.ts';
 import { createFolder } from '../../folder.ts';
-import { suspend } from '../../suspend.ts';
 
 export type Etcd = {
   readonly url: URL;

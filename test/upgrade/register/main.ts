@@ -4,7 +4,7 @@
 
 import assert from 'node:assert/strict';
 import { basename, join } from 'node:path';
-import { FLYBALL } from '../../../examples/cluster/member.ts';
+import { FLYBALL } from '../../../examples/processes/member.ts';
 import { createClock } from '../../../lib/runtime/clock.ts';
 import { readRegisters } from '../../../operator/sidecars/register-layout.ts';
 import { createEtcdStore } from '../../../operator/store/etcd-store.ts';

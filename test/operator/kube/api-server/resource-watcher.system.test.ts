@@ -4,13 +4,13 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { mapOf } from '../../../../core/common/plain-value.ts';
-import { startRelay as startWire } from '../../../../examples/cluster/relay.ts';
 import type { ApiClient } from '../../../../operator/kube/api/api-client.ts';
 import type { Resource } from '../../../../operator/kube/api/resource.ts';
 import { ResourceWatcher } from '../../../../operator/kube/api/resource-watcher.ts';
 import { startRelay } from '../../../sidecar/front-ends/grpc/relay.ts';
 import { until } from '../../../sidecar/until.ts';
 import { SILENT } from '../../../silent-log.ts';
+import { startRelay as startWire } from '../../relay.ts';
 import { type ApiServer, startApiServer, untilCrdsEstablished } from './api-server.ts';
 import { openClient } from './operator-client.ts';
 

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { expect, it } from 'vitest';
-import { findFreePort, reservePort } from '../../../examples/cluster/free-port.ts';
+import { findFreePort, reservePort } from '../../../examples/processes/free-port.ts';
 
 it('a port stays reserved before its server starts, and while it restarts', async () => {
   const port = await findFreePort();

@@ -2,7 +2,7 @@
 
 import { execFileSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { type Member, startMember } from './member.ts';
+import { type Member, startMember } from '../../examples/processes/member.ts';
 
 /**
  * Starts an etcd on free ports, with its state in `data`. It does not wait for disk writes, because its data need not
