@@ -7,6 +7,7 @@ import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { mapOf } from '../core/common/plain-value.ts';
+import { createClock } from '../lib/runtime/clock.ts';
 import { CA_CONFIG_MAP, TOKEN_AUDIENCE } from '../operator/inject/sidecar-container.ts';
 import { API_SETTINGS } from '../operator/kube/api/api-address.ts';
 import { ApiClient } from '../operator/kube/api/api-client.ts';
@@ -68,7 +69,8 @@ async function connect(name: string, controlCa: string): Promise<void> {
   const hello = { instance: randomUUID(), name, namespace, agent: 'crowd', version: '0.0.0' };
   await new Promise<void>((resolve) => {
     const open = (): void => {
-      const stream = new ReplicaStream(OPERATOR, access, hello, {
+      const options = { target: OPERATOR, access, hello, clock: createClock() };
+      const stream = new ReplicaStream(options, {
         welcomed: () => undefined,
         received: ({ case: kind, value }) => {
           if (kind === 'policies') {

@@ -8,6 +8,7 @@ import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { HOUR_MS, type HourSum, NO_AMOUNTS } from '../core/history/hour-sum.ts';
 import type { AgentActivity, LimitedDecision } from '../core/page/agent-activity.ts';
 import { openHistory } from '../lib/history/sqlite-history.ts';
+import { createClock } from '../lib/runtime/clock.ts';
 import { createLineWriter } from '../lib/runtime/line-writer.ts';
 import { createLog } from '../lib/runtime/log.ts';
 import { createPageServer } from '../web/server/page-server.ts';
@@ -100,7 +101,7 @@ const server = await createPageServer({
   port: 0,
   source,
   access: { proof: 'none', viewer, actor: viewer },
-  clock: { nowMs: () => nowMs, wallMs: () => NOON_MS },
+  clock: { ...createClock(), nowMs: () => nowMs, wallMs: () => NOON_MS },
   log: createLog({
     process: 'sidecar',
     level: 'warn',

@@ -4,7 +4,7 @@
 import type { LimitRule } from '../core/policy/plan.ts';
 import type { LimitsSource } from '../core/view/limit-view.ts';
 import type { ReplicaAdmin } from '../lib/admin/admin.ts';
-import { readClock } from '../lib/runtime/clock.ts';
+import { readClock, type Timer } from '../lib/runtime/clock.ts';
 import type { Log } from '../lib/runtime/log.ts';
 import { connectWindowMs, MAX_CONNECT_WINDOW_MS } from '../lib/wire/fleet-pace.ts';
 import type { PageSource } from '../web/server/page-source.ts';
@@ -83,7 +83,7 @@ export class ControlReplica implements ClaimUser {
   readonly stops: ReplicaStops;
   #membership: Membership | undefined;
   #cluster: Cluster | undefined;
-  #sweeper: NodeJS.Timeout | undefined;
+  #sweeper: Timer | undefined;
   /** The health of the store at the last sweep. */
   #storeKind: StoreHealth['kind'] = 'well';
   /** Sidecar instances that a user or a replica has declared dead. */
@@ -121,6 +121,7 @@ export class ControlReplica implements ClaimUser {
     this.pageSource = this.pageData.source;
     this.sidecarServer = new SidecarServer({
       replica,
+      clock,
       log,
       metrics,
       register: this.#register,
@@ -170,7 +171,7 @@ export class ControlReplica implements ClaimUser {
       startCorrectionWorker(working),
       this.#lastReports.deliver(working.ownedShard),
     ];
-    this.#sweeper = setInterval(() => void this.#sweep(), SWEEP_MS);
+    this.#sweeper = this.#options.clock.every(SWEEP_MS, () => void this.#sweep());
   }
 
   /**
@@ -181,7 +182,7 @@ export class ControlReplica implements ClaimUser {
   async leave(): Promise<void> {
     await this.#shards.untilSavable();
     this.#isLeaving = true;
-    clearInterval(this.#sweeper);
+    this.#sweeper?.cancel();
     this.#stopWatching?.();
     for (const stop of this.#stopWorkers) stop();
     await this.policyFlow.publisher.close();

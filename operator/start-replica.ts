@@ -7,7 +7,7 @@ import type { LimitsSource } from '../core/view/limit-view.ts';
 import { adminRoutes, type ReplicaAdmin } from '../lib/admin/admin.ts';
 import type { NoticeSettings } from '../lib/notices/notice-settings.ts';
 import type { PriceSettings } from '../lib/prices/price-settings.ts';
-import { type Clock, createClock } from '../lib/runtime/clock.ts';
+import type { Clock } from '../lib/runtime/clock.ts';
 import { watchClock } from '../lib/runtime/clock-watch.ts';
 import { createHealthServer, type PrivateRoutes, type ReadinessCheck } from '../lib/runtime/health-server.ts';
 import { createInstruments, observeProcess } from '../lib/runtime/instruments.ts';
@@ -43,10 +43,12 @@ export type ReplicaParts = Pick<ControlReplicaOptions, 'onBudgetLoss' | 'onAdmin
   readonly source: PolicySource;
   /** The replica takes ownership of this dependency, and closes it on shutdown. */
   readonly access: SidecarAccess;
+  /** The time and the timers of every decision. Only the timeouts of sockets do not use it. */
+  readonly clock: Clock;
   readonly log: Log;
   /** The telemetry that holds the other metrics of this process; a new one by default. */
   readonly telemetry?: Telemetry;
-  /** The clock of `/metrics`, for its cache and the age of usage series; the system clock by default. */
+  /** The clock of `/metrics`, for its cache and the age of usage series; `clock` by default. */
   readonly scrapeClock?: Clock | undefined;
   readonly agentPods?: ControlReplicaOptions['agentPods'];
   /** The certificates of `access` and `store`, for the metrics of their expiry. */
@@ -112,8 +114,8 @@ export const REPLICA_STOP_MS = LEAVE_GRACE_MS + 3 * CLOSE_GRACE_MS;
  * @throws Problem if the settings are invalid, or the system error if it cannot listen.
  */
 export async function startReplica(settings: ReplicaSettings, parts: ReplicaParts): Promise<RunningReplica> {
-  const lifecycle = createLifecycle(createClock());
-  lifecycle.onStop('clock', watchClock(createClock(), parts.log), 0);
+  const lifecycle = createLifecycle(parts.clock);
+  lifecycle.onStop('clock', watchClock(parts.clock, parts.log), 0);
   lifecycle.onStop('store', () => parts.store.close(), CLOSE_GRACE_MS);
   const close = async (): Promise<void> => {
     for (const { name, error } of await lifecycle.stop(REPLICA_STOP_MS))
@@ -121,7 +123,7 @@ export async function startReplica(settings: ReplicaSettings, parts: ReplicaPart
   };
   try {
     lifecycle.onStop('access', () => parts.access.close(), 0);
-    const hubLink = await HubLink.open(settings, parts.log, createClock());
+    const hubLink = await HubLink.open(settings, parts.log, parts.clock);
     lifecycle.onStop('link to the hub', () => hubLink?.close(), 0);
     const running = await start({ ...settings, hubLink }, parts, lifecycle);
     return Object.assign(running, { close, pagePort: await servePage(parts, running.pageSource, lifecycle) });
@@ -133,10 +135,9 @@ export async function startReplica(settings: ReplicaSettings, parts: ReplicaPart
 
 async function start(
   settings: ReplicaSettings & Pick<ControlReplicaOptions, 'hubLink'>,
-  { store, source, access, log, policiesRead, checks = toReadiness, ...parts }: ReplicaParts,
+  { store, source, access, clock, log, policiesRead, checks = toReadiness, ...parts }: ReplicaParts,
   lifecycle: Lifecycle,
 ): Promise<Omit<RunningReplica, 'close' | 'pagePort'>> {
-  const clock = createClock();
   const { telemetry = createTelemetry(clock), scrapeClock = clock, page, certificates, ...hooks } = parts;
   const metrics = createInstruments(CONTROL_METRICS, telemetry);
   const usage = new UsageExporter(telemetry, { store, clock: scrapeClock, log });

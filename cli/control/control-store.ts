@@ -1,7 +1,7 @@
 // Opens the store for `flyball control`. The store is either the user's own etcd or the etcd that the chart installs
 // for a hub.
 
-import { createClock } from '../../lib/runtime/clock.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { type CertificateSources, toEtcdSources } from '../../operator/certificate-metrics.ts';
 import { keepEtcdCertificates } from '../../operator/kube/certificates/hub-etcd.ts';
@@ -26,11 +26,12 @@ export async function openControlStore(
   given: EtcdAddress,
   { ownEtcd: name, namespace }: { readonly ownEtcd: string | undefined; readonly namespace: string },
   log: Log,
+  clock: Clock,
 ): Promise<ControlStore> {
-  const own = name === undefined ? undefined : await keepEtcdCertificates({ namespace, name }, log);
+  const own = name === undefined ? undefined : await keepEtcdCertificates({ namespace, name }, log, clock);
   const address = own === undefined ? given : { ...given, readTls: () => own.certificates.files };
   return {
-    store: new InstallationStore(createEtcdStore({ address, clock: createClock() }), STANDALONE, log),
+    store: new InstallationStore(createEtcdStore({ address, clock }), STANDALONE, log, clock),
     certificates: toEtcdSources(address, own?.certificates),
     close: async () => own?.close(),
   };

@@ -3,6 +3,7 @@
 import { access, constants } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import type { PolicyLoad } from '../../core/policy/policy-source.ts';
+import { createClock } from '../../lib/runtime/clock.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { writeHostPort } from '../../lib/runtime/setting-parsers.ts';
 import { CONTROL_SETTINGS } from '../../operator/control-settings.ts';
@@ -127,8 +128,9 @@ async function start({ settings, terminal }: Control, confirmation: Confirmation
   const { FileAccess } = await import('../../operator/sidecars/file-access.ts');
   const log = createOperatorLog('control');
   const { port } = settings.listen;
-  const fileAccess = await FileAccess.open(settings, log);
-  const etcd = await openControlStore(address, settings, log);
+  const clock = createClock();
+  const fileAccess = await FileAccess.open(settings, log, clock);
+  const etcd = await openControlStore(address, settings, log, clock);
   const replica = await startReplica(
     {
       ...settings,
@@ -136,6 +138,7 @@ async function start({ settings, terminal }: Control, confirmation: Confirmation
       actor: settings.actor ?? systemUser(),
     },
     {
+      clock,
       access: fileAccess,
       store: etcd.store,
       certificates: { ...fileAccess.certificates, ...etcd.certificates },

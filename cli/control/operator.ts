@@ -1,6 +1,7 @@
 // `flyball operator`: the control plane of a Kubernetes cluster.
 
 import { hostname } from 'node:os';
+import { createClock } from '../../lib/runtime/clock.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { INJECTION_SETTINGS, toInjectionSettings } from '../../operator/inject/injection-settings.ts';
 import { API_SETTINGS, toApiAddress } from '../../operator/kube/api/api-address.ts';
@@ -60,6 +61,7 @@ async function start({ settings, given }: Invocation<typeof TABLE>) {
     settings: { ...settings, ...api, name: settings.name ?? hostname() },
     injection,
     etcd: address,
+    clock: createClock(),
     log: createOperatorLog('operator'),
   });
 }

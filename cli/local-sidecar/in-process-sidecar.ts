@@ -5,6 +5,7 @@ import { resolve } from 'node:path';
 import type { Call } from '../../core/call/call.ts';
 import { namesAgent } from '../../core/policy/named-agent.ts';
 import type { Policy } from '../../core/policy/policy.ts';
+import { createClock } from '../../lib/runtime/clock.ts';
 import { createLog, type LogLevel } from '../../lib/runtime/log.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import type { LimitedCall, OnEvent, SidecarEvent } from '../../sidecar/call/host-program.ts';
@@ -237,6 +238,7 @@ function toParts(standalone: StandaloneOptions, routes: Routes, onEvent: OnEvent
     standalone;
   const stopFolder = settings.podState === undefined ? userStateFolder(terminal.env) : undefined;
   return {
+    clock: createClock(),
     version,
     source:
       settings.control === undefined ? openPolicySource(settings.policies ?? [], standalone) : undefined,

@@ -3,7 +3,8 @@
 
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { within } from '../../lib/runtime/within.ts';
+import { createClock } from '../../lib/runtime/clock.ts';
+import { within } from '../../lib/runtime/wait.ts';
 import { EXIT } from '../command/command.ts';
 
 /** The probe timeout, which is long enough for a network folder to be mounted on first use. */
@@ -18,7 +19,7 @@ const FIX = 'pass a different --state DIR or --state none';
 export async function probeStateFolder(folder: string | undefined): Promise<string | undefined> {
   if (folder === undefined) return undefined;
   const reading = readdir(folder, { withFileTypes: true }).catch(() => []);
-  const entries = await within(PROBE_TIMEOUT_MS, reading);
+  const entries = await within(createClock(), PROBE_TIMEOUT_MS, reading);
   if (entries === undefined) {
     setImmediate(forceExit);
     return `the state folder ${folder} did not respond within ${PROBE_TIMEOUT_MS / 1_000} s; fix its mount, or ${FIX}`;

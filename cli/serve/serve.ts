@@ -3,6 +3,7 @@
 import { UNKNOWN } from '../../core/call/call.ts';
 import { agentUrl, baseUrls, standardProviders } from '../../lib/agent-env/base-urls.ts';
 import { isInWarmPool } from '../../lib/agent-env/warm-pool.ts';
+import { createClock } from '../../lib/runtime/clock.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import type { SettingsOf } from '../../lib/runtime/settings.ts';
 import { watchPodUid } from '../../sidecar/control/state/copied-state.ts';
@@ -183,7 +184,7 @@ async function serveUntilStopped(
   const stopped = untilStopped();
   // In a pod, injection has already set the agents' base URLs, and the control plane keeps the usage.
   const isInPod = podState !== undefined;
-  const stopWatching = watchPodUid(settings.controlToken, () => exitAsCopy(terminal));
+  const stopWatching = watchPodUid(settings.controlToken, createClock(), () => exitAsCopy(terminal));
   terminal.err(
     isInPod
       ? `listening on http://127.0.0.1:${sidecar.port}`

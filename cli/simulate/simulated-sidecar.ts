@@ -81,7 +81,7 @@ export class SimulatedSidecar {
 
   constructor(options: SimulationOptions) {
     const clock = new VirtualTime(options.startMs, () => this.#timedCalls > 0 || this.#isHolding());
-    const governor = new Governor(BOUNDS, clock, { timers: clock });
+    const governor = new Governor(BOUNDS, clock);
     const parked = new ParkedCalls(
       { consult: rejectApprovalRequest, release: rejectApprovalRequest },
       clock,

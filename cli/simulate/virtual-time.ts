@@ -1,15 +1,14 @@
 // The clock and the timers of a simulation. Time passes only in `runUntil` and `runWhile`.
 
 import { Agenda } from '../../core/simulate/agenda.ts';
-import type { Clock } from '../../lib/runtime/clock.ts';
-import type { Timer, Timers } from '../../lib/runtime/timers.ts';
+import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 
 /** `action` is undefined once the timer is cancelled. */
 type Timeout = { action: (() => void) | undefined };
 
 type Interval = { readonly intervalMs: number; readonly action: () => void; dueMs: number };
 
-export class VirtualTime implements Clock, Timers {
+export class VirtualTime implements Clock {
   readonly #startMs: number;
   readonly #needsEveryTick: () => boolean;
   readonly #timeouts = new Agenda<Timeout>();
@@ -37,21 +36,17 @@ export class VirtualTime implements Clock, Timers {
   after(delayMs: number, action: () => void): Timer {
     const timeout: Timeout = { action };
     this.#timeouts.add(this.#nowMs + Math.ceil(delayMs), timeout);
-    return {
-      cancel: () => {
-        timeout.action = undefined;
-      },
-    };
+    return toTimer(() => {
+      timeout.action = undefined;
+    });
   }
 
   every(intervalMs: number, action: () => void): Timer {
     const interval = { intervalMs, action, dueMs: this.#nowMs + intervalMs };
     this.#intervals.push(interval);
-    return {
-      cancel: () => {
-        this.#intervals = this.#intervals.filter((each) => each !== interval);
-      },
-    };
+    return toTimer(() => {
+      this.#intervals = this.#intervals.filter((each) => each !== interval);
+    });
   }
 
   /** Like `after`, for a response that arrives on a socket. As in Node, timers that are due at that time run first. */
@@ -97,4 +92,9 @@ export class VirtualTime implements Clock, Timers {
     const ticks = this.#needsEveryTick() ? 1 : Math.floor((nextEventMs - dueMs) / intervalMs);
     interval.dueMs += Math.max(1, ticks) * intervalMs;
   }
+}
+
+function toTimer(cancel: () => void): Timer {
+  const timer = { cancel, unref: () => timer };
+  return timer;
 }

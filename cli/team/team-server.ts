@@ -3,6 +3,7 @@
 import { hostname } from 'node:os';
 import { UNKNOWN } from '../../core/call/call.ts';
 import { getView } from '../../lib/admin/view-client.ts';
+import { createClock } from '../../lib/runtime/clock.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { type HostPort, writeHostPort } from '../../lib/runtime/setting-parsers.ts';
 import { openMemberAccess } from '../../sidecar/front-ends/team/member-access.ts';
@@ -56,7 +57,7 @@ export async function prepareTeamServer(
     running?.gate.endRevoked();
     terminal.err(`flyball: ${sentence}\n`);
   };
-  const watching = { signal: stopped.signal, say };
+  const watching = { clock: createClock(), signal: stopped.signal, say };
   const sidecarTokens: { current: UserTokens | undefined } = { current: undefined };
   const access = await openMemberAccess(settings, watching, sidecarTokens);
   const warning = warnAboutPublicIssuer(settings);
@@ -72,7 +73,10 @@ export async function prepareTeamServer(
   const roster = new AgentRoster(agents);
   const open: TeamServer['open'] = async (sidecar) => {
     const views = createMemberViews(sidecar, totals, settings.agent ?? UNKNOWN);
-    const gate = new TeamGate({ sidecarPort: sidecar.port, roster, access, passes, views }, pems.current);
+    const gate = new TeamGate(
+      { clock: watching.clock, sidecarPort: sidecar.port, roster, access, passes, views },
+      pems.current,
+    );
     running = { gate, sidecar };
     const closeSidecar = sidecar.close;
     const close = (): Promise<void> => gate.close(closeSidecar).finally(() => stopped.abort());

@@ -9,6 +9,7 @@ import {
   type ServerResponse,
 } from 'node:http';
 import type { Duplex } from 'node:stream';
+import { setTimeout } from 'node:timers/promises';
 import { type Behaviour, DEFAULT_BEHAVIOUR, parseBehaviour } from './behaviour.ts';
 import { ANONYMOUS, type Arrival, createMeter, type Meter, type MeterBooks, type OpenCall } from './meter.ts';
 import { FIXED_MODEL } from './model.ts';
@@ -19,6 +20,7 @@ import { ResponseStore } from './response-store.ts';
 import { answer, toError, toPathName } from './routes.ts';
 import type { Script } from './script/script.ts';
 import { type RecordedExchange, ScriptedModel } from './script/scripted-model.ts';
+import type { Sleep } from './sink.ts';
 import { transmit } from './transmission.ts';
 
 /** A received request, for tests that inspect it or use it to choose the behaviour. */
@@ -58,6 +60,8 @@ export type ProviderOptions = {
   readonly checksPrefix?: boolean;
   /** Handles WebSocket upgrades. If it is omitted, a handshake is treated like any other GET. */
   readonly onUpgrade?: (upgrade: Upgrade) => void;
+  /** Waits for the delays of a behaviour; by default in real time. */
+  readonly sleep?: Sleep;
 };
 
 export type Provider = {
@@ -85,6 +89,8 @@ const MAX_BODY_BYTES = 64 * 1024 * 1024;
  */
 const KEEP_ALIVE_MS = 65_000;
 
+const sleepInRealTime: Sleep = (waitMs, signal) => setTimeout(waitMs, undefined, { signal });
+
 /**
  * Starts the mock. Besides the APIs, it serves `GET /meter` (MeterReport as JSON) and `POST /meter/reset`, which are
  * not metered.
@@ -92,7 +98,7 @@ const KEEP_ALIVE_MS = 65_000;
  * @throws If the port is in use.
  */
 export async function createProvider(options: ProviderOptions = {}): Promise<Provider> {
-  const prices = options.prices ?? PRICES;
+  const { prices = PRICES, sleep = sleepInRealTime } = options;
   const scripted = options.script && new ScriptedModel(options.script, options.checksPrefix);
   const exchanges = scripted?.exchanges ?? [];
   const models = prices.map((price) => price.model);
@@ -115,7 +121,7 @@ export async function createProvider(options: ProviderOptions = {}): Promise<Pro
     const body = await readBody(request);
     if (body === undefined) return;
     const { reply, behaviour } = decide(options, shared, { request, path, body, call });
-    await transmit(reply, behaviour, { response, gone: gone.signal }, call);
+    await transmit(reply, behaviour, { response, gone: gone.signal, sleep }, call);
   };
 
   const server = createServer({ keepAliveTimeout: KEEP_ALIVE_MS }, (request, response) => {

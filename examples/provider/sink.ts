@@ -1,7 +1,6 @@
 // Writes a body to the socket, optionally encoded or byte by byte, and with backpressure.
 
 import type { ServerResponse } from 'node:http';
-import { setTimeout as sleep } from 'node:timers/promises';
 import {
   brotliCompressSync,
   constants,
@@ -14,7 +13,14 @@ import {
 import type { Behaviour } from './behaviour.ts';
 
 /** A response in progress. `gone` is aborted when the caller disconnects or the response ends. */
-export type Exchange = { readonly response: ServerResponse; readonly gone: AbortSignal };
+export type Exchange = {
+  readonly response: ServerResponse;
+  readonly gone: AbortSignal;
+  readonly sleep: Sleep;
+};
+
+/** Settles after `waitMs`, or when the signal is aborted. */
+export type Sleep = (waitMs: number, signal: AbortSignal) => Promise<void>;
 
 export interface Sink {
   /** Resolves to true once the operating system has the bytes, or to false if the caller has disconnected. */
@@ -26,14 +32,9 @@ export interface Sink {
 type Encoding = Behaviour['encoding'];
 
 /** Resolves to true after `waitMs`, or to false if the caller disconnects first. */
-export async function pause(waitMs: number, gone: AbortSignal): Promise<boolean> {
-  if (waitMs === 0) return !gone.aborted;
-  try {
-    await sleep(waitMs, undefined, { signal: gone });
-    return true;
-  } catch {
-    return false;
-  }
+export async function pause(waitMs: number, { gone, sleep }: Exchange): Promise<boolean> {
+  if (waitMs !== 0) await sleep(waitMs, gone).catch(() => undefined);
+  return !gone.aborted;
 }
 
 /** Compresses a complete body with this content encoding. */
@@ -53,12 +54,13 @@ export function encodeBody(body: Buffer, encoding: Encoding): Buffer {
 /**
  * Creates a sink that writes bytes unchanged. With `gapMs`, it writes one byte at a time, with that pause in between.
  */
-export function createPlainSink({ response, gone }: Exchange, gapMs: number | undefined): Sink {
+export function createPlainSink(exchange: Exchange, gapMs: number | undefined): Sink {
+  const { response, gone } = exchange;
   const write = (bytes: Buffer): Promise<boolean> => writeTo(response, bytes, gone);
   const drip = async (bytes: Buffer): Promise<boolean> => {
     for (let index = 0; index < bytes.length; index += 1) {
       if (!(await write(bytes.subarray(index, index + 1)))) return false;
-      if (!(await pause(gapMs ?? 0, gone))) return false;
+      if (!(await pause(gapMs ?? 0, exchange))) return false;
     }
     return true;
   };

@@ -41,10 +41,10 @@ export async function transmit(
   exchange: Exchange,
   call: OpenCall,
 ): Promise<void> {
-  const { response, gone } = exchange;
+  const { response } = exchange;
   const cut = findCut(behaviour.fault);
   if (behaviour.heldUntil !== undefined) await behaviour.heldUntil;
-  if (!(await pause(behaviour.thinkMs, gone))) return;
+  if (!(await pause(behaviour.thinkMs, exchange))) return;
   if (cut !== undefined && cut.afterEvents === undefined) return playCut(cut.kind, response);
 
   const delivery =
@@ -81,13 +81,13 @@ export async function transmit(
 async function sendPieces(
   { pieces, delayMs, sink }: Delivery,
   most: number,
-  { gone }: Exchange,
+  exchange: Exchange,
   onGenerated: (outputTokens: number) => void,
 ): Promise<boolean> {
   let sent = 0;
   for (const { bytes, outputTokens } of pieces) {
     if (sent >= most) return true;
-    if (sent > 0 && !(await pause(delayMs, gone))) return false;
+    if (sent > 0 && !(await pause(delayMs, exchange))) return false;
     onGenerated(outputTokens);
     if (!(await sink.write(bytes))) return false;
     sent += 1;

@@ -10,7 +10,7 @@ import type { StopAction } from '../../core/stops/stop-action.ts';
 import type { LimitsSource } from '../../core/view/limit-view.ts';
 import { inSteps } from '../runtime/in-steps.ts';
 import type { Lifecycle } from '../runtime/lifecycle.ts';
-import { within } from '../runtime/within.ts';
+import { within } from '../runtime/wait.ts';
 import { AlertmanagerChannel, toAlertsUrl } from './alertmanager-channel.ts';
 import type { Channel } from './channel.ts';
 import type { NoticeSettings } from './notice-settings.ts';
@@ -81,9 +81,9 @@ export class NoticeSender {
 
   /** Starts polling on a timer, until the lifecycle stops. */
   start(lifecycle: Lifecycle): void {
-    const timer = setInterval(() => void this.tick(), TICK_MS).unref();
+    const timer = this.#parts.clock.every(TICK_MS, () => void this.tick());
     const stop = (): Promise<void> => {
-      clearInterval(timer);
+      timer.cancel();
       return this.close();
     };
     lifecycle.onStop('notices', stop, 2 * CLOSE_MS);
@@ -121,7 +121,7 @@ export class NoticeSender {
       await this.#sending.get(channel);
       await channel.send(true);
     };
-    await within(CLOSE_MS, Promise.all(this.#channels.map(sendLast)));
+    await within(this.#parts.clock, CLOSE_MS, Promise.all(this.#channels.map(sendLast)));
     this.#closed.abort();
   }
 

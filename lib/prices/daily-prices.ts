@@ -34,10 +34,10 @@ export type DailyOptions = {
 export function fetchDaily(options: DailyOptions): () => void {
   const closed = new AbortController();
   const tick = (): void => void fetchIfDue(options, closed.signal);
-  const timer = setInterval(tick, RETRY_MS).unref();
+  const timer = options.clock.every(RETRY_MS, tick);
   tick();
   return () => {
-    clearInterval(timer);
+    timer.cancel();
     closed.abort();
   };
 }

@@ -12,15 +12,15 @@ const EFFECT = 'budgets keep their usage, and will reset according to the curren
 /** Logs each jump of the wall clock. Returns a function that ends the watch. */
 export function watchClock(clock: Clock, log: Pick<Log, 'info' | 'warn'>): () => void {
   let last = readClock(clock);
-  const timer = setInterval(() => {
+  const timer = clock.every(POLL_MS, () => {
     const now = readClock(clock);
     const jumpMs = now.wallMs - last.wallMs - (now.nowMs - last.nowMs);
     last = now;
     if (jumpMs < -NOTABLE_MS) log.warn(`the clock was set back: ${EFFECT}`, { durationMs: -jumpMs });
     else if (jumpMs > NOTABLE_MS)
       log.info('the clock jumped forward, or the machine was suspended', { durationMs: jumpMs });
-  }, POLL_MS).unref();
-  return () => clearInterval(timer);
+  });
+  return () => timer.cancel();
 }
 
 /**

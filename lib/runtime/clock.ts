@@ -1,5 +1,6 @@
-// The clock interface. Decisions use only monotonic time. The wall clock is used for display, calendars and detecting a
-// suspend: on Linux, monotonic time stops during a suspend and the wall clock does not.
+// The source of time and timers, which simulations and tests replace. Decisions use only monotonic time. The wall clock
+// is used for display, calendars and detecting a suspend: on Linux, monotonic time stops during a suspend and the wall
+// clock does not.
 
 import { performance } from 'node:perf_hooks';
 
@@ -13,6 +14,23 @@ export interface Clock {
   nowMs(): number;
   /** Wall-clock time in integer milliseconds since the Unix epoch. It may jump in either direction. */
   wallMs(): number;
+  /**
+   * Calls `action` once, after `delayMs`.
+   *
+   * @example
+   * const timer = clock.after(1_000, retry);
+   * timer.cancel();
+   */
+  after(delayMs: number, action: () => void): Timer;
+  /** Calls `action` every `intervalMs`. It does not keep the process alive, and may skip calls that are overdue. */
+  every(intervalMs: number, action: () => void): Timer;
+}
+
+export interface Timer {
+  /** Does nothing if the timer has already fired or been cancelled. */
+  cancel(): void;
+  /** Lets the process exit while the timer is pending. Returns the timer. */
+  unref(): Timer;
 }
 
 /** Both clocks, read at the same moment. */
@@ -26,7 +44,26 @@ export function createClock(): Clock {
   return {
     nowMs: () => Math.floor(performance.now()),
     wallMs: () => Date.now(),
+    after: (delayMs, action) => new ProcessTimer(setTimeout(action, delayMs)),
+    every: (intervalMs, action) => new ProcessTimer(setInterval(action, intervalMs)).unref(),
   };
+}
+
+class ProcessTimer implements Timer {
+  readonly #timeout: NodeJS.Timeout;
+
+  constructor(timeout: NodeJS.Timeout) {
+    this.#timeout = timeout;
+  }
+
+  cancel(): void {
+    clearTimeout(this.#timeout);
+  }
+
+  unref(): Timer {
+    this.#timeout.unref();
+    return this;
+  }
 }
 
 /** Reads both clocks. */

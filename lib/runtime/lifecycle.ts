@@ -2,6 +2,7 @@
 // within an overall one. `main.ts` handles signals; this file does not.
 
 import type { Clock } from './clock.ts';
+import { within } from './wait.ts';
 
 /** A component that failed or timed out while stopping. */
 type StopFailure = { readonly name: string; readonly error: unknown };
@@ -61,22 +62,12 @@ async function stopAll(
   for (const part of parts.toReversed()) {
     const graceMs = Math.max(0, Math.min(part.graceMs, deadlineMs - clock.nowMs()));
     try {
-      await within(graceMs, part);
+      const stopping = Promise.resolve(part.stop()).then(() => true);
+      if (!(await within(clock, graceMs, stopping)))
+        throw new Error(`${part.name} did not stop within ${graceMs} ms`);
     } catch (error) {
       failures.push({ name: part.name, error });
     }
   }
   return failures;
-}
-
-async function within(graceMs: number, part: Part): Promise<void> {
-  let timer: NodeJS.Timeout | undefined;
-  const timeUp = new Promise<never>((_resolve, reject) => {
-    timer = setTimeout(() => reject(new Error(`${part.name} did not stop within ${graceMs} ms`)), graceMs);
-  });
-  try {
-    await Promise.race([part.stop(), timeUp]);
-  } finally {
-    clearTimeout(timer);
-  }
 }

@@ -3,8 +3,9 @@
 
 import { openSync } from 'node:fs';
 import { pino } from 'pino';
+import { createClock } from './clock.ts';
 import { Problem } from './problem.ts';
-import { within } from './within.ts';
+import { within } from './wait.ts';
 
 export type LineWriterOptions = {
   /** A file to append to (created when missing), or an open descriptor such as 1. */
@@ -82,7 +83,7 @@ export function createLineWriter(options: LineWriterOptions): LineWriter {
       clearTimeout(timer);
       if (closed) return Promise.resolve();
       closed = true;
-      return within(graceMs, end(stream));
+      return within(createClock(), graceMs, end(stream));
     },
   };
 }

@@ -2,7 +2,7 @@
 
 import type { Approval } from '../../core/approvals/approval.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
-import type { Clock } from '../../lib/runtime/clock.ts';
+import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { egressFromEnv } from '../../lib/runtime/outbound/egress.ts';
 import { postWebhook, type WebhookResult } from '../../lib/runtime/webhook.ts';
@@ -32,7 +32,7 @@ const MAX_PAUSE_MS = 300_000;
 export class Notifier {
   readonly #parts: NotifierParts;
   readonly #egress = egressFromEnv(process.env);
-  readonly #timer: NodeJS.Timeout;
+  readonly #timer: Timer;
   readonly #closed = new AbortController();
   /** Keyed by request id: the time of the next attempt, and the current backoff. */
   #attempts = new Map<string, { readonly nextMs: number; readonly pauseMs: number }>();
@@ -40,11 +40,11 @@ export class Notifier {
 
   constructor(parts: NotifierParts) {
     this.#parts = parts;
-    this.#timer = setInterval(() => this.#sendDue(), POLL_MS).unref();
+    this.#timer = parts.clock.every(POLL_MS, () => this.#sendDue());
   }
 
   close(): void {
-    clearInterval(this.#timer);
+    this.#timer.cancel();
     this.#closed.abort();
   }
 

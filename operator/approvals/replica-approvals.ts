@@ -67,12 +67,12 @@ export class ReplicaApprovals {
     const { clock, log, metrics } = this.#parts;
     const store = this.#store;
     lifecycle.onStop('approvals', store.watch(), 0);
-    const sweeper = setInterval(() => {
+    const sweeper = clock.every(SWEEP_MS, () => {
       store
         .sweep(clock.wallMs())
         .catch((error) => log.debug('failed to delete finished approval requests', { error }));
-    }, SWEEP_MS).unref();
-    lifecycle.onStop('approval sweeper', () => clearInterval(sweeper), 0);
+    });
+    lifecycle.onStop('approval sweeper', () => sweeper.cancel(), 0);
     metrics.openApprovals.observe((set) => set({}, store.open(clock.wallMs()).length));
     return this.#startWebhook(settings, lifecycle);
   }

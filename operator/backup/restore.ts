@@ -4,12 +4,12 @@
 // half-finished restore.
 
 import { randomUUID } from 'node:crypto';
-import { setTimeout as pause } from 'node:timers/promises';
 import { planShard } from '../../core/lease/owner/shard-rules.ts';
 import { SHARDS } from '../../core/lease/protocol/shard.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
+import { sleep } from '../../lib/runtime/wait.ts';
 import { HEAD_KEY, readHead } from '../history/history-layout.ts';
 import { SALT_KEY } from '../kube/page/passes.ts';
 import {
@@ -120,7 +120,7 @@ export async function restore(options: RestoreOptions): Promise<Restored> {
  */
 async function untilStopped({ store, clock, patienceMs = PATIENCE_MS }: RestoreOptions): Promise<Reading> {
   const endMs = clock.nowMs() + patienceMs;
-  for (; ; await pause(POLL_MS)) {
+  for (; ; await sleep(clock, POLL_MS)) {
     const reading = await store.read(CLUSTER_PREFIX);
     const { size } = readCluster(reading).members;
     if (size === 0) return reading;

@@ -6,7 +6,6 @@
 //
 // A change that is part of the refund of an incident also has the field `incident`.
 
-import { setTimeout as pause } from 'node:timers/promises';
 import {
   type BudgetAction,
   type BudgetRecord,
@@ -21,6 +20,7 @@ import { type Incident, toIncidents } from '../../core/budgets/incident.ts';
 import { type HistoryRecord, isWriteOff, parseWriteOff } from '../../core/budgets/write-off.ts';
 import { shardOf } from '../../core/lease/protocol/shard.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
+import { sleep } from '../../lib/runtime/wait.ts';
 import { digestOf } from '../../lib/wire/digest.ts';
 import { WRITE_OFFS_PREFIX } from '../shards/shard-store.ts';
 import { parseJsonMap } from '../store/json-map.ts';
@@ -94,7 +94,7 @@ export class BudgetRegister {
     do {
       if ((await this.#read(pendingKey)) !== undefined) {
         isPending = true;
-        await pause(POLL_MS);
+        await sleep(this.#clock, POLL_MS);
         continue;
       }
       const entry = await this.#read(actionKey);
@@ -155,7 +155,7 @@ export class BudgetRegister {
       if (newest === undefined) return;
       // Reading the whole queue is expensive, so poll only the change that is likely to be applied last.
       while (this.#clock.nowMs() < untilMs && (await this.#read(newest.key)) !== undefined)
-        await pause(5 * POLL_MS);
+        await sleep(this.#clock, 5 * POLL_MS);
     }
   }
 
@@ -188,7 +188,7 @@ export class BudgetRegister {
       // Any replica deletes an invalid entry.
       return shard === undefined || isOwned(shard);
     };
-    return whilePending(this.#store, PENDING_PREFIX, async ({ entries }) => {
+    return whilePending(this.#store, this.#clock, PENDING_PREFIX, async ({ entries }) => {
       if (entries.some(isDue)) await work();
     });
   }

@@ -9,6 +9,7 @@ import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { MAX_ENTRIES } from '../../core/budgets/change-extras.ts';
 import { toTotals } from '../../core/budgets/incident.ts';
 import type { AdminListener } from '../../lib/admin/admin-event.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { Debouncer } from '../debouncer.ts';
 import { claimKey } from '../membership/cluster-layout.ts';
@@ -17,6 +18,7 @@ import type { OwnedShard } from '../shards/owned-shard.ts';
 import { type BudgetRegister, MAX_BATCH, type PendingAction, shardOfAction } from './budget-register.ts';
 
 export type BudgetWorkerOptions = AdminListener & {
+  readonly clock: Clock;
   readonly register: BudgetRegister;
   readonly log: Log;
   readonly metrics: Pick<ControlMetrics, 'budgetActs'>;
@@ -34,7 +36,8 @@ const MAX_REFUNDS = 8 * MAX_BATCH;
 /** Starts applying changes. Returns a function that stops it. */
 export function startBudgetWorker(options: BudgetWorkerOptions): () => void {
   const { register, log } = options;
-  const worker = { ...options, refunds: new Debouncer<BudgetRecord>((all) => reportRefunds(all, options)) };
+  const refunds = new Debouncer<BudgetRecord>((all) => reportRefunds(all, options), options.clock);
+  const worker = { ...options, refunds };
   const isOwned = (shard: number): boolean => options.ownedShard(shard) !== undefined;
   const stop = register.whilePending(isOwned, async () => {
     try {

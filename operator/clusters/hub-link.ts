@@ -46,7 +46,7 @@ export class HubLink {
   readonly #address: string;
   readonly #folder: string;
   readonly #log: Log;
-  readonly #clock: Pick<Clock, 'nowMs'>;
+  readonly #clock: Clock;
   readonly #failures = new DrawFailures();
   /** The connections, by HOST:PORT. */
   readonly #clients = new Map<string, Promise<Client>>();
@@ -54,7 +54,7 @@ export class HubLink {
   readonly #owners = new Map<number, string>();
   readonly #warned = new Set<string>();
 
-  private constructor(url: URL, folder: string, log: Log, clock: Pick<Clock, 'nowMs'>) {
+  private constructor(url: URL, folder: string, log: Log, clock: Clock) {
     this.#address = `${url.hostname}:${url.port || 443}`;
     this.#folder = folder;
     this.#log = log;
@@ -69,7 +69,7 @@ export class HubLink {
   static async open(
     { hubUrl, hubTls, clusters }: HubSettings,
     log: Log,
-    clock: Pick<Clock, 'nowMs'>,
+    clock: Clock,
   ): Promise<HubLink | undefined> {
     if (hubUrl === undefined && hubTls === undefined) return undefined;
     if (clusters !== undefined)
@@ -150,7 +150,7 @@ export class HubLink {
         );
       });
     } catch (error) {
-      setTimeout(() => this.#drop(address, opening), REOPEN_MS).unref();
+      this.#clock.after(REOPEN_MS, () => this.#drop(address, opening)).unref();
       throw error;
     }
   }
@@ -175,7 +175,7 @@ export class HubLink {
     const key = `${message} ${kind}`;
     if (this.#warned.has(key)) return;
     this.#warned.add(key);
-    setTimeout(() => this.#warned.delete(key), QUIET_MS).unref();
+    this.#clock.after(QUIET_MS, () => this.#warned.delete(key)).unref();
     this.#log.warn(message, fields);
   }
 }

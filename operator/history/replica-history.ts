@@ -1,9 +1,9 @@
 // Wires up the usage history at a replica: schedules journal writes, compaction and cache eviction.
 
-import { setTimeout as pause } from 'node:timers/promises';
 import { weightOf } from '../../core/history/coarse-sums.ts';
-import type { Clock } from '../../lib/runtime/clock.ts';
+import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
+import { sleep } from '../../lib/runtime/wait.ts';
 import { clampToValidHours, MAX_REPORT_ROWS, type ReceivedUsage } from '../../lib/wire/usage-message.ts';
 import type { SidecarIdentity } from '../sidecars/sidecar-hello.ts';
 import type { Store } from '../store/store.ts';
@@ -25,7 +25,7 @@ export class ReplicaHistory {
   readonly #parts: HistoryParts;
   readonly #intake: UsageIntake;
   readonly #closed = new AbortController();
-  readonly #timers: NodeJS.Timeout[] = [];
+  readonly #timers: Timer[] = [];
   #writing: Promise<void> | undefined;
   #isFolding = false;
   #isFailing = false;
@@ -38,8 +38,8 @@ export class ReplicaHistory {
 
   begin(): void {
     this.#timers.push(
-      setInterval(() => void this.#fold(), FOLD_MS / 6).unref(),
-      setInterval(() => this.reader.rest(), 60_000).unref(),
+      this.#parts.clock.every(FOLD_MS / 6, () => void this.#fold()),
+      this.#parts.clock.every(60_000, () => this.reader.rest()),
     );
   }
 
@@ -51,7 +51,7 @@ export class ReplicaHistory {
 
   /** Flushes the pending reports, and gives up at the first write that fails. Never rejects. */
   async close(): Promise<void> {
-    for (const timer of this.#timers) clearInterval(timer);
+    for (const timer of this.#timers) timer.cancel();
     this.#closed.abort();
     await this.#writing;
     while (!this.#intake.isEmpty && (await this.#write()) > 0);
@@ -61,7 +61,7 @@ export class ReplicaHistory {
     const { signal } = this.#closed;
     do {
       const gapMs = Math.max(WRITE_GAP_MS, (await this.#write()) / BYTES_PER_MS);
-      await pause(gapMs, undefined, { signal, ref: false }).catch(() => undefined);
+      await sleep(this.#parts.clock, gapMs, { signal, ref: false });
     } while (!this.#intake.isEmpty && !signal.aborted);
     this.#writing = undefined;
   }

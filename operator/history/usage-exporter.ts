@@ -6,7 +6,7 @@ import type { Log } from '../../lib/runtime/log.ts';
 import type { MetricLabels } from '../../lib/runtime/metric-definition.ts';
 import type { MetricSnapshot } from '../../lib/runtime/metric-snapshot.ts';
 import type { Telemetry } from '../../lib/runtime/telemetry.ts';
-import { within } from '../../lib/runtime/within.ts';
+import { within } from '../../lib/runtime/wait.ts';
 import { USAGE_METRICS } from '../metrics.ts';
 import type { Store } from '../store/store.ts';
 import { ENDS_PREFIX, OPEN_PREFIX, versionOf } from './history-layout.ts';
@@ -22,7 +22,7 @@ const READ_WAIT_MS = 3_000;
  */
 const ZERO_MS = 75_000;
 
-type ExporterParts = { readonly store: Store; readonly clock: Pick<Clock, 'wallMs'>; readonly log: Log };
+type ExporterParts = { readonly store: Store; readonly clock: Clock; readonly log: Log };
 
 export class UsageExporter {
   readonly #parts: ExporterParts;
@@ -46,7 +46,8 @@ export class UsageExporter {
       .finally(() => {
         this.#reading = undefined;
       });
-    if (this.#parts.store.health.kind !== 'silent') await within(READ_WAIT_MS, this.#reading);
+    if (this.#parts.store.health.kind !== 'silent')
+      await within(this.#parts.clock, READ_WAIT_MS, this.#reading);
   }
 
   async #read(): Promise<void> {

@@ -1,7 +1,7 @@
 // Starts an operator: a control plane replica for the policies and sidecars of a cluster, plus the admission webhooks.
 // ../policy-flow.ts describes how a policy gets from `kubectl apply` to the sidecars.
 
-import { type Clock, createClock } from '../../lib/runtime/clock.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
 import { createInstruments } from '../../lib/runtime/instruments.ts';
 import { createLifecycle, type Lifecycle } from '../../lib/runtime/lifecycle.ts';
 import type { Log } from '../../lib/runtime/log.ts';
@@ -48,6 +48,7 @@ import { observeUnreadyPolicies } from './status/unready-policies.ts';
 import { recordWriteOff } from './status/write-off-event.ts';
 
 export type OperatorParts = {
+  readonly clock: Clock;
   readonly settings: OperatorSettings & ApiAddress & { readonly name: string };
   readonly injection: InjectionSettings;
   readonly etcd: EtcdAddress;
@@ -73,7 +74,7 @@ type Foundation = Pick<WebhookParts, 'client' | 'clock' | 'log' | 'lifecycle'>;
 export async function startOperator(
   parts: OperatorParts,
 ): Promise<Pick<RunningReplica, 'address' | 'close'>> {
-  const lifecycle = createLifecycle(createClock());
+  const lifecycle = createLifecycle(parts.clock);
   const close = async (): Promise<void> => {
     for (const { name, error } of await lifecycle.stop(WEBHOOKS_STOP_MS + REPLICA_STOP_MS + CLOSE_GRACE_MS))
       parts.log.error('shutdown failed', { name, error });
@@ -94,8 +95,7 @@ export async function startOperator(
 }
 
 async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecycle): Promise<string> {
-  const { settings, log } = parts;
-  const clock = createClock();
+  const { settings, clock, log } = parts;
   const foundation = { client, clock, log, lifecycle };
   const endStartProbes = await serveStartProbes(settings.health, foundation);
   await checkRights(client, settings);
@@ -121,6 +121,7 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
     {
       store,
       access,
+      clock,
       log,
       telemetry,
       page,
@@ -141,7 +142,7 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
   observePolicies(metrics, policies);
   freeDeadPods(replica, watch, foundation);
   reportHiddenControl({ ...foundation, settings, events, watch, state: () => replica.state }, lifecycle);
-  reportIgnoredAnnotations({ events, watch, state: () => replica.state }, lifecycle);
+  reportIgnoredAnnotations({ clock, events, watch, state: () => replica.state }, lifecycle);
   startStatus({ client, clock, log, events, policies, warnings, watch, store, replica }, lifecycle);
   // The webhooks also stop first, because their handlers need the replica, its store and the watches.
   lifecycle.onStop('webhooks', stopWebhooks, WEBHOOKS_STOP_MS);
@@ -161,11 +162,11 @@ async function openMetrics(
 function openWatches(
   store: Store,
   certificates: Certificates,
-  { client, log, lifecycle }: Foundation,
+  { client, clock, log, lifecycle }: Foundation,
 ): Pick<WebhookParts, 'deletions' | 'policies' | 'watch'> {
   const deletions = new Deletions(store);
-  const policies = new ClusterPolicies(client, deletions, log, () => certificates.secrets);
-  const watch = new ClusterWatch(client, log);
+  const policies = new ClusterPolicies(client, deletions, { clock, log }, () => certificates.secrets);
+  const watch = new ClusterWatch(client, log, clock);
   // Once the replica has started, it closes the store and the policies itself.
   lifecycle.onStop('store', () => store.close(), CLOSE_GRACE_MS);
   lifecycle.onStop('cluster policies', () => policies.close(), 0);
@@ -188,7 +189,7 @@ function openAdminRequests(watch: ClusterWatch, foundation: Foundation): AdminRe
   const requests = new AdminRequests({ ...foundation, namespaces: () => [...watch.namespaceLabels.keys()] });
   // Log at debug level only: earlier charts have neither the resource nor the permission.
   const failed = (error: unknown): void => foundation.log.debug('failed to delete admin requests', { error });
-  const stop = repeat(ADMIN_SWEEP_MS, () => requests.sweep(), failed);
+  const stop = repeat(foundation.clock, ADMIN_SWEEP_MS, () => requests.sweep(), failed);
   foundation.lifecycle.onStop('admin requests', stop, 0);
   return requests;
 }
@@ -207,10 +208,10 @@ function observePolicies(metrics: OperatorMetrics, policies: ClusterPolicies): v
 function followOutages(
   readiness: OutageReadiness,
   replica: RunningReplica,
-  { log, lifecycle }: Foundation,
+  { clock, log, lifecycle }: Foundation,
 ): void {
   const failed = (error: unknown): void => log.debug('failed to list the operators', { error });
-  const stop = repeat(OUTAGE_CHECK_MS, () => readiness.update(() => replica.state), failed);
+  const stop = repeat(clock, OUTAGE_CHECK_MS, () => readiness.update(() => replica.state), failed);
   lifecycle.onStop('outage readiness', stop, 0);
 }
 
@@ -218,7 +219,7 @@ function followOutages(
 function freeDeadPods(
   replica: RunningReplica,
   watch: ClusterWatch,
-  { client, log, lifecycle }: Foundation,
+  { client, clock, log, lifecycle }: Foundation,
 ): void {
   const search = async (): Promise<void> => {
     const { sidecars, missing } = replica.state;
@@ -226,7 +227,7 @@ function freeDeadPods(
     for (const instance of await findDead(client, [...sidecars, ...missing], watch.pods))
       replica.markDead(instance);
   };
-  const stop = repeat(DEAD_SEARCH_MS, search, (error) =>
+  const stop = repeat(clock, DEAD_SEARCH_MS, search, (error) =>
     log.warn('failed to search for dead pods', { error }),
   );
   lifecycle.onStop('search for dead pods', stop, 0);
@@ -252,7 +253,7 @@ async function openStore(
 ): Promise<Store> {
   if (settings.ownEtcd !== undefined) return createEtcdStore({ address, clock });
   const installation = await readInstallation(client, settings);
-  return new InstallationStore(createEtcdStore({ address, clock }), installation, log);
+  return new InstallationStore(createEtcdStore({ address, clock }), installation, log, clock);
 }
 
 /** Adds certificates to the address of the chart's own etcd. Any other etcd address is returned unchanged. */

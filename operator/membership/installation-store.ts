@@ -4,6 +4,7 @@
 // - A replica that has seen another id never uses the store again. A restore deletes the id while the owner is stopped,
 //   and a refused replica must not take the restored data.
 
+import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import type {
@@ -52,7 +53,7 @@ export class InstallationStore implements Store {
   readonly #store: Store;
   readonly #installation: InstallationIdentity;
   readonly #log: Log;
-  readonly #timer: NodeJS.Timeout;
+  readonly #timer: Timer;
   /** Callbacks that start the deferred watches after the first successful check. */
   readonly #waiting = new Set<() => void>();
   #state: 'unchecked' | 'open' | 'closed' = 'unchecked';
@@ -61,7 +62,7 @@ export class InstallationStore implements Store {
   #checking: Promise<void> | undefined;
 
   /** Checks ownership periodically until `close`, which also closes `store`. */
-  constructor(store: Store, installation: InstallationIdentity, log: Log) {
+  constructor(store: Store, installation: InstallationIdentity, log: Log, clock: Clock) {
     this.#store = store;
     this.#installation = installation;
     this.#log = log;
@@ -69,7 +70,7 @@ export class InstallationStore implements Store {
       void this.#check().catch((error: unknown) =>
         log.debug('failed to determine which installation owns etcd', { error }),
       );
-    this.#timer = setInterval(check, CHECK_MS).unref();
+    this.#timer = clock.every(CHECK_MS, check);
     check();
   }
 
@@ -99,7 +100,7 @@ export class InstallationStore implements Store {
 
   close(): Promise<void> {
     this.#state = 'closed';
-    clearInterval(this.#timer);
+    this.#timer.cancel();
     return this.#store.close();
   }
 

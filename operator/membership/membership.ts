@@ -2,9 +2,9 @@
 // to an etcd lease. Each reconcile starts from the state in the store, so the next reconcile corrects any failed or
 // late write.
 
-import { setTimeout as pause } from 'node:timers/promises';
-import type { Clock } from '../../lib/runtime/clock.ts';
+import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
+import { sleep } from '../../lib/runtime/wait.ts';
 import type { Store, StoreLease, WriteCondition } from '../store/store.ts';
 import { type ClaimView, isAwaitingSidecars, planClaims } from './claim-plan.ts';
 import {
@@ -64,7 +64,7 @@ const REJOIN_MS = 5_000;
 export class Membership {
   readonly #options: MembershipOptions;
   readonly #stopWatching: () => void;
-  readonly #timer: NodeJS.Timeout;
+  readonly #timer: Timer;
   #lease: StoreLease | undefined;
   #cluster: Cluster | undefined;
   /** When each replica was first seen. */
@@ -91,7 +91,7 @@ export class Membership {
       this.#reconcile();
       options.user.clusterChanged(this.#cluster);
     });
-    this.#timer = setInterval(() => this.#reconcile(), RECONCILE_MS);
+    this.#timer = options.clock.every(RECONCILE_MS, () => this.#reconcile());
     this.#reconcile();
   }
 
@@ -130,7 +130,7 @@ export class Membership {
   async leave(): Promise<void> {
     const { store, name, user } = this.#options;
     this.#isLeaving = true;
-    clearInterval(this.#timer);
+    this.#timer.cancel();
     await Promise.all(this.#tasks.values());
     try {
       // Deregister first, so that the others can compute the next owner of each shard.
@@ -266,7 +266,7 @@ export class Membership {
     // The claim is unused now, so it must be deleted even if the plan changes meanwhile.
     while (!(await tryDelete())) {
       if (this.#own.get(claim) !== epoch || this.#isLeaving) return;
-      await pause(RECONCILE_MS, undefined, { ref: false });
+      await sleep(this.#options.clock, RECONCILE_MS, { ref: false });
     }
     this.#released.add(epoch);
     this.#own.delete(claim);

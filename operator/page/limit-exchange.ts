@@ -4,10 +4,10 @@
 //   ask            written by a replica that needs the usage
 //   limits/NAME    the response of a replica. The requesting replica deletes it once NAME has left.
 
-import { setTimeout as pause } from 'node:timers/promises';
 import type { PageLimit, PageLimits } from '../../core/page/page-source.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
+import { sleep } from '../../lib/runtime/wait.ts';
 import { pack, unpack } from '../history/packed.ts';
 import { isAsRead, KEY_PREFIX, type Store, type StoreEntry } from '../store/store.ts';
 
@@ -102,7 +102,7 @@ export class LimitExchange {
     const untilMs = clock.nowMs() + WAIT_MS;
     const replicaOf = ({ key }: StoreEntry): string => key.slice(this.#limitsPrefix.length);
     for (;;) {
-      await pause(POLL_MS);
+      await sleep(clock, POLL_MS);
       const { entries } = await store.read(this.#limitsPrefix);
       const fresh = entries.filter(({ modRevision }) => modRevision > revision).map(replicaOf);
       const late = others.filter((other) => !fresh.includes(other));

@@ -1,6 +1,6 @@
 // Serves a replica's web UI.
 
-import { createClock } from '../../lib/runtime/clock.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
 import type { PrivateRoutes } from '../../lib/runtime/health-server.ts';
 import type { Lifecycle } from '../../lib/runtime/lifecycle.ts';
 import type { Log } from '../../lib/runtime/log.ts';
@@ -26,12 +26,12 @@ const CLOSE_GRACE_MS = 1_000;
  * @throws Problem (UNAVAILABLE) if it cannot listen.
  */
 export async function servePage(
-  { page, log }: { readonly page?: ReplicaPage | undefined; readonly log: Log },
+  { page, clock, log }: { readonly clock: Clock; readonly page?: ReplicaPage | undefined; readonly log: Log },
   source: PageSource,
   lifecycle: Lifecycle,
 ): Promise<number | undefined> {
   if (page === undefined) return undefined;
-  const options = { ...page.address, access: page.access, source, clock: createClock(), log };
+  const options = { ...page.address, access: page.access, source, clock, log };
   const server = await createPageServer(options).catch((error: unknown) => {
     if (page.mayMove !== true) throw error;
     return createPageServer({ ...options, port: 0 });

@@ -3,7 +3,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { PolicyLoad, PolicySource } from '../../core/policy/policy-source.ts';
-import type { Clock } from '../../lib/runtime/clock.ts';
+import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import type { Steps } from '../../lib/runtime/slices.ts';
 import { digestOf } from '../../lib/wire/digest.ts';
@@ -69,7 +69,7 @@ type PublishPlan = 'in-force' | 'publish' | 'differs';
 export class Publisher {
   readonly #options: PublisherOptions;
   readonly #sinceMs: number;
-  readonly #timer: NodeJS.Timeout;
+  readonly #timer: Timer;
   readonly #reader = new DocumentReader();
   #loaded: Loaded | undefined;
   #source: SourcePolicies | undefined;
@@ -92,7 +92,7 @@ export class Publisher {
     this.#options = options;
     this.#sinceMs = options.clock.nowMs();
     // The timer must not keep the process alive if the replica fails to start.
-    this.#timer = setInterval(() => this.#reconcile(), RECONCILE_MS).unref();
+    this.#timer = options.clock.every(RECONCILE_MS, () => this.#reconcile());
   }
 
   get state(): SourceState {
@@ -158,7 +158,7 @@ export class Publisher {
 
   /** Resolves when no write is in progress. */
   async close(): Promise<void> {
-    clearInterval(this.#timer);
+    this.#timer.cancel();
     this.lost();
     await this.#publishing;
   }

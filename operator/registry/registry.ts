@@ -1,7 +1,7 @@
 // The registry: the active policies and their audit log, in etcd. registry-layout.ts describes the keys.
 
 import { randomUUID } from 'node:crypto';
-import type { Clock } from '../../lib/runtime/clock.ts';
+import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 import { toProblem } from '../../lib/runtime/problem.ts';
 import { isAsRead, type Store, type WriteCondition } from '../store/store.ts';
 import type { PolicyDocument } from './policy-document.ts';
@@ -43,12 +43,12 @@ const RETRY_MS = 1_000;
  */
 export class Registry {
   readonly #store: Store;
-  readonly #clock: Pick<Clock, 'wallMs'>;
+  readonly #clock: Clock;
   readonly #createLineage: () => string;
   readonly #reader: RegistryReader;
   #lastTask: Promise<unknown> = Promise.resolve();
 
-  constructor(store: Store, clock: Pick<Clock, 'wallMs'>, createLineage: () => string = randomUUID) {
+  constructor(store: Store, clock: Clock, createLineage: () => string = randomUUID) {
     this.#store = store;
     this.#clock = clock;
     this.#createLineage = createLineage;
@@ -69,13 +69,13 @@ export class Registry {
   watch(changed: (state: RegistryState) => void): () => void {
     let isWatching = true;
     let last = '';
-    let timer: NodeJS.Timeout | undefined;
+    let timer: Timer | undefined;
     const refresh = async (): Promise<void> => {
       const state = await this.#runSerially(() => this.#readState());
       if (!isWatching) return;
-      clearTimeout(timer);
+      timer?.cancel();
       if (state === undefined || state.kind === 'doubtful') {
-        timer = setTimeout(() => void refresh(), RETRY_MS);
+        timer = this.#clock.after(RETRY_MS, () => void refresh());
       }
       if (state === undefined || nameOf(state) === last) return;
       last = nameOf(state);
@@ -84,7 +84,7 @@ export class Registry {
     const stop = this.#store.watch(HEAD_KEY, () => void refresh());
     return () => {
       isWatching = false;
-      clearTimeout(timer);
+      timer?.cancel();
       stop();
     };
   }

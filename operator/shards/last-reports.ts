@@ -4,7 +4,6 @@
 // - A report stays in memory until it is in etcd, and in etcd until an owner has saved the usage that includes it.
 // - Owners may receive a report several times. They return its units once: see test/models/books.pml.
 
-import { setTimeout as pause } from 'node:timers/promises';
 import { fromBinary, toBinary } from '@bufbuild/protobuf';
 import { attempt } from '../../core/common/attempt.ts';
 import { BoundedMap } from '../../core/common/bounded-map.ts';
@@ -12,6 +11,7 @@ import type { SidecarReport } from '../../core/lease/protocol/reserve-messages.t
 import { SHARDS } from '../../core/lease/protocol/shard.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
+import { sleep } from '../../lib/runtime/wait.ts';
 import { readReport, toReportMessage } from '../../lib/wire/report-message.ts';
 import { ShardReportSchema } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import { formatShard } from '../membership/cluster-layout.ts';
@@ -103,7 +103,8 @@ export class LastReports {
    * this replica does not own. Returns a function that stops this.
    */
   deliver(ownedShard: (shard: number) => ReportReceiver | undefined): () => void {
-    return whilePending(this.#options.store, LAST_REPORTS_PREFIX, async ({ entries }) => {
+    const { store, clock } = this.#options;
+    return whilePending(store, clock, LAST_REPORTS_PREFIX, async ({ entries }) => {
       const shardOf = ({ key }: StoreEntry): number =>
         Number.parseInt(key.slice(LAST_REPORTS_PREFIX.length), 10);
       for (const [shard, own] of Map.groupBy(entries, shardOf)) {
@@ -128,7 +129,7 @@ export class LastReports {
     const { clock, log } = this.#options;
     this.#isWriting = true;
     while (this.#kept.size > 0 && !this.#isClosed) {
-      await pause(BATCH_MS, undefined, { ref: false });
+      await sleep(clock, BATCH_MS, { ref: false });
       try {
         // Small reports go first, so that a sidecar that sends large ones cannot delay the others.
         const kept = [...this.#kept.values()].sort((a, b) => a.value.length - b.value.length);
@@ -138,7 +139,7 @@ export class LastReports {
         }
       } catch (error) {
         log.debug('failed to save the last reports of sidecars', { error });
-        await pause(RETRY_MS, undefined, { ref: false });
+        await sleep(clock, RETRY_MS, { ref: false });
       }
     }
     this.#isWriting = false;

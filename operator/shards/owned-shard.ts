@@ -1,7 +1,6 @@
 // A shard that this replica owns. Connects the pure `ShardOwner` of core/lease to a clock, the store and the sidecar
 // streams.
 
-import { setTimeout as pause } from 'node:timers/promises';
 import { type BudgetAction, type BudgetResult, isDone } from '../../core/budgets/budget-action.ts';
 import type { DueUsage } from '../../core/key/durable-usage.ts';
 import type { Trust } from '../../core/key/key.ts';
@@ -17,10 +16,11 @@ import { GRANT_MEMORY_MS } from '../../core/lease/protocol/safety.ts';
 import type { BudgetLoss } from '../../core/notices/write-off-notices.ts';
 import type { LimitRule, PolicySet } from '../../core/policy/plan.ts';
 import type { KeyStatus } from '../../core/view/limit-status.ts';
-import { type Clock, readClock } from '../../lib/runtime/clock.ts';
+import { type Clock, readClock, type Timer } from '../../lib/runtime/clock.ts';
 import { warnOfFutureUsage } from '../../lib/runtime/clock-watch.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { toProblem } from '../../lib/runtime/problem.ts';
+import { sleep } from '../../lib/runtime/wait.ts';
 import type { ControlMetrics } from '../metrics.ts';
 import { oncePerTick } from '../once-per-tick.ts';
 import type { Store } from '../store/store.ts';
@@ -105,7 +105,7 @@ export class OwnedShard {
   #state: ShardState = 'loading';
   #saving: Promise<void> | undefined;
   #savingShareRecords: Promise<void> | undefined;
-  #waker: NodeJS.Timeout | undefined;
+  #waker: Timer | undefined;
   /** The time by which every grant is either used or expired. */
   #grantsOverMs = 0;
 
@@ -238,7 +238,7 @@ export class OwnedShard {
       const applied = actions.filter((_, at) => results?.[at] !== undefined && isDone(results[at]));
       if (results && applied.every(({ bucket }) => this.#owner?.isBudgetSaved(bucket, nowMs))) return results;
       if (nowMs > startMs + 2 * OWNER_TUNING.recall.slowWaitMs) break;
-      await pause(ACTION_POLL_MS, undefined, { ref: false });
+      await sleep(clock, ACTION_POLL_MS, { ref: false });
     }
     return undefined;
   }
@@ -281,7 +281,7 @@ export class OwnedShard {
     const owner = this.#owner;
     this.#stop();
     await Promise.all([this.#saving, this.#savingShareRecords]);
-    await pause(Math.max(0, this.#grantsOverMs - this.#options.clock.nowMs()));
+    await sleep(this.#options.clock, Math.max(0, this.#grantsOverMs - this.#options.clock.nowMs()));
     if (owner !== undefined) await this.#saveAll(owner).catch((error: unknown) => this.#logFailure(error));
   }
 
@@ -318,7 +318,7 @@ export class OwnedShard {
     this.#state = 'over';
     this.#owner = undefined;
     this.#draws.abandon();
-    clearTimeout(this.#waker);
+    this.#waker?.cancel();
   }
 
   async #load(): Promise<void> {
@@ -338,7 +338,7 @@ export class OwnedShard {
       } catch (error) {
         this.#logFailure(error);
         if (toProblem(error).code === 'INVALID') this.#state = 'broken';
-        else await pause(RETRY_MS, undefined, { ref: false });
+        else await sleep(clock, RETRY_MS, { ref: false });
       }
     }
   }
@@ -369,9 +369,9 @@ export class OwnedShard {
       this.#draws.flush(owner);
       this.#savingShareRecords ??= this.#saveShareRecords(owner);
     }
-    clearTimeout(this.#waker);
+    this.#waker?.cancel();
     const waitMs = Math.max(1, owner.nextWakeMs - clock.nowMs());
-    this.#waker = setTimeout(() => this.#wake(owner), waitMs);
+    this.#waker = clock.after(waitMs, () => this.#wake(owner));
   }
 
   /** Whether granting is safe. A grant must expire before another replica can own the shard. */
@@ -440,7 +440,7 @@ export class OwnedShard {
         this.#logFailure(error);
         if (due !== undefined) owner.usageSaveFailed(clock.nowMs());
         this.#flushSoon();
-        await pause(RETRY_MS, undefined, { ref: false });
+        await sleep(clock, RETRY_MS, { ref: false });
       })
       .finally(() => {
         this.#saving = undefined;

@@ -1,6 +1,5 @@
 // The shards that this replica owns.
 
-import { setTimeout as pause } from 'node:timers/promises';
 import type { Trust } from '../../core/key/key.ts';
 import type { SidecarAtOwner } from '../../core/lease/owner/shard-owner.ts';
 import { planShard } from '../../core/lease/owner/shard-rules.ts';
@@ -12,6 +11,7 @@ import { type LimitRule, toRules } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import type { KeyStatus } from '../../core/view/limit-status.ts';
 import type { LimitsSource } from '../../core/view/limit-view.ts';
+import { sleep } from '../../lib/runtime/wait.ts';
 import { claimKey } from '../membership/cluster-layout.ts';
 import type { LastReports } from './last-reports.ts';
 import { type LedgerState, OwnedShard, type OwnedShardOptions } from './owned-shard.ts';
@@ -159,7 +159,7 @@ export class OwnedShards implements LimitsSource {
     );
     if (!hasBudgets || (await isSavable())) return;
     log.warn('waiting for etcd, to save the exact usage of budgets before shutting down');
-    while (clock.nowMs() < untilMs && !(await isSavable())) await pause(STORE_POLL_MS);
+    while (clock.nowMs() < untilMs && !(await isSavable())) await sleep(clock, STORE_POLL_MS);
   }
 
   /** Releases the shard gracefully. Never rejects. */
@@ -176,10 +176,9 @@ export class OwnedShards implements LimitsSource {
     if (state === undefined) return;
     this.#unsaved.set(shard, state);
     const { epoch } = state;
-    setTimeout(
-      () => this.#unsaved.get(shard)?.epoch === epoch && this.#unsaved.delete(shard),
-      UNSAVED_MS,
-    ).unref();
+    this.#options.clock
+      .after(UNSAVED_MS, () => this.#unsaved.get(shard)?.epoch === epoch && this.#unsaved.delete(shard))
+      .unref();
   }
 
   /** Passes a report to its shard. Returns false if the sidecar must send it to another replica. */

@@ -3,11 +3,11 @@
 // missing, the hub waits for all clusters.
 
 import { randomUUID } from 'node:crypto';
-import { setTimeout as pause } from 'node:timers/promises';
 import type { ShardOwner } from '../../core/lease/owner/shard-owner.ts';
 import type { Awaited, ChunkRole, Draw, DrawReply } from '../../core/lease/protocol/chunk-messages.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
+import { sleep } from '../../lib/runtime/wait.ts';
 import type { HubLink } from '../clusters/hub-link.ts';
 import { claimKey, formatShard } from '../membership/cluster-layout.ts';
 import { parseJsonMap } from '../store/json-map.ts';
@@ -113,7 +113,7 @@ export class ShardDraws {
       this.#saved = awaited;
     } catch (error) {
       log.debug('failed to save the list of clusters to wait for', { shard, error });
-      await pause(RETRY_MS, undefined, { ref: false });
+      await sleep(this.#options.clock, RETRY_MS, { ref: false });
     }
     this.#isSaving = false;
   }

@@ -26,10 +26,11 @@ export type WriteOffOptions = {
 
 export class WriteOffRecorder {
   readonly #options: WriteOffOptions;
-  readonly #saved = new Debouncer<BudgetLoss>((losses) => this.#report(losses));
+  readonly #saved: Debouncer<BudgetLoss>;
 
   constructor(options: WriteOffOptions) {
     this.#options = options;
+    this.#saved = new Debouncer((losses) => this.#report(losses), options.clock);
   }
 
   /** The write-offs of these losses, grouped by budget, cause and holder. */

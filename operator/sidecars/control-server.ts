@@ -4,10 +4,10 @@
 import type { Server as NetServer, Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import { type ConnectionInjector, Server, ServerCredentials } from '@grpc/grpc-js';
+import { createClock } from '../../lib/runtime/clock.ts';
 import { listen } from '../../lib/runtime/listen.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import type { HostPort } from '../../lib/runtime/setting-parsers.ts';
-import { PROCESS_TIMERS } from '../../lib/runtime/timers.ts';
 import { MAX_DRAW_BYTES } from '../../lib/wire/draw-message.ts';
 import { MAX_REQUEST_BYTES } from '../../lib/wire/report-message.ts';
 import { addService } from '../../lib/wire/service-definition.ts';
@@ -54,7 +54,7 @@ export class ControlServer {
   /** With `draws` it serves clusters instead of sidecars. */
   constructor(sidecarServer: SidecarServer, access: SidecarAccess, draws: DrawServer | undefined) {
     this.#isHub = draws !== undefined;
-    this.#silence = this.#isHub ? undefined : new SilenceWatch(this.#sockets, PROCESS_TIMERS);
+    this.#silence = this.#isHub ? undefined : new SilenceWatch(this.#sockets, createClock());
     this.#server = new Server({
       'grpc.max_concurrent_streams': MAX_STREAMS,
       'grpc.max_receive_message_length': this.#isHub ? MAX_DRAW_BYTES : MAX_REQUEST_BYTES,

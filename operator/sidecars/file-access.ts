@@ -4,6 +4,7 @@ import { hash, timingSafeEqual } from 'node:crypto';
 import { createServer as createTcpServer, type Server, type Socket } from 'node:net';
 import { createSecureContext, createServer as createTlsServer, type TlsOptions } from 'node:tls';
 import type { Metadata } from '@grpc/grpc-js';
+import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { isLoopback } from '../../lib/runtime/loopback.ts';
 import { describeFirstOdd, oddCharacterHint } from '../../lib/runtime/odd-character.ts';
@@ -34,15 +35,15 @@ type Credentials = {
 export class FileAccess implements SidecarAccess {
   readonly #settings: AccessSettings;
   readonly #log: Log;
-  readonly #reloadTimer: NodeJS.Timeout;
+  readonly #reloadTimer: Timer;
   #credentials: Credentials;
   #server: Server | undefined;
 
-  private constructor(settings: AccessSettings, credentials: Credentials, log: Log) {
+  private constructor(settings: AccessSettings, credentials: Credentials, log: Log, clock: Clock) {
     this.#settings = settings;
     this.#credentials = credentials;
     this.#log = log;
-    this.#reloadTimer = setInterval(() => void this.reload(), RELOAD_MS).unref();
+    this.#reloadTimer = clock.every(RELOAD_MS, () => void this.reload());
   }
 
   /**
@@ -51,13 +52,13 @@ export class FileAccess implements SidecarAccess {
    * @throws Problem (INVALID) for an unusable file, for an incomplete set of files, and for a non-loopback address
    * without authentication.
    */
-  static async open(settings: AccessSettings, log: Log): Promise<FileAccess> {
+  static async open(settings: AccessSettings, log: Log, clock: Clock): Promise<FileAccess> {
     const problem = problemOf(settings);
     if (problem !== undefined) throw new Problem('INVALID', problem);
     const credentials = await readCredentials(settings);
     const odd = describeFirstOdd((await read(settings.tokenFile)) ?? '', settings.tokenFile);
     if (odd !== undefined) log.warn(`a token may never match: ${odd}`);
-    return new FileAccess(settings, credentials, log);
+    return new FileAccess(settings, credentials, log, clock);
   }
 
   /** The loaded certificates. After a failed reload they may differ from the files on disk. */
@@ -98,7 +99,7 @@ export class FileAccess implements SidecarAccess {
   }
 
   close(): void {
-    clearInterval(this.#reloadTimer);
+    this.#reloadTimer.cancel();
   }
 }
 

@@ -1,6 +1,7 @@
 // Sends each sidecar the labels of its pod and namespace. The labels come from the replica's existing watches, so no
 // additional watch or request is needed per pod.
 
+import type { Clock } from '../../lib/runtime/clock.ts';
 import { type PodLabels, toLabelsMessage } from '../../lib/wire/pod-labels.ts';
 import { nameOf, type SidecarIdentity } from './sidecar-hello.ts';
 import { type SidecarStream, toResponse } from './sidecar-stream.ts';
@@ -26,13 +27,15 @@ type Follower = { readonly sidecar: SidecarIdentity; sent?: PodLabels };
 
 /** Tracks which labels each stream has received. Without a source, as outside a cluster, it sends nothing. */
 export class LabelPush {
+  readonly #clock: Clock;
   readonly #source: LabelSource | undefined;
   readonly #followers = new Map<SidecarStream, Follower>();
   /** The streams of each pod, by `NAMESPACE/NAME`. */
   readonly #streams = new Map<string, Set<SidecarStream>>();
   #isScheduled = false;
 
-  constructor(source: LabelSource | undefined) {
+  constructor(source: LabelSource | undefined, clock: Clock) {
+    this.#clock = clock;
     this.#source = source;
     source?.onChange((pods) => {
       if (pods === undefined) this.#sendAllSoon();
@@ -73,9 +76,11 @@ export class LabelPush {
   #sendAllSoon(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
-    setTimeout(() => {
-      this.#isScheduled = false;
-      for (const stream of this.#followers.keys()) this.send(stream);
-    }, GAP_MS).unref();
+    this.#clock
+      .after(GAP_MS, () => {
+        this.#isScheduled = false;
+        for (const stream of this.#followers.keys()) this.send(stream);
+      })
+      .unref();
   }
 }

@@ -1,6 +1,7 @@
 // Sends the newest policies to every connected sidecar. Policies may be large and readers slow, so the bytes in flight
 // are bounded. The stream of a sidecar that stops reading is closed.
 
+import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 import { type PolicyRevision, toPoliciesMessage } from '../../lib/wire/policies-message.ts';
 import type { ConnectResponse } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import { type SidecarStream, toSharedResponse } from './sidecar-stream.ts';
@@ -13,12 +14,17 @@ const READ_TIMEOUT_MS = 10_000;
 
 /** Tracks which sidecars still need the newest policies. */
 export class PolicyPush {
+  readonly #clock: Clock;
   /** Streams that lack the newest policies, in the order in which they will get them. */
   readonly #behind = new Set<SidecarStream>();
   readonly #all = new Set<SidecarStream>();
-  readonly #inFlight = new Map<SidecarStream, NodeJS.Timeout>();
+  readonly #inFlight = new Map<SidecarStream, Timer>();
   #policies: ConnectResponse | undefined;
   #bytes = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
 
   /** Sends these policies to all connected sidecars, and to those that connect later. */
   set(policies: PolicyRevision): void {
@@ -52,9 +58,8 @@ export class PolicyPush {
       this.#behind.delete(stream);
       this.#inFlight.set(
         stream,
-        setTimeout(
-          () => stream.end('timed out waiting for the sidecar to read the policies'),
-          READ_TIMEOUT_MS,
+        this.#clock.after(READ_TIMEOUT_MS, () =>
+          stream.end('timed out waiting for the sidecar to read the policies'),
         ),
       );
       stream.send(policies, () => this.#arrived(stream));
@@ -62,7 +67,7 @@ export class PolicyPush {
   }
 
   #arrived(stream: SidecarStream): void {
-    clearTimeout(this.#inFlight.get(stream));
+    this.#inFlight.get(stream)?.cancel();
     if (this.#inFlight.delete(stream)) this.#push();
   }
 }

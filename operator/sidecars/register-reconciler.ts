@@ -3,9 +3,9 @@
 // A disconnected sidecar keeps using its fallback allowance, so every replica must remember it. And when one replica
 // knows that a sidecar is dead, the others must learn it.
 
-import { setTimeout as pause } from 'node:timers/promises';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
+import { sleep } from '../../lib/runtime/wait.ts';
 import type { Store, StoreChange } from '../store/store.ts';
 import { toWriteParts } from '../store/write-parts.ts';
 import { type KnownSidecar, toKnownSidecars } from './known-sidecar.ts';
@@ -176,7 +176,7 @@ export class RegisterReconciler {
       written = revision;
     });
     while (mirror.revision < written && clock.nowMs() < untilMs)
-      await pause(CATCH_UP_POLL_MS, undefined, { ref: false });
+      await sleep(clock, CATCH_UP_POLL_MS, { ref: false });
     // After a restore, the mirror can have a higher revision than the store.
     return before < written && written <= mirror.revision;
   }

@@ -4,11 +4,11 @@
 // Owners never grant anything to an unregistered sidecar. So the register shows a new owner which sidecars must report
 // before it knows the usage.
 
-import { setTimeout as pause } from 'node:timers/promises';
 import { BoundedMap } from '../../core/common/bounded-map.ts';
 import { type Clock, readClock } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { toProblem } from '../../lib/runtime/problem.ts';
+import { sleep } from '../../lib/runtime/wait.ts';
 import type { AppliedLabels } from '../../lib/wire/pod-labels.ts';
 import type { PodTraffic } from '../../lib/wire/pod-traffic.ts';
 import { OrderedWriter } from '../store/ordered-writer.ts';
@@ -319,12 +319,12 @@ export class SidecarRegister {
       try {
         if (!this.#isResumed) await this.#resume();
         const count = await this.#writeBatch();
-        if (count < BATCH_ENTRIES) await pause(GAP_MS, undefined, { ref: false });
+        if (count < BATCH_ENTRIES) await sleep(this.#options.clock, GAP_MS, { ref: false });
       } catch (error) {
         // Do not warn about an unavailable store: the replica already logs that once.
         const isUnavailable = toProblem(error).code === 'UNAVAILABLE';
         this.#options.log[isUnavailable ? 'debug' : 'warn']('failed to register sidecars', { error });
-        await pause(RETRY_MS, undefined, { ref: false });
+        await sleep(this.#options.clock, RETRY_MS, { ref: false });
       }
     }
     this.#writing = undefined;

@@ -9,6 +9,7 @@ import type { Quarantine } from '../../core/runaways/quarantine.ts';
 import type { StopList } from '../../core/stops/stop-list.ts';
 import type { ApprovalService } from '../../lib/admin/approval-keeper.ts';
 import { compressPrices, type PriceUpdate } from '../../lib/prices/price-update.ts';
+import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
@@ -57,6 +58,7 @@ export interface UsageReceiver {
 }
 
 export type SidecarServerOptions = {
+  readonly clock: Clock;
   /** Name of this replica. */
   readonly replica: string;
   readonly log: Log;
@@ -137,7 +139,7 @@ export class SidecarServer implements SidecarStreamListener {
   sidecarSettings = '';
   readonly #options: SidecarServerOptions;
   readonly #workQueue = new RoundRobinQueue();
-  readonly #push = new PolicyPush();
+  readonly #push: PolicyPush;
   readonly #labels: LabelPush;
   /** The connected sidecars, by instance id. */
   readonly #connected = new Map<string, ConnectedSidecar>();
@@ -151,18 +153,19 @@ export class SidecarServer implements SidecarStreamListener {
   readonly #pricesSent = new WeakMap<SidecarStream, string>();
   #cluster: Cluster | undefined;
   #owners: ConnectResponse | undefined;
-  #ownersTimer: NodeJS.Timeout | undefined;
+  #ownersTimer: Timer | undefined;
   /** The number of sidecars in `#owners`. */
   #announcedSize = 0;
 
   constructor(options: SidecarServerOptions) {
     this.#options = options;
-    this.#labels = new LabelPush(options.podLabels);
+    this.#labels = new LabelPush(options.podLabels, options.clock);
+    this.#push = new PolicyPush(options.clock);
   }
 
   /** Starts to serve a stream. Its sidecar may use only the identity `verified`. */
   connect(call: ConnectCall, verified: VerifiedIdentity | 'anybody'): void {
-    new SidecarStream(call, verified, this.#workQueue, this);
+    new SidecarStream(call, verified, { turns: this.#workQueue, clock: this.#options.clock }, this);
   }
 
   /** Sends the active policies to all sidecars. */
@@ -218,7 +221,7 @@ export class SidecarServer implements SidecarStreamListener {
 
   /** Ends all streams. The sidecars continue with the other replicas. */
   async close(): Promise<void> {
-    clearTimeout(this.#ownersTimer);
+    this.#ownersTimer?.cancel();
     for (const [at, stream] of [...this.#streams()].entries()) {
       // Ending thousands of streams takes seconds, in which writes to etcd would time out.
       if (at % CLOSE_BATCH === CLOSE_BATCH - 1) await setImmediate();
@@ -345,11 +348,11 @@ export class SidecarServer implements SidecarStreamListener {
   }
 
   /** Sends the owners after a delay, because dozens of shards change owners at a time. */
-  #announceLater(waitedMs: number): NodeJS.Timeout {
+  #announceLater(waitedMs: number): Timer {
     const { min, perSidecar } = OWNERS_DEBOUNCE_MS;
     const scaledMs = perSidecar * this.#connected.size;
     const delayMs = Math.max(min, scaledMs);
-    return setTimeout(() => {
+    return this.#options.clock.after(delayMs, () => {
       const cluster = this.#cluster as Cluster; // `setOwners` has set it.
       const mayWait = waitedMs + delayMs < HANDOVER_INTERVALS * scaledMs && !isFullyOwned(cluster);
       this.#ownersTimer = mayWait ? this.#announceLater(waitedMs + delayMs) : undefined;
@@ -360,7 +363,7 @@ export class SidecarServer implements SidecarStreamListener {
         value: toOwnersMessage(cluster, this.#announcedSize),
       });
       for (const stream of this.#streams()) this.#sendOwners(stream);
-    }, delayMs);
+    });
   }
 
   /** See `Cluster.offset`. */

@@ -9,6 +9,7 @@ import type { SidecarReport } from '../../core/lease/protocol/reserve-messages.t
 import { SHARDS } from '../../core/lease/protocol/shard.ts';
 import { NOTICED_RULES, type RunawayReport } from '../../core/notices/runaway-notices.ts';
 import { type Quarantine, RUNAWAY_ID } from '../../core/runaways/quarantine.ts';
+import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import { readInteger, readList } from '../../lib/wire/field.ts';
@@ -101,12 +102,13 @@ const MAX_SENTENCES = 512;
 
 /** Serves one sidecar stream until either side ends it. */
 export class SidecarStream implements Worker {
+  readonly #clock: Clock;
   readonly #call: ConnectCall;
   readonly #verified: VerifiedIdentity | 'anybody';
   readonly #workQueue: RoundRobinQueue;
   readonly #listener: SidecarStreamListener;
-  readonly #helloTimer: NodeJS.Timeout;
-  readonly #urgentUntilMs = performance.now() + URGENT_MS;
+  readonly #helloTimer: Timer;
+  readonly #urgentUntilMs: number;
   #sidecar: SidecarIdentity | undefined;
   #isReading = true;
   #isOver = false;
@@ -115,16 +117,17 @@ export class SidecarStream implements Worker {
   constructor(
     call: ConnectCall,
     verified: VerifiedIdentity | 'anybody',
-    turns: RoundRobinQueue,
+    { turns, clock }: { readonly turns: RoundRobinQueue; readonly clock: Clock },
     listener: SidecarStreamListener,
   ) {
+    this.#clock = clock;
     this.#call = call;
     this.#verified = verified;
     this.#workQueue = turns;
     this.#listener = listener;
-    this.#helloTimer = setTimeout(
-      () => this.#break(new Problem('INVALID', 'timed out waiting for hello')),
-      HELLO_TIMEOUT_MS,
+    this.#urgentUntilMs = clock.nowMs() + URGENT_MS;
+    this.#helloTimer = clock.after(HELLO_TIMEOUT_MS, () =>
+      this.#break(new Problem('INVALID', 'timed out waiting for hello')),
     );
     call.on('readable', () => turns.add(this));
     call.on('drain', () => listener.drained(this));
@@ -144,7 +147,7 @@ export class SidecarStream implements Worker {
   }
 
   get isUrgent(): boolean {
-    return performance.now() < this.#urgentUntilMs;
+    return this.#clock.nowMs() < this.#urgentUntilMs;
   }
 
   /** Sends a message, unless the stream has ended. `sent` is called once the message is written. */
@@ -272,7 +275,7 @@ export class SidecarStream implements Worker {
     checkIdentity(sidecar, this.#verified);
     checkCertificate(this.#call.getAuthContext().sslPeerCertificate, sidecar);
     this.#sidecar = sidecar;
-    clearTimeout(this.#helloTimer);
+    this.#helloTimer.cancel();
     this.#isReading = false;
     this.#listener.greeted(this, sidecar, hello.stops);
   }
@@ -286,7 +289,7 @@ export class SidecarStream implements Worker {
 
   #finish(problem: Problem | undefined): void {
     this.#isOver = true;
-    clearTimeout(this.#helloTimer);
+    this.#helloTimer.cancel();
     this.#workQueue.remove(this);
     this.#listener.ended(this, this.#sidecar, problem);
   }

@@ -2,7 +2,7 @@
 // (lib/wire/channel.ts), so the replica sends none of its own. They would double the CPU time of an idle connection.
 
 import type { Socket } from 'node:net';
-import type { Timer, Timers } from '../../lib/runtime/timers.ts';
+import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 
 type Connection = Pick<Socket, 'bytesRead' | 'destroy'>;
 
@@ -19,8 +19,8 @@ export class SilenceWatch {
   readonly #timer: Timer;
 
   /** Watches the connections that are in `connections` at each check. */
-  constructor(connections: Iterable<Connection>, timers: Timers) {
-    this.#timer = timers.every(CHECK_MS, () => {
+  constructor(connections: Iterable<Connection>, clock: Clock) {
+    this.#timer = clock.every(CHECK_MS, () => {
       for (const connection of connections) this.#check(connection);
     });
   }

@@ -13,7 +13,7 @@ import {
 } from '../../core/stops/stop-action.ts';
 import { NO_STOPS, parseStopList, type StopList } from '../../core/stops/stop-list.ts';
 import { checkProtection } from '../../lib/admin/rights.ts';
-import type { Clock } from '../../lib/runtime/clock.ts';
+import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 import { toProblem } from '../../lib/runtime/problem.ts';
 import type { Store } from '../store/store.ts';
 import { type RecovererOptions, StopRecoverer } from './stop-recoverer.ts';
@@ -34,7 +34,7 @@ export type ReportVerdict =
 
 export class ReplicaStops {
   readonly #register: StopRegister;
-  readonly #clock: Pick<Clock, 'wallMs'>;
+  readonly #clock: Clock;
   readonly #signer: StopSigner;
   readonly #recoverer: StopRecoverer;
   #stored = NO_STOPS;
@@ -43,12 +43,12 @@ export class ReplicaStops {
   /** The revision of the last list that this replica created; 0 once etcd has a later one. */
   #revision = 0;
   #changed: ((list: StopList) => void) | undefined;
-  #retry: NodeJS.Timeout | undefined;
+  #retry: Timer | undefined;
 
-  constructor(store: Store, clock: Pick<Clock, 'wallMs'>, options: RecovererOptions) {
+  constructor(store: Store, clock: Clock, options: RecovererOptions) {
     this.#register = new StopRegister(store, clock);
-    this.#signer = new StopSigner(store);
-    this.#recoverer = new StopRecoverer(this.#register, options);
+    this.#signer = new StopSigner(store, clock);
+    this.#recoverer = new StopRecoverer(this.#register, options, clock);
     this.#clock = clock;
   }
 
@@ -78,7 +78,7 @@ export class ReplicaStops {
     });
     return () => {
       this.#changed = undefined;
-      clearTimeout(this.#retry);
+      this.#retry?.cancel();
       this.#recoverer.close();
       endSigner();
       end();
@@ -141,7 +141,7 @@ export class ReplicaStops {
     if (unsaved.length > MAX_STOPS) return 'full';
     this.#unsaved = unsaved;
     this.#publish();
-    this.#retry ??= setTimeout(() => void this.#save(), RETRY_MS);
+    this.#retry ??= this.#clock.after(RETRY_MS, () => void this.#save());
     return 'done';
   }
 
@@ -160,7 +160,7 @@ export class ReplicaStops {
     // Ignore errors: the log already reports that etcd is full.
     if (oldest !== undefined) await this.#register.act(oldest).catch(() => undefined);
     const isDue = this.#unsaved.length > 0 && this.#changed !== undefined;
-    this.#retry = isDue ? setTimeout(() => void this.#save(), RETRY_MS) : undefined;
+    this.#retry = isDue ? this.#clock.after(RETRY_MS, () => void this.#save()) : undefined;
   }
 }
 

@@ -1,10 +1,11 @@
 // Recovers the stops that etcd has lost, from a list that a sidecar or this replica still has: docs/adr/0027-stops.md.
 
-import { setTimeout as pause } from 'node:timers/promises';
 import type { StopList } from '../../core/stops/stop-list.ts';
 import type { AdminListener } from '../../lib/admin/admin-event.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { toProblem } from '../../lib/runtime/problem.ts';
+import { sleep } from '../../lib/runtime/wait.ts';
 import type { StopRegister } from './stop-register.ts';
 
 const RETRY_MS = 1_000;
@@ -15,13 +16,15 @@ const MAX_RESULTS = 1_000;
 export type RecovererOptions = AdminListener & { readonly log: Pick<Log, 'warn'> };
 
 export class StopRecoverer {
+  readonly #clock: Clock;
   readonly #register: StopRegister;
   readonly #options: RecovererOptions;
   /** Recovery results, keyed by list revision, which most sidecars share. */
   readonly #results = new Map<number, Promise<number>>();
   #isClosed = false;
 
-  constructor(register: StopRegister, options: RecovererOptions) {
+  constructor(register: StopRegister, options: RecovererOptions, clock: Clock) {
+    this.#clock = clock;
     this.#register = register;
     this.#options = options;
   }
@@ -66,7 +69,7 @@ export class StopRecoverer {
       } catch (error) {
         if (attempt === 1) log.warn('failed to recover stops; retrying', { name: source, error });
         if (toProblem(error).code === 'EXHAUSTED') resolve(0);
-        await pause(RETRY_MS, undefined, { ref: false });
+        await sleep(this.#clock, RETRY_MS, { ref: false });
       }
     }
   }

@@ -2,12 +2,14 @@
 
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import { formatStopList, type StopList } from '../../core/stops/stop-list.ts';
+import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 import type { Reading, Store } from '../store/store.ts';
 import { isRecovering, RECOVERY_PREFIX, SIGNING_KEY } from './stop-layout.ts';
 
 const RETRY_MS = 5_000;
 
 export class StopSigner {
+  readonly #clock: Clock;
   readonly #store: Store;
   /**
    * Every signing key that etcd has contained since this replica started. Old keys are kept because an emptied etcd
@@ -15,9 +17,10 @@ export class StopSigner {
    */
   readonly #keys = new Set<string>();
   #reading: Reading | undefined;
-  #retry: NodeJS.Timeout | undefined;
+  #retry: Timer | undefined;
 
-  constructor(store: Store) {
+  constructor(store: Store, clock: Clock) {
+    this.#clock = clock;
     this.#store = store;
   }
 
@@ -30,14 +33,14 @@ export class StopSigner {
   watch(changed: () => void): () => void {
     const end = this.#store.watch(RECOVERY_PREFIX, (reading) => {
       this.#reading = reading;
-      clearTimeout(this.#retry);
+      this.#retry?.cancel();
       const key = reading.entries.find((entry) => entry.key === SIGNING_KEY)?.value;
       if (key === undefined) this.#createKey();
       else this.#keys.add(key);
       changed();
     });
     return () => {
-      clearTimeout(this.#retry);
+      this.#retry?.cancel();
       end();
     };
   }
@@ -66,6 +69,6 @@ export class StopSigner {
   #createKey(): void {
     const [key, value] = [SIGNING_KEY, randomBytes(32).toString('hex')];
     this.#store.write([{ kind: 'absent', key }], [{ kind: 'put', key, value }]).catch(() => undefined);
-    this.#retry = setTimeout(() => this.#createKey(), RETRY_MS).unref();
+    this.#retry = this.#clock.after(RETRY_MS, () => this.#createKey()).unref();
   }
 }

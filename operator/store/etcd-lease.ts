@@ -3,7 +3,7 @@
 
 import type { CallOptions } from '@grpc/grpc-js';
 import type { ILeaseKeepAliveResponse } from 'etcd3';
-import { type Clock, type ClockReading, readClock } from '../../lib/runtime/clock.ts';
+import { type Clock, type ClockReading, readClock, type Timer } from '../../lib/runtime/clock.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import type { CallTerms, EtcdClient } from './etcd-client.ts';
 import type { EtcdConnection } from './etcd-connection.ts';
@@ -43,7 +43,7 @@ export class EtcdLease implements StoreLease {
   readonly id: string;
   readonly #options: LeaseOptions;
   readonly #lost: () => void;
-  #timer: NodeJS.Timeout | undefined;
+  #timer: Timer | undefined;
   /** The last successful renewal; undefined once the lease has ended. */
   #renewal: Renewal | undefined;
 
@@ -73,12 +73,12 @@ export class EtcdLease implements StoreLease {
 
   /** Sends no more keepalives. */
   abandon(): void {
-    clearTimeout(this.#timer);
+    this.#timer?.cancel();
     this.#renewal = undefined;
   }
 
   #renewSoon(renewal: Renewal): void {
-    this.#timer = setTimeout(() => void this.#renew(renewal), renewal.ttlMs / KEEPALIVES);
+    this.#timer = this.#options.clock.after(renewal.ttlMs / KEEPALIVES, () => void this.#renew(renewal));
   }
 
   /**

@@ -1,7 +1,7 @@
 // The store of the control plane: etcd, 3.4 or later.
 
 import type { ICompare, IRequestOp } from 'etcd3';
-import type { Clock } from '../../lib/runtime/clock.ts';
+import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { type CallTerms, type EtcdAddress, EtcdClient } from './etcd-client.ts';
 import { type EtcdLease, grantLease } from './etcd-lease.ts';
@@ -170,7 +170,7 @@ type UpkeepOptions = {
 class EtcdUpkeep {
   readonly #options: UpkeepOptions;
   #health: StoreHealth;
-  #timer: NodeJS.Timeout | undefined;
+  #timer: Timer | undefined;
   #isStopped = false;
   /** The revision to compact to, once `historyMs` have passed since `atMs`. */
   #mark: { readonly revision: string; readonly atMs: number } | undefined;
@@ -188,7 +188,7 @@ class EtcdUpkeep {
 
   stop(): void {
     this.#isStopped = true;
-    clearTimeout(this.#timer);
+    this.#timer?.cancel();
   }
 
   async #check(): Promise<void> {
@@ -202,7 +202,7 @@ class EtcdUpkeep {
     } catch {
       this.#health = this.#silent();
     }
-    if (!this.#isStopped) this.#timer = setTimeout(() => void this.#check(), CHECK_MS);
+    if (!this.#isStopped) this.#timer = this.#options.clock.after(CHECK_MS, () => void this.#check());
   }
 
   /** The store is full if etcd has raised the NOSPACE alarm, which stays until an administrator disarms it. */

@@ -1,6 +1,7 @@
 // Processes a queue in the store.
 
-import { setTimeout as pause } from 'node:timers/promises';
+import type { Clock } from '../../lib/runtime/clock.ts';
+import { sleep } from '../../lib/runtime/wait.ts';
 import type { Reading, Store } from './store.ts';
 
 /**
@@ -15,6 +16,7 @@ const POLL_MS = 100;
  */
 export function whilePending(
   store: Pick<Store, 'watch'>,
+  clock: Clock,
   prefix: string,
   work: (pending: Reading) => Promise<void>,
 ): () => void {
@@ -24,7 +26,7 @@ export function whilePending(
     isWorking = true;
     while (pending !== undefined) {
       await work(pending);
-      await pause(POLL_MS, undefined, { ref: false });
+      await sleep(clock, POLL_MS, { ref: false });
     }
     isWorking = false;
   };

@@ -6,6 +6,7 @@ import type { Delegation, Payer } from '../../core/call/delegation.ts';
 import { hashString } from '../../core/common/hash-string.ts';
 import { unavailable } from '../../core/decide/deny.ts';
 import type { Denial } from '../../core/denial/denial.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
 import type { Governor } from '../call/governor.ts';
 import { NO_FACTS } from '../front-ends/http/caller.ts';
 import type { CallRelay, ForwardedCall, ForwardedEnd } from '../front-ends/http/forwarded-call.ts';
@@ -28,6 +29,7 @@ const NOT_STORED =
   'The message was not forwarded, because the control plane could not record which agent pays for it.';
 
 export type RelayContext = {
+  readonly clock: Clock;
   readonly governor: Governor;
   readonly delegations: Delegations;
   readonly remoteTasks: RemoteTasks;
@@ -112,7 +114,7 @@ class AgentRelay implements CallRelay {
       tool: allowed.call.tool,
       user: allowed.call.user,
       remoteId: task.id,
-      agent: new RemoteAgent(upstream.dispatcher, a2a, sent),
+      agent: new RemoteAgent(upstream.dispatcher, a2a, sent, this.#context.clock),
       isStopped: () => governor.active.stopOf(allowed.call) !== undefined,
       renew: () => call.renew(),
       settle: (isOver) => {

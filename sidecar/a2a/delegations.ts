@@ -11,7 +11,7 @@ import { isMap } from '../../core/common/plain-value.ts';
 import { unavailable } from '../../core/decide/deny.ts';
 import { RecentTable } from '../../core/runaways/recent-table.ts';
 import { createTask, retentionOf, type Task, type TaskKey } from '../../core/tasks/task.ts';
-import type { Clock } from '../../lib/runtime/clock.ts';
+import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 import { denial } from '../call/denials.ts';
 import type { FindDelegation } from '../front-ends/http/caller.ts';
 import type { TaskStorage } from '../tasks/store/task-records.ts';
@@ -168,7 +168,7 @@ class StoredDelegation {
   readonly #clock: Clock;
   readonly #key: TaskKey;
   #revision = 0;
-  #renewer: NodeJS.Timeout | undefined;
+  #renewer: Timer | undefined;
   /** The most recently queued write. This promise never rejects. */
   #writing: Promise<unknown> = Promise.resolve();
 
@@ -195,13 +195,13 @@ class StoredDelegation {
   create(delegation: Delegation): Promise<void> {
     const creating = this.#put(Buffer.from(JSON.stringify(delegation)));
     this.#writing = creating.catch(() => undefined);
-    this.#renewer = setInterval(() => this.#enqueue(() => this.#put()), RENEW_MS).unref();
+    this.#renewer = this.#clock.every(RENEW_MS, () => this.#enqueue(() => this.#put()));
     return creating;
   }
 
   /** Stops the renewals. Unless `isRevoked`, the record stays until it expires. */
   close(isRevoked: boolean): void {
-    clearInterval(this.#renewer);
+    this.#renewer?.cancel();
     if (isRevoked) this.#enqueue(() => this.#storage.store.remove(this.#key, this.#revision));
   }
 

@@ -34,7 +34,10 @@ import {
 
 /** `sharedTasks` is the task storage of the control plane, if there is one. */
 export type A2aParts = CardParts &
-  Pick<RelayContext, 'governor'> & { readonly tasks: Tasks; readonly sharedTasks: TaskStorage | undefined };
+  Pick<RelayContext, 'governor' | 'clock'> & {
+    readonly tasks: Tasks;
+    readonly sharedTasks: TaskStorage | undefined;
+  };
 
 const WORD = /(?<![a-z])a2a(?![a-z])/i;
 const PUBLIC_CARD = /\/\.well-known\/[^/]+$/;
@@ -46,7 +49,7 @@ const PUBLIC_CARD = /\/\.well-known\/[^/]+$/;
 const A2A_UNRUN_CODES = [...RPC_UNRUN_CODES, -32_001, -32_003, -32_004, -32_005, -32_008, -32_009];
 
 export function createA2a(parts: A2aParts): ToolProtocol {
-  const delegations = new Delegations(parts.sharedTasks, parts.tasks.clock);
+  const delegations = new Delegations(parts.sharedTasks, parts.clock);
   const context = { ...parts, delegations, remoteTasks: new RemoteTasks(parts.tasks) };
   return {
     needsBody: mayBeMessage,

@@ -15,6 +15,7 @@ import {
 } from '../../core/tasks/task.ts';
 import type { StoredTask } from '../../core/tasks/task-store.ts';
 import { pollIntervalMs } from '../../core/tasks/task-text.ts';
+import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 import type { OpenTask, Tasks } from '../tasks/tasks.ts';
 import { NO_BYTES } from '../transport/http1/body-piece.ts';
 import type { Dispatcher, OutgoingRequest } from '../transport/http1/dispatcher.ts';
@@ -63,7 +64,7 @@ class RemoteTask implements OpenTask {
   readonly #call: RemoteCall;
   readonly #ended: (stored: StoredTask) => void;
   readonly #beganMs: number;
-  #ticker: NodeJS.Timeout | undefined;
+  #ticker: Timer | undefined;
   /** The callback returned by `Tasks.adopt`. Set while the task is being tracked. */
   #onEnd: (() => void) | undefined;
   /** The task's record in the store. Its revision is 0 until the first write. */
@@ -103,7 +104,7 @@ class RemoteTask implements OpenTask {
   start(): boolean {
     this.#onEnd = this.#tasks.adopt(this);
     if (this.#onEnd === undefined) return false;
-    this.#ticker = setInterval(() => this.#tick(), TICK_MS).unref();
+    this.#ticker = this.#tasks.clock.every(TICK_MS, () => this.#tick());
     void this.#save();
     this.interrupt();
     return true;
@@ -213,7 +214,7 @@ class RemoteTask implements OpenTask {
 
   #finish(): void {
     if (this.#onEnd === undefined) return;
-    clearInterval(this.#ticker);
+    this.#ticker?.cancel();
     this.#onEnd();
     this.#onEnd = undefined;
     if (this.#stored.revision > 0) this.#ended(this.#stored);
@@ -288,13 +289,20 @@ const METHODS = {
  * Its requests are exempt from limits.
  */
 export class RemoteAgent {
+  readonly #clock: Clock;
   readonly #dispatcher: Dispatcher;
   readonly #message: A2aRequest;
   readonly #target: string;
   readonly #fields: readonly string[];
 
   /** `sent` is the message as it was sent to the agent. Its body is not kept. */
-  constructor(dispatcher: Dispatcher, message: A2aRequest, sent: Pick<OutgoingRequest, 'target' | 'fields'>) {
+  constructor(
+    dispatcher: Dispatcher,
+    message: A2aRequest,
+    sent: Pick<OutgoingRequest, 'target' | 'fields'>,
+    clock: Clock,
+  ) {
+    this.#clock = clock;
     this.#dispatcher = dispatcher;
     this.#message = message;
     this.#target = sent.target;
@@ -308,12 +316,12 @@ export class RemoteAgent {
     return new Promise((resolve) => {
       let reader: UpdateReader | undefined;
       const end = (update?: A2aUpdate): void => {
-        clearTimeout(deadline);
+        deadline.cancel();
         resolve(update);
         transfer.abort();
       };
       // The transfer's own timeouts do not catch a response that arrives very slowly.
-      const deadline = setTimeout(end, 2 * TIMEOUT_MS).unref();
+      const deadline = this.#clock.after(2 * TIMEOUT_MS, end).unref();
       const later = (update?: A2aUpdate): void => queueMicrotask(() => end(update));
       const transfer = this.#dispatcher.dispatch(
         { ...request, ...this.#toRequest(verb, taskId) },

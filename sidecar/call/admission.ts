@@ -6,7 +6,7 @@
 
 import type { Preview } from '../../core/decide/decision.ts';
 import type { Denial } from '../../core/denial/denial.ts';
-import type { Timer } from '../../lib/runtime/timers.ts';
+import type { Timer } from '../../lib/runtime/clock.ts';
 import type { Fields } from '../transport/http1/fields.ts';
 import type {
   AdmissionStep,
@@ -239,10 +239,10 @@ export class Admission implements OpenAdmission {
   }
 
   #hold(run: StepRun, wait: Extract<Objection, { kind: 'wait' }>): void {
-    const { clock, admissions, governor } = this.#context;
+    const { clock, admissions } = this.#context;
     if (this.#wait?.run === run) this.#wait.timer?.cancel();
     else this.#endWait();
-    const timer = wait.forMs === undefined ? undefined : governor.timers.after(wait.forMs, () => this.wake());
+    const timer = wait.forMs === undefined ? undefined : clock.after(wait.forMs, () => this.wake());
     this.#wait = { ...wait, run, timer, sinceMs: clock.nowMs() };
     admissions.held.add(this);
     const kept = RETAINED_DURING[wait.waitsFor];

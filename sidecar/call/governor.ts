@@ -21,8 +21,7 @@ import { memberIdOf } from '../../core/key/member-rules.ts';
 import type { ShareHolder } from '../../core/lease/sidecar/share-holder.ts';
 import type { SidecarShares } from '../../core/lease/sidecar/sidecar-shares.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
-import type { Clock } from '../../lib/runtime/clock.ts';
-import { PROCESS_TIMERS, type Timer, type Timers } from '../../lib/runtime/timers.ts';
+import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 import { ActiveRules, type PlannedPolicies } from './active-rules.ts';
 import type { UnqueuedRequest } from './call-request.ts';
 import { CountedCalls } from './counted-calls.ts';
@@ -42,8 +41,6 @@ type GovernorPorts = UsageStorage & {
    * (docs/project/lease-design.md). It is injected so that a sidecar without a control plane does not load it.
    */
   readonly Shares?: typeof SidecarShares | undefined;
-  /** Timers on the governor's clock. Default: PROCESS_TIMERS. */
-  readonly timers?: Timers;
 };
 
 /** How often overdue reservations are settled and full buckets evicted. */
@@ -59,8 +56,6 @@ export class Governor {
   readonly adaptive: Omit<AdaptiveLimits, 'apply' | 'step'>;
   readonly active: ActiveRules;
   readonly views: LimitViews;
-  /** The timers for all waits during admission. */
-  readonly timers: Timers;
 
   readonly #clock: Clock;
   readonly #decider: Decider<SidecarShares>;
@@ -77,20 +72,19 @@ export class Governor {
 
   constructor(bounds: DeciderBounds, clock: Clock, ports: GovernorPorts = {}) {
     this.#clock = clock;
-    this.timers = ports.timers ?? PROCESS_TIMERS;
     this.#owners = ports.shared;
     this.#decider = new Decider(bounds, initialStateOf(ports), ports.Shares);
     this.#deciderClock = new DeciderClock(clock, this.#decider);
     const clocked = { decider: this.#decider, clock, deciderClock: this.#deciderClock };
     this.#persistence = new UsagePersistence(clocked, ports);
-    this.#waiting = new WaitingCalls(clocked, this.timers, this.#persistence, ports.shared);
+    this.#waiting = new WaitingCalls(clocked, this.#persistence, ports.shared);
     this.countedCalls = new CountedCalls(clock);
     this.active = new ActiveRules(clock);
     this.views = new LimitViews(clocked);
     this.#adaptive = new AdaptiveLimits(this.#decider);
     this.adaptive = this.#adaptive;
-    this.#sweepTimer = this.timers.every(SWEEP_INTERVAL_MS, () => this.#sweep());
-    this.#chargeTimer = this.timers.every(CHARGE_INTERVAL_MS, () => this.#chargeRunning());
+    this.#sweepTimer = clock.every(SWEEP_INTERVAL_MS, () => this.#sweep());
+    this.#chargeTimer = clock.every(CHARGE_INTERVAL_MS, () => this.#chargeRunning());
   }
 
   // Deciding
@@ -206,7 +200,7 @@ export class Governor {
     // The adaptive limits also pass the policies to the decider.
     this.#adaptive.apply(planned, this.#now());
     this.#adaptTimer?.cancel();
-    if (this.#adaptive.isOn) this.#adaptTimer = this.timers.every(STEP_MS, () => this.#adapt());
+    if (this.#adaptive.isOn) this.#adaptTimer = this.#clock.every(STEP_MS, () => this.#adapt());
     this.active.setPolicies(planned);
     this.#waiting.wake();
   }

@@ -13,8 +13,7 @@ import { sentCapOf } from '../../core/decide/output-cap.ts';
 import { UNSENT } from '../../core/decide/settlement.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { HeldCall } from '../../core/queue/hold-queue.ts';
-import type { Clock } from '../../lib/runtime/clock.ts';
-import type { Timer, Timers } from '../../lib/runtime/timers.ts';
+import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 import type { ClockedDecider, DeciderClock } from './decider-clock.ts';
 import type { SharedGrant, SharedLimits } from './shared-limits.ts';
 import type { UsagePersistence } from './usage-persistence.ts';
@@ -45,7 +44,6 @@ export class WaitingCalls {
   readonly #decider: Decider;
   readonly #clock: Clock;
   readonly #deciderClock: DeciderClock;
-  readonly #timers: Timers;
   readonly #persistence: UsagePersistence;
   readonly #owners: SharedLimits | undefined;
   readonly #held = new Map<HeldCall, WaitingCall>();
@@ -56,14 +54,12 @@ export class WaitingCalls {
 
   constructor(
     { decider, clock, deciderClock }: ClockedDecider,
-    timers: Timers,
     persistence: UsagePersistence,
     owners: SharedLimits | undefined,
   ) {
     this.#decider = decider;
     this.#clock = clock;
     this.#deciderClock = deciderClock;
-    this.#timers = timers;
     this.#persistence = persistence;
     this.#owners = owners;
   }
@@ -212,6 +208,6 @@ export class WaitingCalls {
     const waitMs = this.#decider.nextWakeMs() - this.#deciderClock.nowMs();
     if (waitMs === Number.POSITIVE_INFINITY) return;
     const mostMs = this.#persistence.isShared ? POLL_INTERVAL_MS : Number.POSITIVE_INFINITY;
-    this.#wakeTimer = this.#timers.after(Math.max(1, Math.min(waitMs, mostMs)), () => this.wake());
+    this.#wakeTimer = this.#clock.after(Math.max(1, Math.min(waitMs, mostMs)), () => this.wake());
   }
 }

@@ -4,6 +4,7 @@ import type { ApprovalVerdict, Question } from '../../core/approvals/approval.ts
 import { MAX_OPEN } from '../../core/approvals/approval-list.ts';
 import { BoundedMap } from '../../core/common/bounded-map.ts';
 import { type ApprovalService, subjectOf } from '../../lib/admin/approval-keeper.ts';
+import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import type { ApprovalReply } from '../../proto/gen/flyball/v1/approval_pb.ts';
 import type { ReplicaStream } from './link/replica-stream.ts';
@@ -16,6 +17,7 @@ const TIMEOUT_MS = 5_000;
 const KINDS: readonly ApprovalVerdict['kind'][] = ['open', 'yes', 'no', 'full'];
 
 export class ControlApprovals implements ApprovalService {
+  readonly #clock: Clock;
   readonly #streams: () => readonly Stream[];
   readonly #sent = new Map<number, (reply: ApprovalReply | undefined) => void>();
   /**
@@ -28,7 +30,8 @@ export class ControlApprovals implements ApprovalService {
   #choice = Math.floor(Math.random() * 1_000);
 
   /** `streams` returns the streams to the replicas that store approval requests. */
-  constructor(streams: () => readonly Stream[]) {
+  constructor(streams: () => readonly Stream[], clock: Clock) {
+    this.#clock = clock;
     this.#streams = streams;
   }
 
@@ -64,14 +67,14 @@ export class ControlApprovals implements ApprovalService {
     const stream = streams[choice % streams.length];
     this.#number = (this.#number + 1) >>> 0;
     const number = this.#number;
-    let timer: NodeJS.Timeout | undefined;
+    let timer: Timer | undefined;
     const reply = await new Promise<ApprovalReply | undefined>((resolve) => {
       if (stream === undefined || stream.isFull) return resolve(undefined);
-      timer = setTimeout(resolve, TIMEOUT_MS, undefined).unref();
+      timer = this.#clock.after(TIMEOUT_MS, () => resolve(undefined)).unref();
       this.#sent.set(number, resolve);
       stream.send({ message: { case: 'approvalRequest', value: { number, question, claim } } });
     });
-    clearTimeout(timer);
+    timer?.cancel();
     this.#sent.delete(number);
     if (reply?.problem === '') return reply;
     this.#choice = choice + 1;

@@ -4,6 +4,7 @@ import type { MessageInitShape } from '@bufbuild/protobuf';
 import type { LateJob } from '../../core/late/late-job.ts';
 import type { Closing, LateStore, PutResult, StoredJob } from '../../core/late/late-store.ts';
 import { formatJob, parseJob } from '../../core/late/parse-job.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import type { LateStoreReply, LateStoreRequestSchema } from '../../proto/gen/flyball/v1/late_store_pb.ts';
 import { ReplicaRequests } from './link/replica-requests.ts';
@@ -19,9 +20,10 @@ export class ControlLateStore implements LateStore {
   readonly #requests: ReplicaRequests<Operation, LateStoreReply>;
 
   /** `streams` returns the streams to the replicas that store open jobs. */
-  constructor(streams: () => readonly ReplicaStream[]) {
+  constructor(streams: () => readonly ReplicaStream[], clock: Clock) {
     this.#streams = streams;
     this.#requests = new ReplicaRequests({
+      clock,
       streams,
       send: (stream, number, operation) =>
         stream.send({ message: { case: 'lateRequest', value: { number, operation } } }),

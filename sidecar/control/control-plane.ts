@@ -11,7 +11,7 @@ import { policyOf } from '../../core/policy/plan.ts';
 import { NORMAL } from '../../core/policy/priority.ts';
 import type { Quarantine } from '../../core/runaways/quarantine.ts';
 import type { StopAction } from '../../core/stops/stop-action.ts';
-import type { Clock } from '../../lib/runtime/clock.ts';
+import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 import type { ReadinessCheck } from '../../lib/runtime/health-server.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
@@ -74,13 +74,9 @@ export class ControlPlane {
   /** The share implementation to pass to the governor. */
   readonly Shares = SidecarShares;
   /** Stores approval requests in the control plane. */
-  readonly approvals = new ControlApprovals(
-    () => this.#link?.taskStreams.filter(({ keepsApprovals }) => keepsApprovals) ?? [],
-  );
+  readonly approvals: ControlApprovals;
   /** Stores open jobs in the control plane. */
-  readonly late = new ControlLateStore(
-    () => this.#link?.streams.filter(({ storesOpenJobs }) => storesOpenJobs) ?? [],
-  );
+  readonly late: ControlLateStore;
   /** Reports usage, for the history and the web UI. */
   readonly usage: UsageReporter;
   /** Reports connections that bypass the sidecar. */
@@ -94,7 +90,7 @@ export class ControlPlane {
   readonly #options: ControlPlaneOptions;
   readonly #owners: OwnerClient;
   readonly #instance = randomUUID();
-  readonly #tasks = new ControlTaskStore(() => this.#link?.taskStreams ?? []);
+  readonly #tasks: ControlTaskStore;
   /** Set by `start`. */
   #governor: PolicyConsumer | undefined;
   #policies: ControlPolicies | undefined;
@@ -105,7 +101,7 @@ export class ControlPlane {
   /** The revision of the saved policies that this process started with; 0 for none. */
   #savedRevision = 0;
   #link: ControlLink | undefined;
-  #startTimer: NodeJS.Timeout | undefined;
+  #startTimer: Timer | undefined;
   #lock: InstanceLock | undefined;
   /** True from the time an owner outage is logged until its recovery is logged. */
   #isWithoutOwners = false;
@@ -120,6 +116,15 @@ export class ControlPlane {
     this.sent = new SentSettings(folder, options.log);
     this.prices = new ControlPrices(folder, options.log);
     this.labels = new ControlLabels({ ...options, folder, changed: async () => this.#policies?.reapply() });
+    this.approvals = new ControlApprovals(
+      () => this.#link?.taskStreams.filter(({ keepsApprovals }) => keepsApprovals) ?? [],
+      options.clock,
+    );
+    this.late = new ControlLateStore(
+      () => this.#link?.streams.filter(({ storesOpenJobs }) => storesOpenJobs) ?? [],
+      options.clock,
+    );
+    this.#tasks = new ControlTaskStore(() => this.#link?.taskStreams ?? [], options.clock);
     this.usage = new UsageReporter(() => this.#link?.streams ?? [], options.clock);
     this.#owners = new OwnerClient({
       clock: options.clock,
@@ -180,10 +185,12 @@ export class ControlPlane {
       });
       this.#policies = policies;
       this.#connect(policies, this.#resume(policies, saved));
-      this.#startTimer = setTimeout(() => {
-        this.#reportAbsence();
-        resolve();
-      }, START_TIMEOUT_MS).unref();
+      this.#startTimer = this.#options.clock
+        .after(START_TIMEOUT_MS, () => {
+          this.#reportAbsence();
+          resolve();
+        })
+        .unref();
     });
     if (governor.active.policies.revision === 0)
       this.#options.log.error('no policies from the control plane are active: denying all calls');
@@ -214,7 +221,7 @@ export class ControlPlane {
    * replica. Every call must have ended. Never rejects.
    */
   async close(): Promise<void> {
-    clearTimeout(this.#startTimer);
+    this.#startTimer?.cancel();
     this.#policies?.close();
     const { holdsBudgets } = this.#owners;
     const takeReports = (): readonly SidecarReport[] => {

@@ -9,6 +9,7 @@ import {
   type StoredTask,
   type TaskStore,
 } from '../../core/tasks/task-store.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import type { TaskStoreReply, TaskStoreRequestSchema } from '../../proto/gen/flyball/v1/task_store_pb.ts';
 import { ReplicaRequests } from './link/replica-requests.ts';
@@ -24,8 +25,9 @@ export class ControlTaskStore implements TaskStore {
   readonly #requests: ReplicaRequests<Operation, TaskStoreReply>;
 
   /** `streams` returns the streams to the replicas that store tasks. */
-  constructor(streams: () => readonly ReplicaStream[]) {
+  constructor(streams: () => readonly ReplicaStream[], clock: Clock) {
     this.#requests = new ReplicaRequests({
+      clock,
       streams,
       send: (stream, number, operation) =>
         stream.send({ message: { case: 'taskRequest', value: { number, operation } } }),

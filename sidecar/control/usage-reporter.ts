@@ -2,7 +2,7 @@
 
 import type { HourSum } from '../../core/history/hour-sum.ts';
 import type { AgentActivity } from '../../core/page/agent-activity.ts';
-import type { Clock } from '../../lib/runtime/clock.ts';
+import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 import { inSlices, runToCompletion, type Steps } from '../../lib/runtime/slices.ts';
 import { MAX_DECISIONS, toActivityText } from '../../lib/wire/activity-message.ts';
 import { toUsageMessageInSteps, type UsageMessage } from '../../lib/wire/usage-message.ts';
@@ -42,7 +42,7 @@ export class UsageReporter {
   #source: UsageSource | undefined;
   #sent: { readonly message: UsageMessage; readonly by: ReportStream; readonly atMs: number } | undefined;
   #everyMs = SHORTEST_MS;
-  #timer: NodeJS.Timeout | undefined;
+  #timer: Timer | undefined;
 
   /** `streams` returns the streams that are connected now. */
   constructor(streams: () => readonly ReportStream[], clock: Clock) {
@@ -68,7 +68,7 @@ export class UsageReporter {
   /** Sends the remaining usage; call it before closing the streams. The usage is lost if no replica is connected. */
   close(): void {
     if (!this.#life.isOpen) return;
-    clearTimeout(this.#timer);
+    this.#timer?.cancel();
     this.#source?.activity();
     const last = this.#outbox.last(this.#clock.wallMs());
     this.#source = undefined;
@@ -88,9 +88,9 @@ export class UsageReporter {
         this.#sendUsage(message),
       );
     }
-    clearTimeout(this.#timer);
+    this.#timer?.cancel();
     // Jitter spreads out sidecars that connected together.
-    this.#timer = setTimeout(() => this.#report(), this.#everyMs * (0.75 + Math.random() / 2)).unref();
+    this.#timer = this.#clock.after(this.#everyMs * (0.75 + Math.random() / 2), () => this.#report()).unref();
   }
 
   #sendActivity(activity: readonly AgentActivity[], streams: readonly ReportStream[]): void {

@@ -60,10 +60,9 @@ export class ProviderTokens implements UserTokens {
     this.#url = url;
     this.#settings = settings;
     this.#context = context;
-    const timer = setInterval(
-      () => (context.signal.aborted ? clearInterval(timer) : this.#refresh()),
-      REFRESH_MS,
-    ).unref();
+    const timer = context.clock.every(REFRESH_MS, () =>
+      context.signal.aborted ? timer.cancel() : this.#refresh(),
+    );
     void this.#refresh();
   }
 

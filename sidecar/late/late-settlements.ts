@@ -8,11 +8,10 @@
 import { randomUUID } from 'node:crypto';
 import { decisionOf, type LateJob, MAX_OPEN_JOBS } from '../../core/late/late-job.ts';
 import type { LateStore } from '../../core/late/late-store.ts';
-import type { Clock } from '../../lib/runtime/clock.ts';
+import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
-import type { Timer, Timers } from '../../lib/runtime/timers.ts';
-import { within } from '../../lib/runtime/within.ts';
+import { within } from '../../lib/runtime/wait.ts';
 import { digestOf } from '../../lib/wire/digest.ts';
 import type { CallObserver } from '../call/call-observer.ts';
 import type { Upstream } from '../upstream/upstream.ts';
@@ -22,7 +21,6 @@ export type LateSettlementsOptions = {
   readonly store: LateStore;
   readonly observer: Pick<CallObserver, 'settled'>;
   readonly clock: Clock;
-  readonly timers: Timers;
   readonly log: Log;
 };
 
@@ -159,7 +157,11 @@ export class LateSettlements {
    */
   async close(graceMs: number): Promise<void> {
     this.#retryTimer?.cancel();
-    await within(graceMs, Promise.all([...this.#work].map((work) => this.#attempt(work))));
+    await within(
+      this.#options.clock,
+      graceMs,
+      Promise.all([...this.#work].map((work) => this.#attempt(work))),
+    );
     if (this.#work.size > 0)
       this.#options.log.warn(
         'failed to store open jobs before shutdown: their estimated costs remain charged',
@@ -195,7 +197,7 @@ export class LateSettlements {
   }
 
   #start(work: PendingWrites): void {
-    this.#retryTimer ??= this.#options.timers.every(RETRY_MS, () => void this.#retry());
+    this.#retryTimer ??= this.#options.clock.every(RETRY_MS, () => void this.#retry());
     void this.#attempt(work);
   }
 
@@ -293,7 +295,7 @@ export class LateSettlements {
   }
 
   #lookUp<Result>(lookup: Promise<Result>): Promise<Result | undefined> {
-    return within(LOOKUP_MS, lookup).catch((error: unknown) => {
+    return within(this.#options.clock, LOOKUP_MS, lookup).catch((error: unknown) => {
       this.#failed(toProblem(error).message);
       return undefined;
     });

@@ -13,7 +13,7 @@ import { LateSettlements } from './late-settlements.ts';
 import { SqliteLateStore } from './sqlite-late-store.ts';
 
 export type LateContext = ProcessContext & {
-  readonly governor: Pick<Governor, 'active' | 'correct' | 'timers'>;
+  readonly governor: Pick<Governor, 'active' | 'correct'>;
   readonly observer: Pick<CallObserver, 'settled'>;
   readonly log: Log;
   readonly onEvent: OnEvent;
@@ -37,7 +37,7 @@ const CORRECTIONS_MS = 5_000;
  */
 export function openLate(place: LateStore | string | undefined, context: LateContext): OpenedLate {
   const store = typeof place === 'object' ? place : openOwnStore(place, context);
-  const late = new LateSettlements({ ...context, store, timers: context.governor.timers });
+  const late = new LateSettlements({ ...context, store });
   context.lifecycle.onStop('late settlements', () => late.close(CLOSE_GRACE_MS / 2), CLOSE_GRACE_MS);
   const openJobs = (): OpenJob[] => (store instanceof SqliteLateStore ? toOpenJobs(store.list()) : []);
   return { late, openJobs };
@@ -60,7 +60,7 @@ function openOwnStore(
   };
   const store = new SqliteLateStore(folder, clock, applyCorrections);
   applyCorrections();
-  const timer = governor.timers.every(CORRECTIONS_MS, applyCorrections);
+  const timer = clock.every(CORRECTIONS_MS, applyCorrections);
   const sinceMs = Math.floor(clock.wallMs());
   const reportOpenJobs = (): void => {
     const open = store.list();

@@ -2,6 +2,7 @@
 // requires (Streamable HTTP, revision 2025-11-25): it resumes a stream that ends before the result, replies to the
 // server's requests, and closes a stream that stays open. Only the response to the call is kept.
 
+import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 import { decodeResponse, toCoding } from '../protocol/content-encoding.ts';
 import { eventEnds } from '../protocol/event-ends.ts';
 import { readJson } from '../protocol/http/json-body.ts';
@@ -44,19 +45,21 @@ const EVENT_END = Buffer.from('\n\n');
 export class ResumableResponse implements ResponseWriter {
   keepsAlive = true;
   hasBegun = false;
+  readonly #clock: Clock;
   readonly #call: ResumableCall;
   readonly #buffered: BufferedResponse;
   /** The position in the stream; undefined unless the response is an event stream. */
   #cursor: EventCursor | undefined;
   #onClose: (() => void) | undefined;
-  #timer: NodeJS.Timeout | undefined;
+  #timer: Timer | undefined;
   #replies = 0;
 
-  constructor(call: ResumableCall, kept: BufferedResponse) {
+  constructor(call: ResumableCall, kept: BufferedResponse, clock: Clock) {
+    this.#clock = clock;
     this.#call = call;
     this.#buffered = kept;
     kept.on('close', () => {
-      clearTimeout(this.#timer);
+      this.#timer?.cancel();
       this.#close();
     });
   }
@@ -89,7 +92,7 @@ export class ResumableResponse implements ResponseWriter {
     this.#buffered.write(data);
     if (this.#cursor?.hasResult !== false || !this.#buffered.isKeeping) return;
     if (this.#cursor.advance(this.#buffered.body))
-      this.#timer = setTimeout(() => this.#buffered.end(NO_BYTES), LINGER_MS);
+      this.#timer = this.#clock.after(LINGER_MS, () => this.#buffered.end(NO_BYTES));
   }
 
   end(data: Buffer, trailers?: Fields): void {
@@ -112,14 +115,11 @@ export class ResumableResponse implements ResponseWriter {
     this.#buffered.write(EVENT_END);
     cursor.skip(this.#buffered.body);
     queueMicrotask(() => this.#close());
-    clearTimeout(this.#timer);
-    this.#timer = setTimeout(
-      () => {
-        this.hasBegun = false;
-        send({ ...head, method: 'GET', fields }, NO_BYTES, this);
-      },
-      Math.max(cursor.retryMs, MIN_RETRY_MS),
-    );
+    this.#timer?.cancel();
+    this.#timer = this.#clock.after(Math.max(cursor.retryMs, MIN_RETRY_MS), () => {
+      this.hasBegun = false;
+      send({ ...head, method: 'GET', fields }, NO_BYTES, this);
+    });
     return true;
   }
 

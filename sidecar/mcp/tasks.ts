@@ -147,7 +147,7 @@ function toTaskRequest(
     body: withoutTask(body),
     idempotency: toIdempotency(mapAt(params._meta)?.['flyball.dev/idempotencyKey'], target, toContent),
     cancellation: isCore ? Buffer.from(JSON.stringify(cancelled)) : undefined,
-    follow: (kept, send) => new ResumableResponse({ id, head, send }, kept),
+    follow: (kept, send) => new ResumableResponse({ id, head, send }, kept, context.tasks.clock),
     toAccepted: (task) => toHttpResponse(id, toCreated(context, task)),
     toOutcome: (response) => toOutcome(id, response),
   };

@@ -1,5 +1,6 @@
 // Decides what the first calls in a pod wait for.
 
+import type { Clock } from '../../lib/runtime/clock.ts';
 import type { ActiveRules } from '../call/active-rules.ts';
 import { CallGate } from '../call/call-gate.ts';
 import type { Workload } from '../identity/identity.ts';
@@ -19,13 +20,14 @@ export function createGate(
   { podState }: Pick<SidecarSettings, 'podState'>,
   { claim }: Workload,
   active: ActiveRules,
+  clock: Clock,
 ): CallGate {
-  const gate = new CallGate();
+  const gate = new CallGate(clock);
   if (claim !== undefined) gate.closeUntil(claim.completed, CLAIM_WAIT_MS);
   if (podState !== undefined && active.policies.revision === 0) {
     const activated = new Promise<void>((resolve) => {
       active.onChange(() => active.policies.revision > 0 && resolve());
-      setTimeout(resolve, STARTING_MS).unref();
+      clock.after(STARTING_MS, resolve).unref();
     });
     gate.closeUntil(activated, POLICIES_WAIT_MS);
   }

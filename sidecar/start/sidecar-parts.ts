@@ -2,6 +2,7 @@
 
 import type { Call } from '../../core/call/call.ts';
 import type { PolicySource } from '../../core/policy/policy-source.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
 import type { ConcludedCall } from '../call/call-observer.ts';
 import type { HostProgram } from '../call/host-program.ts';
 import type { CaptureOptions } from '../front-ends/capture/captured.ts';
@@ -17,6 +18,8 @@ import type { StoredKey } from '../upstream/stored-keys.ts';
 
 /** Everything that a sidecar needs besides its settings. */
 export type SidecarParts = HostProgram & {
+  /** The time and the timers of every decision. Only the timeouts of sockets do not use it. */
+  readonly clock: Clock;
   /** The source of policies. Undefined if they come from a control plane. */
   readonly source: PolicySource | undefined;
   /** Whether any policy names this agent. Omitted when using a control plane. */

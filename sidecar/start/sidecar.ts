@@ -2,7 +2,7 @@
 
 import { resolve } from 'node:path';
 import type { PlanView } from '../../core/subscriptions/plan-view.ts';
-import { type Clock, createClock } from '../../lib/runtime/clock.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
 import { watchClock } from '../../lib/runtime/clock-watch.ts';
 import { observeProcess } from '../../lib/runtime/instruments.ts';
 import {
@@ -89,7 +89,7 @@ export type Sidecar = {
  * ```
  */
 export async function startSidecar(settings: SidecarSettings, parts: SidecarParts): Promise<Sidecar> {
-  const clock = createClock();
+  const { clock } = parts;
   const lifecycle = createLifecycle(clock);
   lifecycle.onStop('clock', watchClock(clock, parts.log), 0);
   try {
@@ -347,7 +347,7 @@ async function shareForCalls(
     steps,
     ...(await openOtlp(settings, parts, given)),
     workload,
-    gate: createGate(settings, workload, governor.active),
+    gate: createGate(settings, workload, governor.active, clock),
     tools: new ToolMeter(),
     roster: parts.team?.roster ?? new AgentRoster(workload.agents, workload.claim),
     remedyOf: parts.remedyOf,

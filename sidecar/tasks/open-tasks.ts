@@ -46,10 +46,10 @@ export function openTasks(
   const webhooks = keys && new Webhooks(tasks, { ...context, callbacks, keys, namespace });
   const sweep = (): void =>
     void Promise.all([store.sweep(), webhooks?.sweep()]).catch((error: unknown) => records.warn(error));
-  const sweeper = setInterval(sweep, SWEEP_MS).unref();
+  const sweeper = clock.every(SWEEP_MS, sweep);
   sweep();
   const close = async (): Promise<void> => {
-    clearInterval(sweeper);
+    sweeper.cancel();
     await tasks.stop();
     await webhooks?.close();
   };

@@ -3,6 +3,7 @@
 
 import { end, isOpen, type ResultHead, renew, type Task } from '../../core/tasks/task.ts';
 import type { StoredTask } from '../../core/tasks/task-store.ts';
+import type { Timer } from '../../lib/runtime/clock.ts';
 import type { DenialOf } from '../call/open-calls.ts';
 import { sendResponse } from '../protocol/response/send-response.ts';
 import { fieldValue } from '../transport/http1/fields.ts';
@@ -31,11 +32,11 @@ const MAX_FIELD_LENGTH = 512;
 export class RunningTask {
   readonly #context: RunningContext;
   readonly #call: TaskCall;
-  readonly #saver = setInterval(() => void this.#save(), SAVE_MS).unref();
+  readonly #saver: Timer;
   #stored: StoredTask;
   /** The caller's response writer, until a response is sent or the caller disconnects. */
   #caller: ResponseWriter | undefined;
-  #callerTimer: NodeJS.Timeout | undefined;
+  #callerTimer: Timer | undefined;
   #isAcknowledged = false;
   #outcome: TaskOutcome | undefined;
   #saving: Promise<void> | undefined;
@@ -44,6 +45,7 @@ export class RunningTask {
   constructor(context: RunningContext, stored: StoredTask) {
     this.#context = context;
     this.#stored = stored;
+    this.#saver = context.clock.every(SAVE_MS, () => void this.#save());
     this.#call = new TaskCall(context, {
       overflowed: () => this.#detachCaller(),
       queued: (waitMs) => this.#queued(waitMs),
@@ -78,7 +80,7 @@ export class RunningTask {
     if (waitMs === 'never') this.#acknowledge();
     // Use a microtask, because it runs after an immediate denial but before any timer.
     else if (waitMs === 0) queueMicrotask(() => this.#acknowledge());
-    else this.#callerTimer = setTimeout(() => this.#acknowledge(), waitMs);
+    else this.#callerTimer = this.#context.clock.after(waitMs, () => this.#acknowledge());
   }
 
   /** Aborts the call if it is still running, and tries to store the final state. */
@@ -111,7 +113,7 @@ export class RunningTask {
   #detachCaller(): ResponseWriter | undefined {
     const caller = this.#caller;
     this.#caller = undefined;
-    clearTimeout(this.#callerTimer);
+    this.#callerTimer?.cancel();
     return caller;
   }
 
@@ -169,7 +171,7 @@ export class RunningTask {
     this.#stored = stored ?? this.#stored;
     if (stored !== undefined && isOpen(stored.task)) return;
     this.#isDone = true;
-    clearInterval(this.#saver);
+    this.#saver?.cancel();
     // Respond to the caller if it is still waiting, because another sidecar may have ended the task.
     this.#acknowledge();
     this.#call.abort({ state: 'cancelled' });

@@ -5,7 +5,7 @@ import { type CapacityShare, SharedCapacity } from '../../core/common/member-sha
 import type { Denial } from '../../core/denial/denial.ts';
 import { executedOf } from '../../core/denial/deny-class.ts';
 import type { OpenState } from '../../core/tasks/task.ts';
-import type { Clock } from '../../lib/runtime/clock.ts';
+import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 import type { DenialOf } from '../call/open-calls.ts';
 import { IncomingBody } from '../transport/http1/incoming-body.ts';
 import type { Messages } from '../transport/http1/request-handler.ts';
@@ -55,7 +55,7 @@ export class TaskCall {
   #response: BufferedResponse | undefined;
   /** The current attempt; undefined between attempts. */
   #call: StartedCall | undefined;
-  #retry: NodeJS.Timeout | undefined;
+  #retry: Timer | undefined;
   #hasEnded = false;
 
   constructor(context: TaskCallContext, listener: CallListener) {
@@ -94,7 +94,7 @@ export class TaskCall {
   drain(): void {
     this.#lastStartMs = Number.NEGATIVE_INFINITY;
     if (this.#call !== undefined || this.#response === undefined) return;
-    clearTimeout(this.#retry);
+    this.#retry?.cancel();
     this.#end({ ...this.#context.request.toOutcome(this.#response), ...SHUTTING_DOWN }, this.#response);
   }
 
@@ -103,7 +103,7 @@ export class TaskCall {
     if (this.#hasEnded) return;
     const { head, cancellation } = this.#context.request;
     const wasSent = this.state === 'running';
-    clearTimeout(this.#retry);
+    this.#retry?.cancel();
     this.#response?.destroy();
     // Close immediately. Otherwise a held call could still be allowed in this turn of the event loop, after it was
     // reported as not run.
@@ -141,10 +141,10 @@ export class TaskCall {
   }
 
   #startAfter(waitMs: number): void {
-    this.#retry = setTimeout(() => {
+    this.#retry = this.#context.clock.after(waitMs, () => {
       if (this.#listener.hasLease()) this.start();
       else this.#startAfter(LEASE_WAIT_MS);
-    }, waitMs);
+    });
   }
 
   /** Whether to retry. Retrying is safe, because only calls that never reached an upstream get a retry delay. */

@@ -287,12 +287,12 @@ export class Tasks {
   #changed(id: string, timeoutMs: number): Promise<void> {
     return new Promise((resolve) => {
       const wake = (): void => {
-        clearTimeout(timer);
+        timer.cancel();
         this.records.events.off(id, wake);
         // Deferred, so that the writer applies the change first.
         setImmediate(resolve);
       };
-      const timer = setTimeout(wake, timeoutMs).unref();
+      const timer = this.clock.after(timeoutMs, wake).unref();
       this.records.events.on(id, wake);
     });
   }

@@ -54,9 +54,9 @@ export class Webhooks {
 
   /** Gives running and queued attempts CLOSE_MS to finish, and then aborts them. */
   async close(): Promise<void> {
-    const timer = setTimeout(() => this.#closed.abort(), CLOSE_MS);
+    const timer = this.#tasks.clock.after(CLOSE_MS, () => this.#closed.abort());
     while (this.#sending.size > 0) await Promise.all(this.#sending);
-    clearTimeout(timer);
+    timer.cancel();
   }
 
   #notify(stored: StoredTask): void {

@@ -4,6 +4,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { preferredOwner, SHARDS } from '../../core/lease/protocol/shard.ts';
 import type { Totals } from '../../examples/provider/meter.ts';
+import { createClock } from '../../lib/runtime/clock.ts';
 import { Secret } from '../../lib/runtime/secret.ts';
 import { startSlack } from '../lib/notices/mock-slack.ts';
 import { startPrometheus } from '../lib/notices/monitoring.ts';
@@ -38,7 +39,7 @@ class Scrapes {
   readonly samples: string[] = [];
   timeS = Math.floor(Date.now() / 1_000) - RANGE_S;
 
-  readonly clock = { nowMs: () => 1_000 * this.timeS, wallMs: () => 1_000 * this.timeS };
+  readonly clock = { ...createClock(), nowMs: () => 1_000 * this.timeS, wallMs: () => 1_000 * this.timeS };
 
   /** Scrapes the pods once, and records the result for this many intervals. */
   async add(replicas: readonly WorldReplica[], sidecar: Governed, intervals = 1): Promise<void> {

@@ -6,12 +6,14 @@ import { HOUR_MS, NO_AMOUNTS } from '../../core/history/hour-sum.ts';
 import type { HistoryQuery } from '../../core/history/usage-history.ts';
 import { parsePolicy } from '../../core/policy/parse.ts';
 import { adminClient } from '../../lib/admin/client.ts';
+import { createClock } from '../../lib/runtime/clock.ts';
 import { listAgents } from '../../operator/agent-records.ts';
 import { ClusterWatch } from '../../operator/kube/pods/cluster-watch.ts';
 import { call, startControlled } from '../sidecar/control/controlled.ts';
 import { policyOf } from '../sidecar/governed.ts';
 import { until } from '../sidecar/until.ts';
 import { SILENT } from '../silent-log.ts';
+import { testClock } from '../time/test-clock.ts';
 import { ControlWorld } from './control-world.ts';
 import { FakeApi } from './kube/fake-api.ts';
 
@@ -84,6 +86,7 @@ async function linesOf(namespace: string | undefined): Promise<string> {
   const watch = new ClusterWatch(
     { send, watch: (_, query, signal) => new FakeApi().watch('', query, signal) },
     SILENT,
+    testClock(),
   );
   onTestFinished(() => watch.close());
   await until(() => watch.isSynced, Boolean);
@@ -107,7 +110,7 @@ async function linesOf(namespace: string | undefined): Promise<string> {
       query: async ({ fromMs, toMs }: HistoryQuery) =>
         HOURS.filter(({ hourMs }) => fromMs <= hourMs && hourMs < toMs),
     },
-    clock: { wallMs: () => NOW_MS },
+    clock: { ...createClock(), wallMs: () => NOW_MS },
   };
   return agentLines(await listAgents(sources, namespace), namespace, NOW_MS).join('\n');
 }

@@ -1,7 +1,6 @@
 // Replicas of the control plane in this process, on free ports and one store in memory.
 
 import type { PolicySource } from '../../core/policy/policy-source.ts';
-import { createClock } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import type { ControlView } from '../../operator/control-view.ts';
 import type { SharesView } from '../../operator/shares-view.ts';
@@ -17,6 +16,7 @@ import {
 import type { Store } from '../../operator/store/store.ts';
 import { SILENT } from '../silent-log.ts';
 import { createTextSource } from '../text-source.ts';
+import { testClock } from '../time/test-clock.ts';
 import { createMemoryStore, MemoryKeys } from './store/memory-store.ts';
 
 /** A replica with a policy folder that tests can edit. */
@@ -67,11 +67,13 @@ export class ControlWorld {
     const directory = createTextSource(typeof policies === 'string' ? policies : '');
     const name = `replica-${this.#replicas.length + 1}`;
     const all = { ...SETTINGS, name, ...settings };
+    const clock = testClock();
     const running = await startReplica(all, {
-      access: access ?? (await FileAccess.open(all, SILENT)),
-      store: store ?? createMemoryStore(createClock(), this.keys),
+      access: access ?? (await FileAccess.open(all, SILENT, clock)),
+      store: store ?? createMemoryStore(clock, this.keys),
       source: typeof policies === 'string' ? directory : policies,
       podLabels,
+      clock,
       scrapeClock,
       log,
       policiesRead: () => undefined,

@@ -4,6 +4,7 @@ import type { PolicyLoad, PolicySource } from '../../core/policy/policy-source.t
 import type { Warning } from '../../core/view/limit-status.ts';
 import { createProvider, type Provider, type ProviderOptions } from '../../examples/provider/provider.ts';
 import type { Log } from '../../lib/runtime/log.ts';
+import { sleep } from '../../lib/runtime/wait.ts';
 import type { Workload } from '../../sidecar/identity/identity.ts';
 import { type Provider as ModelProvider, PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
@@ -11,6 +12,7 @@ import { type Sidecar, startSidecar } from '../../sidecar/start/sidecar.ts';
 import type { SidecarParts } from '../../sidecar/start/sidecar-parts.ts';
 import { SILENT } from '../silent-log.ts';
 import { createTextSource } from '../text-source.ts';
+import { testClock } from '../time/test-clock.ts';
 import { defaultSettings, WORKLOAD } from './defaults.ts';
 
 export type GovernedOptions = {
@@ -59,9 +61,13 @@ export function policyOf(limits: readonly string[], rest = ''): string {
   return `apiVersion: flyball.dev/v1alpha1\nkind: RateLimitPolicy\nmetadata: {name: test}\nspec:\n  limits:\n${limits.map((limit) => `  - ${limit}\n`).join('')}${rest}`;
 }
 
-/** Starts the mock provider and the sidecar. */
+/** Starts the mock provider and the sidecar, in virtual time if the test has called `useVirtualTime`. */
 export async function startGoverned(options: GovernedOptions): Promise<Governed> {
-  const provider = await createProvider(options.provider ?? {});
+  const clock = testClock();
+  const provider = await createProvider({
+    sleep: (waitMs, signal) => sleep(clock, waitMs, { signal }),
+    ...options.provider,
+  });
   const given = options.policies;
   const text = createTextSource(typeof given === 'string' ? given : '');
   const warnings: Warning[] = [];
@@ -73,6 +79,7 @@ export async function startGoverned(options: GovernedOptions): Promise<Governed>
     { ...defaultSettings(), port: 0, healthPort: 0, grace: 2_000, ...options.settings },
     {
       version: '0.0.0',
+      clock,
       source: typeof given === 'string' ? text : given,
       workload: { ...WORKLOAD, ...options.workload },
       log: options.log ?? SILENT,

@@ -1,6 +1,7 @@
 // The entry point of the process that sidecar-process.ts starts.
 
 import { createPolicyDirectory } from '../../cli/policy/policy-directory.ts';
+import { createClock } from '../../lib/runtime/clock.ts';
 import { createLineWriter } from '../../lib/runtime/line-writer.ts';
 import { createLog } from '../../lib/runtime/log.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
@@ -16,6 +17,7 @@ if (plan.crash !== undefined) armCrash(plan.crash);
 const sidecar = await startSidecar(
   { ...defaultSettings(), port: 0, healthPort: 0, ...plan.settings },
   {
+    clock: createClock(),
     version: '0.0.0',
     source: createPolicyDirectory(plan.policyFile),
     workload: { ...WORKLOAD, pod: plan.settings.pod ?? WORKLOAD.pod },

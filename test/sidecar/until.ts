@@ -1,6 +1,8 @@
-// Polls for a condition that has no event.
+// Polls for a condition that has no event, such as the state of another process. Within one process, use the functions
+// of test/time/virtual-time.ts instead.
 
-import { setTimeout as pause } from 'node:timers/promises';
+import { sleep } from '../../lib/runtime/wait.ts';
+import { testClock } from '../time/test-clock.ts';
 
 const POLL_MS = 5;
 /** Shorter than the test timeout, so that the failure shows the last value read. */
@@ -17,6 +19,6 @@ export async function until<T>(read: () => T | Promise<T>, accept: (reading: T) 
         `not reached within ${DEADLINE_MS} ms; the last reading was ${JSON.stringify(reading)}`,
       );
     }
-    await pause(POLL_MS);
+    await sleep(testClock(), POLL_MS);
   }
 }

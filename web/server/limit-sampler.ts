@@ -5,7 +5,7 @@ import { walkBudgets } from '../../core/notices/budget-keys.ts';
 import type { PageLimits } from '../../core/page/page-source.ts';
 import { SAMPLE_MS, UsageTrend } from '../../core/page/usage-trend.ts';
 import { type LimitsSource, MostUsedKeys } from '../../core/view/limit-view.ts';
-import type { Clock } from '../../lib/runtime/clock.ts';
+import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 import { inSteps } from '../../lib/runtime/in-steps.ts';
 
 /**
@@ -17,12 +17,12 @@ const MAX_REST_MS = 30_000;
 
 export class LimitSampler {
   readonly #source: LimitsSource;
-  readonly #clock: Pick<Clock, 'nowMs'>;
+  readonly #clock: Clock;
   readonly #trend = new UsageTrend();
-  #timer: NodeJS.Timeout | undefined;
+  #timer: Timer | undefined;
   #sampling: Generator<undefined, void> | undefined;
 
-  constructor(source: LimitsSource, clock: Pick<Clock, 'nowMs'>) {
+  constructor(source: LimitsSource, clock: Clock) {
     this.#source = source;
     this.#clock = clock;
   }
@@ -38,7 +38,7 @@ export class LimitSampler {
   }
 
   stop(): void {
-    clearTimeout(this.#timer);
+    this.#timer?.cancel();
     this.#sampling?.return();
   }
 
@@ -49,6 +49,6 @@ export class LimitSampler {
     yield* walkBudgets(this.#source, (rule) => (entry) => keys.add({ rule, entry }), budgets);
     this.#trend.sample(budgets, keys.select(), startMs);
     const restMs = Math.max(SAMPLE_MS, REST_PER_WORK * (this.#clock.nowMs() - startMs));
-    this.#timer = setTimeout(() => this.start(), Math.min(restMs, MAX_REST_MS)).unref();
+    this.#timer = this.#clock.after(Math.min(restMs, MAX_REST_MS), () => this.start()).unref();
   }
 }

@@ -10,12 +10,13 @@ import {
   type Resource,
   resourceFromAttributes,
 } from '@opentelemetry/resources';
+import { createClock } from '../clock.ts';
 import type { Log } from '../log.ts';
 import { createAgent } from '../outbound/client.ts';
 import type { Egress } from '../outbound/egress.ts';
 import { Problem } from '../problem.ts';
 import { readTextFileSync } from '../text-file.ts';
-import { within } from '../within.ts';
+import { within } from '../wait.ts';
 
 /** The default timeout. It is short, because an exporter's retry timers keep the process alive for this long. */
 const USUAL_TIMEOUT_MS = 2_000;
@@ -103,7 +104,7 @@ export class Collector {
 
   /** Waits at most `timeoutMs` for these last exports, then closes every connection. */
   async close(last: readonly (Promise<void> | undefined)[]): Promise<void> {
-    await within(this.timeoutMs, Promise.allSettled(last));
+    await within(createClock(), this.timeoutMs, Promise.allSettled(last));
     this.#closing.abort();
   }
 }

@@ -12,9 +12,10 @@ import type { Agent, IncomingMessage } from 'node:http';
 import { BlockList, connect, isIP, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { SecureContext } from 'node:tls';
+import { createClock } from '../clock.ts';
 import { MAX_HEAD_BYTES } from '../head-size.ts';
 import { isLoopback } from '../loopback.ts';
-import { within } from '../within.ts';
+import { within } from '../wait.ts';
 import {
   type Egress,
   type HostAndPort,
@@ -145,7 +146,7 @@ async function chooseProxy(
   if (mayBypass && isLoopback(to.host)) return undefined;
   const proxy = proxyFor(egress.proxy, to, !isTls);
   if (proxy === undefined || !mayBypass) return proxy;
-  return (await within(LOOKUP_MS, isPrivate(to.host))) ? undefined : proxy;
+  return (await within(createClock(), LOOKUP_MS, isPrivate(to.host))) ? undefined : proxy;
 }
 
 /**

@@ -8,7 +8,6 @@
 // can have made that call. It also follows that each request runs once, at one replica, and that no request runs while
 // the webhook is not registered.
 
-import { setTimeout as pause } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import { listOf, mapOf } from '../../../core/common/plain-value.ts';
@@ -16,6 +15,7 @@ import { adminRoutes, type ReplicaAdmin } from '../../../lib/admin/admin.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import { Problem, toProblem } from '../../../lib/runtime/problem.ts';
+import { sleep } from '../../../lib/runtime/wait.ts';
 import type { Viewer } from '../../../web/server/access.ts';
 import { type ApiClient, undefinedIfAbsent } from '../api/api-client.ts';
 import type { Resource } from '../api/resource.ts';
@@ -150,7 +150,7 @@ export class AdminRequests {
   /** Returns the stored object for this request, or undefined if the API server has not stored it. */
   async #findStored({ name, uid }: Claim): Promise<Resource | undefined> {
     for (const pauseMs of SEARCH_PAUSES_MS) {
-      await pause(pauseMs, undefined, { ref: false });
+      await sleep(this.#parts.clock, pauseMs, { ref: false });
       const stored = await this.#read(name);
       if (stored !== undefined) return mapOf(stored.metadata).uid === uid ? stored : undefined;
     }

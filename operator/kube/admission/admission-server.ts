@@ -3,7 +3,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { createServer, type Server } from 'node:https';
 import type { Readable } from 'node:stream';
-import { setImmediate as afterPendingIo, setTimeout as pause } from 'node:timers/promises';
+import { setImmediate as afterPendingIo } from 'node:timers/promises';
 import { parseJsonText } from '../../../core/common/json-text.ts';
 import { mapOf } from '../../../core/common/plain-value.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
@@ -12,6 +12,7 @@ import { listen } from '../../../lib/runtime/listen.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import { Problem, toProblem } from '../../../lib/runtime/problem.ts';
 import type { HostPort } from '../../../lib/runtime/setting-parsers.ts';
+import { sleep } from '../../../lib/runtime/wait.ts';
 import type { JsonPatchOperation } from '../../inject/json-patch.ts';
 import type { Resource } from '../api/resource.ts';
 import type { KeyPair } from '../certificates/certificate-authority.ts';
@@ -116,7 +117,7 @@ export class AdmissionServer {
     while (this.#lastArrivalMs !== undefined) {
       const endMs = Math.min(Math.max(startMs, this.#lastArrivalMs) + quietMs, startMs + maxMs);
       if (clock.nowMs() >= endMs) return;
-      await pause(endMs - clock.nowMs());
+      await sleep(clock, endMs - clock.nowMs());
       // In a busy process, a request may have arrived before the timer fired, and still be unread.
       await afterPendingIo();
     }

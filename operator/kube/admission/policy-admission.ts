@@ -8,7 +8,7 @@ import { describeProblem } from '../../../core/policy/problem.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import { toPrintable } from '../../../lib/runtime/printable.ts';
-import { within } from '../../../lib/runtime/within.ts';
+import { within } from '../../../lib/runtime/wait.ts';
 import { type JsonPatchOperation, pointer } from '../../inject/json-patch.ts';
 import { ADMISSION_WAIT_MS } from '../api/api-client.ts';
 import type { Resource } from '../api/resource.ts';
@@ -87,7 +87,7 @@ export class PolicyAdmission {
     });
     // Wait briefly for the author to be stored. Otherwise the deletion could be published first, and the audit log
     // would lack its author.
-    await within(ADMISSION_WAIT_MS, noted);
+    await within(clock, ADMISSION_WAIT_MS, noted);
   }
 }
 

@@ -85,7 +85,7 @@ export async function serveWebhooks(parts: WebhookParts): Promise<() => Promise<
   const { certificates, access, watch, policies, deletions, events } = parts;
   const bundles = distributeTrust(parts);
   const labelsOf = (namespace: string): Promise<LabelSet> => watch.labelsOf(namespace);
-  const bounds = new BoundsWatch(parts.client, log);
+  const bounds = new BoundsWatch(parts.client, log, parts.clock);
   lifecycle.onStop('bounds watch', () => bounds.close(), 0);
   const pods = new PodAdmission({
     settings: injection,
@@ -136,7 +136,7 @@ export async function serveWebhooks(parts: WebhookParts): Promise<() => Promise<
  * Reconciles the certificates periodically. Resolves after the first reconcile, or rejects if it fails. Later failures
  * are logged, but only the first in a row.
  */
-async function keepTrust(keeper: TrustKeeper, { log, lifecycle }: WebhookParts): Promise<void> {
+async function keepTrust(keeper: TrustKeeper, { clock, log, lifecycle }: WebhookParts): Promise<void> {
   await keeper.reconcile();
   let isFailing = false;
   const reconcile = async (): Promise<void> => {
@@ -144,7 +144,7 @@ async function keepTrust(keeper: TrustKeeper, { log, lifecycle }: WebhookParts):
     if (isFailing) log.warn('certificate renewal and distribution have recovered');
     isFailing = false;
   };
-  const stop = repeat(TRUST_RECONCILE_MS, reconcile, (error) => {
+  const stop = repeat(clock, TRUST_RECONCILE_MS, reconcile, (error) => {
     if (!isFailing)
       log.error('failed to renew or distribute certificates: keeping the current ones', { error });
     isFailing = true;
@@ -164,7 +164,7 @@ function distributeTrust(parts: WebhookParts): TrustBundles {
   });
   const distribute = (): Promise<void> => bundles.distribute(clock.nowMs());
   void distribute();
-  const stop = repeat(DISTRIBUTE_MS, distribute, (error) =>
+  const stop = repeat(clock, DISTRIBUTE_MS, distribute, (error) =>
     log.error('failed to distribute the CA bundle', { error }),
   );
   lifecycle.onStop('trust bundles', stop, 0);
@@ -179,10 +179,22 @@ export class BoundsWatch {
   readonly #quotas: ResourceWatcher<ResourceQuota>;
   readonly #namespaces: ResourceWatcher<{ readonly uidRange: UidRange | undefined }>;
 
-  constructor(client: Pick<ApiClient, 'send' | 'watch'>, log: Log) {
-    this.#ranges = new ResourceWatcher({ client, log, path: '/api/v1/limitranges', toItem: keepSpec });
-    this.#quotas = new ResourceWatcher({ client, log, path: '/api/v1/resourcequotas', toItem: keepSpec });
-    this.#namespaces = new ResourceWatcher({ client, log, path: '/api/v1/namespaces', toItem: keepUidRange });
+  constructor(client: Pick<ApiClient, 'send' | 'watch'>, log: Log, clock: Clock) {
+    this.#ranges = new ResourceWatcher({ client, clock, log, path: '/api/v1/limitranges', toItem: keepSpec });
+    this.#quotas = new ResourceWatcher({
+      client,
+      clock,
+      log,
+      path: '/api/v1/resourcequotas',
+      toItem: keepSpec,
+    });
+    this.#namespaces = new ResourceWatcher({
+      client,
+      clock,
+      log,
+      path: '/api/v1/namespaces',
+      toItem: keepUidRange,
+    });
   }
 
   boundsOf(namespace: string): NamespaceBounds {

@@ -1,12 +1,14 @@
 // Runs a task periodically.
 
-import { setTimeout as pause } from 'node:timers/promises';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import { sleep } from '../../../lib/runtime/wait.ts';
 
 /**
  * Runs `task` after each pause, never concurrently, without keeping the process alive. Returns a function that stops
  * it.
  */
 export function repeat(
+  clock: Clock,
   pauseMs: number,
   task: () => Promise<void>,
   failed: (error: unknown) => void,
@@ -15,12 +17,13 @@ export function repeat(
   const { signal } = stopped;
   const run = async (): Promise<void> => {
     for (;;) {
-      await pause(pauseMs, undefined, { signal, ref: false });
+      await sleep(clock, pauseMs, { signal, ref: false });
+      if (signal.aborted) return;
       await task().catch((error: unknown) => {
         if (!signal.aborted) failed(error);
       });
     }
   };
-  run().catch(() => undefined); // The pause was aborted because the task was stopped.
+  void run();
   return () => stopped.abort();
 }

@@ -2,15 +2,17 @@
 // broken or stalled watch, an expired version), and also periodically.
 // The official client's informer stops permanently after a reset or a 500, and keeps whole objects.
 
-import { setTimeout as pause } from 'node:timers/promises';
 import { mapOf } from '../../../core/common/plain-value.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
+import { sleep } from '../../../lib/runtime/wait.ts';
 import { oncePerTick } from '../../once-per-tick.ts';
 import type { ApiClient, WatchEvent } from './api-client.ts';
 import type { Resource } from './resource.ts';
 
 export type ResourceWatcherOptions<Item> = {
+  readonly clock: Clock;
   readonly client: Pick<ApiClient, 'send' | 'watch'>;
   readonly log: Log;
   /** The path of the collection, such as `/api/v1/pods`. */
@@ -67,11 +69,12 @@ export class ResourceWatcher<Item> {
   /** Consecutive failures. */
   #failures = 0;
   #failedMs = Number.NEGATIVE_INFINITY;
-  #receivedMs = performance.now();
+  #receivedMs: number;
   #isWatching = false;
 
   constructor(options: ResourceWatcherOptions<Item>) {
     this.#options = options;
+    this.#receivedMs = options.clock.nowMs();
     this.#pace = { ...PACE, ...options.pace };
     this.#notify = oncePerTick(() => {
       const keys = this.#changed;
@@ -88,7 +91,7 @@ export class ResourceWatcher<Item> {
 
   /** True if the API server has sent nothing for minutes, so changes may have been missed. */
   get isStale(): boolean {
-    return performance.now() - this.#receivedMs > this.#pace.staleMs;
+    return this.#options.clock.nowMs() - this.#receivedMs > this.#pace.staleMs;
   }
 
   /** False from a failure until the next list is complete. Changes made in that time are not in `items` yet. */
@@ -116,7 +119,7 @@ export class ResourceWatcher<Item> {
       try {
         await this.#list();
         this.#isWatching = true;
-        await this.#watch(performance.now() + this.#pace.relistMs);
+        await this.#watch(this.#options.clock.nowMs() + this.#pace.relistMs);
       } catch (error) {
         this.#isWatching = false;
         if (signal.aborted) return;
@@ -129,7 +132,7 @@ export class ResourceWatcher<Item> {
   async #backOff(error: unknown): Promise<void> {
     const { log, path } = this.#options;
     const { calmMs, minPauseMs, maxPauseMs, staleMs } = this.#pace;
-    const nowMs = performance.now();
+    const nowMs = this.#options.clock.nowMs();
     this.#failures = nowMs - this.#failedMs > calmMs ? 0 : this.#failures + 1;
     // One broken watch is normal, but repeated failures need a warning.
     log[this.#failures > 0 ? 'warn' : 'debug']('failed to list or watch resources: listing them again', {
@@ -142,10 +145,8 @@ export class ResourceWatcher<Item> {
     const isUnreached = error instanceof Problem && error.cause !== undefined;
     const isUrgent = isUnreached && nowMs + maxPauseMs - this.#receivedMs > staleMs;
     const longestMs = Math.min(maxPauseMs, minPauseMs * 2 ** (isUrgent ? 1 : this.#failures));
-    await pause(Math.random() * longestMs, undefined, { signal: this.#stopped.signal }).catch(
-      () => undefined,
-    );
-    this.#failedMs = performance.now();
+    await sleep(this.#options.clock, Math.random() * longestMs, { signal: this.#stopped.signal });
+    this.#failedMs = this.#options.clock.nowMs();
   }
 
   /** Lists all pages at a single resource version. */
@@ -163,7 +164,7 @@ export class ResourceWatcher<Item> {
     this.#items = items;
     this.#changed = undefined;
     this.#version = versionOf(list);
-    this.#receivedMs = performance.now();
+    this.#receivedMs = this.#options.clock.nowMs();
     this.#notify();
   }
 
@@ -171,16 +172,16 @@ export class ResourceWatcher<Item> {
   async #watch(untilMs: number): Promise<void> {
     const { client, path } = this.#options;
     const { signal } = this.#stopped;
-    while (!signal.aborted && performance.now() < untilMs) {
+    while (!signal.aborted && this.#options.clock.nowMs() < untilMs) {
       const seconds = MIN_WATCH_S + Math.random() * (MAX_WATCH_S - MIN_WATCH_S);
       const query = {
         resourceVersion: this.#version ?? '',
         allowWatchBookmarks: 'true',
         timeoutSeconds: String(Math.round(seconds)),
       };
-      const startMs = performance.now();
+      const startMs = this.#options.clock.nowMs();
       for await (const event of client.watch(path, query, signal)) this.#applyEvent(event);
-      if (performance.now() - startMs < this.#pace.shortWatchMs)
+      if (this.#options.clock.nowMs() - startMs < this.#pace.shortWatchMs)
         throw new Error('the watch closed immediately');
     }
   }
@@ -188,7 +189,7 @@ export class ResourceWatcher<Item> {
   #applyEvent({ type, object }: WatchEvent): void {
     if (type === 'ERROR') throw new Error(`the watch ended: ${object.reason}`);
     this.#version = versionOf(object);
-    this.#receivedMs = performance.now();
+    this.#receivedMs = this.#options.clock.nowMs();
     if (type === 'BOOKMARK') return;
     if (type === 'DELETED') this.#items.delete(keyOf(object));
     else this.#items.set(keyOf(object), this.#options.toItem(object));

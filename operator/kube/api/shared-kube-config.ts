@@ -4,8 +4,9 @@
 import type { AgentOptions } from 'node:https';
 import type { Cluster, DispatcherOptions, User } from '@kubernetes/client-node';
 import { Agent, type Dispatcher } from 'undici';
+import { createClock } from '../../../lib/runtime/clock.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
-import { within } from '../../../lib/runtime/within.ts';
+import { within } from '../../../lib/runtime/wait.ts';
 import type { ApiAddress } from './api-address.ts';
 import { type KubeContext, readContext } from './kubeconfig.ts';
 import { KubeConfig, RequestContext } from './kubernetes-library.ts';
@@ -107,7 +108,7 @@ export class SharedKubeConfig extends KubeConfig {
       throw new Problem('INVALID', 'the API server in the kubeconfig has changed: restart the operator');
     // Omit the output of the plugin or provider from the message, because it may contain a token.
     const failed = `failed to log in as user "${user.name}": run \`kubectl version\` with the same kubeconfig for details`;
-    const login = await within(LOGIN_TIMEOUT_MS, this.#authenticate(cluster, user)).catch(
+    const login = await within(createClock(), LOGIN_TIMEOUT_MS, this.#authenticate(cluster, user)).catch(
       (error: unknown) => {
         throw new Problem('UNAVAILABLE', failed, error);
       },

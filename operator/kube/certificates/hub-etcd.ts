@@ -1,6 +1,6 @@
 // Certificates for the etcd that the chart installs with a hub. In a cluster, the operator's TrustKeeper renews them.
 
-import { createClock } from '../../../lib/runtime/clock.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import { POD_API } from '../api/api-address.ts';
 import { ApiClient } from '../api/api-client.ts';
@@ -18,8 +18,8 @@ const RENEW_MS = 5_000;
 export async function keepEtcdCertificates(
   secret: { readonly namespace: string; readonly name: string },
   log: Log,
+  clock: Clock,
 ): Promise<{ readonly certificates: EtcdCertificates; close(): Promise<void> }> {
-  const clock = createClock();
   const client = await ApiClient.open(POD_API);
   const certificates = new EtcdCertificates({ client, ...secret });
   let isFailing = false;
@@ -33,7 +33,7 @@ export async function keepEtcdCertificates(
     await client.close();
     throw error;
   }
-  const stop = repeat(RENEW_MS, renew, (error) => {
+  const stop = repeat(clock, RENEW_MS, renew, (error) => {
     if (!isFailing) log.error('failed to renew the certificates of etcd', { error });
     isFailing = true;
   });

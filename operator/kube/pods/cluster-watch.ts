@@ -2,8 +2,9 @@
 
 import { mapOf } from '../../../core/common/plain-value.ts';
 import { type LabelSet, NAMESPACE_NAME_LABEL } from '../../../core/policy/value/selector.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
-import { within } from '../../../lib/runtime/within.ts';
+import { within } from '../../../lib/runtime/wait.ts';
 import type { PodLabels } from '../../../lib/wire/pod-labels.ts';
 import type { RecordedPod } from '../../agent-records.ts';
 import { POD_KEYS, readInjectLabel } from '../../inject/pod-keys.ts';
@@ -19,6 +20,7 @@ const UNREAD =
 
 /** A cache of the cluster's pods and namespaces. It starts watching when constructed, and stops on `close`. */
 export class ClusterWatch implements LabelSource {
+  readonly #clock: Clock;
   readonly #client: Pick<ApiClient, 'send'>;
   readonly #log: Log;
   readonly #readings = new Map<string, Promise<LabelSet>>();
@@ -26,15 +28,24 @@ export class ClusterWatch implements LabelSource {
   readonly #pods: ResourceWatcher<AgentPod>;
   readonly #namespaces: ResourceWatcher<LabelSet>;
 
-  constructor(client: Pick<ApiClient, 'send' | 'watch'>, log: Log) {
+  constructor(client: Pick<ApiClient, 'send' | 'watch'>, log: Log, clock: Clock) {
+    this.#clock = clock;
     this.#client = client;
     this.#log = log;
     const changed: LabelListener = (pods) => {
       for (const listener of this.#listeners) listener(pods);
     };
-    this.#pods = new ResourceWatcher({ client, log, changed, path: '/api/v1/pods', toItem: readAgentPod });
+    this.#pods = new ResourceWatcher({
+      client,
+      clock,
+      log,
+      changed,
+      path: '/api/v1/pods',
+      toItem: readAgentPod,
+    });
     this.#namespaces = new ResourceWatcher({
       client,
+      clock,
       log,
       changed: () => changed(undefined),
       path: '/api/v1/namespaces',
@@ -113,7 +124,7 @@ export class ClusterWatch implements LabelSource {
   async labelsOf(namespace: string): Promise<LabelSet> {
     const known = this.namespaceLabels.get(namespace);
     if (known !== undefined && readInjectLabel(known)) return known;
-    const read = await within(ADMISSION_WAIT_MS, this.#read(namespace)).catch(() => undefined);
+    const read = await within(this.#clock, ADMISSION_WAIT_MS, this.#read(namespace)).catch(() => undefined);
     if (read !== undefined) return read;
     const latest = this.namespaceLabels.get(namespace);
     if (latest === undefined) this.#log.warn(UNREAD, { name: namespace });

@@ -16,7 +16,7 @@ export type HiddenControlOptions = {
   /** This operator's pod name, namespace and Service. */
   readonly settings: { readonly name: string; readonly namespace: string; readonly service: string };
   readonly client: Pick<ApiClient, 'send'>;
-  readonly clock: Pick<Clock, 'nowMs'>;
+  readonly clock: Clock;
   readonly log: Log;
   readonly events: Pick<Events, 'record'>;
   readonly watch: Pick<ClusterWatch, 'pods' | 'namespaceLabels'>;
@@ -41,6 +41,7 @@ const MAX_PER_SEARCH = 5;
 export function reportHiddenControl(options: HiddenControlOptions, lifecycle: Lifecycle): void {
   const hidden = new HiddenControl(options);
   const stop = repeat(
+    options.clock,
     SEARCH_MS,
     () => hidden.search(),
     (error) => options.log.debug('failed to examine a pod whose sidecar is not connected', { error }),

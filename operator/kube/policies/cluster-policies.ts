@@ -2,6 +2,7 @@
 
 import { API_VERSION, type PolicyKind } from '../../../core/policy/description.ts';
 import type { PolicyLoad, PolicySource } from '../../../core/policy/policy-source.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import type { ApiClient } from '../api/api-client.ts';
 import { ResourceWatcher } from '../api/resource-watcher.ts';
@@ -19,7 +20,7 @@ export class ClusterPolicies implements PolicySource {
   constructor(
     client: Pick<ApiClient, 'send' | 'watch'>,
     deletions: Pick<Deletions, 'authors'>,
-    log: Log,
+    { clock, log }: { readonly clock: Clock; readonly log: Log },
     secrets: () => readonly string[],
   ) {
     this.#deletions = deletions;
@@ -28,6 +29,7 @@ export class ClusterPolicies implements PolicySource {
       (kind) =>
         new ResourceWatcher({
           client,
+          clock,
           log,
           path: `/apis/${API_VERSION}/${POLICY_PLURALS[kind]}`,
           toItem: (resource) => readPolicyResource(kind, resource, secrets()),

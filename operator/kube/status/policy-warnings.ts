@@ -12,7 +12,7 @@ import { namesIn, recentNamesQuery } from '../../../core/names/used-names.ts';
 import type { Policy } from '../../../core/policy/policy.ts';
 import { type LabelSet, matchesLabels } from '../../../core/policy/value/selector.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
-import { within } from '../../../lib/runtime/within.ts';
+import { within } from '../../../lib/runtime/wait.ts';
 import { ADMISSION_WAIT_MS } from '../api/api-client.ts';
 import { type AgentPod, byNamespace } from '../pods/agent-pod.ts';
 import type { ClusterWatch } from '../pods/cluster-watch.ts';
@@ -62,7 +62,7 @@ export class PolicyWarnings {
   /** Like `find`, but waits briefly for the usage history if it might contain an unmatched name. Never rejects. */
   async findAtAdmission(policy: Policy): Promise<string[]> {
     if (this.find(policy).names.length > 0 && this.#reading !== undefined)
-      await within(ADMISSION_WAIT_MS, this.#reading.ended);
+      await within(this.#clock, ADMISSION_WAIT_MS, this.#reading.ended);
     const { names, expired } = this.find(policy);
     return [...names, ...expired];
   }

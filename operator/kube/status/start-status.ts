@@ -62,19 +62,22 @@ export function startStatus({ replica, ...options }: StatusParts, lifecycle: Lif
     });
   lifecycle.onStop(
     'status confirmer',
-    repeat(ROUND_MS, () => confirmer.confirm(), onError),
+    repeat(options.clock, ROUND_MS, () => confirmer.confirm(), onError),
     0,
   );
 }
 
 /** Exchanges hub outages with the other replicas. Returns undefined if the cluster has no hub. */
-function watchHub({ store, replica, log }: StatusParts, lifecycle: Lifecycle): ClusterViewerOptions['hub'] {
+function watchHub(
+  { store, replica, clock, log }: StatusParts,
+  lifecycle: Lifecycle,
+): ClusterViewerOptions['hub'] {
   const url = replica.state.hub?.url;
   if (url === undefined) return undefined;
   const exchange = new OutageExchange(store, () => replica.state);
   lifecycle.onStop('hub outage watch', exchange.close, 0);
   const onError = (error: unknown): void => log.debug('failed to share a hub outage', { error });
-  const stop = repeat(OUTAGE_SHARE_MS, () => exchange.publish(), onError);
+  const stop = repeat(clock, OUTAGE_SHARE_MS, () => exchange.publish(), onError);
   lifecycle.onStop('hub outage exchange', stop, 0);
   return () => ({ url, problems: exchange.problems });
 }

@@ -1,11 +1,11 @@
 // Reconciles the status of every policy, while this replica is the publisher.
 
-import { setTimeout as pause } from 'node:timers/promises';
 import { listOf, mapOf } from '../../../core/common/plain-value.ts';
 import { API_VERSION } from '../../../core/policy/description.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import { toProblem } from '../../../lib/runtime/problem.ts';
+import { sleep } from '../../../lib/runtime/wait.ts';
 import type { ApiClient } from '../api/api-client.ts';
 import type { Events } from '../api/events.ts';
 import { conditionOf, type Resource } from '../api/resource.ts';
@@ -82,7 +82,7 @@ export class StatusWriter {
         this.#options.log.warn('temporarily unable to write policy status', { error });
         pauseMs = RETRY_MS;
       }
-      await pause(pauseMs, undefined, { signal }).catch(() => undefined);
+      await sleep(clock, pauseMs, { signal });
     }
   }
 

@@ -1,11 +1,11 @@
 // The streams from one sidecar to all control replicas. It connects to the configured addresses first, and then to
 // those that the replicas announce.
 
-import { setTimeout as pause } from 'node:timers/promises';
 import type { OwnerReply, SidecarReport } from '../../../core/lease/protocol/reserve-messages.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { Log, LogFields } from '../../../lib/runtime/log.ts';
 import type { Problem } from '../../../lib/runtime/problem.ts';
+import { sleep } from '../../../lib/runtime/wait.ts';
 import { CONNECT_JITTER_MS, connectWindowMs } from '../../../lib/wire/fleet-pace.ts';
 import { type AppliedLabels, toAppliedMessage } from '../../../lib/wire/pod-labels.ts';
 import { type PolicyRevision, readPolicies } from '../../../lib/wire/policies-message.ts';
@@ -190,7 +190,7 @@ export class ControlLink {
         if (await this.#closeWith(reports, untilMs - clock.nowMs())) return true;
         for (const link of this.#links.values()) link.connect(Math.random() * CONNECT_JITTER_MS);
       }
-      if (clock.nowMs() < untilMs) await pause(LEAVE_POLL_MS);
+      if (clock.nowMs() < untilMs) await sleep(clock, LEAVE_POLL_MS);
     } while (clock.nowMs() < untilMs);
     await this.close();
     return false;

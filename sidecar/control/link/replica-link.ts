@@ -1,6 +1,6 @@
 // The connection to one address of the control plane. Reconnects with backoff whenever the stream ends.
 
-import type { Clock } from '../../../lib/runtime/clock.ts';
+import type { Clock, Timer } from '../../../lib/runtime/clock.ts';
 import { type Problem, toProblem } from '../../../lib/runtime/problem.ts';
 import type { Welcome } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
 import type { StreamAccess } from './control-access.ts';
@@ -31,7 +31,7 @@ type LinkState =
   | { readonly kind: 'resting'; readonly replica: string | undefined }
   | {
       readonly kind: 'waiting';
-      readonly timer: NodeJS.Timeout;
+      readonly timer: Timer;
       readonly untilMs: number;
       readonly isForeign: boolean;
     }
@@ -101,7 +101,7 @@ export class ReplicaLink {
     const state = this.#state;
     if (state.kind !== 'waiting' || state.isForeign) return;
     if (state.untilMs <= this.#context.clock.nowMs() + delayMs) return;
-    clearTimeout(state.timer);
+    state.timer.cancel();
     this.#wait(delayMs, false);
   }
 
@@ -111,26 +111,27 @@ export class ReplicaLink {
   }
 
   #wait(delayMs: number, isForeign: boolean): void {
-    const timer = setTimeout(() => void this.#open(), delayMs);
+    const timer = this.#context.clock.after(delayMs, () => void this.#open());
     this.#state = { kind: 'waiting', timer, untilMs: this.#context.clock.nowMs() + delayMs, isForeign };
   }
 
   async #becomeIdle(replica: string | undefined): Promise<void> {
     const state = this.#state;
     this.#state = { kind: 'resting', replica };
-    if (state.kind === 'waiting') clearTimeout(state.timer);
+    if (state.kind === 'waiting') state.timer.cancel();
     if (state.kind === 'connecting' || state.kind === 'connected') await state.stream?.close();
   }
 
   async #open(): Promise<void> {
-    const { access, hello, received, changed } = this.#context;
+    const { access, hello, received, changed, clock } = this.#context;
     const opening: LinkState = { kind: 'connecting', stream: undefined };
     this.#state = opening;
     try {
       const read = await access(this.address);
       // The link may have been closed meanwhile.
       if (this.#state !== opening) return;
-      const stream = new ReplicaStream(this.address, read, hello(), {
+      const options = { target: this.address, access: read, hello: hello(), clock };
+      const stream = new ReplicaStream(options, {
         welcomed: (welcome) => this.#welcomed(stream, welcome),
         received: (message) => received(message, stream),
         drained: () => changed(this),

@@ -1,9 +1,11 @@
 // Sends numbered requests to any replica that serves them, and matches the replies.
 
+import type { Clock } from '../../../lib/runtime/clock.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
 import type { ReplicaStream } from './replica-stream.ts';
 
 export type ReplicaRequestsOptions<Operation> = {
+  readonly clock: Clock;
   /** The streams to the replicas that serve these requests. */
   streams(): readonly ReplicaStream[];
   send(stream: ReplicaStream, number: number, operation: Operation): void;
@@ -49,14 +51,16 @@ export class ReplicaRequests<Operation, Reply> {
           this.#avoid(this.#sent.get(number)?.stream);
           reject(reply);
         } else resolve(reply);
-        clearTimeout(timer);
+        timer.cancel();
         this.#waiting.delete(number);
         this.#sent.delete(number);
       };
-      const timer = setTimeout(() => {
-        settle(new Problem('UNAVAILABLE', noReply));
-        this.advance();
-      }, TIMEOUT_MS).unref();
+      const timer = this.#options.clock
+        .after(TIMEOUT_MS, () => {
+          settle(new Problem('UNAVAILABLE', noReply));
+          this.advance();
+        })
+        .unref();
       this.#waiting.set(number, { operation, settle });
       this.advance();
     });

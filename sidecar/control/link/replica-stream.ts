@@ -2,6 +2,7 @@
 
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { Client, type ClientDuplexStream, status as Status, type StatusObject } from '@grpc/grpc-js';
+import type { Clock, Timer } from '../../../lib/runtime/clock.ts';
 import { toConnectionError } from '../../../lib/runtime/grpc-connection-error.ts';
 import { Problem, toProblem } from '../../../lib/runtime/problem.ts';
 import { CHANNEL_OPTIONS } from '../../../lib/wire/channel.ts';
@@ -20,6 +21,14 @@ export type Hello = MessageInitShape<typeof HelloSchema>;
 
 /** Any message that a replica sends after its welcome. */
 export type ControlMessage = Exclude<ConnectResponse['message'], { case: 'welcome' } | { case: undefined }>;
+
+type ReplicaStreamOptions = {
+  /** HOST:PORT. */
+  readonly target: string;
+  readonly access: StreamAccess;
+  readonly hello: Hello;
+  readonly clock: Clock;
+};
 
 /** Receives the events of a stream, until `close`. */
 export type ReplicaStreamListener = {
@@ -53,19 +62,20 @@ export class ReplicaStream {
   resumeAt: Pick<Welcome, 'healthPort' | 'isOnCluster'> | undefined;
   keepsApprovals = false;
   reportEveryMs = 0;
+  readonly #clock: Clock;
   readonly #listener: ReplicaStreamListener;
   readonly #call: ClientDuplexStream<Received<typeof ConnectRequestSchema>, ConnectResponse>;
   /** Resolves to whether the replica ended the stream normally, which it does after it has read everything. */
   readonly #ended: Promise<boolean>;
   /** Cancels the call if the replica takes too long. */
-  #timeout: NodeJS.Timeout | undefined;
+  #timeout: Timer | undefined;
   #isWelcome = false;
   #isClosed = false;
   /** Why the sidecar cancelled the call. */
   #problem: Problem | undefined;
 
-  /** `target` is HOST:PORT. */
-  constructor(target: string, access: StreamAccess, hello: Hello, listener: ReplicaStreamListener) {
+  constructor({ target, access, hello, clock }: ReplicaStreamOptions, listener: ReplicaStreamListener) {
+    this.#clock = clock;
     const client = new Client(target, access.credentials, { ...CHANNEL_OPTIONS, ...access.options });
     const { path, requestSerialize, responseDeserialize } = CONNECT;
     const call = client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize, access.metadata);
@@ -104,7 +114,7 @@ export class ReplicaStream {
     this.#isClosed = true;
     this.#call.end();
     this.#cancelAfter(timeoutMs);
-    return this.#ended.finally(() => clearTimeout(this.#timeout));
+    return this.#ended.finally(() => this.#timeout?.cancel());
   }
 
   /** Ends the stream because a message could not be handled. */
@@ -113,8 +123,8 @@ export class ReplicaStream {
   }
 
   #cancelAfter(timeoutMs: number, problem?: Problem): void {
-    clearTimeout(this.#timeout);
-    this.#timeout = setTimeout(() => this.#cancel(problem), timeoutMs);
+    this.#timeout?.cancel();
+    this.#timeout = this.#clock.after(timeoutMs, () => this.#cancel(problem));
   }
 
   #cancel(problem: Problem | undefined): void {
@@ -134,7 +144,7 @@ export class ReplicaStream {
         this.resumeAt = message.value;
         this.keepsApprovals = message.value.keepsApprovals;
         this.reportEveryMs = message.value.reportEveryMs;
-        clearTimeout(this.#timeout);
+        this.#timeout?.cancel();
         this.#listener.welcomed(message.value);
       } else if (this.#isWelcome && message.case !== 'welcome') {
         // A replica of a later version may send unknown kinds of message.
@@ -150,7 +160,7 @@ export class ReplicaStream {
   }
 
   #end(status: StatusObject): void {
-    clearTimeout(this.#timeout);
+    this.#timeout?.cancel();
     if (!this.#isClosed) this.#listener.ended(this.#problem ?? toProblemOf(status));
     this.#isClosed = true;
   }

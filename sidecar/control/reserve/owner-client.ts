@@ -8,7 +8,13 @@ import type { ShareHolder } from '../../../core/lease/sidecar/share-holder.ts';
 import { SIDECAR_TUNING } from '../../../core/lease/sidecar/tuning.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { Priorities } from '../../../core/policy/priority.ts';
-import { type Clock, type ClockReading, readClock, wasSuspended } from '../../../lib/runtime/clock.ts';
+import {
+  type Clock,
+  type ClockReading,
+  readClock,
+  type Timer,
+  wasSuspended,
+} from '../../../lib/runtime/clock.ts';
 import { repeatPauseMs } from '../../../lib/wire/fleet-pace.ts';
 import type { SharedLimits, SharedReply } from '../../call/shared-limits.ts';
 import type { ReplicaStream } from '../link/replica-stream.ts';
@@ -44,15 +50,15 @@ export class OwnerClient implements SharedLimits {
   readonly #waiting = new Set<ReservingCall>();
   #isClosed = false;
   #sending: NodeJS.Immediate | undefined;
-  #reporter: NodeJS.Timeout | undefined;
-  #checker: NodeJS.Timeout | undefined;
-  readonly #ticker: NodeJS.Timeout;
+  #reporter: Timer | undefined;
+  #checker: Timer | undefined;
+  readonly #ticker: Timer;
   #ticked: ClockReading;
 
   constructor(options: OwnerClientOptions) {
     this.#options = options;
     this.#ticked = readClock(options.clock);
-    this.#ticker = setInterval(() => this.#tick(), SIDECAR_TUNING.tickMs).unref();
+    this.#ticker = options.clock.every(SIDECAR_TUNING.tickMs, () => this.#tick());
   }
 
   reserve(
@@ -127,9 +133,9 @@ export class OwnerClient implements SharedLimits {
   close(): void {
     this.#isClosed = true;
     clearImmediate(this.#sending);
-    clearTimeout(this.#reporter);
-    clearTimeout(this.#checker);
-    clearInterval(this.#ticker);
+    this.#reporter?.cancel();
+    this.#checker?.cancel();
+    this.#ticker.cancel();
   }
 
   #partsOf(rules: readonly LimitRule[]): ShardRules[] {
@@ -181,14 +187,14 @@ export class OwnerClient implements SharedLimits {
       shardClient.send(this.#options.revision(), nowMs, this.#options.priorities());
       nextMs = Math.min(nextMs, shardClient.nextReportMs);
     }
-    clearTimeout(this.#reporter);
+    this.#reporter?.cancel();
     if (nextMs < Number.POSITIVE_INFINITY)
-      this.#reporter = setTimeout(() => this.#send(), Math.max(1, nextMs - nowMs));
+      this.#reporter = this.#options.clock.after(Math.max(1, nextMs - nowMs), () => this.#send());
   }
 
   #checkLater(): void {
     const dueMs = this.#options.clock.nowMs() + CHECK_MS;
-    this.#checker = setTimeout(() => this.#checkTimeouts(dueMs), CHECK_MS);
+    this.#checker = this.#options.clock.after(CHECK_MS, () => this.#checkTimeouts(dueMs));
   }
 
   #checkTimeouts(dueMs: number): void {

@@ -5,6 +5,7 @@ import { appendFileSync, readFileSync, rmSync, statSync, writeFileSync } from 'n
 import { join } from 'node:path';
 import { attempt } from '../../../core/common/attempt.ts';
 import { mapOf } from '../../../core/common/plain-value.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import { makeFolderSync } from '../../../lib/runtime/make-folder.ts';
 
@@ -44,11 +45,11 @@ export function discardCopiedState(folder: string, tokenFile: string | undefined
  * Calls `moved` within a second after the token has come to name another pod. That happens only if this process was
  * restored from a snapshot. Does nothing outside Kubernetes. Returns a function that stops watching.
  */
-export function watchPodUid(tokenFile: string | undefined, moved: () => void): () => void {
+export function watchPodUid(tokenFile: string | undefined, clock: Clock, moved: () => void): () => void {
   const own = readPodUid(tokenFile);
   if (own === undefined) return () => undefined;
-  const timer = setInterval(() => (readPodUid(tokenFile) ?? own) === own || moved(), CHECK_EVERY_MS).unref();
-  return () => clearInterval(timer);
+  const timer = clock.every(CHECK_EVERY_MS, () => (readPodUid(tokenFile) ?? own) === own || moved());
+  return () => timer.cancel();
 }
 
 /** The pod uid in a service account token; undefined if the file has no such token. The signature is not checked. */

@@ -71,7 +71,12 @@ export async function openPodCapture(
   };
   const captured = await openCapture({ mode, certify }, context, port);
   try {
-    const stop = keepHookFolder(hookFolder, captured, mode === 'all' ? table.options.podCas : undefined, log);
+    const stop = keepHookFolder(
+      hookFolder,
+      captured,
+      mode === 'all' ? table.options.podCas : undefined,
+      context,
+    );
     return { ...captured, close: () => captured.close().finally(stop) };
   } catch (error) {
     await captured.close();
@@ -91,7 +96,7 @@ function keepHookFolder(
   folder: string,
   captured: Captured,
   podCas: Egress['podCas'],
-  log: Pick<Log, 'warn'>,
+  { clock, log }: { readonly clock: Clock; readonly log: Pick<Log, 'warn'> },
 ): () => void {
   let written = podCas?.certificates;
   const write = (): unknown => writeHookFolder(folder, captured, toTrusted(captured.mode, written));
@@ -106,8 +111,8 @@ function keepHookFolder(
       log.warn('failed to update the CA certificates for the agent', { error });
     }
   };
-  const timer = podCas && setInterval(follow, CHECK_MS).unref();
-  return () => clearInterval(timer);
+  const timer = podCas && clock.every(CHECK_MS, follow);
+  return () => timer?.cancel();
 }
 
 /** Returns the saved certificates, or undefined if new ones must be generated. */

@@ -127,13 +127,13 @@ export class ForwardProxy implements ProxyFrontEnd {
       return;
     }
     // Defer the decision, because clients display the error for a denied request but not for a denied CONNECT.
-    const timer = setTimeout(() => giveUp(), FIRST_BYTES_MS);
+    const timer = port.context.clock.after(FIRST_BYTES_MS, () => giveUp());
     const giveUp = (): boolean => {
       host.isPlain = false;
       response.destroy();
       return false;
     };
-    response.on('close', () => clearTimeout(timer));
+    response.on('close', () => timer.cancel());
     handOver((first) => isHttp(first) || giveUp()).write(toEstablished(NO_FIELDS), 'latin1');
   }
 

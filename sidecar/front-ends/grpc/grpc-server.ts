@@ -5,11 +5,11 @@
 // when its connection closes.
 
 import { createServer, type Server as NetServer, type Socket } from 'node:net';
-import { setTimeout as pause } from 'node:timers/promises';
 import { create } from '@bufbuild/protobuf';
 import { Server, ServerCredentials, status } from '@grpc/grpc-js';
+import type { Clock } from '../../../lib/runtime/clock.ts';
 import { listen } from '../../../lib/runtime/listen.ts';
-import { within } from '../../../lib/runtime/within.ts';
+import { sleep, within } from '../../../lib/runtime/wait.ts';
 import { addService, type Handlers } from '../../../lib/wire/service-definition.ts';
 import { RateLimitService } from '../../../proto/gen/envoy/service/ratelimit/v3/rls_pb.ts';
 import { LimitsService } from '../../../proto/gen/flyball/v1/limits_service_pb.ts';
@@ -70,11 +70,14 @@ export class GrpcServer {
   readonly #reservations: ReservationRegistry;
   readonly #connections: Connections;
   readonly #admissions: Admissions;
-  readonly #watchers = new Watchers();
+  readonly #watchers: Watchers;
+  readonly #clock: Clock;
   #onIdle: () => void = () => undefined;
 
   constructor(context: GrpcContext) {
-    this.#reservations = new ReservationRegistry(() => this.#onIdle());
+    this.#clock = context.clock;
+    this.#watchers = new Watchers(context.clock);
+    this.#reservations = new ReservationRegistry(() => this.#onIdle(), context.clock);
     this.#connections = new Connections((connection) => {
       this.#reservations.connectionClosed(connection);
       this.#onIdle();
@@ -124,7 +127,7 @@ export class GrpcServer {
     this.#watchers.close();
     this.#reservations.stop();
     this.#injector.drain(LAST_RESPONSES_MS);
-    await Promise.race([Promise.all(closed), pause(LAST_RESPONSES_MS, undefined, { ref: false })]);
+    await Promise.race([Promise.all(closed), sleep(this.#clock, LAST_RESPONSES_MS, { ref: false })]);
     this.#connections.destroy();
     await Promise.all(closed);
     this.#server.forceShutdown();
@@ -148,7 +151,7 @@ export class GrpcServer {
     this.#onIdle = () => {
       if (this.#reservations.claims === 0 || this.#connections.size === 0) idle.resolve();
     };
-    return within(graceMs, idle.promise);
+    return within(this.#clock, graceMs, idle.promise);
   }
 }
 

@@ -4,6 +4,7 @@
 
 import { randomFillSync } from 'node:crypto';
 import { fromBase32, PAIRS } from '../../../core/common/base32.ts';
+import type { Clock, Timer } from '../../../lib/runtime/clock.ts';
 import { Ending } from '../../../proto/gen/flyball/v1/limits_service_pb.ts';
 import { asReserved, type ReportedUsage } from './reported-usage.ts';
 import type { GrpcConnection, Reservation } from './reservation.ts';
@@ -34,12 +35,14 @@ export type OpenedReservation = Pick<Reservation, 'allowed' | 'reserved' | 'tool
 
 /** Open reservations, and recently ended ones. */
 export class ReservationRegistry {
+  readonly #clock: Clock;
   readonly #table = new ReservationTable<Reservation, Ending>(ROWS);
   readonly #released: () => void;
   #claims = 0;
 
   /** `released` is called whenever capacity is freed. */
-  constructor(released: () => void) {
+  constructor(released: () => void, clock: Clock) {
+    this.#clock = clock;
     this.#released = released;
   }
 
@@ -97,7 +100,7 @@ export class ReservationRegistry {
   /** Resets the TTL to `ttlMs`. Returns false if the reservation is bound to its connection. */
   renew(reservation: Reservation, ttlMs: number): boolean {
     if (reservation.ttlTimer === undefined) return false;
-    clearTimeout(reservation.ttlTimer);
+    reservation.ttlTimer?.cancel();
     reservation.ttlTimer = this.#expireAfter(ttlMs, reservation);
     reservation.allowed.expireAfter(ttlMs);
     return true;
@@ -120,17 +123,17 @@ export class ReservationRegistry {
       this.#end(reservation, Ending.STOPPED, asReserved(reservation, 'shutdown'));
   }
 
-  #expireAfter(ttlMs: number, reservation: Reservation): NodeJS.Timeout {
+  #expireAfter(ttlMs: number, reservation: Reservation): Timer {
     const expire = (): void =>
       this.#end(reservation, Ending.EXPIRED, asReserved(reservation, 'client-abort'));
-    return setTimeout(expire, ttlMs).unref();
+    return this.#clock.after(ttlMs, expire).unref();
   }
 
   #end(reservation: Reservation, ending: Ending, usage: ReportedUsage): void {
     const { connection, ttlTimer, allowed } = reservation;
     this.#table.end(reservation.at, ending);
     if (ttlTimer === undefined) connection.bound.remove(reservation);
-    else clearTimeout(ttlTimer);
+    else ttlTimer?.cancel();
     this.release(connection);
     allowed.settle({ ...usage, status: 0, failure: undefined, estimateError: undefined });
   }

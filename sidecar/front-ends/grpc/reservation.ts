@@ -1,5 +1,6 @@
 // A reservation made by a gRPC client.
 
+import type { Timer } from '../../../lib/runtime/clock.ts';
 import type { AllowedCall } from '../../call/allowed-call.ts';
 import type { OpenCall, OpenCalls } from '../../call/open-calls.ts';
 import type { MeteredTool } from '../../protocol/meter/tool-meter.ts';
@@ -21,7 +22,7 @@ export type Reservation = OpenCall & {
   readonly tool: MeteredTool | undefined;
   readonly connection: GrpcConnection;
   /** The expiry timer, or undefined if the reservation ends with its connection. */
-  ttlTimer: NodeJS.Timeout | undefined;
+  ttlTimer: Timer | undefined;
 };
 
 /** One client connection and its reservations. */

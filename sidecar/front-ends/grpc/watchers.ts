@@ -3,6 +3,7 @@
 
 import { type DescMessage, equals, type MessageShape } from '@bufbuild/protobuf';
 import { type ServerWritableStream, status } from '@grpc/grpc-js';
+import type { Clock, Timer } from '../../../lib/runtime/clock.ts';
 import { toGrpcError } from './grpc-denial.ts';
 
 /** Maximum number of concurrent watchers. */
@@ -15,8 +16,13 @@ type Watcher = { sendChanges(): void; end(): void };
 
 /** Tracks the clients that are watching a state, and sends them updates. */
 export class Watchers {
+  readonly #clock: Clock;
   readonly #watchers = new Set<Watcher>();
-  #ticker: NodeJS.Timeout | undefined;
+  #ticker: Timer | undefined;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
 
   get size(): number {
     return this.#watchers.size;
@@ -50,7 +56,7 @@ export class Watchers {
         stream.emit('error', toGrpcError(status.UNAVAILABLE, 'The sidecar is stopping.', 'SHUTTING_DOWN')),
     };
     this.#watchers.add(watcher);
-    this.#ticker ??= setInterval(() => this.sendChanges(), TICK_MS).unref();
+    this.#ticker ??= this.#clock.every(TICK_MS, () => this.sendChanges());
     stream.on('cancelled', () => this.#remove(watcher));
     watcher.sendChanges();
   }
@@ -71,7 +77,7 @@ export class Watchers {
   #remove(watcher: Watcher): void {
     this.#watchers.delete(watcher);
     if (this.#watchers.size > 0) return;
-    clearInterval(this.#ticker);
+    this.#ticker?.cancel();
     this.#ticker = undefined;
   }
 }

@@ -9,6 +9,7 @@ import {
   disconnectRecordOf,
 } from '../../../core/providers/disconnects.ts';
 import { providerAtHost } from '../../../core/providers/hosts.ts';
+import type { Clock, Timer } from '../../../lib/runtime/clock.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import { isLoopback } from '../../../lib/runtime/loopback.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
@@ -32,6 +33,7 @@ type KnownUpstream = Pick<Upstream, 'name' | 'origin' | 'paths' | 'service'>;
 
 /** Tracks what each upstream does after a disconnect, and bounds the number and duration of drains. */
 export class AbandonedCalls {
+  readonly #clock: Clock;
   readonly #log: Pick<Log, 'warn'>;
   /**
    * Keyed by the upstream's `paths` object, because a signed call uses a copy of the upstream that shares this object.
@@ -39,10 +41,11 @@ export class AbandonedCalls {
   readonly #records = new WeakMap<Upstream['paths'], { readonly record: DisconnectRecord | undefined }>();
   readonly #reported = new WeakSet<Upstream['paths']>();
   /** The timer of each drain, keyed by the function that aborts the drain. */
-  readonly #drains = new Map<() => void, NodeJS.Timeout>();
+  readonly #drains = new Map<() => void, Timer>();
   #isClosed = false;
 
-  constructor(log: Pick<Log, 'warn'>) {
+  constructor(log: Pick<Log, 'warn'>, clock: Clock) {
+    this.#clock = clock;
     this.#log = log;
   }
 
@@ -72,9 +75,9 @@ export class AbandonedCalls {
    */
   startDrain(abort: () => void, maxMs = MAX_DRAIN_MS): (() => void) | undefined {
     if (this.#isClosed || this.#drains.size >= MAX_DRAINS) return undefined;
-    this.#drains.set(abort, setTimeout(abort, maxMs).unref());
+    this.#drains.set(abort, this.#clock.after(maxMs, abort).unref());
     return () => {
-      clearTimeout(this.#drains.get(abort));
+      this.#drains.get(abort)?.cancel();
       this.#drains.delete(abort);
     };
   }

@@ -9,8 +9,7 @@ import { isPlausible } from '../../../core/call/plausible-usage.ts';
 import type { CostVector } from '../../../core/call/unit.ts';
 import { RESERVATION_DEADLINE_MS } from '../../../core/chain/engine.ts';
 import { type LateJob, MAX_OPEN_JOBS } from '../../../core/late/late-job.ts';
-import type { Clock } from '../../../lib/runtime/clock.ts';
-import type { Timer, Timers } from '../../../lib/runtime/timers.ts';
+import type { Clock, Timer } from '../../../lib/runtime/clock.ts';
 import { type LateSettlements, toLateKey } from '../../late/late-settlements.ts';
 import type { PriceSource } from '../../protocol/meter/prices.ts';
 import type { JobState, ResponseEnding, UsageReader } from '../../protocol/protocol.ts';
@@ -39,7 +38,6 @@ export type BackgroundContext = {
   readonly late: Pick<LateSettlements, 'open' | 'settle' | 'stateOf'>;
   readonly prices: PriceSource;
   readonly clock: Clock;
-  readonly timers: Timers;
 };
 
 /** The subset of a call that a job needs. */
@@ -96,7 +94,7 @@ export class BackgroundJobs {
     const stored = call.allowed.toLateCall({ ...call.pricedBy, served }, progress);
     this.#context.late.open(key, { id: job.id, calls: [stored] }, call.allowed.ranMs);
     this.#renew(key, { call, estimate: stored.estimate, status, served });
-    this.#timer ??= this.#context.timers.every(SWEEP_MS, () => this.#sweep());
+    this.#timer ??= this.#context.clock.every(SWEEP_MS, () => this.#sweep());
     return true;
   }
 

@@ -7,6 +7,7 @@
 import type { Call } from '../../../core/call/call.ts';
 import { subjectOf } from '../../../core/call/subject.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
+import type { Timer } from '../../../lib/runtime/clock.ts';
 import { stopping } from '../../call/denials.ts';
 import { maxDecodedBytes } from '../../protocol/content-encoding.ts';
 import { COPIES, type ResponseMemory } from '../../protocol/response/response-memory.ts';
@@ -48,7 +49,7 @@ export class BodyClaim implements BodyGate, Claimant, ResponseMemory {
   #claim: Claim | undefined;
   #responseClaim: Claim | undefined;
   #isOver = false;
-  #deadline: NodeJS.Timeout | undefined;
+  #deadline: Timer | undefined;
   /** The bytes reserved for the body while it is being read; 0 at other times. */
   #expectedBytes = 0;
   #pressureSeconds = 0;
@@ -92,9 +93,9 @@ export class BodyClaim implements BodyGate, Claimant, ResponseMemory {
     }
     const sinceMs = clock.nowMs();
     this.release();
-    this.#deadline = setTimeout(() => this.evicted(), this.#host.maxWaitMs());
+    this.#deadline = clock.after(this.#host.maxWaitMs(), () => this.evicted());
     this.#claim = bodyMemory.wait(this, COPIES * bytes, Math.max(READ_AHEAD_BYTES, body.waitingBytes), () => {
-      clearTimeout(this.#deadline);
+      this.#deadline?.cancel();
       this.#host.waited?.(clock.nowMs() - sinceMs);
       start();
     });
@@ -176,7 +177,7 @@ export class BodyClaim implements BodyGate, Claimant, ResponseMemory {
   #endClaim(): void {
     this.#expectedBytes = 0;
     if (this.#claim === undefined) return;
-    clearTimeout(this.#deadline);
+    this.#deadline?.cancel();
     const [{ bodyMemory }, claim] = [this.#context, this.#claim];
     if (this.#work === undefined) bodyMemory.release(claim);
     else void this.#work.then(() => bodyMemory.release(claim));

@@ -63,7 +63,7 @@ export class Exchange implements OpenCall {
 
   constructor(context: ProxyContext, messages: Messages, target: UpstreamTarget, upstream: Upstream) {
     this.#context = context;
-    const response = new InterruptibleResponse(messages.response);
+    const response = new InterruptibleResponse(messages.response, context.clock);
     const { request, body, connection } = messages;
     this.#response = response;
     this.#admission = new Admission(context);

@@ -2,8 +2,9 @@
 // and drains them. request-router.ts routes each request.
 
 import { denyStopped } from '../../../core/stops/stop.ts';
+import type { Timer } from '../../../lib/runtime/clock.ts';
 import { MAX_HEAD_BYTES } from '../../../lib/runtime/head-size.ts';
-import { within } from '../../../lib/runtime/within.ts';
+import { within } from '../../../lib/runtime/wait.ts';
 import { Admissions } from '../../call/admission.ts';
 import type { AdmissionStep } from '../../call/admission-step.ts';
 import { type DenialOf, OpenCalls, type OpenCount } from '../../call/open-calls.ts';
@@ -76,7 +77,7 @@ export class HttpProxy {
   readonly #router: RequestRouter;
   readonly #server: HttpServer;
   readonly #open = new OpenCalls<TrackedRequest>();
-  readonly #toppingUp: NodeJS.Timeout;
+  readonly #toppingUp: Timer;
   #onIdle: (() => void) | undefined;
 
   constructor(options: HttpProxyOptions) {
@@ -84,8 +85,8 @@ export class HttpProxy {
     this.#context = {
       ...options,
       admissions: new Admissions(options.governor, options.steps),
-      jobs: new BackgroundJobs({ ...options, timers: options.governor.timers }),
-      abandoned: new AbandonedCalls(options.log),
+      jobs: new BackgroundJobs(options),
+      abandoned: new AbandonedCalls(options.log, options.clock),
       bodyMemory: new BodyMemory(budgetBytesOf(options.memoryLimitBytes, options.maxBodyBytes)),
       redirects: new Redirects(options.log),
       toolCatalog: new ToolCatalog(options.log),
@@ -111,10 +112,10 @@ export class HttpProxy {
       requestMs: options.requestTimeoutMs,
       idleMs: KEEP_ALIVE_MS,
     });
-    this.#toppingUp = setInterval(() => {
+    this.#toppingUp = this.#context.clock.every(TOP_UP_INTERVAL_MS, () => {
       for (const exchange of this.#open.all()) exchange.topUp();
       this.#context.bodyMemory.tick();
-    }, TOP_UP_INTERVAL_MS).unref();
+    });
   }
 
   /** The number of calls in progress: being read, held, or waiting for the end of their response. */
@@ -182,19 +183,19 @@ export class HttpProxy {
     void this.#options.tasks.stop();
     for (const exchange of this.#open.all()) exchange.stop();
     if (this.#open.size > 0) await this.#idle(READING_MS);
-    clearInterval(this.#toppingUp);
+    this.#toppingUp.cancel();
     this.#context.jobs.close();
     // A client that waits for a task gets its response only after the task's call has ended.
     this.#server.finishConnections();
-    const breaking = setTimeout(() => this.#server.destroyConnections(), LAST_RESPONSES_MS);
+    const breaking = this.#context.clock.after(LAST_RESPONSES_MS, () => this.#server.destroyConnections());
     await closed;
-    clearTimeout(breaking);
+    breaking.cancel();
   }
 
   #idle(graceMs: number): Promise<void> {
     const idle = Promise.withResolvers<void>();
     this.#onIdle = idle.resolve;
-    return within(graceMs, idle.promise);
+    return within(this.#context.clock, graceMs, idle.promise);
   }
 
   #track(request: TrackedRequest): void {

@@ -2,6 +2,7 @@
 // clients cancel them.
 
 import { UNREADABLE_ARGS } from '../../../core/call/call.ts';
+import type { Clock, Timer } from '../../../lib/runtime/clock.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import { inSlices, type Steps } from '../../../lib/runtime/slices.ts';
 import type { Governor } from '../../call/governor.ts';
@@ -42,6 +43,7 @@ export const NO_EVENTS: HttpResponse = {
 };
 
 export type ToolServersOptions = {
+  readonly clock: Clock;
   readonly toolProtocols: readonly ToolProtocol[];
   readonly governor: Governor;
   readonly maxBodyBytes: number;
@@ -108,9 +110,10 @@ export class ToolServers {
     if (framing === 0 || earlier?.sent !== undefined) read(earlier);
     else if (messages.body.isWithheld && isDecidedByHead())
       done({ calls: [{ ...head.plain, args: UNREADABLE_ARGS }] }, undefined);
-    else if (governor.active.hasToolRules || needsBody())
-      readToolBody(messages, { maxBytes, mayBeDuplex: framing === 'chunked' && !needsWhole() }, read);
-    else done({ calls: [head.plain] }, undefined);
+    else if (governor.active.hasToolRules || needsBody()) {
+      const mayBeDuplex = framing === 'chunked' && !needsWhole();
+      readToolBody(messages, { clock: this.#options.clock, maxBytes, mayBeDuplex }, read);
+    } else done({ calls: [head.plain] }, undefined);
   }
 
   /** Ends the matching open requests as if their clients had disconnected. */
@@ -158,7 +161,11 @@ const DUPLEX_PAUSE_MS = 1_000;
  */
 export function readToolBody(
   { request, body, connection }: Messages,
-  { maxBytes, mayBeDuplex }: { readonly maxBytes: number; readonly mayBeDuplex: boolean },
+  {
+    clock,
+    maxBytes,
+    mayBeDuplex,
+  }: { readonly clock: Clock; readonly maxBytes: number; readonly mayBeDuplex: boolean },
   done: (body: ToolBody) => void,
 ): void {
   const type = fieldValue(request.fields, 'content-type') ?? '';
@@ -180,16 +187,16 @@ export function readToolBody(
       json: undefined,
     });
   };
-  let pause: NodeJS.Timeout | undefined;
+  let pause: Timer | undefined;
   const watcher = (): void => {
-    clearTimeout(pause);
+    pause?.cancel();
     const flowsOn = isUnbounded || body.waitingBytes > maxBytes || (isPlain && !mayBeJson(body.peek()));
     if (flowsOn && body.waitingBytes > 0) flowOn();
     else if (body.isComplete) {
       body.unwatch();
       inSlices(body.takeInSteps(), connection, (sent) => (isPlain ? parse(sent, sent) : void decode(sent)));
     } else if (mayBeDuplex)
-      pause = setTimeout(() => body.isFeeding(watcher) && flowOn(), DUPLEX_PAUSE_MS).unref();
+      pause = clock.after(DUPLEX_PAUSE_MS, () => body.isFeeding(watcher) && flowOn()).unref();
   };
   body.watch(watcher, maxBytes);
 }

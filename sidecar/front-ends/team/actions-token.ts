@@ -25,7 +25,7 @@ type Token = Watched<string | undefined>;
 export async function keepRenewed(
   given: Token,
   env: NodeJS.ProcessEnv,
-  { signal, say }: WatchOptions,
+  { clock, signal, say }: WatchOptions,
 ): Promise<Token> {
   const original = given.current;
   const { run_id: run, aud } = claimsOf(original ?? '');
@@ -40,7 +40,7 @@ export async function keepRenewed(
     if (typeof token === 'string') latest = token;
     else if (!isFailing) say(`warning: failed to renew the GitHub Actions token: ${token.message}; retrying`);
     isFailing = typeof token !== 'string';
-    setTimeout(renew, lifetimeMsOf(latest) / (isFailing ? RETRIES : RENEWALS)).unref();
+    clock.after(lifetimeMsOf(latest) / (isFailing ? RETRIES : RENEWALS), renew).unref();
   };
   await renew();
   return {

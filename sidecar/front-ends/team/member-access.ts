@@ -5,7 +5,6 @@ import type { TLSSocket } from 'node:tls';
 import { CLEAN_ID } from '../../../core/call/call.ts';
 import { parseJsonText } from '../../../core/common/json-text.ts';
 import { mapOf } from '../../../core/common/plain-value.ts';
-import { createClock } from '../../../lib/runtime/clock.ts';
 import type { Claims } from '../../identity/claims.ts';
 import { ownKeysUrl, parseUserKeys } from '../../identity/user-keys.ts';
 import { createUserTokens, type UserTokens } from '../../identity/user-tokens.ts';
@@ -41,7 +40,7 @@ export async function openMemberAccess(
   watching: WatchOptions,
   sidecarTokens: { readonly current: UserTokens | undefined },
 ): Promise<MemberAccess> {
-  const clock = createClock();
+  const { clock } = watching;
   const { userKeys = '' } = settings;
   const fetched = ownKeysUrl(settings) && sidecarTokens;
   const tokens =

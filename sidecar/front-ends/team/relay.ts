@@ -5,6 +5,7 @@ import { createServer } from 'node:http';
 import type { Readable, Writable } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
 import { unavailable } from '../../../core/decide/deny.ts';
+import { createClock } from '../../../lib/runtime/clock.ts';
 import { listen } from '../../../lib/runtime/listen.ts';
 import { requestProblem } from '../../../lib/runtime/request-problem.ts';
 import { malformed } from '../../call/denials.ts';
@@ -61,7 +62,7 @@ export async function startRelay(
   maxWaitMs = MAX_WAIT_MS,
 ): Promise<TeamRelay> {
   const stopped = new AbortController();
-  const link = await openServerLink(server, settings, { signal: stopped.signal, say });
+  const link = await openServerLink(server, settings, { clock: createClock(), signal: stopped.signal, say });
   let isWaiting = false;
   const waiting = (cause: string | undefined): void => {
     if (isWaiting === (cause !== undefined)) return;

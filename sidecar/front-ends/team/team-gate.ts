@@ -5,10 +5,11 @@ import { once } from 'node:events';
 import { Agent, request as send } from 'node:http';
 import { createServer, type Server } from 'node:https';
 import { Server as NetServer, type Socket } from 'node:net';
-import { setTimeout as pause } from 'node:timers/promises';
 import type { Denial } from '../../../core/denial/denial.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
 import { listen } from '../../../lib/runtime/listen.ts';
 import type { HostPort } from '../../../lib/runtime/setting-parsers.ts';
+import { sleep } from '../../../lib/runtime/wait.ts';
 import { identityInvalid, malformed, stopping } from '../../call/denials.ts';
 import type { AgentRoster } from '../../identity/agent-roster.ts';
 import { PROVIDERS } from '../../protocol/providers.ts';
@@ -44,6 +45,7 @@ const POLL_MS = 20;
 const RESEND = [RESEND_HEADER, 'true'];
 
 export type TeamGateParts = {
+  readonly clock: Clock;
   readonly sidecarPort: number;
   readonly roster: AgentRoster;
   readonly access: MemberAccess;
@@ -128,7 +130,8 @@ export class TeamGate {
     // write.
     NetServer.prototype.close.call(this.#server);
     await closeSidecar();
-    for (let ms = 0; this.#open.size > 0 && ms < LAST_BYTES_MS; ms += POLL_MS) await pause(POLL_MS);
+    for (let ms = 0; this.#open.size > 0 && ms < LAST_BYTES_MS; ms += POLL_MS)
+      await sleep(this.#parts.clock, POLL_MS);
     for (const socket of this.#sockets) socket.destroy();
     this.#agent.destroy();
   }

@@ -1,5 +1,6 @@
 // A value loaded from files and reloaded when they change, so that credentials rotate without a restart.
 
+import type { Clock } from '../../../lib/runtime/clock.ts';
 import { Problem, toProblem } from '../../../lib/runtime/problem.ts';
 import { readTextFile } from '../../../lib/runtime/text-file.ts';
 
@@ -9,6 +10,7 @@ export type Watched<Value> = { readonly current: Value };
 
 /** The change listener, and the signal that stops watching. */
 export type WatchOptions = {
+  readonly clock: Clock;
   readonly signal: AbortSignal;
   /** Receives a human-readable line for each change. */
   say(sentence: string): void;
@@ -22,7 +24,7 @@ export type WatchOptions = {
 export async function watchFiles<Value>(
   files: readonly (string | undefined)[],
   make: (texts: readonly (string | undefined)[]) => Value,
-  { signal, say }: WatchOptions,
+  { clock, signal, say }: WatchOptions,
 ): Promise<Watched<Value>> {
   const readAll = () => Promise.all(files.map((file) => (file === undefined ? undefined : read(file))));
   let texts = await readAll();
@@ -45,7 +47,7 @@ export async function watchFiles<Value>(
     }
     later();
   };
-  const later = (): unknown => setTimeout(() => signal.aborted || poll(), POLL_MS).unref();
+  const later = (): unknown => clock.after(POLL_MS, () => signal.aborted || poll()).unref();
   later();
   return watched;
 }

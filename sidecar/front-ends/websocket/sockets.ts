@@ -6,6 +6,7 @@
 
 import { UNKNOWN } from '../../../core/call/call.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
+import type { Timer } from '../../../lib/runtime/clock.ts';
 import { denial, stopping } from '../../call/denials.ts';
 import { deny } from '../../call/deny.ts';
 import { sendResponse } from '../../protocol/response/send-response.ts';
@@ -47,16 +48,16 @@ export class Sockets implements SocketFrontEnd {
   /** The socket of each handshake; undefined while it is opening. */
   readonly #sockets = new Map<Handshake, ProxiedSocket | undefined>();
   readonly #declined = new Map<Upstream, { readonly untilMs: number; readonly denial: Denial }>();
-  readonly #ticking: NodeJS.Timeout;
+  readonly #ticking: Timer;
   #isDraining = false;
 
   constructor(context: ProxyContext, start: StartExchange) {
     this.#context = context;
     this.#start = start;
     this.#conversations = new Conversations(context.maxBodyBytes, context.bodyMemory);
-    this.#ticking = setInterval(() => {
+    this.#ticking = context.clock.every(1_000, () => {
       for (const socket of this.#sockets.values()) socket?.session.tick?.();
-    }, 1_000).unref();
+    });
   }
 
   serve(request: SocketRequest): void {
@@ -73,7 +74,7 @@ export class Sockets implements SocketFrontEnd {
 
   drain(): void {
     this.#isDraining = true;
-    clearInterval(this.#ticking);
+    this.#ticking.cancel();
     for (const socket of this.#sockets.values()) socket?.drain();
   }
 
@@ -179,26 +180,30 @@ type HandshakeResult =
 /** Opens a WebSocket to an upstream, using the dispatcher that has the upstream's CAs, proxy and API key. */
 class UpstreamHandshake implements ResponseHandler {
   readonly #done: (result: HandshakeResult) => void;
-  readonly #timer: NodeJS.Timeout;
+  readonly #timer: Timer;
   readonly #transfer: Transfer;
   #wasSent = false;
   #head: ResponseHead | undefined;
   #body: Buffer = NO_BYTES;
 
   /** Calls `done` once, within `timeoutMs`, unless it is aborted. The agent's own handshake key is sent. */
-  constructor({ request, caller }: Handshake, timeoutMs: number, done: (result: HandshakeResult) => void) {
+  constructor(
+    { request, caller, context }: Handshake,
+    timeoutMs: number,
+    done: (result: HandshakeResult) => void,
+  ) {
     const { messages, upstream, target } = request;
     // The sidecar reads every message, so it negotiates no compression.
     const forwarded = withoutFields(caller.headers.forwarded, ['sec-websocket-extensions']);
     const sent = { headers: { ...caller.headers, forwarded }, body: NO_BYTES, splices: [] };
     const outgoing = toUpstreamRequest(messages, upstream, target, { ...sent, idleTimeoutMs: 2 * timeoutMs });
     this.#done = done;
-    this.#timer = setTimeout(() => this.onError(new TransferError('RESPONSE_TIMEOUT')), timeoutMs);
+    this.#timer = context.clock.after(timeoutMs, () => this.onError(new TransferError('RESPONSE_TIMEOUT')));
     this.#transfer = upstream.dispatcher.dispatch({ ...outgoing, upgrade: 'websocket' }, this);
   }
 
   abort(): void {
-    clearTimeout(this.#timer);
+    this.#timer.cancel();
     this.#transfer.abort();
   }
 
@@ -207,7 +212,7 @@ class UpstreamHandshake implements ResponseHandler {
   }
 
   onSwitched(switched: Switched): void {
-    clearTimeout(this.#timer);
+    this.#timer.cancel();
     this.#done({ kind: 'switched', switched });
   }
 
@@ -224,13 +229,13 @@ class UpstreamHandshake implements ResponseHandler {
   }
 
   onEnd(data: Buffer): void {
-    clearTimeout(this.#timer);
+    this.#timer.cancel();
     const head = this.#head;
     if (head !== undefined) this.#done({ kind: 'refused', head, body: Buffer.concat([this.#body, data]) });
   }
 
   onError(error: unknown): void {
-    clearTimeout(this.#timer);
+    this.#timer.cancel();
     // Abort in a microtask, because a dispatcher may fail before it has returned the transfer.
     queueMicrotask(() => this.#transfer.abort());
     this.#done({ kind: 'failed', error, wasSent: this.#wasSent });

@@ -2,8 +2,8 @@
 
 import { lookup, lookupService } from 'node:dns/promises';
 import { BlockList, isIP } from 'node:net';
-import { setTimeout as pause } from 'node:timers/promises';
 import type { Clock } from '../../../lib/runtime/clock.ts';
+import { sleep } from '../../../lib/runtime/wait.ts';
 import type { BypassConnection } from '../../../lib/wire/pod-traffic.ts';
 import type { Destination } from './destinations.ts';
 import { formatEndpoint, type TcpEndpoint, toPlainAddress } from './endpoint.ts';
@@ -75,7 +75,7 @@ export class AddressMatcher {
     this.#resolving ??= this.#resolve(entries).finally(() => {
       this.#resolving = undefined;
     });
-    await Promise.race([this.#resolving, pause(DNS_TIMEOUT_MS, undefined, { ref: false })]);
+    await Promise.race([this.#resolving, sleep(this.#clock, DNS_TIMEOUT_MS, { ref: false })]);
     return remotes.flatMap((remote) => {
       const there = entries.filter(({ destination }) => destination.port === remote.port);
       const provider = there.find(({ networks }) => networks.check(remote.address, familyOf(remote.address)));

@@ -1,6 +1,6 @@
 // Detects calls that bypass the sidecar of a pod. It runs on a timer, so no call waits for it.
 
-import type { Clock } from '../../../lib/runtime/clock.ts';
+import type { Clock, Timer } from '../../../lib/runtime/clock.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import { isLoopback } from '../../../lib/runtime/loopback.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
@@ -44,7 +44,7 @@ export class BypassWatch {
   #isVisible = true;
   #hasWarned = false;
   #readMs = 0;
-  #timer: NodeJS.Timeout | undefined;
+  #timer: Timer | undefined;
   #isClosed = false;
 
   constructor(options: BypassWatchOptions) {
@@ -65,7 +65,9 @@ export class BypassWatch {
       if (this.#isClosed) return;
       const pauseMs = Math.min(LONGEST_PAUSE_MS, Math.max(SHORTEST_PAUSE_MS, PAUSE_FACTOR * this.#readMs));
       // Add jitter, because an agent that runs on a timer with the same period might otherwise never be seen.
-      this.#timer = setTimeout(() => this.start(), pauseMs * (0.8 + 0.4 * Math.random())).unref();
+      this.#timer = this.#options.clock
+        .after(pauseMs * (0.8 + 0.4 * Math.random()), () => this.start())
+        .unref();
     });
   }
 
@@ -82,7 +84,7 @@ export class BypassWatch {
   close(): Promise<void> {
     const { record, callers } = this.#options;
     this.#isClosed = true;
-    clearTimeout(this.#timer);
+    this.#timer?.cancel();
     record.add([], callers());
     return record.close();
   }

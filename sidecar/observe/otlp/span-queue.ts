@@ -1,6 +1,7 @@
 // A bounded queue of ended spans that are waiting to be sent to the collector. No call waits for it. The SDK's batch
 // processor is not used, because it reports dropped spans only to a MeterProvider, and a sidecar has none.
 
+import type { Clock, Timer } from '../../../lib/runtime/clock.ts';
 import type { SendToCollector } from '../../../lib/runtime/otlp/collector.ts';
 
 export const MAX_QUEUED = 2_048;
@@ -12,14 +13,20 @@ export type DropCause = 'queue_full' | 'export_failed';
 
 /** Sends one batch at a time: immediately if it is full, otherwise after a second. A batch that fails is dropped. */
 export class SpanQueue<Span> {
+  readonly #clock: Clock;
   readonly #send: SendToCollector<Span[]>;
   readonly #dropped: (cause: DropCause, spans: number) => void;
   readonly #spans: Span[] = [];
-  #timer: NodeJS.Timeout | undefined;
+  #timer: Timer | undefined;
   #sending: Promise<void> | undefined;
   #isFlushing = false;
 
-  constructor(send: SendToCollector<Span[]>, dropped: (cause: DropCause, spans: number) => void) {
+  constructor(
+    send: SendToCollector<Span[]>,
+    dropped: (cause: DropCause, spans: number) => void,
+    clock: Clock,
+  ) {
+    this.#clock = clock;
     this.#send = send;
     this.#dropped = dropped;
   }
@@ -37,12 +44,12 @@ export class SpanQueue<Span> {
 
   #plan(): void {
     if (this.#sending !== undefined || this.#spans.length === 0) return;
-    clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => this.#start(), this.#spans.length < BATCH ? DELAY_MS : 0).unref();
+    this.#timer?.cancel();
+    this.#timer = this.#clock.after(this.#spans.length < BATCH ? DELAY_MS : 0, () => this.#start()).unref();
   }
 
   #start(): Promise<void> {
-    clearTimeout(this.#timer);
+    this.#timer?.cancel();
     this.#sending ??= this.#sendBatch();
     return this.#sending;
   }

@@ -51,7 +51,7 @@ function startTraces(
 ): Exported {
   const tracing = createTracing(chooseSampler(ratio, process.env), clock);
   const send = collector.open<ReadableSpan[]>('traces', OTLPTraceExporter);
-  const queue = new SpanQueue(send, (cause, spans) => metrics.spansDropped.at({ cause }).add(spans));
+  const queue = new SpanQueue(send, (cause, spans) => metrics.spansDropped.at({ cause }).add(spans), clock);
   const observer = new CallSpans({ providers, governor, resource: collector.resource, queue });
   return { observer, tracing, end: () => queue.flush() };
 }

@@ -74,6 +74,7 @@ export type CallRecordsContext = {
 type HistoryStorage = { readonly folder: string | undefined };
 
 type Context = {
+  readonly clock: Clock;
   readonly lifecycle: Lifecycle;
   readonly closeGraceMs: number;
   failed(sentence: string): void;
@@ -141,7 +142,7 @@ export function openCallRecords(context: CallRecordsContext): CallRecords {
 }
 
 function openDecisionLogger(
-  { decisionLog, metrics, lifecycle, closeGraceMs }: CallRecordsContext,
+  { clock, decisionLog, metrics, lifecycle, closeGraceMs }: CallRecordsContext,
   failed: (sentence: string) => void,
 ): { readonly decisionLogger: DecisionLogger; reopenLog(): void } {
   // Write to the file descriptor, because a container's user may lack permission to open standard output by path.
@@ -158,6 +159,7 @@ function openDecisionLogger(
             ),
         });
   const decisionLogger = createDecisionLogger({
+    clock,
     write: writer && ((lines) => writer.write(lines)),
     capacity: REMEMBERED_DECISIONS,
     flushMs: DECISION_LOG_FLUSH_MS,
@@ -193,7 +195,7 @@ function openDecisionLogger(
 function startHistorySaver(
   sums: HourSums,
   { folder }: HistoryStorage,
-  { lifecycle, closeGraceMs, failed }: Context,
+  { clock, lifecycle, closeGraceMs, failed }: Context,
   record: () => void,
 ): HistoryReader {
   const history = openHistory(folder === undefined ? undefined : resolve(folder, HISTORY_FILE));
@@ -215,11 +217,11 @@ function startHistorySaver(
     saving = saving.then(add);
     return saving;
   };
-  const timer = setInterval(() => {
+  const timer = clock.every(SAVE_MS, () => {
     if (sums.size > (folder === undefined ? WAITING_ROWS : 0)) void save();
-  }, SAVE_MS).unref();
+  });
   const close = async (): Promise<void> => {
-    clearInterval(timer);
+    timer.cancel();
     if (folder !== undefined) await save();
     await history.close();
   };

@@ -2,6 +2,7 @@
 // `explain`. A decision's id determines its row, so no index is needed. Lines are written in batches.
 
 import { isUpstreamFailure } from '../../../core/denial/denial.ts';
+import type { Clock, Timer } from '../../../lib/runtime/clock.ts';
 import { toSequence } from '../../call/decision-id.ts';
 import { LogFormat } from './log-format.ts';
 import {
@@ -13,6 +14,7 @@ import {
 } from './log-line.ts';
 
 export type DecisionLoggerOptions = {
+  readonly clock: Clock;
   /**
    * Writes one or more complete lines, and returns false if it dropped them. If undefined, lines stay only in memory.
    */
@@ -96,7 +98,7 @@ class Batch {
   readonly #options: BatchOptions;
   #text = '';
   #lines = 0;
-  #timer: NodeJS.Timeout | undefined;
+  #timer: Timer | undefined;
   #closed = false;
 
   constructor(options: BatchOptions) {
@@ -107,11 +109,11 @@ class Batch {
     this.#text += line;
     this.#lines += 1;
     if (this.#closed || this.#text.length >= BATCH_LENGTH) this.flush();
-    else this.#timer ??= setTimeout(() => this.flush(), this.#options.flushMs).unref();
+    else this.#timer ??= this.#options.clock.after(this.#options.flushMs, () => this.flush()).unref();
   }
 
   flush(): void {
-    clearTimeout(this.#timer);
+    this.#timer?.cancel();
     this.#timer = undefined;
     if (this.#lines === 0) return;
     const lines = this.#lines;

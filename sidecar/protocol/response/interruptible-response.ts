@@ -1,5 +1,6 @@
 // A response that the sidecar can end before the upstream does, with an error that the client can parse.
 
+import type { Clock, Timer } from '../../../lib/runtime/clock.ts';
 import { type Fields, fieldValue } from '../../transport/http1/fields.ts';
 import type { ResponseWriter } from '../../transport/http1/request-handler.ts';
 import { toExceptionFrame } from '../bedrock/denial-response.ts';
@@ -23,10 +24,11 @@ const REST_OF_EVENT_MS = 250;
  */
 export type Interruption = { readonly response: HttpResponse; readonly event: string };
 
-type Closing = { readonly event: Buffer; readonly timer: NodeJS.Timeout; ended(): void };
+type Closing = { readonly event: Buffer; readonly timer: Timer; ended(): void };
 
 /** Forwards a response unchanged until `interrupt` is called. Header names are in lower case. */
 export class InterruptibleResponse implements ResponseWriter {
+  readonly #clock: Clock;
   readonly #out: ResponseWriter;
   /** The response headers; undefined until the response starts. */
   #fields: Fields | undefined;
@@ -37,7 +39,8 @@ export class InterruptibleResponse implements ResponseWriter {
   #closing: Closing | undefined;
   #isOver = false;
 
-  constructor(out: ResponseWriter) {
+  constructor(out: ResponseWriter, clock: Clock) {
+    this.#clock = clock;
     this.#out = out;
   }
 
@@ -69,7 +72,7 @@ export class InterruptibleResponse implements ResponseWriter {
    */
   interrupt({ response, event }: Interruption, ended: () => void): void {
     if (this.#fields !== undefined && isEventStream(this.#fields)) {
-      const timer = setTimeout(() => this.destroy(), REST_OF_EVENT_MS);
+      const timer = this.#clock.after(REST_OF_EVENT_MS, () => this.destroy());
       const last = this.#frames === undefined ? Buffer.from(event) : toExceptionFrame(response.body);
       this.#closing = { event: last, timer, ended };
       this.#closeAfterEvent(Buffer.alloc(0));
@@ -152,7 +155,7 @@ export class InterruptibleResponse implements ResponseWriter {
     const closing = this.#isOver ? undefined : this.#closing;
     this.#isOver = true;
     if (closing === undefined) return;
-    clearTimeout(closing.timer);
+    closing.timer.cancel();
     queueMicrotask(closing.ended);
   }
 }

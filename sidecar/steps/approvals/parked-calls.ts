@@ -10,7 +10,7 @@ import type { ApprovalVerdict, Question } from '../../../core/approvals/approval
 import { MAX_OPEN } from '../../../core/approvals/approval-list.ts';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
 import { type ApprovalService, subjectOf } from '../../../lib/admin/approval-keeper.ts';
-import type { Clock } from '../../../lib/runtime/clock.ts';
+import type { Clock, Timer } from '../../../lib/runtime/clock.ts';
 
 /** The polling interval for verdicts. */
 const POLL_MS = 250;
@@ -46,7 +46,7 @@ export class ParkedCalls {
    * released approval.
    */
   #givingBack: Promise<unknown> = Promise.resolve();
-  #timer: NodeJS.Timeout | undefined;
+  #timer: Timer | undefined;
 
   /** `opened` is called once for each open approval request that has a waiting call in this sidecar. */
   constructor(service: ApprovalService, clock: Clock, opened: (question: Question, id: string) => void) {
@@ -71,7 +71,7 @@ export class ParkedCalls {
     this.#groups.set(subject, group);
     group.question = question;
     group.calls.add(call);
-    this.#timer ??= setInterval(() => this.#poll(), POLL_MS).unref();
+    this.#timer ??= this.#clock.every(POLL_MS, () => this.#poll());
     // Look up a tool call immediately. While it waits for a verdict, the other calls in its request keep their
     // approvals, and those approvals cannot be withdrawn.
     const isDue = known === undefined || (question.budget === undefined && !group.isConsulting);
@@ -86,7 +86,7 @@ export class ParkedCalls {
       else void this.#consult(subject, group);
     }
     if (this.#groups.size > 0) return;
-    clearInterval(this.#timer);
+    this.#timer?.cancel();
     this.#timer = undefined;
   }
 

@@ -10,6 +10,7 @@ import { appendFile, lstat, readFile, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { hashString } from '../../../core/common/hash-string.ts';
 import { applyAction, parseAction, type StopAction, toActionData } from '../../../core/stops/stop-action.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import { isOutOfSpace } from '../../../lib/state-file/full-disk.ts';
 import { appendLines, parseJsonLines } from '../../../lib/state-file/json-lines.ts';
@@ -67,6 +68,7 @@ export class StopFile {
   async watch(
     changed: (actions: readonly StopAction[]) => void,
     log: Pick<Log, 'warn'>,
+    clock: Clock,
   ): Promise<() => void> {
     let version = versionOf(undefined, undefined);
     let isFailing = false;
@@ -84,7 +86,7 @@ export class StopFile {
           log.warn('failed to read stops: the current stops remain active', { file: this.path, error });
         isFailing = true;
       }
-      setTimeout(poll, POLL_MS).unref();
+      clock.after(POLL_MS, () => void poll()).unref();
     };
     await poll();
     return () => {

@@ -96,7 +96,7 @@ export class StopSources {
   async watchMachine(lifecycle: Lifecycle): Promise<void> {
     const { stopFolder, log, confirmation } = this.#parts;
     if (stopFolder === undefined) return;
-    const end = await new StopFile(stopFolder).watch((actions) => this.#applyFile(actions), log);
+    const end = await new StopFile(stopFolder).watch((actions) => this.#applyFile(actions), log, this.#clock);
     if ((confirmation?.kind ?? 'none') !== 'none') this.#guarded = new GuardedStops(this.#inFile);
     lifecycle.onStop('stops', end, 0);
   }

@@ -11,7 +11,7 @@ import {
   type WorkerId,
 } from '../../../core/tasks/task.ts';
 import type { StoredTask, TaskStore } from '../../../core/tasks/task-store.ts';
-import type { Clock } from '../../../lib/runtime/clock.ts';
+import type { Clock, Timer } from '../../../lib/runtime/clock.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import { toProblem } from '../../../lib/runtime/problem.ts';
 import type { Metrics } from '../../call/metrics.ts';
@@ -44,12 +44,13 @@ export class TaskRecords {
    */
   readonly events = new EventEmitter<Record<string, [StoredTask]>>().setMaxListeners(0);
   readonly #context: TaskRecordsContext;
-  readonly #spool = new Spool();
+  readonly #spool: Spool;
   #warnedMs = Number.NEGATIVE_INFINITY;
 
   constructor(storage: TaskStorage, context: TaskRecordsContext) {
     this.storage = storage;
     this.#context = context;
+    this.#spool = new Spool(context.clock);
   }
 
   /**
@@ -141,9 +142,14 @@ const MAX_BYTES = 32 * 2 ** 20;
 
 /** Holds results that do not fit in the store. They stay in the worker's memory until they expire or are evicted. */
 export class Spool {
+  readonly #clock: Clock;
   /** Keyed by task id, oldest first. */
-  readonly #entries = new Map<string, { readonly body: Buffer; readonly expiry: NodeJS.Timeout }>();
+  readonly #entries = new Map<string, { readonly body: Buffer; readonly expiry: Timer }>();
   #bytes = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
 
   get(id: string): Buffer | undefined {
     return this.#entries.get(id)?.body;
@@ -151,7 +157,7 @@ export class Spool {
 
   storeBody(id: string, body: Buffer, ttlMs: number): void {
     this.#drop(id);
-    const expiry = setTimeout(() => this.#drop(id), ttlMs).unref();
+    const expiry = this.#clock.after(ttlMs, () => this.#drop(id)).unref();
     // Copy the body, because it may be a small slice of a large buffer.
     this.#entries.set(id, { body: Buffer.from(body), expiry });
     this.#bytes += body.length;
@@ -163,7 +169,7 @@ export class Spool {
 
   #drop(id: string): void {
     const kept = this.#entries.get(id);
-    clearTimeout(kept?.expiry);
+    kept?.expiry?.cancel();
     this.#bytes -= kept?.body.length ?? 0;
     this.#entries.delete(id);
   }

@@ -15,6 +15,7 @@ import { CLOSE_MS, NoticeSender, type SenderParts } from '../../../lib/notices/n
 import type { NoticeSettings } from '../../../lib/notices/notice-settings.ts';
 import { CLAIM_MS, SentInMemory } from '../../../lib/notices/sent-notices.ts';
 import { MAX_WAITING } from '../../../lib/notices/slack-channel.ts';
+import { createClock } from '../../../lib/runtime/clock.ts';
 import { createInstruments } from '../../../lib/runtime/instruments.ts';
 import { createLog } from '../../../lib/runtime/log.ts';
 import { Secret } from '../../../lib/runtime/secret.ts';
@@ -60,7 +61,7 @@ async function createWorld(limit = BUDGET) {
   const slack = await startSlack();
   const { decider, rules } = await createBudgets(limit);
   const state = { nowMs: 0, stops: [] as StopAction[], rules, log: '', keysRead: 0 };
-  const clock = { nowMs: () => state.nowMs, wallMs: () => NOON_MS + state.nowMs };
+  const clock = { ...createClock(), nowMs: () => state.nowMs, wallMs: () => NOON_MS + state.nowMs };
   const write = (line: string): boolean => Boolean(Object.assign(state, { log: state.log + line }));
   const writer = { write, close: () => Promise.resolve() };
   const telemetry = createTelemetry(clock);

@@ -1,6 +1,6 @@
 // A clock that only advances when a test moves it.
 
-import type { Clock } from '../../../lib/runtime/clock.ts';
+import { type Clock, createClock } from '../../../lib/runtime/clock.ts';
 
 export interface FakeClock extends Clock {
   /** Advances both the monotonic and the wall clock. */
@@ -16,6 +16,7 @@ export function createFakeClock(): FakeClock {
   let nowMs = 0;
   let wallMs = 1_764_000_000_000;
   return {
+    ...createClock(),
     nowMs: () => nowMs,
     wallMs: () => wallMs,
     advance(ms) {

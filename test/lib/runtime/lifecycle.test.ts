@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import type { Clock } from '../../../lib/runtime/clock.ts';
+import { type Clock, createClock } from '../../../lib/runtime/clock.ts';
 import { createLifecycle } from '../../../lib/runtime/lifecycle.ts';
 
 beforeEach(() => {
@@ -11,7 +11,7 @@ afterEach(() => {
 });
 
 /** A clock that follows the fake timers. */
-const clock: Clock = { nowMs: () => Date.now(), wallMs: () => Date.now() };
+const clock: Clock = { ...createClock(), nowMs: () => Date.now(), wallMs: () => Date.now() };
 
 const never = (): Promise<void> => new Promise(() => {});
 

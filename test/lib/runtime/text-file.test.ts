@@ -17,6 +17,7 @@ import { createCertificate } from '../../certificate.ts';
 import { createFolder } from '../../folder.ts';
 import { LIST } from '../../prices.ts';
 import { SAVED_FORMS } from '../../saved-forms.ts';
+import { testClock } from '../../time/test-clock.ts';
 
 const readPrices = (file: string) => readPriceTable(file, LIST);
 
@@ -78,7 +79,11 @@ describe.each(SAVED_FORMS)('files saved as %s', (_form, save) => {
       tlsCa: cert,
       tokenFile: saved(`${'b'.repeat(40)}\n${TOKEN}`),
     };
-    const replica = await FileAccess.open({ listen: { host: '127.0.0.1', port: 0 }, ...files }, LOG);
+    const replica = await FileAccess.open(
+      { listen: { host: '127.0.0.1', port: 0 }, ...files },
+      LOG,
+      testClock(),
+    );
     replica.close();
     const own = { controlToken: saved(TOKEN), controlCa: cert, controlCert: cert, controlKey: key };
     const { metadata } = await readAccess(own, '127.0.0.1:1', true);

@@ -25,7 +25,11 @@ beforeEach(() => {
 /** Starts an exporter, and returns a function that scrapes one of its metrics. */
 function start(metric = 'spend', own = store) {
   const telemetry = createTelemetry(createClock());
-  const exporter = new UsageExporter(telemetry, { store: own, clock: { wallMs: () => wallMs }, log: SILENT });
+  const exporter = new UsageExporter(telemetry, {
+    store: own,
+    clock: { ...createClock(), wallMs: () => wallMs },
+    log: SILENT,
+  });
   return async () => {
     await exporter.refresh();
     return telemetry.snapshot().find(({ definition }) => definition.name.includes(metric))?.points ?? [];

@@ -5,6 +5,7 @@ import { INSTALLATION_KEY, memberKey } from '../../../operator/membership/cluste
 import { InstallationStore } from '../../../operator/membership/installation-store.ts';
 import { KEY_PREFIX, type Store } from '../../../operator/store/store.ts';
 import { SILENT } from '../../silent-log.ts';
+import { testClock } from '../../time/test-clock.ts';
 import { createMemoryStore, MemoryKeys } from '../store/memory-store.ts';
 
 const KEY = `${KEY_PREFIX}a`;
@@ -24,6 +25,7 @@ function open(id: string, change: Partial<Store> = {}): Store {
     { ...createMemoryStore(createClock(), keys), ...change },
     { id, mayInclude: async (replicas) => replicas.some((name) => name.startsWith(id)) },
     { ...SILENT, error: (_, fields) => void logged.push(fields?.problem) },
+    testClock(),
   );
   onTestFinished(() => store.close());
   return store;

@@ -8,6 +8,7 @@ import { type Authority, type Certificate, createAuthority } from '../../certifi
 import { createFolder, type Folder } from '../../folder.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { SILENT } from '../../silent-log.ts';
+import { testClock } from '../../time/test-clock.ts';
 import { ControlWorld } from '../control-world.ts';
 import { ControlClient } from './control-client.ts';
 
@@ -146,12 +147,14 @@ describe('replica access control', () => {
   ])('rejects %s', async (_what, settings, message) => {
     writeFileSync(folder.pathOf('short'), 'secret\n');
     writeFileSync(folder.pathOf('empty'), '\n');
-    await expect(FileAccess.open({ ...NOTHING, ...settings() }, SILENT)).rejects.toThrow(message);
+    await expect(FileAccess.open({ ...NOTHING, ...settings() }, SILENT, testClock())).rejects.toThrow(
+      message,
+    );
   });
 
   it('reloads its files, and keeps the old settings while they are invalid', async () => {
     const tokenFile = folder.pathOf('tokens');
-    const access = await FileAccess.open({ ...NOTHING, tokenFile }, SILENT);
+    const access = await FileAccess.open({ ...NOTHING, tokenFile }, SILENT, testClock());
     const admits = (token: string): Promise<boolean> => {
       const metadata = new Metadata();
       metadata.set('authorization', `Bearer ${token}`);
@@ -177,7 +180,7 @@ describe('replica access control', () => {
     };
     install(await stranger.issue('old'));
     const settings = { ...NOTHING, tlsCert: cert, tlsKey: key };
-    const access = await FileAccess.open(settings, SILENT);
+    const access = await FileAccess.open(settings, SILENT, testClock());
     const names: string[] = [];
     const listener = access.createServer((socket) => socket.destroy());
     await new Promise<void>((resolve) => listener.listen(0, '127.0.0.1', resolve));

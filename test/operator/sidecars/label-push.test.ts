@@ -9,6 +9,7 @@ import type { SidecarAccess } from '../../../operator/sidecars/sidecar-access.ts
 import { policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';
 import { SILENT } from '../../silent-log.ts';
+import { testClock } from '../../time/test-clock.ts';
 import { ControlWorld } from '../control-world.ts';
 import { FakeApi } from '../kube/fake-api.ts';
 import { ControlClient } from './control-client.ts';
@@ -32,7 +33,7 @@ async function startCluster(pods: readonly string[]) {
     void api.put(`${NAMESPACE}/pods/${name}`, { metadata: { labels } });
   api.put(NAMESPACE, { metadata: { labels: { tier: 'paid' } } });
   for (const name of pods) putPod(name, { pod: name });
-  const watch = new ClusterWatch(api, SILENT);
+  const watch = new ClusterWatch(api, SILENT, testClock());
   const world = new ControlWorld();
   onTestFinished(() => world.close().then(() => watch.close()));
   await until(() => watch.isSynced, Boolean);

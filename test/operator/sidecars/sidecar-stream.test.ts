@@ -8,6 +8,7 @@ import {
   type SidecarStreamListener,
 } from '../../../operator/sidecars/sidecar-stream.ts';
 import { ConnectRequestSchema } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
+import { testClock } from '../../time/test-clock.ts';
 
 const HELLO = { instance: 'run-1', name: 'pod-1', namespace: 'default', agent: 'coder', version: '0.0.0' };
 
@@ -26,7 +27,7 @@ function createBackloggedStream() {
   const stream = new SidecarStream(
     call as unknown as ConnectCall,
     'anybody',
-    new RoundRobinQueue(),
+    { turns: new RoundRobinQueue(), clock: testClock() },
     listener as SidecarStreamListener,
   );
   call.push({ message: create(ConnectRequestSchema, { message: { case: 'hello', value: HELLO } }) });

@@ -5,7 +5,7 @@ import { type AddressInfo, createServer, type Server, type Socket } from 'node:n
 import { createServer as createTlsServer } from 'node:tls';
 import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
-import { PROCESS_TIMERS } from '../../../lib/runtime/timers.ts';
+import { createClock } from '../../../lib/runtime/clock.ts';
 import { SilenceWatch } from '../../../operator/sidecars/silence-watch.ts';
 import { createCertificate } from '../../certificate.ts';
 import { createFolder } from '../../folder.ts';
@@ -40,10 +40,15 @@ it.each([
   const { sockets, ping } = await connectTo(scheme);
   let pass = (_ms: number): void => undefined;
   new SilenceWatch(sockets, {
-    ...PROCESS_TIMERS,
+    ...createClock(),
     every: (intervalMs, check) => {
       pass = (ms) => Array.from({ length: ms / intervalMs }, check);
-      return { cancel: () => undefined };
+      return {
+        cancel: () => undefined,
+        unref() {
+          return this;
+        },
+      };
     },
   });
   for (let pings = 0; pings < 3; pings++) {

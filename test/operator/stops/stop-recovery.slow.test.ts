@@ -98,7 +98,11 @@ it('after restoring a backup that lacks the signing key, the log warns that stop
 class Plane {
   static wallMs = DAY_MS;
   readonly store = createMemoryStore(createClock());
-  readonly stops = new ReplicaStops(this.store, { wallMs: () => Plane.wallMs }, { log: SILENT });
+  readonly stops = new ReplicaStops(
+    this.store,
+    { ...createClock(), wallMs: () => Plane.wallMs },
+    { log: SILENT },
+  );
   #sent = '';
 
   /** Starts on an empty etcd, or on a restored copy of `backup`. */

@@ -68,7 +68,7 @@ export function createMemoryStore(clock: Clock, keys = new MemoryKeys()): Store 
       isClosed = true;
       for (const stop of watchers) stop();
       // No keepalives are sent from now on, so the leases expire.
-      for (const [id, ttlMs] of held) setTimeout(() => keys.dropLease(id), ttlMs).unref();
+      for (const [id, ttlMs] of held) clock.after(ttlMs, () => keys.dropLease(id)).unref();
       held.clear();
     },
   };

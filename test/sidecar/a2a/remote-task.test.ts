@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { MAX_TTL_MS } from '../../../core/tasks/task.ts';
-import type { Clock } from '../../../lib/runtime/clock.ts';
+import { type Clock, createClock } from '../../../lib/runtime/clock.ts';
 import { createTelemetry } from '../../../lib/runtime/telemetry.ts';
 import { Delegations, LINGER_MS } from '../../../sidecar/a2a/delegations.ts';
 import { RemoteTasks } from '../../../sidecar/a2a/remote-task.ts';
@@ -15,7 +15,7 @@ import { SILENT } from '../../silent-log.ts';
 
 const CALLER = 'c'.repeat(32);
 const WORKING: A2aUpdate = { kind: 'task', id: 't', state: 'working' };
-const clock: Clock = { nowMs: () => Date.now(), wallMs: () => Date.now() };
+const clock: Clock = { ...createClock(), nowMs: () => Date.now(), wallMs: () => Date.now() };
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());

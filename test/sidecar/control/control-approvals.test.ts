@@ -10,6 +10,7 @@ import { ControlApprovals } from '../../../sidecar/control/control-approvals.ts'
 import type { ReplicaStream } from '../../../sidecar/control/link/replica-stream.ts';
 import { LocalApprovalStore } from '../../../sidecar/steps/approvals/local-approval-store.ts';
 import { SILENT } from '../../silent-log.ts';
+import { testClock } from '../../time/test-clock.ts';
 
 const QUESTION = {
   namespace: 'a',
@@ -38,7 +39,7 @@ it.each([
     const reply = await handleApprovalRequest(keeper, 'a', create(ApprovalRequestSchema, message.value));
     service.handleReply({ ...reply, problem: problems.shift() ?? '' });
   };
-  const service = new ControlApprovals(() => [{ isFull: false, send }]);
+  const service = new ControlApprovals(() => [{ isFull: false, send }], testClock());
   const { id } = await service.consult(QUESTION, FIRST);
   await keeper.recordVerdict({ id, isYes: true, by: 'bob' });
   await expect(service.consult(QUESTION, FIRST)).rejects.toThrow('etcd');

@@ -23,6 +23,7 @@ beforeEach(() => {
   [streams, sums] = [[], [sumOf()]];
   reporter = new UsageReporter(() => streams, {
     ...createClock(),
+    ...createClock(),
     nowMs: () => Date.now(),
     wallMs: () => Date.now(),
   });

@@ -15,6 +15,7 @@ import { createFolder } from '../../folder.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
 import { FakeApi } from '../../operator/kube/fake-api.ts';
 import { SILENT } from '../../silent-log.ts';
+import { testClock } from '../../time/test-clock.ts';
 import { call, startControlled } from '../control/controlled.ts';
 import { startProxy } from '../front-ends/forward-proxy/world.ts';
 import { CHAT, startWorld } from '../front-ends/grpc/world.ts';
@@ -175,7 +176,7 @@ describe('a label', () => {
       void api.put(path, { metadata: { labels: { [NAMESPACE_NAME_LABEL]: 'default', ...labels } } });
     label(NAMESPACE, {});
     label(`${NAMESPACE}/pods/a`, { team: 'of-pod' });
-    const watch = new ClusterWatch(api, SILENT);
+    const watch = new ClusterWatch(api, SILENT, testClock());
     const world = new ControlWorld();
     onTestFinished(() => world.close().then(() => watch.close()));
     await until(() => watch.isSynced, Boolean);

@@ -25,8 +25,7 @@ function createWorld() {
   const time = new VirtualTime(1e12, () => true);
   const reports: SettledCall[] = [];
   const observer = { settled: (call: SettledCall) => void reports.push(call) };
-  const start = (store: LateStore) =>
-    new LateSettlements({ store, observer, clock: time, timers: time, log: SILENT });
+  const start = (store: LateStore) => new LateSettlements({ store, observer, clock: time, log: SILENT });
   return { time, reports, start };
 }
 

@@ -17,6 +17,7 @@ import { SqliteLateStore } from '../../../sidecar/late/sqlite-late-store.ts';
 import { BUCKET } from '../../core/late/sample-job.ts';
 import { createMemoryStore, MemoryKeys } from '../../operator/store/memory-store.ts';
 import { SILENT } from '../../silent-log.ts';
+import { testClock } from '../../time/test-clock.ts';
 
 export type StoreWorld = {
   readonly store: LateStore;
@@ -47,7 +48,7 @@ export function controlWorld(clock: Clock) {
         void serveLateRequest(jobs, namespace, message.value).then((reply) => store.receive(reply));
     };
     const streams = [{ isFull: false, send } as ReplicaStream];
-    const store = new ControlLateStore(() => streams);
+    const store = new ControlLateStore(() => streams, testClock());
     return store;
   };
   const corrections = async () =>

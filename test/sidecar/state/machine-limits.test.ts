@@ -5,6 +5,7 @@ import fc from 'fast-check';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { BucketShape } from '../../../core/bucket/bucket-shape.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
+import { createClock } from '../../../lib/runtime/clock.ts';
 import { Governor } from '../../../sidecar/call/governor.ts';
 import { MACHINE_SHARING } from '../../../sidecar/state/machine-sharing.ts';
 import { SharedBudgets } from '../../../sidecar/state/shared-budgets.ts';
@@ -38,7 +39,11 @@ function createMachine() {
   const start = (rules: LimitRule[], { isShared = true, outerPids = [] as number[], skewMs = 0 } = {}) => {
     // Each process has its own monotonic clock.
     const originMs = performance.now();
-    const clock = { nowMs: () => performance.now() - originMs, wallMs: () => Date.now() + skewMs };
+    const clock = {
+      ...createClock(),
+      nowMs: () => performance.now() - originMs,
+      wallMs: () => Date.now() + skewMs,
+    };
     const spending = new SharedBudgets(
       clock,
       { failed: vi.fn(), recovered: vi.fn() },

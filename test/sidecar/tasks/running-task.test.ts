@@ -18,6 +18,7 @@ import type { Messages } from '../../../sidecar/transport/http1/request-handler.
 import { sampleTask, WORKER } from '../../core/tasks/sample-task.ts';
 import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 import { SILENT } from '../../silent-log.ts';
+import { testClock } from '../../time/test-clock.ts';
 
 const WAIT: Denial = { ...stopping(1), waitMs: 500 };
 
@@ -85,7 +86,7 @@ test('a call with an idempotency key still runs if its caller disconnects while 
 });
 
 test('a result kept in memory does not retain the larger response buffer that it came from', () => {
-  const spool = new Spool();
+  const spool = new Spool(testClock());
   spool.storeBody('id', Buffer.alloc(8_000_000).subarray(0, 300_000), 1);
   expect(spool.get('id')?.buffer.byteLength).toBe(300_000);
 });

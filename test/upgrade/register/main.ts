@@ -73,7 +73,8 @@ async function connect(address: string, name: string): Promise<ReplicaStream> {
   const access = await readAccess(NO_FILES, address, false);
   const hello = { instance: name, name, namespace: 'default', agent: name };
   return new Promise((resolve) => {
-    const stream: ReplicaStream = new ReplicaStream(address, access, hello, {
+    const options = { target: address, access, hello, clock: createClock() };
+    const stream: ReplicaStream = new ReplicaStream(options, {
       welcomed: () => resolve(stream),
       received: () => undefined,
       drained: () => undefined,

@@ -7,6 +7,7 @@ import type { UsageRecord } from '../../../core/key/durable-usage.ts';
 import { KEYS_OF_STEP } from '../../../core/notices/budget-keys.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { KeyStatus } from '../../../core/view/limit-status.ts';
+import { createClock } from '../../../lib/runtime/clock.ts';
 import { LimitSampler } from '../../../web/server/limit-sampler.ts';
 import { allowedOf, createDecider, tokenRequest } from '../../core/decide/obedient-callers.ts';
 import { planned } from '../../core/decide/planned-sessions.ts';
@@ -24,7 +25,7 @@ function createBudget() {
   decider.setWallClock(0, 23 * HOUR);
   const sampler = new LimitSampler(
     { revision: 1, rules, statusesByKey: (rule) => decider.statusesByKey(rule, Date.now()) },
-    { nowMs: () => Date.now() },
+    { ...createClock(), nowMs: () => Date.now() },
   );
   const reserve = (tokens: number) =>
     allowedOf(
@@ -100,7 +101,10 @@ it("does not mistake a newly acquired shard's saved usage for a runaway", () => 
   previous.settle(reservation, amounts({ TotalTokens: 60_000 }), 0);
   let owner: typeof previous | undefined;
   const statusesByKey = (rule: LimitRule) => owner?.statusesByKey(rule, Date.now()) ?? [];
-  const sampler = new LimitSampler({ revision: 1, rules, statusesByKey }, { nowMs: () => Date.now() });
+  const sampler = new LimitSampler(
+    { revision: 1, rules, statusesByKey },
+    { ...createClock(), nowMs: () => Date.now() },
+  );
   sampler.start();
   owner = takeOver(previous.durable?.exact(0).records ?? []);
   vi.advanceTimersByTime(20 * SECOND);
@@ -130,7 +134,10 @@ function createCrowd() {
         yield { ...entry, key: [`a${key}`] };
       }
   }
-  return { listed, sampler: new LimitSampler({ revision: 1, rules, statusesByKey }, { nowMs: () => 0 }) };
+  return {
+    listed,
+    sampler: new LimitSampler({ revision: 1, rules, statusesByKey }, { ...createClock(), nowMs: () => 0 }),
+  };
 }
 
 it('samples only budgets, and yields to the event loop between them', async () => {

@@ -2,6 +2,7 @@
 // and records the output.
 
 import { crc32 } from 'node:zlib';
+import type { Timer } from '../../../../lib/runtime/clock.ts';
 import { LAST_TYPE } from '../../../protocol/openai/responses/tools/rewriter.ts';
 import type { Endpoint, HttpResponse } from '../../../protocol/protocol.ts';
 import { NO_BYTES } from '../../../transport/http1/body-piece.ts';
@@ -52,7 +53,7 @@ export class LaneCall {
   #sends = 0;
   #model = '';
   #id = '';
-  #afterError: NodeJS.Timeout | undefined;
+  #afterError: Timer | undefined;
 
   constructor(socket: ProxiedSocket, event: CreateEvent, lane: CallLane) {
     this.#socket = socket;
@@ -90,7 +91,7 @@ export class LaneCall {
     }
     const isLast = LAST_TYPE.test(type);
     if (isLast || type === ITEM_DONE) this.#receivedSum = crc32(event, this.#receivedSum);
-    if (isLast) clearTimeout(this.#afterError);
+    if (isLast) this.#afterError?.cancel();
     this.#call.receive(toFrames([event]), isLast);
   }
 
@@ -105,7 +106,9 @@ export class LaneCall {
     if (!call.hasBegun) call.reject(status ?? 400, fields, event);
     else if (status !== undefined) call.receive(toFrames([event]), true);
     else {
-      this.#afterError ??= setTimeout(() => call.receive(NO_BYTES, true), AFTER_ERROR_MS);
+      this.#afterError ??= this.#socket.context.clock.after(AFTER_ERROR_MS, () =>
+        call.receive(NO_BYTES, true),
+      );
       call.receive(toFrames([event]), false);
     }
   }
@@ -144,7 +147,7 @@ export class LaneCall {
   }
 
   #ended(): void {
-    clearTimeout(this.#afterError);
+    this.#afterError?.cancel();
     const output = this.#output;
     if (output === undefined || this.#id === '') {
       this.#lane.ended(undefined);

@@ -21,6 +21,7 @@ import { createFolder, type Folder } from '../../../folder.ts';
 import { call, startControlled } from '../../../sidecar/control/controlled.ts';
 import { until } from '../../../sidecar/until.ts';
 import { SILENT } from '../../../silent-log.ts';
+import { testClock } from '../../../time/test-clock.ts';
 import { injectionSettings } from '../../inject/settings.ts';
 import { ControlClient } from '../../sidecars/control-client.ts';
 import { type Etcd, freePorts, startEtcd } from '../../store/etcd.ts';
@@ -80,6 +81,7 @@ describe('an operator', () => {
     await ask({ method: 'POST', path: roles, body: { metadata: { name: 'flyball' } } });
     await ask({ method: 'POST', path: WEBHOOKS, body: webhooksAt({ host: LOOPBACK, port }) });
     operator = await startOperator({
+      clock: testClock(),
       settings: {
         name: 'operator-1',
         namespace: 'flyball',

@@ -12,6 +12,7 @@ import { createKubectl } from '../../../cli/kubectl.ts';
 import { createFolder, type Folder } from '../../../folder.ts';
 import { until } from '../../../sidecar/until.ts';
 import { SILENT } from '../../../silent-log.ts';
+import { testClock } from '../../../time/test-clock.ts';
 import { injectionSettings } from '../../inject/settings.ts';
 import { type Etcd, freePorts, startEtcd } from '../../store/etcd.ts';
 import { type ApiServer, findPrograms, startApiServer, untilCrdsEstablished } from './api-server.ts';
@@ -126,6 +127,7 @@ esac`;
     folder.write('token', await tokenOf('limits', {}, 'governance'));
     const at = (port: number) => ({ host: HOST, port });
     operator = await startOperator({
+      clock: testClock(),
       settings: {
         name: 'operator-1',
         namespace: 'governance',

@@ -10,6 +10,7 @@ import { ResourceWatcher } from '../../../../operator/kube/api/resource-watcher.
 import { startRelay } from '../../../sidecar/front-ends/grpc/relay.ts';
 import { until } from '../../../sidecar/until.ts';
 import { SILENT } from '../../../silent-log.ts';
+import { testClock } from '../../../time/test-clock.ts';
 import { startRelay as startWire } from '../../relay.ts';
 import { type ApiServer, startApiServer, untilCrdsEstablished } from './api-server.ts';
 import { openClient } from './operator-client.ts';
@@ -37,7 +38,7 @@ describe('a policy watcher against a real API server', () => {
       ...(silenceMs !== undefined && { silenceMs }),
     });
     const options = { client, log: SILENT, path: POLICIES, toItem: versionOf, pace: PACE };
-    const watcher = new ResourceWatcher(options);
+    const watcher = new ResourceWatcher({ ...options, clock: testClock() });
     onTestFinished(async () => {
       watcher.stop();
       await close();

@@ -8,6 +8,7 @@ import type { Pod, PodSpec } from '../../../../operator/inject/pod.ts';
 import { BoundsWatch } from '../../../../operator/kube/admission/webhooks.ts';
 import { until } from '../../../sidecar/until.ts';
 import { SILENT } from '../../../silent-log.ts';
+import { testClock } from '../../../time/test-clock.ts';
 import { patched } from '../../inject/kubelet.ts';
 import { injectionSettings, PLACE } from '../../inject/settings.ts';
 import { type ApiServer, startApiServer } from './api-server.ts';
@@ -95,7 +96,7 @@ describe('any pod that is admitted without a sidecar', () => {
   beforeAll(async () => {
     server = await startApiServer(['--disable-admission-plugins', 'ServiceAccount']);
     opened = await openClient(server);
-    watch = new BoundsWatch(opened.client, SILENT);
+    watch = new BoundsWatch(opened.client, SILENT, testClock());
     const metadata = { name: 'bounds' };
     for (const name of Object.keys({ ...RANGES, ...QUOTAS }))
       await post('namespaces', { metadata: { name } });

@@ -14,6 +14,7 @@ import type { Store } from '../../../../operator/store/store.ts';
 import { createFolder } from '../../../folder.ts';
 import { until } from '../../../sidecar/until.ts';
 import { SILENT } from '../../../silent-log.ts';
+import { testClock } from '../../../time/test-clock.ts';
 import { injectionSettings } from '../../inject/settings.ts';
 import { type Etcd, freePorts, startEtcd } from '../../store/etcd.ts';
 import { type ApiServer, startApiServer, untilCrdsEstablished } from './api-server.ts';
@@ -54,6 +55,7 @@ async function start(server: ApiServer, name: string, prefix: string) {
   const folder = createFolder({ token: server.token });
   const logged: unknown[] = [];
   const { close } = await startOperator({
+    clock: testClock(),
     log: {
       ...SILENT,
       error: (message, fields) =>

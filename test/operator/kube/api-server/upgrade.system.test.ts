@@ -15,6 +15,7 @@ import { call, startControlled, startScripted } from '../../../sidecar/control/c
 import { defaultSettings } from '../../../sidecar/defaults.ts';
 import { until } from '../../../sidecar/until.ts';
 import { SILENT } from '../../../silent-log.ts';
+import { testClock } from '../../../time/test-clock.ts';
 import { injectionSettings } from '../../inject/settings.ts';
 import { freePorts, startEtcd } from '../../store/etcd.ts';
 import { type ApiServer, startApiServer, untilCrdsEstablished } from './api-server.ts';
@@ -81,6 +82,7 @@ async function upgrade(server: ApiServer) {
   const logged: string[] = [];
   const free = { host, port: 0 };
   const operator = await startOperator({
+    clock: testClock(),
     log: { ...SILENT, warn: (_, fields) => void logged.push(String(fields?.problem)) },
     etcd: { urls: [etcd.url] },
     injection: injectionSettings(),

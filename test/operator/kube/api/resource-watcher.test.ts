@@ -8,6 +8,7 @@ import type { Resource } from '../../../../operator/kube/api/resource.ts';
 import { ResourceWatcher, type ResourceWatcherPace } from '../../../../operator/kube/api/resource-watcher.ts';
 import { until } from '../../../sidecar/until.ts';
 import { SILENT } from '../../../silent-log.ts';
+import { testClock } from '../../../time/test-clock.ts';
 import { FakeApi, type WatchEnd } from '../fake-api.ts';
 
 const PODS = '/api/v1/pods';
@@ -24,6 +25,7 @@ function watch(
   changed?: () => void,
 ): ResourceWatcher<unknown> {
   const watcher = new ResourceWatcher({
+    clock: testClock(),
     client: api,
     log: SILENT,
     path: PODS,
@@ -59,6 +61,7 @@ describe('a resource watcher', () => {
           if (answers.shift() === true) throw new Problem('UNAVAILABLE', 'etcd leader changed');
         };
         const watcher = new ResourceWatcher({
+          clock: testClock(),
           client: api,
           log: SILENT,
           path: PODS,

@@ -4,6 +4,7 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { mapOf } from '../../../../core/common/plain-value.ts';
+import { createClock } from '../../../../lib/runtime/clock.ts';
 import { Problem } from '../../../../lib/runtime/problem.ts';
 import type { ApiRequest } from '../../../../operator/kube/api/api-connection.ts';
 import type { Resource } from '../../../../operator/kube/api/resource.ts';
@@ -36,7 +37,7 @@ let logged: string;
 let store: Store;
 let page: ReplicaPage;
 
-const clock = { nowMs: () => timeMs, wallMs: () => 1_800_000_000_000 + timeMs };
+const clock = { ...createClock(), nowMs: () => timeMs, wallMs: () => 1_800_000_000_000 + timeMs };
 
 async function send({ path, body }: ApiRequest): Promise<Resource> {
   const { token, user, resourceAttributes } = mapOf(body?.spec);

@@ -3,6 +3,7 @@ import { Problem } from '../../../../lib/runtime/problem.ts';
 import { ClusterWatch } from '../../../../operator/kube/pods/cluster-watch.ts';
 import { until } from '../../../sidecar/until.ts';
 import { SILENT } from '../../../silent-log.ts';
+import { testClock } from '../../../time/test-clock.ts';
 import { FakeApi } from '../fake-api.ts';
 
 const AGENTS = '/api/v1/namespaces/agents';
@@ -12,7 +13,11 @@ const LABELLED = { team: 'a', 'flyball.dev/inject': 'enabled' };
 async function lagBehind(api: FakeApi, labels: object): Promise<ClusterWatch> {
   api.put(AGENTS, { metadata: { labels } });
   const send = api.send.bind(api);
-  const watch = new ClusterWatch({ send, watch: (_, query, signal) => api.watch('', query, signal) }, SILENT);
+  const watch = new ClusterWatch(
+    { send, watch: (_, query, signal) => api.watch('', query, signal) },
+    SILENT,
+    testClock(),
+  );
   onTestFinished(() => watch.close());
   await until(() => watch.isSynced, Boolean);
   api.requests.length = 0;

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { createClock } from '../../../../lib/runtime/clock.ts';
 import { readAgentPod } from '../../../../operator/kube/pods/agent-pod.ts';
 import {
   findObstacles,
@@ -136,7 +137,7 @@ describe('the event about an unreachable control plane', () => {
         send: async ({ path }) =>
           path.endsWith('policies') ? Promise.reject(new Error('forbidden')) : podOf({}, SANDBOX_DNS),
       },
-      clock: { nowMs: () => world.nowMs },
+      clock: { ...createClock(), nowMs: () => world.nowMs },
       log: SILENT,
       events: { record: ({ name }) => void world.reported.push(name) },
       watch: { pods, namespaceLabels: NAMESPACES },

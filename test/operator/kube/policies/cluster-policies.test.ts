@@ -6,6 +6,7 @@ import { ClusterPolicies } from '../../../../operator/kube/policies/cluster-poli
 import { AUDIT_PREFIX, readEntry } from '../../../../operator/registry/registry-layout.ts';
 import { until } from '../../../sidecar/until.ts';
 import { SILENT } from '../../../silent-log.ts';
+import { testClock } from '../../../time/test-clock.ts';
 import { ControlWorld, type WorldReplica } from '../../control-world.ts';
 import { FakeApi } from '../fake-api.ts';
 import { allow, clusterPolicyAt, INVALID, policyAt } from '../sample-policies.ts';
@@ -21,7 +22,11 @@ beforeEach(() => {
 afterEach(() => world.close());
 
 const start = (): Promise<WorldReplica> =>
-  world.start(new ClusterPolicies(api, { authors: async () => deleters }, SILENT, () => ['secret']));
+  world.start(
+    new ClusterPolicies(api, { authors: async () => deleters }, { clock: testClock(), log: SILENT }, () => [
+      'secret',
+    ]),
+  );
 
 /** The active policies, as NAME=LIMIT. */
 function active({ state }: WorldReplica): string {

@@ -14,6 +14,7 @@ import type { Store } from '../../../../operator/store/store.ts';
 import { createFakeClock, type FakeClock } from '../../../lib/runtime/fake-clock.ts';
 import { until } from '../../../sidecar/until.ts';
 import { SILENT } from '../../../silent-log.ts';
+import { testClock } from '../../../time/test-clock.ts';
 import { createMemoryStore } from '../../store/memory-store.ts';
 import { FakeApi } from '../fake-api.ts';
 import { ownedBut } from '../sample-ownerships.ts';
@@ -34,8 +35,13 @@ beforeEach(() => {
   api = new FakeApi();
   clock = createFakeClock();
   store = createMemoryStore(clock);
-  policies = new ClusterPolicies(api, { authors: async () => new Map() }, SILENT, () => []);
-  watch = new ClusterWatch(api, SILENT);
+  policies = new ClusterPolicies(
+    api,
+    { authors: async () => new Map() },
+    { clock: testClock(), log: SILENT },
+    () => [],
+  );
+  watch = new ClusterWatch(api, SILENT, testClock());
   isPublisher = true;
   isMember = true;
   viewer = new ClusterViewer({
@@ -235,7 +241,7 @@ describe('the cluster view used to confirm statuses', () => {
   it('is unavailable after a watch breaks, until the next list', async () => {
     const broken = new FakeApi();
     broken.watchEnds.push({ after: 1, how: 'breaks' }, { after: 1, how: 'breaks' });
-    const pods = new ClusterWatch(broken, SILENT);
+    const pods = new ClusterWatch(broken, SILENT, testClock());
     const state = () => ({ ...ownedBut(), isPublisher, registry: active() });
     const other = new ClusterViewer({
       warnings: { version: '', find: () => ({ names: [], expired: [] }) },

@@ -6,6 +6,7 @@ import { createConnection } from 'node:net';
 import { join } from 'node:path';
 import { connect, rootCertificates } from 'node:tls';
 import { expect, it, onTestFinished } from 'vitest';
+import { createClock } from '../../../../lib/runtime/clock.ts';
 import { createCertificates } from '../../../../sidecar/front-ends/capture/certificates.ts';
 import type { CaptureContext } from '../../../../sidecar/front-ends/capture/open-capture.ts';
 import { openPodCapture, type PodCapture } from '../../../../sidecar/front-ends/capture/pod-capture.ts';
@@ -42,7 +43,7 @@ function createPod(given: Partial<PodCapture> = {}) {
       // A stub is enough, because no request is sent.
       proxy: { accept: () => undefined } as unknown as CaptureContext['proxy'],
       ownProxy: undefined,
-      clock: { nowMs: () => 0, wallMs: () => Date.now() + days * DAY_MS },
+      clock: { ...createClock(), nowMs: () => 0, wallMs: () => Date.now() + days * DAY_MS },
       log,
     });
     onTestFinished(close);

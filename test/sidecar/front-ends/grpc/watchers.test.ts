@@ -7,6 +7,7 @@ import {
   WatchResponseSchema,
 } from '../../../../proto/gen/flyball/v1/limits_service_pb.ts';
 import { Watchers } from '../../../../sidecar/front-ends/grpc/watchers.ts';
+import { testClock } from '../../../time/test-clock.ts';
 
 /** A stream whose reader consumes a message only when the test tells it to. */
 class SlowStream extends EventEmitter {
@@ -26,7 +27,7 @@ class SlowStream extends EventEmitter {
 
 function start(): { stream: SlowStream; watchers: Watchers; state: { revision: bigint } } {
   const stream = new SlowStream();
-  const watchers = new Watchers();
+  const watchers = new Watchers(testClock());
   const state = { revision: 1n };
   // Watchers use only these parts of a stream.
   const writable = stream as unknown as ServerWritableStream<unknown, WatchResponse>;

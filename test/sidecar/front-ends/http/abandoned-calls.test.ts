@@ -9,12 +9,13 @@ import {
 } from '../../../../sidecar/front-ends/http/abandoned-calls.ts';
 import { OTHER_SERVICE, PROVIDERS } from '../../../../sidecar/protocol/providers.ts';
 import { SILENT } from '../../../silent-log.ts';
+import { testClock } from '../../../time/test-clock.ts';
 
 describe('draining abandoned responses', () => {
   it('is bounded in concurrency and duration', () => {
     vi.useFakeTimers();
     onTestFinished(() => void vi.useRealTimers());
-    const calls = new AbandonedCalls(SILENT);
+    const calls = new AbandonedCalls(SILENT, testClock());
     let aborted = 0;
     const start = (): (() => void) | undefined => calls.startDrain(() => aborted++);
     const [release] = Array.from({ length: MAX_DRAINS }, start);
@@ -28,7 +29,7 @@ describe('draining abandoned responses', () => {
   });
 
   it('does not start after the shutdown grace period', () => {
-    const calls = new AbandonedCalls(SILENT);
+    const calls = new AbandonedCalls(SILENT, testClock());
     calls.close();
     expect(calls.startDrain(() => undefined)).toBeUndefined();
   });
@@ -55,6 +56,6 @@ describe('the table of provider disconnect behaviour', () => {
   ])('records that on %s=%s+%s generation %s after a disconnect', (name, api, origin, expected) => {
     const service = PROVIDERS.find((provider) => provider.name === api) ?? OTHER_SERVICE;
     const upstream = { name, origin, service, paths: { base: '', root: '', origin: '' } } as const;
-    expect(new AbandonedCalls(SILENT).afterDisconnect(upstream, true)).toBe(expected);
+    expect(new AbandonedCalls(SILENT, testClock()).afterDisconnect(upstream, true)).toBe(expected);
   });
 });

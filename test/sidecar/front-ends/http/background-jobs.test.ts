@@ -32,7 +32,6 @@ function reset(): void {
   storedState = 'open';
   jobs = new BackgroundJobs({
     clock: time,
-    timers: time,
     prices: { of: () => undefined, wallMs: () => 0 },
     late: {
       open: () => undefined,

@@ -3,6 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { createClock } from '../../../../lib/runtime/clock.ts';
 import { readParsedBody } from '../../../../sidecar/front-ends/http/parsed-body.ts';
 import { readToolBody } from '../../../../sidecar/front-ends/http/tool-servers.ts';
 import { chat } from '../../../../sidecar/protocol/openai/chat/endpoint.ts';
@@ -16,7 +17,13 @@ import { createScriptedUpstream, everyUpstream, type ScriptedUpstream } from './
 const TOKENS = policyOf(['{name: t, unit: TotalTokens, rates: [{limit: 1G, window: 1h}]}']);
 const CHAT = 'POST /openai/v1/chat/completions';
 const MIB = 2 ** 20;
-const READING = { endpoint: chat, maxBytes: 32 * MIB, readsTurn: () => true, mayBeDuplex: false };
+const READING = {
+  clock: createClock(),
+  endpoint: chat,
+  maxBytes: 32 * MIB,
+  readsTurn: () => true,
+  mayBeDuplex: false,
+};
 
 let upstream: ScriptedUpstream;
 let governed: Governed;

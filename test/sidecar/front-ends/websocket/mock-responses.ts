@@ -5,7 +5,8 @@ import type { WebSocket } from 'ws';
 import { type Fields, fieldsOf, parseFields, stringOf } from '../../../../examples/provider/fields.ts';
 import type { Answered } from '../../../../examples/provider/provider.ts';
 import { toBytes } from '../../../../examples/provider/reply.ts';
-import { pause } from '../../../../examples/provider/sink.ts';
+import { sleep } from '../../../../lib/runtime/wait.ts';
+import { testClock } from '../../../time/test-clock.ts';
 
 const NO_TOKENS = { input: 0, cacheRead: 0, cacheWrite: 0, output: 0 };
 
@@ -46,7 +47,7 @@ export class ResponsesSocket {
     if (this.#unstored.has(previous) && ![...this.#latest.values()].includes(previous))
       return this.#fail(stream_id, 400, { code: 'previous_response_not_found' });
     const { reply, behaviour, call } = this.#answer(Buffer.from(JSON.stringify({ ...event, stream: true })));
-    const isThere = await pause(behaviour.thinkMs, this.#gone.signal);
+    const isThere = await this.#pause(behaviour.thinkMs);
     if (isThere) call.answer(reply.status);
     if (reply.body.kind === 'plain') {
       const { error } = parseFields(toBytes(reply.body)) ?? {};
@@ -76,7 +77,7 @@ export class ResponsesSocket {
   async #awaitEvent(at: number, { fault, eventDelayMs }: Answered['behaviour']): Promise<boolean> {
     const isCut = (fault.kind === 'abort' || fault.kind === 'stall') && at === (fault.afterEvents ?? 0);
     if (isCut && fault.kind === 'abort') this.#socket.terminate();
-    return pause(isCut ? 2 ** 30 : Math.min(at, 1) * eventDelayMs, this.#gone.signal);
+    return this.#pause(isCut ? 2 ** 30 : Math.min(at, 1) * eventDelayMs);
   }
 
   #remember({ stream_id, store }: Fields, id: string): void {
@@ -100,6 +101,13 @@ export class ResponsesSocket {
     const text = `${JSON.stringify(event).slice(0, -1)} }`;
     this.#sent.push(text);
     return new Promise((resolve) => this.#socket.send(text, () => resolve()));
+  }
+
+  /** Resolves to false if the caller disconnects first. */
+  async #pause(waitMs: number): Promise<boolean> {
+    const { signal } = this.#gone;
+    if (waitMs > 0) await sleep(testClock(), waitMs, { signal });
+    return !signal.aborted;
   }
 }
 

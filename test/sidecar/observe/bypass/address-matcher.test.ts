@@ -1,6 +1,7 @@
 // Tests which connection addresses are evidence of a bypass.
 
 import { describe, expect, it } from 'vitest';
+import { createClock } from '../../../../lib/runtime/clock.ts';
 import { AddressMatcher, type DnsResolver } from '../../../../sidecar/observe/bypass/address-matcher.ts';
 import { toPodRoutes } from '../../../../sidecar/observe/bypass/destinations.ts';
 import { PROVIDERS } from '../../../../sidecar/protocol/providers.ts';
@@ -37,7 +38,7 @@ function openBook(
   names: Partial<DnsResolver> = {},
   proxy = '',
 ) {
-  const clock = { atMs: 0, nowMs: () => clock.atMs, wallMs: () => clock.atMs };
+  const clock = { ...createClock(), atMs: 0, nowMs: () => clock.atMs, wallMs: () => clock.atMs };
   const asked: string[] = [];
   const addressesOf = async (host: string): Promise<readonly string[]> => {
     asked.push(host);

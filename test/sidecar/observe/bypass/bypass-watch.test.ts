@@ -2,6 +2,7 @@
 
 import { writeFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
+import { createClock } from '../../../../lib/runtime/clock.ts';
 import { createTelemetry } from '../../../../lib/runtime/telemetry.ts';
 import type { PodTraffic } from '../../../../lib/wire/pod-traffic.ts';
 import { createMetrics } from '../../../../sidecar/call/metrics.ts';
@@ -36,7 +37,7 @@ function createPod(files: Readonly<Record<string, string>> = {}) {
     warnings: [] as string[],
     list: (...rows: readonly string[]) => writeFileSync(folder.pathOf('tcp'), HEAD + rows.join('')),
     async startSidecar(proxyPorts: readonly number[] = []) {
-      const clock = { nowMs: () => pod.atMs, wallMs: () => pod.atMs };
+      const clock = { ...createClock(), nowMs: () => pod.atMs, wallMs: () => pod.atMs };
       const log = { ...SILENT, warn: (message: string) => void pod.warnings.push(message) };
       const [own, telemetry] = [new OwnConnections(clock), createTelemetry(clock)];
       const destinations = [

@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { BATCH, MAX_QUEUED, SpanQueue } from '../../../../sidecar/observe/otlp/span-queue.ts';
+import { testClock } from '../../../time/test-clock.ts';
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
@@ -17,6 +18,7 @@ function createQueue() {
     (cause, spans) => {
       dropped[cause] += spans;
     },
+    testClock(),
   );
   let added = 0;
   const add = (spans: number): void => {

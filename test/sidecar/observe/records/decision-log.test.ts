@@ -6,6 +6,7 @@ import {
 } from '../../../../sidecar/observe/records/decision-log.ts';
 import type { SettlementRecord } from '../../../../sidecar/observe/records/log-line.ts';
 import { heapBytes } from '../../../core/heap-bytes.ts';
+import { testClock } from '../../../time/test-clock.ts';
 import { CALL, DENIAL, decisionOf, settlementOf, VIOLATION } from './log-samples.ts';
 
 beforeEach(() => {
@@ -20,6 +21,7 @@ function createTestDecisionLogger(change: Partial<DecisionLoggerOptions> = {}) {
   const written: string[] = [];
   const dropped: number[] = [];
   const decisionLogger = createDecisionLogger({
+    clock: testClock(),
     write: (lines) => {
       written.push(lines);
       return true;

@@ -10,6 +10,7 @@ import { HttpServer } from '../../../../sidecar/transport/http1/http-server.ts';
 import type { RequestHandler } from '../../../../sidecar/transport/http1/request-handler.ts';
 import { Http2Connection } from '../../../../sidecar/transport/http2/http2-connection.ts';
 import { sendCall } from '../../../send-call.ts';
+import { testClock } from '../../../time/test-clock.ts';
 import { untilNothingOpen } from '../../front-ends/http/books.ts';
 import { policyOf } from '../../governed.ts';
 import { recordWrites } from '../../steps/model-tools/recorded-response.ts';
@@ -142,7 +143,7 @@ describe.each([
 
 it('a stop issued in the middle of an event stream frame takes effect when the frame ends', () => {
   const { out, writes } = recordWrites();
-  const response = new InterruptibleResponse(out);
+  const response = new InterruptibleResponse(out, testClock());
   const frame = frameOf('messageStart', { role: 'assistant' });
   response.begin(200, ['content-type', 'application/vnd.amazon.eventstream']);
   response.write(frame.subarray(0, 5));

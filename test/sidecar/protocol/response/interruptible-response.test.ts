@@ -1,6 +1,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { InterruptibleResponse } from '../../../../sidecar/protocol/response/interruptible-response.ts';
 import type { Fields } from '../../../../sidecar/transport/http1/fields.ts';
+import { testClock } from '../../../time/test-clock.ts';
 
 const EVENTS = ['content-type', 'text/event-stream'];
 const INTERRUPTION = { response: { status: 403, headers: [], body: 'denied' }, event: 'data: last\n\n' };
@@ -12,18 +13,21 @@ function open(fields?: Fields) {
     seen.text += String(text);
   };
   const nothing = (): void => undefined;
-  const response = new InterruptibleResponse({
-    keepsAlive: true,
-    hasBegun: false,
-    isBehind: false,
-    on: nothing,
-    inform: nothing,
-    flushHead: nothing,
-    begin: (status) => add(`<${status}>`),
-    write: add,
-    end: (data) => add(`${data}<end>`),
-    destroy: () => add('<broken>'),
-  });
+  const response = new InterruptibleResponse(
+    {
+      keepsAlive: true,
+      hasBegun: false,
+      isBehind: false,
+      on: nothing,
+      inform: nothing,
+      flushHead: nothing,
+      begin: (status) => add(`<${status}>`),
+      write: add,
+      end: (data) => add(`${data}<end>`),
+      destroy: () => add('<broken>'),
+    },
+    testClock(),
+  );
   if (fields !== undefined) response.begin(200, fields);
   const write = (text: string): void => response.write(Buffer.from(text));
   return { response, seen, write, interrupt: () => response.interrupt(INTERRUPTION, () => (seen.ends += 1)) };

@@ -29,7 +29,7 @@ const QUARANTINE = { runaway: '0000abcd', policy: 'p', reason: '' };
 it('a quarantine ends when lifted, even if it was both saved and lifted between two polls of the stop file', async () => {
   const folder = createFolder();
   onTestFinished(() => folder.remove());
-  const clock = { nowMs: () => 0, wallMs: () => 1_500 };
+  const clock = { ...createClock(), nowMs: () => 0, wallMs: () => 1_500 };
   const held = new Map<string, readonly Stop[]>();
   const parts = { workload: WORKLOAD, log: SILENT, onEvent: () => undefined, stopFolder: folder.path };
   const sources = new StopSources({ setStops: (...set) => held.set(...set) }, clock, parts, {
@@ -48,7 +48,7 @@ it('a quarantine ends when lifted, even if it was both saved and lifted between 
 
 it('a process starts at most 64 quarantines in ten minutes', () => {
   let wallMs = 0;
-  const clock = { nowMs: () => 0, wallMs: () => wallMs };
+  const clock = { ...createClock(), nowMs: () => 0, wallMs: () => wallMs };
   const sources = new StopSources({ setStops: () => undefined }, clock, {
     workload: WORKLOAD,
     onEvent: () => undefined,
@@ -65,7 +65,7 @@ it('the web UI of a stateless process writes to the stop file only to lift a sav
   onTestFinished(() => folder.remove());
   const file = new StopFile(folder.path);
   const held = new Map<string, readonly Stop[]>();
-  const clock = { nowMs: () => 0, wallMs: () => 0 };
+  const clock = { ...createClock(), nowMs: () => 0, wallMs: () => 0 };
   const parts = { workload: WORKLOAD, log: SILENT, onEvent: () => undefined, stopFolder: folder.path };
   const sources = new StopSources({ setStops: (...set) => held.set(...set) }, clock, parts);
   const stopped = () => [...held.values()].flat().map(({ target }) => target.agent);
