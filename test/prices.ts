@@ -7,8 +7,8 @@ import type { Price } from '../core/prices/price.ts';
 import type { Log } from '../lib/runtime/log.ts';
 import { parsePrices } from '../sidecar/protocol/meter/price-file.ts';
 import { Prices, type UnpricedModels } from '../sidecar/protocol/meter/prices.ts';
-import { createFakeClock } from './lib/runtime/fake-clock.ts';
 import { SILENT } from './silent-log.ts';
+import { VirtualClock } from './time/virtual-clock.ts';
 
 export const TODAY_MS = Date.parse('2026-12-27T12:00:00Z');
 
@@ -31,8 +31,7 @@ export function inputDollars(price: Price | undefined): number | undefined {
 
 /** A sidecar's prices, and their clock. */
 export function startPrices(book = bookOf(), unpriced: UnpricedModels = 'newest', log: Log = SILENT) {
-  const clock = createFakeClock();
-  clock.setWall(TODAY_MS);
+  const clock = new VirtualClock(TODAY_MS);
   return { prices: new Prices({ book, unpriced }, clock, log), clock };
 }
 

@@ -1,42 +1,15 @@
-// Virtual time around real sockets and files. The clock moves only while the event loop has nothing else to do, so all
-// I/O takes no time, and a run can be repeated.
+// Virtual time with Node's own timers faked. The injected clock of test/time/ is not enough here, because scenarios also
+// depend on the deadlines of the gRPC library and on the timeouts of sockets.
 
-import { createHook } from 'node:async_hooks';
 import { syncBuiltinESMExports } from 'node:module';
 import { performance as realPerformance } from 'node:perf_hooks';
-import timers from 'node:timers/promises';
 import { vi } from 'vitest';
+import { IdleDetector } from '../time/idle-detector.ts';
 
-/** Some Node work, such as HTTP/2 writes, only surfaces in a later event loop turn. */
-const QUIET_TURNS = 2;
-const WORK = /Immediate|Req|ConnectWrap|WriteWrap|ShutdownWrap/;
+let detector: IdleDetector;
 
-// Node does not list `readFile`, `writeFile` or zlib among its active resources, so track them here. A zlib handle has
-// a buffer while it is busy.
-const fileJobs = new Set<number>();
-const zlibHandles: { buffer?: Buffer | null }[] = [];
-const threadHook = createHook({
-  trackPromises: false,
-  init(id, type, _, resource) {
-    if (type === 'FSREQCALLBACK') fileJobs.add(id);
-    if (type === 'ZLIB') zlibHandles.push(resource);
-  },
-  after: (id) => fileJobs.delete(id),
-});
-
-const isBusy = (): boolean =>
-  fileJobs.size > 0 ||
-  zlibHandles.some(({ buffer }) => buffer) ||
-  process.getActiveResourcesInfo().some((name) => WORK.test(name));
-
-/** Resolves once the event loop has nothing to do but wait for timers. */
 async function quiet(): Promise<void> {
-  for (let turns = 0, before = -1; turns < QUIET_TURNS; ) {
-    await timers.setImmediate();
-    const { events } = realPerformance.nodeTiming.uvMetricsInfo;
-    turns = events === before && !isBusy() ? turns + 1 : 0;
-    before = events;
-  }
+  while (!(await detector.check()));
 }
 
 /** The options of `vi.useFakeTimers` that leave I/O running. */
@@ -68,11 +41,9 @@ export function followFakeTimers(): () => void {
   realPerformance.now = () => performance.now();
   process.uptime = () => performance.now() / 1_000;
   syncBuiltinESMExports();
-  threadHook.enable();
+  detector = new IdleDetector();
   return () => {
-    threadHook.disable();
-    fileJobs.clear();
-    zlibHandles.length = 0;
+    detector.close();
     [realPerformance.now, process.uptime] = [now, uptime];
     vi.useRealTimers();
     syncBuiltinESMExports();

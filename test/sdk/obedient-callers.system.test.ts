@@ -2,8 +2,8 @@
 // within 1.25 times the time that the limit needs. A single caller gets the full rate of its limit.
 
 import { afterEach, describe, expect, it } from 'vitest';
-import { freezeClock } from '../frozen-clock.ts';
 import { type Governed, policyOf, startGoverned } from '../sidecar/governed.ts';
+import { VirtualClock } from '../time/virtual-clock.ts';
 import { useDrivers } from './driver.ts';
 import type { SdkCall } from './drivers/contract.ts';
 import { announcedMsOf, smallCall } from './play.ts';
@@ -33,10 +33,11 @@ afterEach(async () => {
  */
 async function startUsedUp(burst: number): Promise<(count: number) => Promise<number[]>> {
   const rate = `{limit: ${CALLERS}, window: ${CALLERS * PLACE_MS}ms, burst: ${burst}}`;
+  const clock = new VirtualClock();
   governed = await startGoverned({
+    parts: { clock },
     policies: policyOf([`{name: calls, per: [], unit: Requests, rates: [${rate}], onLimit: {action: Deny}}`]),
   });
-  const setElapsed = freezeClock();
   await Promise.all(Array.from({ length: burst }, () => callOnce(governed)));
   const retries: { exchange: Exchange; waitMs: number; forward(): void }[] = [];
   tap = await startWireTap(governed.sidecar.port, async (exchange) => {
@@ -45,14 +46,12 @@ async function startUsedUp(burst: number): Promise<(count: number) => Promise<nu
     if (waitMs !== undefined)
       await new Promise<void>((forward) => retries.push({ exchange, waitMs, forward }));
   });
-  let elapsedMs = 0;
   return async (count) => {
     await expect.poll(() => retries.length).toBe(count);
     const due = retries.splice(0).sort((a, b) => a.waitMs - b.waitMs);
-    const deniedMs = elapsedMs;
+    const deniedMs = clock.nowMs();
     for (const { exchange, waitMs, forward } of due) {
-      elapsedMs = deniedMs + waitMs;
-      setElapsed(elapsedMs);
+      clock.advance(deniedMs + waitMs - clock.nowMs());
       forward();
       await expect.poll(() => exchange.answer?.status).toBe(200);
     }

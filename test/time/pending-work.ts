@@ -35,8 +35,8 @@ const UNCOUNTED: ReadonlySet<string> = new Set(['TickObject', 'Microtask', 'UDPW
 
 /** Sees the work that begins between its construction and `close`. */
 export class PendingWork {
-  /** The number of callbacks that the event loop has run. */
-  callbacks = 0;
+  /** How many resources were created, plus how many callbacks ran. */
+  events = 0;
   readonly #hook: AsyncHook;
   readonly #uncounted = new Map<number, string>();
   readonly #operations = new Map<number, () => boolean>();
@@ -62,6 +62,17 @@ export class PendingWork {
     );
   }
 
+  /** Changes whenever a socket reads, writes or closes. */
+  get traffic(): string {
+    let bytes = 0;
+    for (const socket of this.#sockets.keys()) {
+      if (socket.fd >= 0) bytes += socket.bytesRead + socket.bytesWritten;
+      // A socket has no descriptor either while its host name is looked up.
+      else if (!this.isRunning) this.#sockets.delete(socket);
+    }
+    return `${this.#sockets.size} ${bytes}`;
+  }
+
   /**
    * Describes each stream whose data has not arrived yet. The description changes while the data moves. It may never
    * arrive, if the reader has paused.
@@ -79,7 +90,6 @@ export class PendingWork {
       const peer = ends.get(`${peerPort}>${port}`);
       if (socket.fd >= 0 && peer !== undefined && peer.bytesRead < socket.bytesWritten)
         transfers.push(`${port}>${peerPort} ${peer.bytesRead}`);
-      else if (!(socket.fd >= 0) && !this.isRunning) this.#sockets.delete(socket);
     }
     return transfers;
   }
@@ -90,8 +100,13 @@ export class PendingWork {
   }
 
   #created(id: number, type: string, resource: Resource): void {
-    if (UNCOUNTED.has(type)) this.#uncounted.set(id, type);
-    else if (type === 'TCPWRAP') this.#sockets.set(resource, {});
+    if (UNCOUNTED.has(type)) {
+      this.#uncounted.set(id, type);
+      return;
+    }
+    this.events += 1;
+    if (type === 'Immediate') return;
+    if (type === 'TCPWRAP') this.#sockets.set(resource, {});
     else if (type === 'WORKER') this.#workers.add(resource);
     else if (type === 'ZLIB') this.#compressors.set(id, resource);
     else
@@ -101,7 +116,7 @@ export class PendingWork {
 
   #called(id: number): void {
     const type = this.#uncounted.get(id);
-    if (type === undefined) this.callbacks += 1;
+    if (type === undefined) this.events += 1;
     else if (type !== 'UDPWRAP') this.#uncounted.delete(id);
     this.#operations.delete(id);
   }

@@ -69,16 +69,19 @@ let active: Scheduler | undefined;
  */
 export function useVirtualTime(wallMs?: number): VirtualClock {
   const clock = new VirtualClock(wallMs);
-  beforeAll(() => {
-    setTestClock(clock);
-    active = new Scheduler(clock);
-  });
-  afterAll(async () => {
-    await active?.stop();
-    active = undefined;
-    setTestClock(undefined);
-  });
+  beforeAll(() => start(clock));
+  afterAll(stop);
   return clock;
+}
+
+/** Like `useVirtualTime`, for a test that needs a new clock for each of its scenarios. */
+export async function inVirtualTime(
+  wallMs: number,
+  run: (clock: VirtualClock) => Promise<void>,
+): Promise<void> {
+  const clock = new VirtualClock(wallMs);
+  start(clock);
+  await run(clock).finally(stop);
 }
 
 /** Resolves when every message has been handled and every file operation has ended. No time passes. */
@@ -98,6 +101,18 @@ export async function advance(ms: number): Promise<void> {
  */
 export function settled(): Promise<void> {
   return advance(ROUND_MS);
+}
+
+function start(clock: VirtualClock): void {
+  if (active !== undefined) throw new Error('this test already runs in virtual time');
+  setTestClock(clock);
+  active = new Scheduler(clock);
+}
+
+async function stop(): Promise<void> {
+  await active?.stop();
+  active = undefined;
+  setTestClock(undefined);
 }
 
 function scheduler(): Scheduler {

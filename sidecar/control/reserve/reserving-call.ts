@@ -29,7 +29,7 @@ import type { ShardClient } from './shard-client.ts';
 export type ShardRules = { readonly shardClient: ShardClient; readonly rules: readonly LimitRule[] };
 
 export type ReservingCallOptions = {
-  readonly clock: Clock;
+  readonly clock: Pick<Clock, 'nowMs'>;
   readonly request: DecideRequest;
   /** In an order that is the same for all calls. */
   readonly parts: readonly ShardRules[];
@@ -71,7 +71,7 @@ const MIN_EXPIRED_HOLD_MS = 1_000;
 
 /** The reserve requests of one call. The constructor sends them. */
 export class ReservingCall implements SharedGrant {
-  readonly #clock: Clock;
+  readonly #clock: Pick<Clock, 'nowMs'>;
   /** Cleared once the call is granted, because the request references a body and the call may run for hours. */
   #undecided: ReservingCallOptions | undefined;
   readonly #sinceMs: number;

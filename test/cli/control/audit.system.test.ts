@@ -8,9 +8,9 @@ import { auditKey } from '../../../operator/registry/registry-layout.ts';
 import { createEtcdStore } from '../../../operator/store/etcd-store.ts';
 import type { Store } from '../../../operator/store/store.ts';
 import { createFolder, type Folder } from '../../folder.ts';
-import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 import { documentOf } from '../../operator/registry/sample-documents.ts';
 import { type Etcd, startEtcd } from '../../operator/store/etcd.ts';
+import { VirtualClock } from '../../time/virtual-clock.ts';
 import { flyball } from '../flyball.ts';
 
 describe('flyball audit', () => {
@@ -21,7 +21,7 @@ describe('flyball audit', () => {
     folder = createFolder();
     etcd = await startEtcd();
     store = createEtcdStore({ address: { urls: [etcd.url] }, clock: createClock() });
-    const registry = new Registry(store, createFakeClock());
+    const registry = new Registry(store, new VirtualClock());
     const publish = (by: string, documents: readonly string[]) =>
       registry.publish({ documents: readDocuments(documents), by, conditions: [] });
     await publish('alice', [documentOf('a'), documentOf('b')]);

@@ -1,15 +1,15 @@
-// A real sidecar with real sockets and fake timers. Time advances only when every call is complete, held or at the
-// provider.
+// A real sidecar with real sockets, in virtual time.
 
 import { createServer, type IncomingHttpHeaders, request, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { performance } from 'node:perf_hooks';
 import { text } from 'node:stream/consumers';
-import { vi } from 'vitest';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import { within } from '../../../lib/runtime/wait.ts';
 import { readLogLines } from '../../../sidecar/observe/records/log-file.ts';
 import type { DecisionLine, SettleLine } from '../../../sidecar/observe/records/log-line.ts';
 import { everyUpstream } from '../../sidecar/front-ends/http/scripted-upstream.ts';
 import { type Governed, startGoverned } from '../../sidecar/governed.ts';
+import { advance, inVirtualTime } from '../../time/virtual-time.ts';
 
 /** A request, and how the provider responds to it. */
 export type Sent = {
@@ -68,42 +68,39 @@ export async function readLog(
 
 /** Runs the calls that `script` sends until idle or for `forMs`, and writes the decision log to `log`. */
 export async function playVirtually(
-  { policies, log, startMs, forMs = Number.POSITIVE_INFINITY }: Options,
+  { policies, log, startMs, forMs }: Options,
   script: (sidecar: VirtualSidecar) => void,
 ): Promise<void> {
-  vi.useFakeTimers({
-    toFake: ['Date', 'setTimeout', 'clearTimeout', 'setInterval', 'clearInterval'],
-    now: startMs,
+  await inVirtualTime(startMs, async (clock) => {
+    const world = new World(clock);
+    try {
+      await world.start(policies, log);
+      script(world);
+      await (forMs === undefined ? world.ended : within(clock, forMs, world.ended));
+    } finally {
+      await world.close();
+    }
   });
-  const clock = vi.spyOn(performance, 'now').mockImplementation(() => Date.now() - startMs);
-  const world = new World(startMs);
-  try {
-    await world.start(policies, log);
-    script(world);
-    await world.run(forMs);
-  } finally {
-    await world.close();
-    clock.mockRestore();
-    vi.useRealTimers();
-  }
 }
 
 class World implements VirtualSidecar {
-  readonly #startMs: number;
-  readonly #agenda: { atMs: number; act(): void }[] = [];
+  readonly #clock: Clock;
+  /** The requests and responses that are not due yet. */
+  readonly #scheduled = new Set<() => void>();
+  readonly #end = Promise.withResolvers<void>();
+  /** Resolves when no call is open or scheduled. */
+  readonly ended = this.#end.promise;
   readonly #provider = createServer((incoming, response) => {
     void text(incoming).then((body) => this.#receive(incoming.headers, body, response));
   });
   #governed: Governed | undefined;
-  /** In-flight calls, and the subset that has reached the provider. */
   readonly #open = new Set<{ destroy(): void }>();
-  #atProvider = 0;
 
-  constructor(startMs: number) {
-    this.#startMs = startMs;
+  constructor(clock: Clock) {
+    this.#clock = clock;
   }
 
-  readonly nowMs = (): number => Date.now() - this.#startMs;
+  readonly nowMs = (): number => this.#clock.nowMs();
 
   async start(policies: string, decisionLog: string): Promise<void> {
     await new Promise<void>((resolve) => this.#provider.listen(0, '127.0.0.1', resolve));
@@ -124,6 +121,7 @@ class World implements VirtualSidecar {
           answer.resume().on('end', () => {
             this.#open.delete(sent);
             answered?.({ status: answer.statusCode ?? 0, headers: answer.headers });
+            if (this.#open.size + this.#scheduled.size === 0) this.#end.resolve();
           });
         },
       );
@@ -132,45 +130,18 @@ class World implements VirtualSidecar {
     });
   }
 
-  async run(forMs: number): Promise<void> {
-    while (this.#agenda.length > 0 || this.#open.size > 0) {
-      const dueMs = Math.min(forMs, this.#agenda[0]?.atMs ?? Number.POSITIVE_INFINITY) - this.nowMs();
-      if (this.nowMs() >= forMs) return;
-      if (dueMs === 0) this.#agenda.shift()?.act();
-      else if (this.#open.size === this.#atProvider) {
-        vi.advanceTimersByTime(dueMs);
-        continue;
-      } else this.#advanceToTimer(dueMs);
-      await this.#rest();
-    }
-  }
-
   async close(): Promise<void> {
+    this.#scheduled.clear();
     for (const sent of this.#open) sent.destroy();
     this.#provider.closeAllConnections();
     this.#provider.close();
-    let isClosed = false;
-    const closed = this.#governed?.close().finally(() => {
-      isClosed = true;
-    });
-    // The sidecar needs its timers to fire in order to drain.
-    while (closed !== undefined && !isClosed) {
-      await new Promise(setImmediate);
-      if (this.#governed?.sidecar.openCalls !== 0) vi.advanceTimersByTime(1);
-    }
-    await closed;
+    await this.#governed?.close();
   }
 
-  /** Any timer may decide a held call. */
-  #advanceToTimer(mostMs: number): void {
-    const bound = Number.isFinite(mostMs) ? setTimeout(() => undefined, mostMs) : undefined;
-    vi.advanceTimersToNextTimer();
-    clearTimeout(bound);
-  }
-
+  /** Events of the same millisecond happen one by one, after the sidecar's timers. */
   #after(afterMs: number, act: () => void): void {
-    this.#agenda.push({ atMs: this.nowMs() + afterMs, act });
-    this.#agenda.sort((a, b) => a.atMs - b.atMs);
+    this.#scheduled.add(act);
+    void advance(afterMs).then(() => this.#scheduled.delete(act) && act());
   }
 
   #receive(headers: IncomingHttpHeaders, body: string, response: ServerResponse): void {
@@ -185,39 +156,11 @@ class World implements VirtualSidecar {
       max_completion_tokens?: number;
     };
     const usage = { prompt_tokens: inputTokens, completion_tokens: Math.min(cap, outputTokens) };
-    this.#atProvider += 1;
     this.#after(durationMs, () => {
-      this.#atProvider -= 1;
       response.writeHead(200, { 'content-type': 'application/json', connection: 'close' });
       const choices = [{ index: 0, finish_reason: cap < outputTokens ? 'length' : 'stop' }];
       const ofTool = { jsonrpc: '2.0', id, result: { content: [] } };
       response.end(JSON.stringify(id === undefined ? { model, choices, usage } : ofTool));
     });
   }
-
-  /** Waits until nothing is in transit. */
-  async #rest(): Promise<void> {
-    const { sidecar } = this.#governed as Governed;
-    for (;;) {
-      await new Promise(setImmediate);
-      if (sidecar.openCalls !== this.#open.size) continue;
-      const waiting = this.#open.size - this.#atProvider;
-      if (waiting === 0) return;
-      const held = await heldCalls(sidecar.healthPort);
-      if (held === waiting && waiting === this.#open.size - this.#atProvider) return;
-    }
-  }
-}
-
-function heldCalls(port: number): Promise<number> {
-  return new Promise((resolve, reject) => {
-    request(`http://127.0.0.1:${port}/metrics`, { agent: false }, (answer) => {
-      text(answer).then(
-        (all) => resolve(Number(/^flyball_held_calls\S* (\d+)$/m.exec(all)?.[1] ?? 0)),
-        reject,
-      );
-    })
-      .on('error', reject)
-      .end();
-  });
 }

@@ -18,7 +18,6 @@ import type { SidecarTuning } from '../../../core/lease/sidecar/tuning.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { Priorities } from '../../../core/policy/priority.ts';
 import type { HeldCall } from '../../../core/queue/hold-queue.ts';
-import { createClock } from '../../../lib/runtime/clock.ts';
 import { readReport, toReportMessage } from '../../../lib/wire/report-message.ts';
 import type { ShardReport } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
 import { WaitingCall } from '../../../sidecar/call/waiting-call.ts';
@@ -220,7 +219,7 @@ export class SimulatedSidecar {
     const { waiting } = call;
     waiting.sentToOwners(rules, this.#nowMs);
     const asked: ReservingCall = new ReservingCall({
-      clock: { ...createClock(), nowMs: () => this.#nowMs, wallMs: () => this.#nowMs },
+      clock: { nowMs: () => this.#nowMs },
       request: waiting.request,
       parts: [{ shardClient: this.#shardClient, rules }],
       ended: () => this.#asked.delete(asked),

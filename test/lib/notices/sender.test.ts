@@ -2,7 +2,7 @@
 
 import { createHmac } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { Decider } from '../../../core/decide/decider.ts';
 import { KEYS_OF_STEP } from '../../../core/notices/budget-keys.ts';
 import { RUNAWAY_NOTICE_MS } from '../../../core/notices/runaway-notices.ts';
@@ -15,7 +15,6 @@ import { CLOSE_MS, NoticeSender, type SenderParts } from '../../../lib/notices/n
 import type { NoticeSettings } from '../../../lib/notices/notice-settings.ts';
 import { CLAIM_MS, SentInMemory } from '../../../lib/notices/sent-notices.ts';
 import { MAX_WAITING } from '../../../lib/notices/slack-channel.ts';
-import { createClock } from '../../../lib/runtime/clock.ts';
 import { createInstruments } from '../../../lib/runtime/instruments.ts';
 import { createLog } from '../../../lib/runtime/log.ts';
 import { Secret } from '../../../lib/runtime/secret.ts';
@@ -30,6 +29,7 @@ import { sendCall } from '../../send-call.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { createState, startRecorder } from '../../sidecar/tasks/world.ts';
 import { createTextSource } from '../../text-source.ts';
+import { VirtualClock } from '../../time/virtual-clock.ts';
 import { startSlack } from './mock-slack.ts';
 
 const NOON_MS = Date.parse('2027-03-10T12:00:00Z');
@@ -60,8 +60,8 @@ async function createBudgets(limit: string) {
 async function createWorld(limit = BUDGET) {
   const slack = await startSlack();
   const { decider, rules } = await createBudgets(limit);
-  const state = { nowMs: 0, stops: [] as StopAction[], rules, log: '', keysRead: 0 };
-  const clock = { ...createClock(), nowMs: () => state.nowMs, wallMs: () => NOON_MS + state.nowMs };
+  const state = { stops: [] as StopAction[], rules, log: '', keysRead: 0 };
+  const clock = new VirtualClock(NOON_MS);
   const write = (line: string): boolean => Boolean(Object.assign(state, { log: state.log + line }));
   const writer = { write, close: () => Promise.resolve() };
   const telemetry = createTelemetry(clock);
@@ -72,7 +72,7 @@ async function createWorld(limit = BUDGET) {
       return state.rules;
     },
     *statusesByKey(rule) {
-      for (const entry of decider.statusesByKey(rule, state.nowMs)) {
+      for (const entry of decider.statusesByKey(rule, clock.nowMs())) {
         state.keysRead += 1;
         yield entry;
       }
@@ -104,17 +104,17 @@ async function createWorld(limit = BUDGET) {
   const pass = async (steps: number, stepMs = 1_000): Promise<void> => {
     for (let step = 0; step < steps; step += 1) {
       await Promise.all(senders.map((sender) => sender.tick()));
-      state.nowMs += stepMs;
+      clock.advance(stepMs);
     }
   };
   const spend = (user: string, tokens: number): void => {
     const request = tokenRequest(tokens, 0, { call: createCall({ user }) });
-    const decision = decider.decide(request, state.nowMs);
+    const decision = decider.decide(request, clock.nowMs());
     if (decision.kind === 'allow')
-      decider.settle(decision.reservation, Array.from(request.cost), state.nowMs);
+      decider.settle(decision.reservation, Array.from(request.cost), clock.nowMs());
   };
   const causes = () => slack.texts.map((text) => text.split('\n')[0]?.replace('Flyball (test): ', ''));
-  const turn = () => decider.setWallClock(state.nowMs, clock.wallMs());
+  const turn = () => decider.setWallClock(clock.nowMs(), clock.wallMs());
   const scrape = () => telemetry.scrape();
   return { slack, state, clock, senders, add, pass, spend, causes, turn, telemetry, scrape };
 }
@@ -134,14 +134,14 @@ it('the Slack mock rejects the same messages as Slack, and reports mentions', as
 });
 
 it('sends one notice per period for each threshold and for budget exhaustion', async () => {
-  const { add, spend, pass, causes, slack, state, turn } = await createWorld();
+  const { add, spend, pass, causes, slack, turn, clock } = await createWorld();
   add({ noticeRunbook: new URL('https://wiki.example.com/flyball') });
   for (const tokens of [49, 1, 10, 30, 20, 20]) {
     spend('ann', tokens);
     await pass(2);
   }
   // The decider has not been notified of midnight yet.
-  state.nowMs += DAY_MS;
+  clock.advance(DAY_MS);
   await pass(2);
   turn();
   spend('ann', 60);
@@ -220,7 +220,7 @@ it('a failed read is logged and does not stop the sender', async () => {
 });
 
 it('sends at most one notice an hour per runaway, and groups many runaways into one notice', async () => {
-  const { add, pass, causes, state } = await createWorld();
+  const { add, pass, causes, clock } = await createWorld();
   const sender = add();
   const report = (agent: string) =>
     sender.runaway('team', { rule: 'nothing_new', agent, sentences: `${agent} loops.` });
@@ -228,7 +228,7 @@ it('sends at most one notice an hour per runaway, and groups many runaways into 
     report('coder');
     await pass(1, 60_000);
   }
-  state.nowMs += RUNAWAY_NOTICE_MS;
+  clock.advance(RUNAWAY_NOTICE_MS);
   for (let agent = 0; agent < 500; agent += 1) report(`a${agent}`);
   await pass(3);
   expect(causes()).toEqual([
@@ -315,7 +315,7 @@ const KEEPERS = {
     const folder = createState();
     // File timestamps use the real clock.
     const startMs = Date.now();
-    return () => new SentFiles(folder, { wallMs: () => startMs + clock.nowMs() });
+    return () => new SentFiles(folder, { wallMs: () => startMs + clock.wallMs() - NOON_MS });
   },
 };
 
@@ -338,20 +338,20 @@ it.each(
 it.each(
   Object.entries(KEEPERS),
 )("a dead process's claim on a notice expires (store: %s)", async (_, keep) => {
-  const { state, clock } = await createWorld();
+  const { clock } = await createWorld();
   const open = keep(clock);
   const claims = [await open().claim('a'), await open().claim('a')];
-  state.nowMs += 100 * CLAIM_MS;
+  clock.advance(100 * CLAIM_MS);
   expect([...claims, await open().claim('a')]).toEqual(['claimed', 'busy', 'claimed']);
 });
 
 it.each(
   Object.entries(KEEPERS),
 )('a claim on a notice expires if the clock is set back (store: %s)', async (_, keep) => {
-  const { state, clock } = await createWorld();
+  const { clock } = await createWorld();
   const open = keep(clock);
   await open().claim('a');
-  state.nowMs -= DAY_MS;
+  clock.setWall(clock.wallMs() - DAY_MS);
   expect(await open().claim('a')).toBe('claimed');
 });
 
@@ -383,16 +383,14 @@ it("resends active alerts every minute, and does not resolve a budget's alert wh
 });
 
 it('flushes on exit and waits only briefly for a hanging receiver', async () => {
-  const { add, spend, state, causes, slack } = await createWorld();
+  const { add, spend, state, causes, slack, clock } = await createWorld();
   const hanging = await startRecorder();
   const sender = add({ noticeSlack: new Secret([hanging.url, slack.url]) });
   state.stops = [stopOf('coder')];
   spend('ann', 100);
-  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
-  onTestFinished(() => void vi.useRealTimers());
   const closed = sender.close();
   await Promise.all([hanging.call(), slack.shown('is exhausted')]);
-  vi.advanceTimersByTime(CLOSE_MS);
+  clock.advance(CLOSE_MS);
   await closed;
   expect(causes()).toHaveLength(2);
 });

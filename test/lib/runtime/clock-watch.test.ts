@@ -1,7 +1,7 @@
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { warnOfFutureUsage, watchClock } from '../../../lib/runtime/clock-watch.ts';
 import { toLog } from '../../../lib/runtime/log.ts';
-import { createFakeClock } from './fake-clock.ts';
+import { VirtualClock } from '../../time/virtual-clock.ts';
 
 const DAY_MS = 86_400_000;
 
@@ -14,15 +14,12 @@ function createLines() {
 }
 
 it('logs each clock jump once, and ignores small corrections', () => {
-  vi.useFakeTimers();
-  onTestFinished(() => void vi.useRealTimers());
-  const clock = createFakeClock();
+  const clock = new VirtualClock();
   const { lines, log } = createLines();
   const end = watchClock(clock, log);
   for (const jumpMs of [DAY_MS, 0, -DAY_MS, 0, -5_000]) {
     clock.setWall(clock.wallMs() + jumpMs);
     clock.advance(1_000);
-    vi.advanceTimersByTime(1_000);
   }
   end();
   expect(lines).toEqual([

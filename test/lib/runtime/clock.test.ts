@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { createClock, readClock, wasSuspended } from '../../../lib/runtime/clock.ts';
-import { createFakeClock, type FakeClock } from './fake-clock.ts';
+import { VirtualClock } from '../../time/virtual-clock.ts';
 
 describe('the process clock', () => {
   it('returns monotonic integer milliseconds', () => {
@@ -17,7 +17,7 @@ describe('the process clock', () => {
 });
 
 describe('system suspend detection', () => {
-  it.each<{ what: string; happens: (clock: FakeClock) => void; suspended: boolean }>([
+  it.each<{ what: string; happens: (clock: VirtualClock) => void; suspended: boolean }>([
     { what: 'time passes', happens: (clock) => clock.advance(3_600_000), suspended: false },
     { what: 'the wall clock is a second ahead', happens: (clock) => clock.suspend(1_000), suspended: false },
     {
@@ -28,14 +28,14 @@ describe('system suspend detection', () => {
     { what: 'the machine sleeps while time passes', happens: sleepAndWork, suspended: true },
     { what: 'the wall clock is set back', happens: (clock) => clock.setWall(0), suspended: false },
   ])('returns $suspended when $what', ({ happens, suspended }) => {
-    const clock = createFakeClock();
+    const clock = new VirtualClock();
     const earlier = readClock(clock);
     happens(clock);
     expect(wasSuspended(earlier, readClock(clock))).toBe(suspended);
   });
 });
 
-function sleepAndWork(clock: FakeClock): void {
+function sleepAndWork(clock: VirtualClock): void {
   clock.advance(500);
   clock.suspend(30_000);
   clock.advance(500);

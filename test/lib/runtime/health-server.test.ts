@@ -6,16 +6,16 @@ import {
   type ReadinessCheck,
 } from '../../../lib/runtime/health-server.ts';
 import { createRawClients, requestHead } from '../../sidecar/front-ends/http/raw-client.ts';
-import { createFakeClock, type FakeClock } from './fake-clock.ts';
+import { VirtualClock } from '../../time/virtual-clock.ts';
 
-let clock: FakeClock;
+let clock: VirtualClock;
 let checks: ReadinessCheck[];
 let scrape: () => Promise<string>;
 let errors: unknown[];
 let server: HealthServer;
 
 beforeEach(async () => {
-  clock = createFakeClock();
+  clock = new VirtualClock();
   checks = [{ name: 'policies', ok: true, detail: 'revision 12 is in force' }];
   scrape = () => Promise.resolve('# HELP x X\n');
   errors = [];

@@ -1,17 +1,8 @@
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { type Clock, createClock } from '../../../lib/runtime/clock.ts';
+import { describe, expect, it, vi } from 'vitest';
 import { createLifecycle } from '../../../lib/runtime/lifecycle.ts';
+import { advance, useVirtualTime } from '../../time/virtual-time.ts';
 
-beforeEach(() => {
-  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'Date'] });
-});
-
-afterEach(() => {
-  vi.useRealTimers();
-});
-
-/** A clock that follows the fake timers. */
-const clock: Clock = { ...createClock(), nowMs: () => Date.now(), wallMs: () => Date.now() };
+const clock = useVirtualTime();
 
 const never = (): Promise<void> => new Promise(() => {});
 
@@ -39,7 +30,7 @@ describe('shutdown', () => {
       'log stops',
       'log stopped',
     ]);
-    expect(vi.getTimerCount()).toBe(0);
+    expect(clock.nextMs).toBe(Number.POSITIVE_INFINITY);
   });
 
   it('collects failures and continues', async () => {
@@ -69,9 +60,9 @@ describe('shutdown', () => {
     lifecycle.onStop('log', stopped, 1_000);
     lifecycle.onStop('proxy', never, 2_000);
     const done = lifecycle.stop(10_000);
-    await vi.advanceTimersByTimeAsync(1_999);
+    await advance(1_999);
     expect(stopped).not.toHaveBeenCalled();
-    await vi.advanceTimersByTimeAsync(1);
+    await advance(1);
     expect(stopped).toHaveBeenCalledOnce();
     expect(await done).toMatchObject([
       { name: 'proxy', error: { message: 'proxy did not stop within 2000 ms' } },
@@ -92,10 +83,10 @@ describe('shutdown', () => {
       );
     }
     const done = lifecycle.stop(5_000);
-    await vi.advanceTimersByTimeAsync(4_999);
+    await advance(4_999);
     expect(asked).toEqual(['probe', 'proxy']);
     // The last component has no grace period left, so it gets only one event loop turn (a 0 ms timer).
-    await vi.advanceTimersByTimeAsync(2);
+    await advance(2);
     const failures = await done;
     expect(failures.map(({ name }) => name)).toEqual(['probe', 'proxy', 'log']);
     expect(asked).toEqual(['probe', 'proxy', 'log']);

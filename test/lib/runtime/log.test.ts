@@ -103,7 +103,7 @@ describe("the operator's log", () => {
     ['an error', { error: new Problem('UNAVAILABLE', 'no answer', new SyntaxError('my prompt')) }],
     ['fields that pino knows', { err: new Error('my prompt'), msg: 'my prompt', level: 1 } as LogFields],
   ])("is byte-identical to a sidecar's log at every level: case %#", (message, fields) => {
-    vi.useFakeTimers({ toFake: ['Date'] });
+    vi.setSystemTime(Date.now());
     onTestFinished(() => void vi.useRealTimers());
     const [ofPino, own]: [string[], string[]] = [[], []];
     const logs = [

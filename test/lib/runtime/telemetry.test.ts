@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { HistogramSeries } from '../../../lib/runtime/metric-snapshot.ts';
 import { createTelemetry } from '../../../lib/runtime/telemetry.ts';
-import { createFakeClock } from './fake-clock.ts';
+import { VirtualClock } from '../../time/virtual-clock.ts';
 import { parsePrometheusText } from './prometheus-text.ts';
 
 const CALLS = {
@@ -26,7 +26,7 @@ const WAIT = {
 
 describe('the metrics exposition', () => {
   it('renders counters, gauges and histograms that a strict parser accepts', async () => {
-    const telemetry = createTelemetry(createFakeClock());
+    const telemetry = createTelemetry(new VirtualClock());
     const calls = telemetry.counter(CALLS);
     const open = telemetry.gauge(OPEN);
     const wait = telemetry.histogram(WAIT);
@@ -64,7 +64,7 @@ describe('the metrics exposition', () => {
   });
 
   it('includes unlabelled metrics from the start and omits unused labelled ones', async () => {
-    const telemetry = createTelemetry(createFakeClock());
+    const telemetry = createTelemetry(new VirtualClock());
     telemetry.counter(PLAIN);
     telemetry.counter(CALLS);
     telemetry.gauge(OPEN);
@@ -75,11 +75,11 @@ describe('the metrics exposition', () => {
   });
 
   it('is empty when nothing is defined', async () => {
-    expect(await createTelemetry(createFakeClock()).scrape()).toBe('');
+    expect(await createTelemetry(new VirtualClock()).scrape()).toBe('');
   });
 
   it('keeps counting between scrapes', async () => {
-    const telemetry = createTelemetry(createFakeClock());
+    const telemetry = createTelemetry(new VirtualClock());
     const failures = telemetry.counter(PLAIN);
     for (const expected of [1, 2, 3]) {
       failures.at({}).add(1);
@@ -89,7 +89,7 @@ describe('the metrics exposition', () => {
   });
 
   it('bounds label cardinality without losing counts', async () => {
-    const telemetry = createTelemetry(createFakeClock());
+    const telemetry = createTelemetry(new VirtualClock());
     const calls = telemetry.counter(CALLS);
     const open = telemetry.gauge(OPEN);
     for (let agent = 0; agent < 5_000; agent += 1) calls.at({ agent: `agent-${agent}` }).add(1);
@@ -104,7 +104,7 @@ describe('the metrics exposition', () => {
   });
 
   it('uses the last value if a gauge callback reports the same labels twice', async () => {
-    const telemetry = createTelemetry(createFakeClock());
+    const telemetry = createTelemetry(new VirtualClock());
     telemetry.gauge(OPEN).observe((set) => {
       set({ limit: 'x' }, 5);
       set({ limit: 'x' }, 7);
@@ -114,7 +114,7 @@ describe('the metrics exposition', () => {
   });
 
   it('drops a series that its gauge callback no longer reports', async () => {
-    const telemetry = createTelemetry(createFakeClock());
+    const telemetry = createTelemetry(new VirtualClock());
     let limits = ['old', 'kept'];
     telemetry.gauge(OPEN).observe((set) => {
       for (const limit of limits) set({ limit }, 1);
@@ -126,7 +126,7 @@ describe('the metrics exposition', () => {
   });
 
   it('is collected once for concurrent scrapes, and all of them receive the same result or error', async () => {
-    const telemetry = createTelemetry(createFakeClock());
+    const telemetry = createTelemetry(new VirtualClock());
     let reads = 0;
     let broken = false;
     telemetry.gauge(OPEN).observe((set) => {
@@ -171,7 +171,7 @@ describe('the metrics exposition', () => {
 
 describe('metric instruments', () => {
   it('each name has only one definition', () => {
-    const telemetry = createTelemetry(createFakeClock());
+    const telemetry = createTelemetry(new VirtualClock());
     telemetry.counter(PLAIN);
     expect(() => telemetry.counter(PLAIN)).toThrow('metric failures_total is defined twice');
     const gauge = telemetry.gauge(OPEN);
@@ -180,7 +180,7 @@ describe('metric instruments', () => {
   });
 
   it.each([Number.NaN, Number.POSITIVE_INFINITY, -1])('a counter ignores the value %d', (amount) => {
-    const series = createTelemetry(createFakeClock()).counter(PLAIN).at({});
+    const series = createTelemetry(new VirtualClock()).counter(PLAIN).at({});
     series.add(1);
     series.add(amount);
     expect(series.value).toBe(1);

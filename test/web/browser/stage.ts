@@ -6,8 +6,8 @@ import type { UsageHistory } from '../../../core/history/usage-history.ts';
 import { openHistory } from '../../../lib/history/sqlite-history.ts';
 import type { AccessDenial, PageAccess, Viewer } from '../../../web/server/access.ts';
 import { createPageServer } from '../../../web/server/page-server.ts';
-import { createFakeClock, type FakeClock } from '../../lib/runtime/fake-clock.ts';
 import { SILENT } from '../../silent-log.ts';
+import { VirtualClock } from '../../time/virtual-clock.ts';
 import { openTab, type Tab } from './chromium.ts';
 import { NOW_MS, type Scene } from './scenes.ts';
 import { ScriptedSource } from './scripted-source.ts';
@@ -50,7 +50,7 @@ export type Stage = Tab & {
   readonly url: string;
   readonly source: ScriptedSource;
   readonly history: UsageHistory;
-  readonly clock: FakeClock;
+  readonly clock: VirtualClock;
   /** Loads the page with this query or fragment. */
   visit(rest?: string): Promise<void>;
   /** Advances the server's and the tab's clocks. Due timers in the tab fire once. */
@@ -63,8 +63,7 @@ export async function openStage(
   scene: Scene,
   { access = ACCESS.lead, ...options }: BrowserContextOptions & { readonly access?: PageAccess } = {},
 ): Promise<Stage> {
-  const [clock, history] = [createFakeClock(), openHistory(undefined)];
-  clock.setWall(NOW_MS);
+  const [clock, history] = [new VirtualClock(NOW_MS), openHistory(undefined)];
   const source = new ScriptedSource(scene, history, clock);
   const [server, tab] = await Promise.all([
     createPageServer({ host: '127.0.0.1', port: 0, source, access, clock, log: SILENT }),
