@@ -9,9 +9,10 @@ import { readReply } from '../../../lib/wire/reply-message.ts';
 import { toReportMessage } from '../../../lib/wire/report-message.ts';
 import type { Owners } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
 import { createCall } from '../../core/sample-rules.ts';
+import { testClock } from '../../time/test-clock.ts';
 import { ControlClient } from './control-client.ts';
 
-const TICK_MS = 5;
+const TICK_MS = 20;
 
 type Way = { readonly client: ControlClient; taken: number };
 
@@ -24,7 +25,8 @@ export class AskingSidecar {
   readonly #hello: { readonly instance: string; readonly name: string; readonly place?: string };
   readonly #ways = new Map<string, Way>();
   readonly #waiting = new Map<number, (answer: ReserveReply) => void>();
-  readonly #ticker = setInterval(() => this.#tick(), TICK_MS);
+  readonly #clock = testClock();
+  readonly #ticker = this.#clock.every(TICK_MS, () => this.#tick());
 
   /** `hello` sets extra fields of its Hello message. Its name defaults to its instance id. */
   constructor(
@@ -66,7 +68,7 @@ export class AskingSidecar {
         maxHoldMs: 0,
         callerHash: 1,
       },
-      Math.floor(performance.now()),
+      this.#clock.nowMs(),
     );
     return new Promise((resolve) => this.#waiting.set(id, resolve));
   }
@@ -77,7 +79,7 @@ export class AskingSidecar {
   }
 
   close(): void {
-    clearInterval(this.#ticker);
+    this.#ticker.cancel();
     this.disconnect();
   }
 
@@ -89,7 +91,7 @@ export class AskingSidecar {
   }
 
   #tick(): void {
-    const nowMs = Math.floor(performance.now());
+    const nowMs = this.#clock.nowMs();
     for (const way of this.#ways.values()) {
       const heard = way.client.heard.slice(way.taken);
       way.taken += heard.length;

@@ -1,5 +1,6 @@
 // A scripted sidecar with one stream to a replica.
 
+import { once } from 'node:events';
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { Client, type ClientDuplexStream, credentials, Metadata, type StatusObject } from '@grpc/grpc-js';
 import type { createTlsChannel } from '../../../lib/runtime/grpc-tls.ts';
@@ -10,7 +11,6 @@ import {
   ControlService,
   type HelloSchema,
 } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
-import { until } from '../../sidecar/until.ts';
 
 type Said = NonNullable<MessageInitShape<typeof ConnectRequestSchema>['message']>;
 type Heard = ConnectResponse['message'];
@@ -62,7 +62,8 @@ export class ControlClient {
         .filter((message) => message.case === kind)
         .map(({ value }) => value as ValueOf<Case>) // The message was selected by its case.
         .filter(accept);
-    return (await until(values, (found) => found.length > 0)).at(-1) as ValueOf<Case>;
+    while (values().length === 0) await once(this.#call, 'data');
+    return values().at(-1) as ValueOf<Case>;
   }
 
   /** Stops reading from the stream. */

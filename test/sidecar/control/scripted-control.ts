@@ -8,6 +8,7 @@ import { planShard } from '../../../core/lease/owner/shard-rules.ts';
 import type { SidecarReport } from '../../../core/lease/protocol/reserve-messages.ts';
 import { SHARDS } from '../../../core/lease/protocol/shard.ts';
 import type { Policy } from '../../../core/policy/policy.ts';
+import type { Timer } from '../../../lib/runtime/clock.ts';
 import { listen } from '../../../lib/runtime/listen.ts';
 import { toPoliciesMessage } from '../../../lib/wire/policies-message.ts';
 import { toReplyMessage } from '../../../lib/wire/reply-message.ts';
@@ -25,6 +26,7 @@ import {
   type PoliciesApplied,
 } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
 import { createTextSource } from '../../text-source.ts';
+import { testClock } from '../../time/test-clock.ts';
 
 type Stream = ServerDuplexStream<Received<typeof ConnectRequestSchema>, ConnectResponse>;
 type Session = { readonly stream: Stream; readonly hello: Hello };
@@ -32,8 +34,8 @@ type Session = { readonly stream: Stream; readonly hello: Hello };
 /** A new owner grants nothing for a second. Tests do not wait for that. */
 const STARTED_BEFORE_MS = 60_000;
 
-/** How often owners are woken. */
-const TICK_MS = 10;
+/** How often a frozen replica checks whether it may continue. */
+const FROZEN_MS = 100;
 
 /** One replica that owns every shard. */
 export class ScriptedControl {
@@ -57,7 +59,8 @@ export class ScriptedControl {
   readonly #sockets = new Set<Socket>();
   readonly #sessions = new Set<Session>();
   readonly #owners = new Map<number, ShardOwner>();
-  readonly #ticker: NodeJS.Timeout;
+  readonly #clock = testClock();
+  #waker: Timer | undefined;
   #policies: readonly Policy[] = [];
   #documents: readonly string[] = [];
   #revision = 0;
@@ -77,7 +80,6 @@ export class ScriptedControl {
       socket.once('close', () => this.#sockets.delete(socket));
       this.#injector.injectConnection(socket);
     });
-    this.#ticker = setInterval(() => this.#tick(), TICK_MS);
   }
 
   /** Listens on a free port. */
@@ -113,6 +115,7 @@ export class ScriptedControl {
     for (const [shard, owner] of this.#owners)
       owner.apply({ ...planShard(this.#policies, shard, this.#revision), isPartial }, this.#now());
     for (const { stream } of this.#sessions) this.#sendPolicies(stream);
+    this.#wakeAfter(1);
   }
 
   /** Sends labels to every connected sidecar. */
@@ -164,11 +167,11 @@ export class ScriptedControl {
   /** Stops listening and breaks every connection. */
   async close(): Promise<void> {
     if (!this.#listener.listening) return;
-    clearInterval(this.#ticker);
     const closed = new Promise((resolve) => this.#listener.close(resolve));
     this.cut();
     await closed;
     this.#server.forceShutdown();
+    this.#waker?.cancel();
   }
 
   #take(instance: string, report: SidecarReport): void {
@@ -230,19 +233,26 @@ export class ScriptedControl {
     if (known !== undefined) return known;
     const sinceMs = this.#now() - STARTED_BEFORE_MS;
     const start = { shard, epoch: this.#epoch, isFirst: false, saved: [], expected: new Set<string>() };
-    const owner = new ShardOwner(start, { nowMs: sinceMs, wallMs: Date.now() - STARTED_BEFORE_MS });
+    const owner = new ShardOwner(start, { nowMs: sinceMs, wallMs: this.#clock.wallMs() - STARTED_BEFORE_MS });
     owner.apply(planShard(this.#policies, shard, this.#revision), this.#now());
     this.#owners.set(shard, owner);
     return owner;
   }
 
   #now(): number {
-    return Math.floor(performance.now()) + this.#aheadMs;
+    return this.#clock.nowMs() + this.#aheadMs;
   }
 
-  #tick(): void {
-    if (this.isFrozen) return;
-    for (const owner of this.#owners.values()) owner.wake(this.#now(), Date.now());
+  #wakeAfter(delayMs: number): void {
+    this.#waker?.cancel();
+    if (this.#owners.size === 0 || !this.#listener.listening) return;
+    this.#waker = this.#clock.after(delayMs, () =>
+      this.isFrozen ? this.#wakeAfter(FROZEN_MS) : this.#wake(),
+    );
+  }
+
+  #wake(): void {
+    for (const owner of this.#owners.values()) owner.wake(this.#now(), this.#clock.wallMs());
     this.#answer();
   }
 
@@ -256,6 +266,8 @@ export class ScriptedControl {
           if (hello.instance === instance) say(stream, { case: 'reply', value: toReplyMessage(reply) });
       }
     }
+    const dueMs = Math.min(...[...this.#owners.values()].map(({ nextWakeMs }) => nextWakeMs));
+    this.#wakeAfter(Math.max(1, dueMs - this.#now()));
   }
 }
 
