@@ -64,7 +64,6 @@ export default {
     'ldd',
     'dpkg-query',
     'mkfifo',
-    'docker-registry',
   ],
   ignoreExportsUsedInFile: true,
 };

@@ -1,7 +1,7 @@
 // The tutorial on a cluster whose nodes have none of our images, and pull them from a registry. Each test builds on the
 // previous ones.
 
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -11,6 +11,7 @@ import type { Cluster } from '../cluster/cluster.ts';
 import { createTestbedCluster } from '../cluster/testbed.ts';
 import { writeEtcdStandIn } from '../images.ts';
 import { scriptOf } from '../manual.ts';
+import { registryScript } from '../registry.ts';
 
 /** The registry is on the node's loopback address, for which containerd uses plain HTTP. */
 const HOST = '127.0.0.1:5000';
@@ -31,18 +32,7 @@ const shell = (script: string): Promise<string> =>
 beforeAll(async () => {
   cluster = await createTestbedCluster('flyball-checkout', process.env);
   await cluster.load(await writeEtcdStandIn(home));
-  mkdirSync(join(home, '.config/containers'), { recursive: true });
-  writeFileSync(
-    join(home, '.config/containers/registries.conf'),
-    `[[registry]]\nlocation = "${HOST}"\ninsecure = true`,
-  );
-  const storage = { filesystem: { rootdirectory: join(home, 'data') } };
-  writeFileSync(
-    join(home, 'registry.yaml'),
-    JSON.stringify({ version: '0.1', http: { addr: HOST }, storage }),
-  );
-  await cluster.onNode(`docker-registry serve ${home}/registry.yaml >${home}/log 2>&1 &`);
-  await shell(`curl --silent --retry 60 --retry-delay 1 --retry-connrefused http://${HOST}/v2/`);
+  await cluster.onNode(registryScript(HOST, home));
 });
 
 afterAll(async () => {

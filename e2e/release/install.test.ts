@@ -10,6 +10,7 @@ import { AgentsUnderLimit } from '../agents-under-limit.ts';
 import { runProgram } from '../cluster/program.ts';
 import { Installation } from '../installation.ts';
 import { scriptOf } from '../manual.ts';
+import { registryScript } from '../registry.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 
@@ -43,19 +44,13 @@ async function startRegistry(): Promise<void> {
   await runProgram('openssl', [...request.split(' '), '-keyout', tls.key, '-out', tls.certificate]);
   writeFileSync(pathOf('htpasswd'), HTPASSWD);
   writeFileSync(AUTH_FILE, JSON.stringify({ auths: { [HOST]: { auth: btoa(ACCOUNT) } } }));
-  const settings = {
-    version: '0.1',
-    http: { addr: HOST, tls },
-    auth: { htpasswd: { realm: 'test', path: pathOf('htpasswd') } },
-    storage: { filesystem: { rootdirectory: pathOf('data') } },
-  };
-  writeFileSync(pathOf('registry.yaml'), JSON.stringify(settings));
+  const auth = { htpasswd: { realm: 'test', path: pathOf('htpasswd') } };
   // Without this file, containerd 1.6 uses plain HTTP for a loopback address.
   writeFileSync(pathOf('hosts.toml'), `[host."https://${HOST}"]\nca = "${tls.certificate}"\n`);
   await flyball.cluster.onNode(`install -D -t /run/containerd/certs.d/${HOST} ${pathOf('hosts.toml')}`);
-  await flyball.cluster.onNode(`docker-registry serve ${pathOf('registry.yaml')} >${pathOf('log')} 2>&1 &`);
+  await flyball.cluster.onNode(registryScript(HOST, folder, { tls, auth }));
   const ask = `curl --silent --cacert tls.crt https://${HOST}/v2/`;
-  await expect.poll(() => shell(ask), { timeout: 60_000 }).toContain('UNAUTHORIZED');
+  expect(await shell(ask)).toContain('UNAUTHORIZED');
 }
 
 beforeAll(async () => {

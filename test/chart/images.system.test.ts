@@ -1,22 +1,22 @@
 // Publishes the images and the chart to a real registry on loopback.
 
-import { execFile, spawn } from 'node:child_process';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { execFile } from 'node:child_process';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
 import { parse as parseYaml } from 'yaml';
 import { INSTALL } from '../../cli/doctor/components.ts';
 import { scriptOf } from '../../e2e/manual.ts';
+import { registryScript } from '../../e2e/registry.ts';
+import { findFreePort } from '../../examples/processes/free-port.ts';
 import { APP_START } from '../../scripts/image/app-layer.ts';
 import { ETCD_LABELS, readFlyballLabels } from '../../scripts/image/labels.ts';
 import { writeMultiArchImage } from '../../scripts/image/oci-image.ts';
 import { writeChart } from '../../scripts/release/chart.ts';
 import { writeIndex } from '../../scripts/release/release-build.ts';
 import { ETCD_VERSION, VERSION } from '../../scripts/release/version.ts';
-import { createFolder } from '../folder.ts';
 import { findPrograms } from '../operator/kube/api-server/api-server.ts';
-import { freePorts } from '../operator/store/etcd.ts';
 import { folderOf } from '../temporary-folder.ts';
 import { find, parse, render, template } from './chart.ts';
 
@@ -29,23 +29,10 @@ const GITHUB = { GITHUB_SERVER_URL: 'https://github.com', GITHUB_REPOSITORY: 'ex
  * TLS.
  */
 async function startRegistry() {
-  const address = `127.0.0.1:${(await freePorts(1))[0]}`;
-  const folder = createFolder();
-  mkdirSync(folder.pathOf('.config/containers'), { recursive: true });
-  folder.write(
-    '.config/containers/registries.conf',
-    `[[registry]]\nlocation = "${address}"\ninsecure = true`,
-  );
-  const storage = { filesystem: { rootdirectory: folder.pathOf('data') } };
-  folder.write('registry.yaml', JSON.stringify({ version: '0.1', http: { addr: address }, storage }));
-  const registry = spawn('docker-registry', ['serve', folder.pathOf('registry.yaml')], { stdio: 'ignore' });
-  onTestFinished(() => {
-    registry.kill('SIGKILL');
-    folder.remove();
-  });
-  await expect
-    .poll(async () => (await fetch(`http://${address}/v2/`)).status, { timeout: 120_000 })
-    .toBe(200);
+  const address = `127.0.0.1:${await findFreePort()}`;
+  const folder = folderOf();
+  const started = await promisify(execFile)('sh', ['-c', registryScript(address, folder.path)]);
+  onTestFinished(() => void process.kill(Number.parseInt(started.stdout, 10), 'SIGKILL'));
   const PATH = `${folder.path}:${findPrograms()}:${process.env.PATH}`;
   const helm = `PATH=\${PATH#*:}; case $* in *oci://*) set -- "$@" --plain-http ;; esac; exec helm "$@"`;
   writeFileSync(folder.pathOf('helm'), `#!/bin/sh\n${helm}\n`, { mode: 0o755 });

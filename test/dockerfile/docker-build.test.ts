@@ -5,6 +5,7 @@ import { execFileSync } from 'node:child_process';
 import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { registryScript } from '../../e2e/registry.ts';
 import { IMAGES } from '../../scripts/image/images.ts';
 import { VERSION } from '../../scripts/release/version.ts';
 import { START_DOCKER } from '../cli/recipes/docker.ts';
@@ -52,7 +53,7 @@ it('`docker build .` works, and `make image` on macOS builds and pushes the same
       `tar -C ${createBase()} -c . | docker import - "$(sed -n 's/^ARG BASE=//p' ${CHECKOUT}/Dockerfile)"`,
       `(cd ${CHECKOUT} && docker build --tag plain .)`,
       'echo "version $(docker run --rm --read-only plain --version)"',
-      `docker-registry serve registry.yaml >/dev/null 2>&1 & wait_for http://${REGISTRY}/v2/`,
+      registryScript(REGISTRY, 'registry'),
       `${node} ${CHECKOUT}/scripts/build-image.ts ${REGISTRY}/linux`,
       `${node} --import ./macos.mjs ${CHECKOUT}/scripts/build-image.ts ${REGISTRY}/macos`,
       ...IMAGES.map(
@@ -68,7 +69,6 @@ it('`docker build .` works, and `make image` on macOS builds and pushes the same
       files: {
         // rolldown must load its native module for the real platform.
         'macos.mjs': `import '${CHECKOUT}/scripts/image/images.ts'; Object.defineProperty(process, 'platform', { value: 'darwin' });`,
-        'registry.yaml': `{version: 0.1, http: {addr: '${REGISTRY}'}, storage: {filesystem: {rootdirectory: registry}}}`,
       },
     },
   );
