@@ -13,6 +13,7 @@ import { IMAGE } from '../scripts/release/version.ts';
 import type { ProgramFailure } from './cluster/program.ts';
 import { Doctor } from './doctor.ts';
 import { Installation } from './installation.ts';
+import { suspendScript } from './suspend.ts';
 
 const HOUR_MS = 3_600_000;
 
@@ -277,9 +278,7 @@ async function freezeSidecar(): Promise<void> {
   const counts = async () => (JSON.parse(await plugin('top', '--json')) as ControlPlaneView).replicas;
   await expect.poll(counts, { timeout: 300_000 }).toMatchObject([{ sidecars: 4 }, { sidecars: 4 }]);
   await flyball.kubectl('wait', '--for=condition=Ready', 'pod/frozen', '-n', 'agents', '--timeout=5m');
-  const stop = `for (const pid of fs.readdirSync('/proc').filter(Number))
-    if (fs.readFileSync('/proc/' + pid + '/cmdline', 'utf8').split('\\0').includes('serve')) process.kill(pid, 'SIGSTOP')`;
-  await flyball.kubectl('exec', '-n', 'agents', 'frozen', '-c', 'agent', '--', 'node', '-e', stop);
+  await flyball.cluster.onNode(suspendScript(await flyball.sidecarPidsCommand('frozen')));
 }
 
 async function makeMistakes(): Promise<void> {

@@ -81,6 +81,13 @@ export class Installation {
     return JSON.parse(await this.kubectl('get', 'frlp', policy, '-n', 'agents', '-o', path));
   }
 
+  /** Returns a command for `Cluster.onNode` that lists the processes of the sidecar of a pod in the namespace `agents`. */
+  async sidecarPidsCommand(pod: string): Promise<string> {
+    const path = 'jsonpath={.status.initContainerStatuses[0].containerID}';
+    const id = (await this.kubectl('get', 'pod', pod, '-n', 'agents', '-o', path)).split('//')[1];
+    return `grep -ls ${id} /proc/[0-9]*/cgroup | cut -d/ -f3`;
+  }
+
   /**
    * The provider's meter. Retries while the cluster recovers, because it routes no traffic to pods of a node that was
    * unavailable.

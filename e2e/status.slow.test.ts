@@ -8,6 +8,7 @@ import { conditionOf } from '../operator/kube/api/resource.ts';
 import { Doctor } from './doctor.ts';
 import { Installation } from './installation.ts';
 import { StatusSamples } from './status-samples.ts';
+import { suspendScript } from './suspend.ts';
 
 const SOON = { timeout: 90_000 };
 const OPERATORS = ['-n', 'flyball', '-l', 'app.kubernetes.io/component=operator'];
@@ -95,15 +96,12 @@ describe('an Enforced=True status confirmed in the last minute matches the measu
   });
 
   it('when a sidecar freezes, misses a policy change, and is killed', async () => {
-    const path = 'jsonpath={.status.initContainerStatuses[0].containerID}';
-    const id = (await inAgents('get', 'pod', lost, '-o', path)).split('//')[1];
-    const signal = (name: string): Promise<string> =>
-      flyball.cluster.onNode(`grep -ls ${id} /proc/[0-9]*/cgroup | cut -d/ -f3 | xargs -r kill -${name}`);
-    await signal('STOP');
+    const listPids = await flyball.sidecarPidsCommand(lost);
+    await flyball.cluster.onNode(suspendScript(listPids));
     await judged('code-review', 'free-tier');
     await flyball.apply('status.yaml', (text) => text.replace("'100.00'", "'90.00'"));
     await notEnforced('code-review', 'WaitingForSidecars', lost);
-    await signal('KILL');
+    await flyball.cluster.onNode(`${listPids} | xargs -r kill -KILL`);
     await judged('code-review', 'free-tier');
   });
 

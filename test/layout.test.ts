@@ -36,6 +36,30 @@ it('code that runs for every call never assigns an arrow function to a field', (
   expect(files.filter((file) => /\.#?\w+ = \([^()]*\)(?:: \w+)? =>/.test(read(file)))).toEqual([]);
 });
 
+it.each([
+  [
+    'suspends a process',
+    'e2e/suspend.ts',
+    /['"]SIGSTOP['"]|kill -(?:s )?(?:SIG)?STOP|(?:kill|signal)\w*\('STOP'/,
+  ],
+  [
+    'allocates a port',
+    'examples/processes/free-port.ts',
+    /(?:function|const) \w*(?:free|unused|spare)Ports?(?:\(| = (?:async )?\()/i,
+  ],
+  ['starts an image registry', 'e2e/registry.ts', /docker-registry\W+serve/],
+  // Scripts for child processes cannot import the helper. They have no types, so this matches only typed functions.
+  [
+    'wraps fetch to post a body',
+    'test/send-call.ts',
+    /: Promise<\w+> (?:\{|=>)\s(?:(?!\n *\}).){0,300}\bfetch\([^;]*'POST'[^;]*\bbody\b/s,
+  ],
+])('the only test helper that %s is %s', (_, helper, pattern) => {
+  const folders = helper.startsWith('test/') ? 'test' : '{test,e2e,bench,examples}';
+  const files = globSync(`${folders}/**/*.ts`, { cwd: ROOT, exclude: ['test/layout.test.ts'] });
+  expect(files.filter((file) => pattern.test(read(file)))).toEqual([helper]);
+});
+
 // A lower bound is safe, because a busy machine only makes things take longer.
 it('no test on the real clock puts an upper bound on a duration', () => {
   const bound = /expect\((?:[^;]*\.now\(\) - \w+|[\w.]*(?:took|elapsed)\w*)\)\.toBe(?:LessThan|CloseTo)/;

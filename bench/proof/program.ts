@@ -6,6 +6,7 @@ import { closeSync, openSync, readdirSync, readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import { suspend } from '../../e2e/suspend.ts';
 
 export type Command = {
   /** The name in its log file and in messages; unique within its gateway. */
@@ -73,7 +74,7 @@ export async function startProgram(command: Command, folder: string): Promise<Pr
     await pause(POLL_MS);
   }
   return {
-    freeze: () => signal(group, 'SIGSTOP'),
+    freeze: () => suspend(...listProcesses(group)),
     resume: () => signal(group, 'SIGCONT'),
     kill,
     memoryBytes: () => residentBytes(group),
@@ -119,17 +120,18 @@ function signal(group: number, name: NodeJS.Signals): void {
   }
 }
 
+function listProcesses(group: number): number[] {
+  const pids = readdirSync('/proc').map(Number).filter(Number.isInteger);
+  return pids.filter((pid) => Number(/^NSpgid:\s+(\d+)/m.exec(readStatus(pid))?.[1]) === group);
+}
+
 function residentBytes(group: number): number {
-  const pids = readdirSync('/proc').filter((name) => /^\d+$/.test(name));
-  return pids.reduce((bytes, pid) => {
-    const status = readStatus(pid);
-    if (Number(/^NSpgid:\s+(\d+)/m.exec(status)?.[1]) !== group) return bytes;
-    return bytes + 1_024 * Number(/^VmRSS:\s+(\d+)/m.exec(status)?.[1] ?? 0);
-  }, 0);
+  const bytesOf = (pid: number): number => 1_024 * Number(/^VmRSS:\s+(\d+)/m.exec(readStatus(pid))?.[1] ?? 0);
+  return listProcesses(group).reduce((bytes, pid) => bytes + bytesOf(pid), 0);
 }
 
 /** Reads the /proc status of a process, or returns an empty string if the process has just exited. */
-function readStatus(pid: string): string {
+function readStatus(pid: number): string {
   try {
     return readFileSync(`/proc/${pid}/status`, 'utf8');
   } catch {

@@ -7,6 +7,7 @@ import { type AddressInfo, connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream';
+import { suspend } from '../suspend.ts';
 import type { Cluster } from './cluster.ts';
 
 /** The address at which testbed pods reach programs that run in the testbed's network. */
@@ -39,7 +40,7 @@ export async function startBridge(cluster: Cluster, from: number, to: number): P
   }).listen(path);
   const pid = await startInside(cluster, INSIDE, BRIDGE_HOST, String(from), path);
   return {
-    cut: () => void process.kill(pid, 'SIGSTOP'),
+    cut: () => suspend(pid),
     mend: () => void process.kill(pid, 'SIGCONT'),
     close: () => {
       process.kill(pid, 'SIGKILL');

@@ -3,6 +3,7 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { AgentsUnderLimit } from '../agents-under-limit.ts';
 import { Installation } from '../installation.ts';
+import { suspendScript } from '../suspend.ts';
 
 let flyball: Installation;
 let agents: AgentsUnderLimit;
@@ -20,8 +21,7 @@ beforeAll(async () => {
 afterAll(() => flyball?.cluster.stop(), 120_000);
 
 /** The brackets around the first letter keep the pattern from matching its own command line. */
-const signalApiServer = (signal: string): Promise<string> =>
-  flyball.cluster.onNode(`pgrep -f '[k]ube-apiserver --' | xargs kill -${signal}`);
+const LIST_API_SERVERS = "pgrep -f '[k]ube-apiserver --'";
 
 it('during a long API server outage, replicas become unready while agents keep making calls within their limit', async () => {
   const operators = ['-n', 'flyball', '-l', 'app.kubernetes.io/component=operator'];
@@ -33,13 +33,13 @@ it('during a long API server outage, replicas become unready while agents keep m
   const each = (text: string): unknown[] => [expect.stringContaining(text), expect.stringContaining(text)];
 
   const seen = await agents.during(async () => {
-    await signalApiServer('STOP');
+    await flyball.cluster.onNode(suspendScript(LIST_API_SERVERS));
     try {
       await expect
         .poll(readiness, { timeout: 330_000, interval: 5_000 })
         .toEqual(each('no updates from the API server for several minutes'));
     } finally {
-      await signalApiServer('CONT');
+      await flyball.cluster.onNode(`${LIST_API_SERVERS} | xargs kill -CONT`);
     }
     await expect.poll(readiness, { timeout: 60_000, interval: 500 }).toEqual(each('policies are synced'));
   });

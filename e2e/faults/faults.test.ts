@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { AgentsUnderLimit, type Seen } from '../agents-under-limit.ts';
 import { Installation } from '../installation.ts';
 import { expectBalanced, SPENDER, Spenders } from '../spenders.ts';
+import { suspendScript } from '../suspend.ts';
 
 let flyball: Installation;
 let agents: AgentsUnderLimit;
@@ -25,10 +26,13 @@ beforeAll(async () => {
 
 afterAll(() => flyball?.cluster.stop());
 
-/** Sends a signal to at most `most` processes whose command lines match `part`. */
-function kill(signal: string, part: string, most = 100): Promise<string> {
-  return flyball.cluster.onNode(`pgrep -f '${part}' | head -n ${most} | xargs kill -${signal}`);
-}
+/** A command that lists at most `most` processes whose command lines match `part`. */
+const listPids = (part: string, most = 100): string => `pgrep -f '${part}' | head -n ${most}`;
+
+const kill = (signal: string, part: string, most?: number): Promise<string> =>
+  flyball.cluster.onNode(`${listPids(part, most)} | xargs kill -${signal}`);
+const freeze = (part: string, most?: number): Promise<string> =>
+  flyball.cluster.onNode(suspendScript(listPids(part, most)));
 
 /** Patterns for command lines. The brackets around the first letter keep a pattern from matching itself. */
 const OPERATOR = '[m]ain.js operator';
@@ -47,7 +51,7 @@ describe('the limit is enforced and agents keep running when', () => {
     [
       'the API server is down for a minute',
       async () => {
-        await kill('STOP', '[k]ube-apiserver --');
+        await freeze('[k]ube-apiserver --');
         await pause(60_000);
         await kill('CONT', '[k]ube-apiserver --');
       },
@@ -55,7 +59,7 @@ describe('the limit is enforced and agents keep running when', () => {
     [
       'kubelet stops for half a minute',
       async () => {
-        await kill('STOP', KUBELET);
+        await freeze(KUBELET);
         await pause(30_000);
         await kill('CONT', KUBELET);
       },
@@ -122,7 +126,7 @@ describe('the status of a policy', () => {
       .poll(pods, { timeout: 120_000, interval: 1_000 })
       .toMatch(/^([^\n]+2\/2 +Running[^\n]+\n){3}$/);
     await flyball.waitFor('Enforced=True');
-    await kill('STOP', SIDECAR, 1);
+    await freeze(SIDECAR, 1);
     await flyball.apply('policy.yaml', (text) => text.replace('limit: 600', 'limit: 590'));
     const waiting = expect.stringMatching(/^2\/3 sidecars.*waiting for agents\/code-review-/);
     await expect

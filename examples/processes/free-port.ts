@@ -18,6 +18,11 @@ export async function findFreePort(host = LOOPBACK): Promise<number> {
   }
 }
 
+/** Calls `findFreePort` `count` times. */
+export function findFreePorts(count: number, host = LOOPBACK): Promise<readonly number[]> {
+  return Promise.all(Array.from({ length: count }, () => findFreePort(host)));
+}
+
 /**
  * Reserves a port until this process exits, or resolves to false if it is in use or reserved. The reservation is the
  * UDP port with the same number, so it also holds while no server listens on the TCP port.

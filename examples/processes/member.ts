@@ -1,4 +1,4 @@
-// Runs each member of the cluster as a separate process.
+// Runs a server, such as a sidecar, a replica or etcd, as a child process.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -11,7 +11,7 @@ export type Member = {
   readonly pid: number;
   /** The match of the `ready` pattern in the process's standard error. */
   readonly said: RegExpExecArray;
-  /** Shuts the process down gracefully (SIGTERM), even if it is frozen. Resolves when it has exited. */
+  /** Shuts the process down gracefully (SIGTERM). Resolves when it has exited. */
   stop(): Promise<void>;
   /** Kills the process (SIGKILL). Resolves when it has exited. */
   kill(): Promise<void>;
@@ -44,7 +44,7 @@ export async function startMember(program: string, words: readonly string[], rea
     pid: child.pid ?? 0,
     said,
     stop: async () => {
-      for (const signal of ['SIGCONT', 'SIGTERM'] as const) child.kill(signal);
+      child.kill('SIGTERM');
       await exited;
     },
     kill: async () => {

@@ -4,6 +4,7 @@ import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, rmSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { findFreePorts } from '../../examples/processes/free-port.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { readMemberFlags, toConfigFile } from '../../operator/etcd-member/member-flags.ts';
 import { prepareMember } from '../../operator/etcd-member/prepare-member.ts';
@@ -11,7 +12,7 @@ import { EtcdClient } from '../../operator/store/etcd-client.ts';
 import type { EtcdConnection } from '../../operator/store/etcd-connection.ts';
 import { createCertificate } from '../certificate.ts';
 import { createFolder } from '../folder.ts';
-import { findEtcd, freePorts, startProcess } from '../operator/store/etcd.ts';
+import { findEtcd, startProcess } from '../operator/store/etcd.ts';
 import { until } from '../sidecar/until.ts';
 import { SILENT } from '../silent-log.ts';
 import { find, render } from './chart.ts';
@@ -76,7 +77,7 @@ describe('a member of a three-node etcd cluster', { timeout: 240_000 }, () => {
     const { args } = find(render('etcd.replicas=3'), 'StatefulSet', 'limits-etcd').spec.template.spec
       .initContainers[0];
     chartFlags = args.slice(args.indexOf('--') + 1);
-    ports = await freePorts(9, '::');
+    ports = await findFreePorts(9, '::');
     await createCertificate(folder, 'tls', 'IP:::1');
     await Promise.all(MEMBERS.map(start));
     await ask(0, (etcd) => etcd.kv.put({ key: KEY, value: Buffer.from('1') }));

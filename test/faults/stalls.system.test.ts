@@ -21,7 +21,7 @@ beforeAll(async () => {
 afterAll(() => cluster?.close());
 
 async function stall({ running }: Node, ms: number): Promise<void> {
-  suspend(running.process);
+  suspend(running.process.pid);
   await pause(ms);
   running.process.kill('SIGCONT');
 }

@@ -7,9 +7,9 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { vi } from 'vitest';
+import { findFreePort } from '../../examples/processes/free-port.ts';
 import { PROXY_VARIABLES } from '../../lib/agent-env/container-variables.ts';
 import { ControlWorld, type WorldReplica } from '../operator/control-world.ts';
-import { freePorts } from '../operator/store/etcd.ts';
 import { type Governed, startGoverned } from '../sidecar/governed.ts';
 import { SILENT } from '../silent-log.ts';
 import { send } from './agents.ts';
@@ -210,7 +210,7 @@ class World {
     await once(server.listen(0, '127.0.0.1'), 'listening');
     const advertise = { host: '127.0.0.1', port: (server.address() as AddressInfo).port };
     // A replica reports only the address that it advertises, so its own port is chosen here.
-    const [port = 0] = await freePorts(1);
+    const port = await findFreePort();
     const listen = { host: '127.0.0.1', port };
     this.#link.target = port;
     const policies = toText(this.#scenario.policies);

@@ -5,7 +5,7 @@ import { hash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { freePorts } from '../operator/store/etcd.ts';
+import { findFreePort } from '../../examples/processes/free-port.ts';
 
 export const AUDIENCE = 'agents';
 
@@ -35,7 +35,7 @@ export class Keycloak {
   static async start(users: Readonly<Record<string, User>>): Promise<Keycloak> {
     const home = process.env.KEYCLOAK_HOME;
     if (home === undefined) throw new Error('KEYCLOAK_HOME is not set: run make identity-test');
-    const [port] = await freePorts(1);
+    const port = await findFreePort();
     const flags = ['--db=dev-mem', '--http-host=127.0.0.1', `--http-port=${port}`];
     const env = {
       ...process.env,

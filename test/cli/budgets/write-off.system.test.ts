@@ -3,11 +3,12 @@
 import { expect, it, onTestFinished } from 'vitest';
 import type { WriteOff } from '../../../core/budgets/write-off.ts';
 import { toUsd } from '../../../core/call/usd.ts';
+import { findFreePorts } from '../../../examples/processes/free-port.ts';
 import { createProvider } from '../../../examples/provider/provider.ts';
 import type { SharesView } from '../../../operator/shares-view.ts';
 import { createFolder } from '../../folder.ts';
 import { startSlack } from '../../lib/notices/mock-slack.ts';
-import { freePorts, startEtcd } from '../../operator/store/etcd.ts';
+import { startEtcd } from '../../operator/store/etcd.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';
 import { flyball, type Running, startFlyball, startServe } from '../flyball.ts';
@@ -32,7 +33,7 @@ async function createWorld() {
     await Promise.all([etcd.stop(), provider.close()]);
     folder.remove();
   });
-  const [listen, health] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  const [listen, health] = (await findFreePorts(2)).map((port) => `127.0.0.1:${port}`);
   const startControl = async (flags = ''): Promise<Running> => {
     const words = `control --etcd ${etcd.url.origin} --listen ${listen} --health ${health} --page-port off${flags}`;
     const control = startFlyball([...words.split(' '), '--policies', folder.pathOf('policy.yaml')], {

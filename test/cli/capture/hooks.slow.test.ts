@@ -5,9 +5,9 @@ import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync }
 import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { findFreePort } from '../../../examples/processes/free-port.ts';
 import type { UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
 import { startSocksProxy } from '../../lib/runtime/outbound/proxies.ts';
-import { freePorts } from '../../operator/store/etcd.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { folderOf } from '../../temporary-folder.ts';
 import { flyball, nodeCommand, runWords } from '../flyball.ts';
@@ -75,7 +75,7 @@ it('calls from every Node HTTP client are counted accurately and reach their ori
 });
 
 it('a request that is not governed names its host if it fails, and is not a denial', async () => {
-  const [closedPort] = await freePorts(1, '127.0.0.1');
+  const closedPort = await findFreePort('127.0.0.1');
   const agent = [process.execPath, `${import.meta.dirname}/agents/node-agent.ts`];
   const step = 'get https://api.anthropic.com/api/claude_code/settings';
   const { err } = await flyball(['run', ...ANY_PORTS, '--', ...agent, step], {

@@ -94,7 +94,7 @@ it('a suspended process is not treated as exited', async () => {
   const serving = await startServe(['--policies', folder.pathOf('p.yaml')], env);
   onTestFinished(() => void serving.process.kill('SIGKILL'));
   await flyball(['stop', '--everything'], { env });
-  suspend(serving.process);
+  suspend(serving.process.pid);
   const ends = await Promise.all([resume(''), flyball(['budget', 'reset', 'test/calls'], { env })]);
   for (const end of ends) expect(end).toMatchObject({ code: 125, err: expect.stringContaining('suspended') });
 });

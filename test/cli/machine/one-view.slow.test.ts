@@ -195,7 +195,7 @@ it('a shared budget accepts the code of any process that has it, even beside a s
   const [before] = await budgetsLeft();
   expect((await type(add, 'wrong\n')).code).toBe(125);
   expect((await type(`${add} --pid ${all.codex.process.pid}`, 'first\n')).code).toBe(0);
-  suspend(all.codex.process);
+  suspend(all.codex.process.pid);
   onTestFinished(() => void all.codex.process.kill('SIGCONT'));
   expect((await type(add, 'saved\n')).out).toContain('test/daily-budget was increased');
   expect(await budgetsLeft()).toEqual([Number(before) + 4]);

@@ -1,9 +1,9 @@
 // What a person reads on a laptop when a provider is offline, a route is denied and a budget ends.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { findFreePorts } from '../../../examples/processes/free-port.ts';
 import { createProvider } from '../../../examples/provider/provider.ts';
 import { createFolder } from '../../folder.ts';
-import { freePorts } from '../../operator/store/etcd.ts';
 import { flyball, nodeCommand, startFlyball } from '../flyball.ts';
 
 const AGENT = `
@@ -28,7 +28,7 @@ const seen = { run: '', failed: '', denied: '', top: '', added: '', history: '',
 
 beforeAll(async () => {
   const provider = await createProvider({});
-  hosts = (await freePorts(2, '127.0.0.1')).map((port) => `127.0.0.1:${port}`);
+  hosts = (await findFreePorts(2, '127.0.0.1')).map((port) => `127.0.0.1:${port}`);
   const env = { XDG_STATE_HOME: state.path };
   const upstreams = [
     `openai=${provider.openaiBaseUrl}`,

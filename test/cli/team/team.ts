@@ -3,12 +3,12 @@
 import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { SignJWT } from 'jose';
 import { onTestFinished } from 'vitest';
+import { findFreePort } from '../../../examples/processes/free-port.ts';
 import { createProvider, type ProviderOptions } from '../../../examples/provider/provider.ts';
 import { startRelay } from '../../../sidecar/front-ends/team/relay.ts';
 import type { LinkSettings } from '../../../sidecar/front-ends/team/server-link.ts';
 import { type Authority, createAuthority } from '../../certificate.ts';
 import { createFolder } from '../../folder.ts';
-import { freePorts } from '../../operator/store/etcd.ts';
 import { sendCall } from '../../send-call.ts';
 import { startServe } from '../flyball.ts';
 
@@ -63,7 +63,7 @@ export async function startTeam(
     return { server, url: new URL(/can connect at (\S+)/.exec(said)?.[1] ?? '') };
   };
   // During a restart, an OS-assigned port could be taken by another test.
-  const { server, url } = await start(String((await freePorts(1))[0]));
+  const { server, url } = await start(String(await findFreePort()));
   const team = {
     provider,
     authority,

@@ -4,12 +4,13 @@
 import { dirname } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { type Placeholders, type Section, scriptOf } from '../../../e2e/manual.ts';
+import { findFreePort } from '../../../examples/processes/free-port.ts';
 import { FLYBALL, flyball, type Running, startFlyball } from '../../cli/flyball.ts';
 import { createFolder } from '../../folder.ts';
 import { startControlled } from '../../sidecar/control/controlled.ts';
 import { type Governed, policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';
-import { type Etcd, freePorts, startEtcd } from '../store/etcd.ts';
+import { type Etcd, startEtcd } from '../store/etcd.ts';
 
 const LIMIT = 200;
 const BUDGET = `{name: all, unit: Requests, budget: {limit: ${LIMIT}, period: Total}}`;
@@ -107,7 +108,7 @@ const REQUEST = {
  * backup.
  */
 async function loseSince(calls: number, save: (world: World) => unknown): Promise<World> {
-  const [etcd, [port = 0]] = await Promise.all([startEtcd(), freePorts(1)]);
+  const [etcd, port] = await Promise.all([startEtcd(), findFreePort()]);
   const world = new World(etcd, port);
   onTestFinished(async () => {
     await world.stopReplica('SIGKILL');

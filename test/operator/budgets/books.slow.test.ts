@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { WriteOff } from '../../../core/budgets/write-off.ts';
 import { preferredOwner, shardOf } from '../../../core/lease/protocol/shard.ts';
+import { findFreePort } from '../../../examples/processes/free-port.ts';
 import { createClock } from '../../../lib/runtime/clock.ts';
 import { takeBackup } from '../../../operator/backup/backup.ts';
 import { restore } from '../../../operator/backup/restore.ts';
@@ -128,14 +129,14 @@ it('the amount written off after an owner crashes is bounded by usage, and appea
 });
 
 it('a restore writes off the stated percentage, and a running sidecar reports its spending since the backup', async () => {
-  const first = await world.start(POLICY);
+  const listen = { host: '127.0.0.1', port: await findFreePort() };
+  const first = await world.start(POLICY, { settings: { listen } });
   const sidecar = await startControlled([first.address]);
   await spend(sidecar);
   const from = await takeBackup(store, clock.wallMs());
   await spend(sidecar);
   await first.close();
   await restore({ store, clock, from, spentPercent: 1, by: 'ann' });
-  const listen = { host: '127.0.0.1', port: Number(first.address.split(':').at(-1)) };
   const second = await world.start(POLICY, { settings: { listen } });
   expect(await untilBalanced(second, 2 * CALLS)).toMatchObject([
     { act: { cause: 'restore' }, result: { units: LIMIT / 100 } },

@@ -2,6 +2,7 @@
 // against the providers' meters.
 
 import { expect, it, onTestFinished } from 'vitest';
+import { findFreePort } from '../../../examples/processes/free-port.ts';
 import type { SharesView } from '../../../operator/shares-view.ts';
 import { createAuthority } from '../../certificate.ts';
 import { flyball, startFlyball } from '../../cli/flyball.ts';
@@ -9,7 +10,7 @@ import { createFolder } from '../../folder.ts';
 import { call, startControlled } from '../../sidecar/control/controlled.ts';
 import { type Governed, policyOf } from '../../sidecar/governed.ts';
 import { startRelay } from '../relay.ts';
-import { freePorts, startEtcd } from '../store/etcd.ts';
+import { startEtcd } from '../store/etcd.ts';
 import { writeHubTls } from './hub-files.ts';
 
 const LIMIT = 300;
@@ -18,7 +19,7 @@ const PATIENCE = { timeout: 120_000, interval: 100 };
 
 async function createWorld() {
   const folder = createFolder({ 'policy.yaml': policyOf([BUDGET]) });
-  const [etcd, authority, [port]] = await Promise.all([startEtcd(), createAuthority(), freePorts(1)]);
+  const [etcd, authority, port] = await Promise.all([startEtcd(), createAuthority(), findFreePort()]);
   onTestFinished(async () => {
     await etcd.stop();
     authority.remove();

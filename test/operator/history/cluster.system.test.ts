@@ -2,6 +2,7 @@
 
 import { expect, it, onTestFinished } from 'vitest';
 import type { HistoryQuery, HistoryRow } from '../../../core/history/usage-history.ts';
+import { findFreePorts } from '../../../examples/processes/free-port.ts';
 import { ROUTES } from '../../../lib/admin/admin.ts';
 import { createClock } from '../../../lib/runtime/clock.ts';
 import { foldJournal } from '../../../operator/history/journal-fold.ts';
@@ -14,7 +15,7 @@ import { readStatus, sendCall } from '../../send-call.ts';
 import { startControlled } from '../../sidecar/control/controlled.ts';
 import { type Governed, policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';
-import { freePorts, startEtcd } from '../store/etcd.ts';
+import { startEtcd } from '../store/etcd.ts';
 import { Relay } from './relay.ts';
 import { EVER, sorted } from './sample-sums.ts';
 
@@ -102,7 +103,7 @@ it("every replica matches the provider's totals after a crash, a partition and a
     folder.remove();
   });
   const addresses = await Promise.all(relays.map((relay) => relay.listen()));
-  const ports = [...(await freePorts(4))];
+  const ports = [...(await findFreePorts(4))];
   const start = (at: 0 | 1, name: string): Promise<Replica> => {
     const places = ['--listen', `127.0.0.1:${ports.pop()}`, '--advertise', addresses[at] ?? ''];
     return startReplica(

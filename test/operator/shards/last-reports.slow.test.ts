@@ -3,6 +3,7 @@
 import { create, toBinary } from '@bufbuild/protobuf';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { preferredOwner, shardOf } from '../../../core/lease/protocol/shard.ts';
+import { findFreePort } from '../../../examples/processes/free-port.ts';
 import { createClock } from '../../../lib/runtime/clock.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
 import { LAST_REPORTS_PREFIX } from '../../../operator/shards/last-reports.ts';
@@ -78,11 +79,11 @@ it('the next owner gets the last report of a sidecar that shut down while etcd w
 });
 
 it('a sidecar that shuts down waits for its only replica to restart', async () => {
-  const first = await world.start(POLICY);
+  const listen = { host: '127.0.0.1', port: await findFreePort() };
+  const first = await world.start(POLICY, { settings: { listen } });
   const sidecar = await startSpender([first.address]);
   await first.close();
   const closed = sidecar.close();
-  const listen = { host: '127.0.0.1', port: Number(first.address.split(':').at(-1)) };
   await world.start(POLICY, { settings: { listen } });
   await closed;
   expect(await untilSettled()).toBe(CALLS);

@@ -3,6 +3,7 @@
 import { copyFileSync } from 'node:fs';
 import { Etcd3, Range } from 'etcd3';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { findFreePort } from '../../../examples/processes/free-port.ts';
 import { createClock } from '../../../lib/runtime/clock.ts';
 import { Secret } from '../../../lib/runtime/secret.ts';
 import { writeHostPort } from '../../../lib/runtime/setting-parsers.ts';
@@ -13,7 +14,7 @@ import { KEY_PREFIX, type Store } from '../../../operator/store/store.ts';
 import { type Certificate, createCertificate } from '../../certificate.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 import { until } from '../../sidecar/until.ts';
-import { type Etcd, freePorts, startEtcd } from './etcd.ts';
+import { type Etcd, startEtcd } from './etcd.ts';
 
 function open(address: EtcdAddress): Store {
   const store = createEtcdStore({ address, clock: createClock() });
@@ -99,7 +100,7 @@ describe('an etcd on IPv6', () => {
     const folder = createFolder();
     onTestFinished(() => folder.remove());
     const { certFile, keyFile } = await createCertificate(folder, 'etcd', `IP:${host}`);
-    const [port = 0] = await freePorts(1, '::');
+    const port = await findFreePort('::');
     const tls = ['--cert-file', certFile, '--key-file', keyFile];
     const running = await startEtcd([...tls, '--listen-client-urls', `https://0.0.0.0:${port}`], 'https');
     onTestFinished(() => running.stop());

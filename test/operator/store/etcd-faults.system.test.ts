@@ -76,10 +76,11 @@ describe('the store on a single-node etcd', () => {
     const script = `
       const { createEtcdStore } = await import(${JSON.stringify(new URL('../../../operator/store/etcd-store.ts', import.meta.url).href)});
       const { createClock } = await import(${JSON.stringify(new URL('../../../lib/runtime/clock.ts', import.meta.url).href)});
+      const { suspend } = await import(${JSON.stringify(new URL('../../../e2e/suspend.ts', import.meta.url).href)});
       const store = createEtcdStore({ address: { urls: [new URL('${etcd.url}')] }, clock: createClock() });
       await store.lease(60_000, () => undefined);
       await new Promise((resolve) => store.watch('/', resolve));
-      process.kill(${etcd.pid}, 'SIGSTOP');
+      suspend(${etcd.pid});
       const calls = [store.read('/'), store.write([], [])];
       setTimeout(async () => {
         await store.close();

@@ -6,7 +6,7 @@ import { cpSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { suspend } from '../../../e2e/suspend.ts';
-import { findFreePort } from '../../../examples/processes/free-port.ts';
+import { findFreePorts } from '../../../examples/processes/free-port.ts';
 import { EtcdClient } from '../../../operator/store/etcd-client.ts';
 import { createFolder } from '../../folder.ts';
 
@@ -40,14 +40,14 @@ export async function startEtcd(
   flags: readonly string[] = [],
   scheme: 'http' | 'https' = 'http',
 ): Promise<Etcd> {
-  const [port, peerPort] = await freePorts(2);
+  const [port, peerPort] = await findFreePorts(2);
   const peers = [`http://${LOOPBACK}:${peerPort}`];
   return startMember({ name: 'm0', url: `${scheme}://${LOOPBACK}:${port}`, peers, flags });
 }
 
 /** Starts an etcd cluster with all members on this local address. */
 export async function startEtcdCluster(size: number, host = LOOPBACK): Promise<readonly Etcd[]> {
-  const ports = await freePorts(2 * size, host);
+  const ports = await findFreePorts(2 * size, host);
   const toUrl = (port: number): string => `http://${host}:${port}`;
   const peers = ports.slice(size).map(toUrl);
   return Promise.all(
@@ -105,11 +105,11 @@ async function startMember({ name, url, peers, flags }: Plan): Promise<Etcd> {
     get pid() {
       return member.pid ?? 0;
     },
-    pause: () => suspend(member),
+    pause: () => suspend(member.pid),
     resume: () => member.kill('SIGCONT'),
     kill,
     snapshot: () => {
-      suspend(member);
+      suspend(member.pid);
       cpSync(folder.pathOf(`data-${data}`), folder.pathOf(`data-${data + 1}`), { recursive: true });
       member.kill('SIGCONT');
     },
@@ -154,9 +154,4 @@ export async function startProcess(program: string, words: readonly string[]): P
     });
   });
   return member;
-}
-
-/** Reserves this many ports: see `findFreePort`. */
-export function freePorts(count: number, host = LOOPBACK): Promise<readonly number[]> {
-  return Promise.all(Array.from({ length: count }, () => findFreePort(host)));
 }

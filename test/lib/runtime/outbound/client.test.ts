@@ -5,6 +5,7 @@ import { globSync, readFileSync } from 'node:fs';
 import { createServer, type RequestListener } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { findFreePort } from '../../../../examples/processes/free-port.ts';
 import { fetchPrices } from '../../../../lib/prices/fetch-prices.ts';
 import { Collector } from '../../../../lib/runtime/otlp/collector.ts';
 import { collect, type OutboundRequest, sendRequest } from '../../../../lib/runtime/outbound/client.ts';
@@ -131,9 +132,7 @@ describe('a plain HTTP request', () => {
 
   it('fails without sending its credentials to the proxy if a receiver at a private address is down', async () => {
     const proxy = await startHttpProxy(await startPlain());
-    const receiver = createServer(serve);
-    const url = `http://${PRIVATE}:${await listen(receiver)}`;
-    receiver.close();
+    const url = `http://${PRIVATE}:${await findFreePort()}`;
     const egress = behind({ HTTP_PROXY: `127.0.0.1:${proxy.port}` });
     const sent = { method: 'POST', headers: { authorization: 'Bearer secret' }, body: '{}' };
     await expect(get(egress, url, sent)).rejects.toMatchObject({ code: 'ECONNREFUSED' });

@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { Agent } from 'undici';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { listOf, mapOf } from '../../../../core/common/plain-value.ts';
+import { findFreePorts } from '../../../../examples/processes/free-port.ts';
 import { ROUTES } from '../../../../lib/admin/admin.ts';
 import { ApprovalKeeper } from '../../../../lib/admin/approval-keeper.ts';
 import { createClock } from '../../../../lib/runtime/clock.ts';
@@ -27,7 +28,7 @@ import { until } from '../../../sidecar/until.ts';
 import { SILENT } from '../../../silent-log.ts';
 import { testClock } from '../../../time/test-clock.ts';
 import { injectionSettings } from '../../inject/settings.ts';
-import { type Etcd, freePorts, startEtcd } from '../../store/etcd.ts';
+import { type Etcd, startEtcd } from '../../store/etcd.ts';
 import { type ApiServer, findPrograms, startApiServer, untilCrdsEstablished } from './api-server.ts';
 import { openClient } from './operator-client.ts';
 
@@ -140,7 +141,7 @@ const requestOf = (name: string, path = '/v1/stops') => ({
 beforeAll(async () => {
   authority = await createAuthority();
   [server, etcd] = await Promise.all([startApiServer(['--client-ca-file', authority.certFile]), startEtcd()]);
-  const [webhook = 0, health = 0] = await freePorts(2);
+  const [webhook = 0, health = 0] = await findFreePorts(2);
   const chart = render('etcd.endpoints[0]=https://etcd.example');
   const validating = find(chart, 'ValidatingWebhookConfiguration', 'limits');
   webhookUrl = `https://${HOST}:${webhook}${validating.webhooks[0].clientConfig.service.path}`;

@@ -10,11 +10,12 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { Agent } from 'undici';
 import { listOf, mapOf } from '../../../../core/common/plain-value.ts';
+import { findFreePort } from '../../../../examples/processes/free-port.ts';
 import { conditionOf } from '../../../../operator/kube/api/resource.ts';
 import { createAuthority } from '../../../certificate.ts';
 import { createFolder } from '../../../folder.ts';
 import { until } from '../../../sidecar/until.ts';
-import { freePorts, startEtcd } from '../../store/etcd.ts';
+import { startEtcd } from '../../store/etcd.ts';
 
 export type ApiRequest = {
   readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
@@ -60,7 +61,7 @@ export async function startApiServer(flags: readonly string[] = []): Promise<Api
   const etcd = await startEtcd();
   const authority = await createAuthority();
   const folder = createFolder();
-  const [port] = await freePorts(1);
+  const port = await findFreePort();
   const url = `https://127.0.0.1:${port}`;
   const token = 'administrator';
   const { certFile: caFile } = authority;

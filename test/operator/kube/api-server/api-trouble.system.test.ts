@@ -8,10 +8,11 @@ import type { AddressInfo } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { listOf, mapOf } from '../../../../core/common/plain-value.ts';
+import { findFreePorts } from '../../../../examples/processes/free-port.ts';
 import { type Running, startFlyball } from '../../../cli/flyball.ts';
 import { createFolder, type Folder } from '../../../folder.ts';
 import { until } from '../../../sidecar/until.ts';
-import { type Etcd, freePorts, startEtcd } from '../../store/etcd.ts';
+import { type Etcd, startEtcd } from '../../store/etcd.ts';
 import { type ApiServer, startApiServer, untilCrdsEstablished } from './api-server.ts';
 import { WEBHOOKS, webhooksAt } from './webhooks.ts';
 
@@ -32,7 +33,7 @@ describe('an operator', () => {
   beforeAll(async () => {
     [server, etcd] = await Promise.all([startApiServer(), startEtcd()]);
     folder = createFolder({ token: server.token });
-    [webhook = 0, health = 0] = await freePorts(2);
+    [webhook = 0, health = 0] = await findFreePorts(2);
     server.kubectl('apply', '--server-side', '-f', CRDS);
     await untilCrdsEstablished(server);
     await create('/api/v1/namespaces', { metadata: { name: 'flyball' } });

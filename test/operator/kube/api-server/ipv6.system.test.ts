@@ -7,6 +7,7 @@ import { checkServerIdentity } from 'node:tls';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { mapOf } from '../../../../core/common/plain-value.ts';
+import { findFreePorts } from '../../../../examples/processes/free-port.ts';
 import { listen } from '../../../../lib/runtime/listen.ts';
 import type { Pod } from '../../../../operator/inject/pod.ts';
 import { TOKEN_AUDIENCE } from '../../../../operator/inject/sidecar-container.ts';
@@ -18,7 +19,7 @@ import { logLines } from '../../../cli/log-lines.ts';
 import { createFolder } from '../../../folder.ts';
 import { sendCall } from '../../../send-call.ts';
 import { environmentOf } from '../../inject/kubelet.ts';
-import { type Etcd, freePorts, startEtcd } from '../../store/etcd.ts';
+import { type Etcd, startEtcd } from '../../store/etcd.ts';
 import { type ApiServer, startApiServer, untilCrdsEstablished } from './api-server.ts';
 import { WEBHOOKS, webhooksAt } from './webhooks.ts';
 
@@ -94,7 +95,7 @@ describe('on IPv6', { timeout: 480_000 }, () => {
 
   /** Creates a pod, and starts its sidecar as kubelet would. Resolves to the base URL of its agent. */
   async function startPod(name: string): Promise<string> {
-    const [port, health, proxy] = await freePorts(3);
+    const [port, health, proxy] = await findFreePorts(3);
     const env = [
       { name: 'OPENAI_BASE_URL', value: `${providerUrl}/v1` },
       // Nothing listens on this proxy port.
@@ -171,7 +172,7 @@ describe('on IPv6', { timeout: 480_000 }, () => {
       metadata: { name: 'calls' },
       spec: { limits },
     });
-    const free = [...(await freePorts(8, '::1'))];
+    const free = [...(await findFreePorts(8, '::1'))];
     const take = (): number => free.pop() ?? 0;
     const portsOf = (): OperatorPorts => ({ control: take(), health: take(), webhook: take(), page: take() });
     const [first, second] = [portsOf(), portsOf()];

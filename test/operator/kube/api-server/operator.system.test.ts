@@ -7,6 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { Metadata, status } from '@grpc/grpc-js';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { listOf, mapOf } from '../../../../core/common/plain-value.ts';
+import { findFreePort } from '../../../../examples/processes/free-port.ts';
 import { createClock } from '../../../../lib/runtime/clock.ts';
 import { createTlsChannel } from '../../../../lib/runtime/grpc-tls.ts';
 import { digestOfLabels } from '../../../../lib/wire/pod-labels.ts';
@@ -24,7 +25,7 @@ import { SILENT } from '../../../silent-log.ts';
 import { testClock } from '../../../time/test-clock.ts';
 import { injectionSettings } from '../../inject/settings.ts';
 import { ControlClient } from '../../sidecars/control-client.ts';
-import { type Etcd, freePorts, startEtcd } from '../../store/etcd.ts';
+import { type Etcd, startEtcd } from '../../store/etcd.ts';
 import { type ApiRequest, type ApiServer, startApiServer, untilCrdsEstablished } from './api-server.ts';
 import { startLaterWebhook } from './later-webhook.ts';
 import { WEBHOOKS, webhooksAt } from './webhooks.ts';
@@ -68,7 +69,7 @@ describe('an operator', () => {
     [server, etcd] = await Promise.all([startApiServer(), startEtcd()]);
     folder = createFolder({ token: server.token });
     store = createEtcdStore({ address: { urls: [etcd.url] }, clock: createClock() });
-    [port = 0] = await freePorts(1);
+    port = await findFreePort();
     server.kubectl('apply', '--server-side', '-f', CRDS);
     await untilCrdsEstablished(server);
     for (const name of ['flyball', 'agents', 'trials']) {

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { mapOf } from '../../../../core/common/plain-value.ts';
+import { findFreePorts } from '../../../../examples/processes/free-port.ts';
 import { startOperator } from '../../../../operator/kube/start-operator.ts';
 import { render } from '../../../chart/chart.ts';
 import { type Running, startFlyball } from '../../../cli/flyball.ts';
@@ -14,7 +15,7 @@ import { until } from '../../../sidecar/until.ts';
 import { SILENT } from '../../../silent-log.ts';
 import { testClock } from '../../../time/test-clock.ts';
 import { injectionSettings } from '../../inject/settings.ts';
-import { type Etcd, freePorts, startEtcd } from '../../store/etcd.ts';
+import { type Etcd, startEtcd } from '../../store/etcd.ts';
 import { type ApiServer, findPrograms, startApiServer, untilCrdsEstablished } from './api-server.ts';
 import { type IdentityProvider, startIdentityProvider } from './identity-provider.ts';
 import { webhooksAt } from './webhooks.ts';
@@ -103,7 +104,7 @@ esac`;
   beforeAll(async () => {
     provider = await startIdentityProvider();
     [server, etcd] = await Promise.all([startApiServer(provider.flags), startEtcd()]);
-    const [webhook = 0, health = 0, port = 0] = await freePorts(3);
+    const [webhook = 0, health = 0, port = 0] = await findFreePorts(3);
     const items = [
       ...['governance', 'team-a', 'team-b'].map((name) => inNamespace('', 'Namespace', name)),
       ...render('etcd.endpoints[0]=https://etcd.example')

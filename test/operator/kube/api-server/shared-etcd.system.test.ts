@@ -2,6 +2,7 @@
 
 import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { findFreePort } from '../../../../examples/processes/free-port.ts';
 import { createClock } from '../../../../lib/runtime/clock.ts';
 import { takeBackup } from '../../../../operator/backup/backup.ts';
 import { restore } from '../../../../operator/backup/restore.ts';
@@ -16,7 +17,7 @@ import { until } from '../../../sidecar/until.ts';
 import { SILENT } from '../../../silent-log.ts';
 import { testClock } from '../../../time/test-clock.ts';
 import { injectionSettings } from '../../inject/settings.ts';
-import { type Etcd, freePorts, startEtcd } from '../../store/etcd.ts';
+import { type Etcd, startEtcd } from '../../store/etcd.ts';
 import { type ApiServer, startApiServer, untilCrdsEstablished } from './api-server.ts';
 
 const CRDS = fileURLToPath(new URL('../../../../crds/', import.meta.url));
@@ -51,7 +52,7 @@ async function startCluster(name: string): Promise<ApiServer> {
 }
 
 async function start(server: ApiServer, name: string, prefix: string) {
-  const [port = 0] = await freePorts(1);
+  const port = await findFreePort();
   const folder = createFolder({ token: server.token });
   const logged: unknown[] = [];
   const { close } = await startOperator({

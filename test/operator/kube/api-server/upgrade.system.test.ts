@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { expect, it, onTestFinished } from 'vitest';
 import { announcePolicies } from '../../../../cli/local-sidecar/output/policy-notes.ts';
 import { mapOf } from '../../../../core/common/plain-value.ts';
+import { findFreePort } from '../../../../examples/processes/free-port.ts';
 import { createClock } from '../../../../lib/runtime/clock.ts';
 import { conditionOf } from '../../../../operator/kube/api/resource.ts';
 import { startOperator } from '../../../../operator/kube/start-operator.ts';
@@ -17,7 +18,7 @@ import { until } from '../../../sidecar/until.ts';
 import { SILENT } from '../../../silent-log.ts';
 import { testClock } from '../../../time/test-clock.ts';
 import { injectionSettings } from '../../inject/settings.ts';
-import { freePorts, startEtcd } from '../../store/etcd.ts';
+import { startEtcd } from '../../store/etcd.ts';
 import { type ApiServer, startApiServer, untilCrdsEstablished } from './api-server.ts';
 import { WEBHOOKS, webhooksAt } from './webhooks.ts';
 
@@ -68,7 +69,7 @@ async function storePolicies(server: ApiServer): Promise<void> {
 
 /** Resolves to the operator's logged warnings and its registry. */
 async function upgrade(server: ApiServer) {
-  const [etcd, [port = 0], host] = [await startEtcd(), await freePorts(1), '127.0.0.1'];
+  const [etcd, port, host] = [await startEtcd(), await findFreePort(), '127.0.0.1'];
   const folder = createFolder({ token: server.token });
   const store = createEtcdStore({ address: { urls: [etcd.url] }, clock: createClock() });
   onTestFinished(async () => {

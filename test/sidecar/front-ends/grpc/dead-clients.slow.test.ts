@@ -54,7 +54,7 @@ describe.each(TRANSPORTS)('an unresponsive client over %s', (transport) => {
     const killed = await startClient(world, 0);
     expect(await inUse(world)).toBe(2);
     expect(await world.metrics()).toMatch(/^flyball_concurrency_in_use\{.*limit="slots".*\} 2$/m);
-    suspend(suspended.process);
+    suspend(suspended.process.pid);
     killed.process.kill('SIGKILL');
     expect(await endingAt(1, world, killed)).toBe(Ending.CONNECTION_CLOSED);
   });
@@ -64,7 +64,7 @@ describe.each(TRANSPORTS)('an unresponsive client over %s', (transport) => {
     const bound = await startClient(world, 0);
     expect(await inUse(world)).toBe(1);
     const timed = await startClient(world, 2_000);
-    for (const client of [timed, bound]) suspend(client.process);
+    for (const client of [timed, bound]) suspend(client.process.pid);
     expect(await endingAt(1, world, timed)).toBe(Ending.EXPIRED);
     expect(await endingAt(0, world, bound)).toBe(Ending.CONNECTION_CLOSED);
     // The client that responded quickly is still connected.

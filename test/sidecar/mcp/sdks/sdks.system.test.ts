@@ -19,6 +19,7 @@ import {
   WebStandardStreamableHTTPServerTransport,
 } from '@modelcontextprotocol/server';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
+import { findFreePort } from '../../../../examples/processes/free-port.ts';
 import { FLYBALL, flyball, runWords } from '../../../cli/flyball.ts';
 import { createFolder } from '../../../folder.ts';
 import { readUsed } from '../../front-ends/http/books.ts';
@@ -200,7 +201,8 @@ it.each([
   );
   const port = await listen(await withSession({}));
   const upstreams = new Map([['office', new URL(`http://127.0.0.1:${port}${base}`)]]);
-  let governed = await startGoverned({ policies, settings: { upstreams } });
+  const settings = { upstreams, port: await findFreePort() };
+  let governed = await startGoverned({ policies, settings });
   onTestFinished(() => governed.close());
   const transport = new StreamableHTTPClientTransport(new URL(`${governed.url}/upstream/office${path}`), {
     // Disable keep-alive, so that no stale pooled connection is reused for the next sidecar.
@@ -209,7 +211,7 @@ it.each([
   const client = await connect('2025-11-25', transport);
   onTestFinished(() => client.close());
   await governed.close();
-  governed = await startGoverned({ policies, settings: { upstreams, port: governed.sidecar.port } });
+  governed = await startGoverned({ policies, settings });
   await client.ping();
   expect(await client.callTool({ name: 'history', arguments: {} })).not.toHaveProperty('isError', true);
   await transport.terminateSession();

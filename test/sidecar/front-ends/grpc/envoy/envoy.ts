@@ -8,8 +8,8 @@ import type { AddressInfo } from 'node:net';
 import { onTestFinished } from 'vitest';
 import { ENVOY } from '../../../../../bench/peers/envoy.ts';
 import { startProgram } from '../../../../../bench/proof/program.ts';
+import { findFreePort } from '../../../../../examples/processes/free-port.ts';
 import { createFolder } from '../../../../folder.ts';
-import { freePorts } from '../../../../operator/store/etcd.ts';
 
 const EXAMPLE = readFileSync(new URL('../../../../../examples/envoy/envoy.yaml', import.meta.url), 'utf8');
 
@@ -32,7 +32,7 @@ export async function startEnvoy(grpcTarget: string, edit = (text: string) => te
     response.writeHead(200, { 'content-type': 'application/json', ...TOKENS }).end('{}');
   });
   await once(service.listen(0, '127.0.0.1'), 'listening');
-  const [port = 0] = await freePorts(1);
+  const port = await findFreePort();
   const ports: Record<string, unknown> = {
     10000: port,
     15581: grpcTarget.split(':')[1],
