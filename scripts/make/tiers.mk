@@ -21,6 +21,10 @@ test-model: build model-servers ## run the tests on a real Ollama and llama-serv
 test-cluster: build etcd testbed ## run the tests on a real Kubernetes cluster, without upgrades and faults; ONLY=keys selects files
 	vitest run --config e2e/vitest.config.ts --exclude '**/*.slow.test.ts' $(ONLY)
 
+.PHONY: stress
+stress: build ## repeat the test files changed since BASE=main, or ONLY=PATH, TIMES=20 times beside two busy processes
+	@$(NODE) scripts/stress.ts '$(or $(TIMES),20)' '$(or $(BASE),main)' $(ONLY)
+
 # Mutates core/ by default: it makes the decisions, and its tests start no processes. FILES selects other files. The
 # tests are those of the same folder, or TESTS.
 FILES ?= $(shell git diff --name-only --diff-filter=d $$(git merge-base main HEAD) -- core)
