@@ -14,10 +14,11 @@ import type {
 import { MockSockets } from '../sidecar/front-ends/websocket/mock-sockets.ts';
 import { startBedrock } from '../sidecar/protocol/bedrock/mock/bedrock.ts';
 import { followGuide } from './capture/guide.ts';
-import { type Outcome, tryCaptured } from './capture/trial.ts';
+import { tryCaptured } from './capture/trial.ts';
 import { compareRuns } from './differential/compare-runs.ts';
 import { COMPARED_PROGRAMS } from './differential/programs.ts';
 import { NOTED_AGENTS, tryNotes } from './notes/trial.ts';
+import type { Outcome } from './outcome.ts';
 import {
   CAPTURED_PACKAGES,
   type ClientPackage,
@@ -32,7 +33,7 @@ import { LATEST_FOLDER, TERMINAL_AGENTS, type TerminalAgent } from './terminal/a
 import { tryTerminal } from './terminal/trial.ts';
 import { recordOffers } from './tools/offers.ts';
 import { tryTools } from './tools/trial.ts';
-import { NOT_LIMITED, tryClient } from './trial.ts';
+import { tryClient } from './trial.ts';
 
 /** At most two run concurrently, because a client that starts slowly would find its limit refilled. */
 const LIMIT_PAIRS: readonly ClientSituation[][] = [
@@ -85,16 +86,15 @@ if (!['', ...TABLES].includes(TABLE) || !names.some((name) => name.startsWith(CL
   process.exit(2);
 }
 if ('limits'.startsWith(TABLE)) {
-  await fillTable('results.json', PACKAGES, LIMIT_PAIRS, async ({ name, command }, situation) => {
+  await fillTable('results.json', PACKAGES, LIMIT_PAIRS, async (client, situation) => {
     const sockets = new MockSockets();
     const provider = await createProvider({ onUpgrade: sockets.onUpgrade });
-    const bedrock = name.startsWith('Bedrock') ? await startBedrock() : undefined;
+    const bedrock = client.name.startsWith('Bedrock') ? await startBedrock() : undefined;
     const surroundings = { provider, path: PROGRAMS, bedrockUrl: bedrock?.url };
-    const cell = await tryClient(command, situation, surroundings).finally(() =>
+    const outcome = await tryClient(client, situation, surroundings).finally(() =>
       Promise.all([provider.close(), bedrock?.close()]),
     );
-    if (cell === undefined)
-      return report({ cell: `FAILED: ${NOT_LIMITED}`, failures: [NOT_LIMITED], text: NOT_LIMITED });
+    const cell = report(outcome);
     return sockets.handshakes.length > 0 ? `${cell}, WebSocket` : cell;
   });
 }

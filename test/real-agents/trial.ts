@@ -3,6 +3,9 @@
 import { fileURLToPath } from 'node:url';
 import type { ClientSituation } from '../../scripts/reference/clients.ts';
 import { policyOf } from '../sidecar/governed.ts';
+import { type Outcome, toOutcome } from './outcome.ts';
+import type { ClientPackage } from './packages.ts';
+import { judgeReaction } from './reactions.ts';
 import { type ClientRun, createHome, PATIENCE_MS, runClient, type Surroundings } from './run-client.ts';
 
 export const PRIME = fileURLToPath(new URL('agents/prime.mjs', import.meta.url));
@@ -34,18 +37,17 @@ export const LIMITS: Readonly<Record<ClientSituation, string>> = {
 /** A second exhausted budget. Its name puts digits into the denial that some clients mistake for a server error. */
 const WITH_DIGITS = LIMITS.budget.replace('name: calls', 'name: top-500');
 
-/** The failure of a trial whose limit was not enforced, or had refilled before a slow client started. */
-export const NOT_LIMITED = 'no call was held or denied';
-
-/** Describes the observed behaviour, or returns undefined if the client did not encounter the situation. */
+/** Describes the client's reaction, and compares it with the expected one. */
 export async function tryClient(
-  command: readonly string[],
+  { name, command }: Pick<ClientPackage, 'name' | 'command'>,
   situation: ClientSituation,
   surroundings: Surroundings,
-): Promise<string | undefined> {
+): Promise<Outcome> {
   const limits = situation === 'budget' ? [LIMITS.budget, WITH_DIGITS] : [LIMITS[situation]];
   const home = createHome(policyOf(limits), surroundings.provider);
-  return describe(situation, await runClient(primed(command), home, surroundings).finally(home.remove));
+  const run = await runClient(primed(command), home, surroundings).finally(home.remove);
+  const cell = describe(situation, run);
+  return toOutcome(cell, judgeReaction(name, situation, cell), run);
 }
 
 /** The command, after one call that uses up a limit. */
@@ -53,7 +55,10 @@ export function primed(command: readonly string[]): readonly string[] {
   return ['sh', '-c', `"${process.execPath}" "${PRIME}"; exec "$@"`, 'sh', ...command];
 }
 
-/** `answer` is what the client prints when it finishes, and `denial` matches what it must print otherwise. */
+/**
+ * Describes the observed behaviour, or returns undefined if the client did not encounter the situation. `answer` is what
+ * the client prints when it finishes, and `denial` matches what it must print otherwise.
+ */
 export function describe(
   situation: string,
   { exitCode, usage, text }: ClientRun,

@@ -5,9 +5,10 @@ import { readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { FLYBALL } from '../../cli/flyball.ts';
 import { createFolder } from '../../folder.ts';
+import type { Outcome } from '../outcome.ts';
 import { runInHome } from '../run-client.ts';
 import { ANSWER } from '../trial.ts';
-import { type Outcome, startWorld } from './trial.ts';
+import { startWorld } from './trial.ts';
 
 const read = (path: string): string => readFileSync(new URL(path, import.meta.url), 'utf8');
 

@@ -11,18 +11,13 @@ import { startInternet } from '../../cli/capture/internet.ts';
 import { FLYBALL } from '../../cli/flyball.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 import { policyOf } from '../../sidecar/governed.ts';
+import { type Outcome, toOutcome } from '../outcome.ts';
 import type { CapturedPackage } from '../packages.ts';
+import { NOT_LIMITED } from '../reactions.ts';
 import { type ClientRun, runClient, runInHome, type Surroundings } from '../run-client.ts';
 import { policyWith } from '../tools/scenarios.ts';
-import { ANSWER, describe, LIMITS, MODELS, NOT_LIMITED, PRIME, primed } from '../trial.ts';
+import { ANSWER, describe, LIMITS, MODELS, PRIME, primed } from '../trial.ts';
 import { startOllama } from './ollama.ts';
-
-/** `failures` is empty on success. `cell` is undefined if the client did not encounter the situation. */
-export type Outcome = {
-  readonly cell: string | undefined;
-  readonly failures: readonly string[];
-  readonly text: string;
-};
 
 /** Kubernetes allows 253 characters. */
 const LONG_NAME = 'budget-of-the-platform-team-for-coding-agents-in-production.'.repeat(4).concat('example');
@@ -167,11 +162,6 @@ function judgeLimit(
   }
   const right = situation === 'short' && !givesUp ? 'finishes' : 'stops with the text';
   return { cell, failures: cell.startsWith(right) ? [] : [`right is "${right}"`] };
-}
-
-function toOutcome(cell: string | undefined, failures: readonly string[], { text }: ClientRun): Outcome {
-  if (failures.length === 0) return { cell, failures, text };
-  return { cell: `${cell === undefined ? '' : `${cell}; `}FAILED: ${failures.join(', ')}`, failures, text };
 }
 
 /** Starts the mocks. The first request that offers tools gets `calls` as its response, and all others get `ANSWER`. */

@@ -10,12 +10,13 @@ if (Object.keys(networkInterfaces()).some((name) => name !== 'lo')) {
   process.exit(2);
 }
 const command = [process.execPath, fileURLToPath(new URL('../agents/vercel-ai.mjs', import.meta.url))];
+const client = { name: 'Vercel AI SDK', command };
 const provider = await createProvider();
 const given = { provider, path: '' };
 console.log(
   JSON.stringify({
-    fits: await tryClient(command, 'fits', given),
-    forbidden: await tryClient(command, 'forbidden', given),
+    fits: (await tryClient(client, 'fits', given)).cell,
+    forbidden: (await tryClient(client, 'forbidden', given)).cell,
   }),
 );
 await provider.close();
