@@ -187,6 +187,8 @@ export type AdmittedContent = {
   readonly model?: EditableModelCall | undefined;
   /** The batch-only admission step (steps/batches.ts). Set if the calls represent the models of a batch. */
   readonly batch?: AdmissionStep | undefined;
+  /** The step for the rules on a host (front-ends/forward-proxy/host-admission.ts). Set if the call is a tunnel. */
+  readonly host?: AdmissionStep | undefined;
 };
 
 /** A model call whose body was parsed. */

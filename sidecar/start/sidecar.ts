@@ -170,7 +170,7 @@ async function start(
     upstreams,
     catalog,
     providers,
-    ...(forward && { forward, denyHost: forward.denyHost }),
+    forward,
     next: await openNextSidecar(settings, parts, table, lifecycle),
     relay: settings.podState === undefined ? relay : undefined,
     log: parts.log,

@@ -30,6 +30,8 @@ export type StepParts = {
 export function createSteps({ governor, clock, runaways, parked, notes, plans }: StepParts): AdmissionStep[] {
   return [
     sessionsAndStops(governor.active, clock),
+    // A tunnel supplies its own step, which is loaded only with the forward proxy.
+    { begin: (admission) => admission.content.host?.begin(admission) },
     conversations(runaways, clock),
     earlyRetries(runaways, clock),
     cacheMisses(runaways, clock),

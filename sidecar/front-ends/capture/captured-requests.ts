@@ -106,7 +106,7 @@ export function serveCaptured(
     const forward = (allowed: Messages): void => relay(allowed, upstream, port);
     if (!host.isProxied) return passOn(messages, upstream, port);
     return 'start' in port
-      ? port.start(new Tunnel(port.context, { messages, host, caller, forward }))
+      ? port.start(new Tunnel(port.context, { kind: 'request', messages, host, caller, forward }))
       : forward(messages);
   }
   const { method, fields } = messages.request;

@@ -26,7 +26,6 @@ import type { Host, HostSources } from '../hosts/host.ts';
 import { HostTable } from '../hosts/host-table.ts';
 import type { ForwardPort, ProxiedModelCall, ProxyFrontEnd } from '../http/forward-front-end.ts';
 import { upgradeNotForwarded } from '../http/http-denials.ts';
-import { denyHost } from './host-admission.ts';
 import { Tunnel } from './tunnel.ts';
 import { beginsRequest, toEstablished } from './tunnel-head.ts';
 
@@ -47,7 +46,6 @@ const FIRST_BYTES_MS = 5_000;
 type ProxyRequest = { readonly destination: ProxyDestination; readonly caller: ProxyCaller };
 
 export class ForwardProxy implements ProxyFrontEnd {
-  readonly denyHost = denyHost;
   readonly #hosts: HostTable;
   /**
    * The connections that carry plain HTTP inside a CONNECT tunnel. `fetch` in Node 22 and 24 sends its requests this
@@ -92,15 +90,10 @@ export class ForwardProxy implements ProxyFrontEnd {
     return true;
   }
 
-  admitAtHost(
-    { messages, target, upstream }: ProxiedModelCall,
-    port: ForwardPort,
-    forward: (messages: Messages) => void,
-  ): void {
+  admitAtHost(model: ProxiedModelCall, port: ForwardPort, forward: (messages: Messages) => void): void {
+    const { messages, target, upstream } = model;
     const host = this.#hosts.at(new URL(upstream.origin));
-    port.start(
-      new Tunnel(port.context, { messages, host, caller: target, provider: upstream.name, forward }),
-    );
+    port.start(new Tunnel(port.context, { kind: 'request', messages, host, caller: target, model, forward }));
   }
 
   close(): Promise<void> {
@@ -123,7 +116,7 @@ export class ForwardProxy implements ProxyFrontEnd {
       return isRequest;
     };
     if (!host.isPlain) {
-      port.start(new Tunnel(port.context, { messages, handOver, host, caller, isHttp }));
+      port.start(new Tunnel(port.context, { kind: 'connection', messages, handOver, host, caller, isHttp }));
       return;
     }
     // Defer the decision, because clients display the error for a denied request but not for a denied CONNECT.
@@ -153,7 +146,7 @@ export class ForwardProxy implements ProxyFrontEnd {
       const host = this.#hosts.at(destination.url);
       const ambiguity = ambiguityOf(host, port, pathAndQuery.split('?', 1)[0] ?? '');
       const socket = { messages, handOver, host, caller, pathAndQuery, isHttp: () => false };
-      if (ambiguity === undefined) port.start(new Tunnel(port.context, socket));
+      if (ambiguity === undefined) port.start(new Tunnel(port.context, { kind: 'connection', ...socket }));
       else port.deny(messages, ambiguity, caller.agent);
     } else port.deny(messages, upgradeNotForwarded(request.upgrade), caller.agent);
   }

@@ -101,8 +101,7 @@ export class Exchange implements OpenCall {
   start(onEnd: () => void): void {
     this.#onEnd = onEnd;
     this.#request.messages.response.on('close', () => this.#end('client-abort'));
-    this.#request.caller.verify((unverified) => {
-      const denial = unverified ?? this.#request.hostDenial();
+    this.#request.caller.verify((denial) => {
       if (denial !== undefined) this.#deny(denial);
       else if (this.#isOpen) this.#route();
     });

@@ -37,10 +37,14 @@ export type ProxiedModelCall = {
   readonly messages: Messages;
   readonly target: UpstreamTarget;
   readonly upstream: Upstream;
+  /** The host's name in the rules. */
+  readonly hostName: string;
+  /** Whether the call is a message on a WebSocket, whose handshake was already counted as the tunnel. */
+  readonly isOnSocket?: boolean;
 };
 
 export interface ProxyFrontEnd extends ForwardFrontEnd {
-  /** Calls `forward` once the limits and approvals that name the call's host have allowed it. */
+  /** Calls `forward` once the rules on the call's host have allowed it. */
   admitAtHost(call: ProxiedModelCall, port: ForwardPort, forward: (messages: Messages) => void): void;
 }
 

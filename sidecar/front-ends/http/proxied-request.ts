@@ -6,7 +6,6 @@ import type { OtherModel } from '../../../core/call/other-models.ts';
 import { UNIT_INDEX } from '../../../core/call/unit.ts';
 import { hashString } from '../../../core/common/hash-string.ts';
 import type { ModelRequest } from '../../../core/decide/model-groups.ts';
-import type { Denial } from '../../../core/denial/denial.ts';
 import type { RepeatableCall } from '../../call/denied-callers.ts';
 import type { RecordedDenial } from '../../call/deny.ts';
 import { CLIENT_HEADER } from '../../identity/header-roles.ts';
@@ -92,13 +91,6 @@ export class ProxiedRequest {
     // A placeholder differs in each run, so it does not identify an account.
     this.#credential ??= credentialOf(service.keyHeaders, withKeys ? fields.map(withKeys) : fields);
     return this.#credential;
-  }
-
-  /** Applies the forward proxy's rules to a provider's host. Call it once the caller is verified. */
-  hostDenial(): Denial | undefined {
-    const { proxiedHost } = this.upstream;
-    const { governor, denyHost } = this.#context;
-    return proxiedHost === undefined ? undefined : denyHost?.(governor, this.identify(), proxiedHost);
   }
 
   /** Classifies the request by the upstream's API. If that does not meter it, the provider at the host decides. */

@@ -1,7 +1,5 @@
 // The dependencies that all requests through the HTTP proxy share.
 
-import type { Call } from '../../../core/call/call.ts';
-import type { Denial } from '../../../core/denial/denial.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import type { AdmissionContext } from '../../call/admission.ts';
 import type { LateSettlements } from '../../late/late-settlements.ts';
@@ -36,12 +34,6 @@ export type ProxyContext = AdmissionContext & {
   readonly toolCatalog: ToolCatalog;
   readonly offerCache: OfferCache;
   readonly onToolsOffered?: OnToolsOffered | undefined;
-  /** The forward proxy's rules on hosts, if it is enabled. */
-  readonly denyHost?: (
-    governor: AdmissionContext['governor'],
-    call: Call,
-    host: string,
-  ) => Denial | undefined;
   readonly callers: CallerSources;
   readonly toolServers: ToolServers;
   readonly late: LateSettlements;

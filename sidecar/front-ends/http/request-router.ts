@@ -43,6 +43,7 @@ import {
   CAPTURED_PATH,
   type ForwardFrontEnd,
   type ForwardPort,
+  type ProxiedModelCall,
   type ProxyFrontEnd,
   type RelayFrontEnd,
   type TrackedRequest,
@@ -212,19 +213,20 @@ export class RequestRouter implements RequestHandler {
     return this.#context.toolServers.protocols.map((each) => each.standInFor?.(method, target)).find(Boolean);
   }
 
-  #serveUpstream(messages: Messages, target: UpstreamTarget, upstream: Upstream): void {
-    const { forward } = this.#options;
-    if (forward === undefined || upstream.proxiedHost === undefined)
-      this.#serveAtHost(messages, target, upstream);
-    else
-      forward.admitAtHost({ messages, target, upstream }, this.#forwardPort, (allowed) =>
-        this.#serveAtHost(allowed, target, upstream),
-      );
+  #serveUpstream(given: Messages, target: UpstreamTarget, named: Upstream): void {
+    const route = this.#options.next?.route(given, target, named);
+    const upstream = route?.upstream ?? named;
+    this.#admitAtHost({ messages: route?.messages ?? given, target, upstream }, (allowed) =>
+      this.#serveRouted(allowed, target, upstream),
+    );
   }
 
-  #serveAtHost(messages: Messages, target: UpstreamTarget, upstream: Upstream): void {
-    const route = this.#options.next?.route(messages, target, upstream);
-    this.#serveRouted(route?.messages ?? messages, target, route?.upstream ?? upstream);
+  /** Calls `proceed` once the rules on the upstream's host allow the call, or immediately if they do not apply. */
+  #admitAtHost(call: Omit<ProxiedModelCall, 'hostName'>, proceed: (messages: Messages) => void): void {
+    const { forward } = this.#options;
+    const hostName = call.upstream.proxiedHost;
+    if (forward === undefined || hostName === undefined) proceed(call.messages);
+    else forward.admitAtHost({ ...call, hostName }, this.#forwardPort, proceed);
   }
 
   #serveRouted(messages: Messages, target: UpstreamTarget, upstream: Upstream): void {
@@ -256,7 +258,11 @@ export class RequestRouter implements RequestHandler {
 
   async #serveSocket(request: SocketRequest): Promise<void> {
     this.#sockets ??= this.#options
-      .openSockets?.(this.#context, (...call) => this.#start(...call))
+      .openSockets?.(this.#context, (messages, target, upstream) =>
+        this.#admitAtHost({ messages, target, upstream, isOnSocket: true }, (allowed) =>
+          this.#start(allowed, target, upstream),
+        ),
+      )
       .catch(() => undefined);
     const sockets = await this.#sockets;
     if (sockets !== undefined) sockets.serve(request);

@@ -66,7 +66,7 @@ export class Sockets implements SocketFrontEnd {
     proxied.caller.verify((denial) => {
       if (!request.messages.connection.isOpen) return;
       const handshake = { context, start: this.#start, request, caller: proxied };
-      const reason = denial ?? proxied.hostDenial() ?? this.#denialOf(handshake);
+      const reason = denial ?? this.#denialOf(handshake);
       if (reason === undefined) this.#connect(handshake);
       else denyHandshake(handshake, reason);
     });

@@ -1,0 +1,109 @@
+// The rules on a host decide every kind of traffic to it alike. All hosts are behind a mock proxy.
+
+import { once } from 'node:events';
+import { type IncomingMessage, type RequestOptions, request } from 'node:http';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { WebSocket } from 'ws';
+import { PROXY_VARIABLES } from '../../../../lib/agent-env/container-variables.ts';
+import { startInternet } from '../../../cli/capture/internet.ts';
+import { type GovernedOptions, policyOf, startGoverned } from '../../governed.ts';
+import { chatBody } from '../http/chat.ts';
+
+const HOSTS = '[other.test, dashscope.aliyuncs.com]';
+const BASE = '/alibaba-cn/compatible-mode/v1';
+const ONCE = `{name: once, unit: Requests, match: {upstreams: ${HOSTS}}, rates: [{limit: 1, window: 24h}]}`;
+const NEVER = `{name: never, unit: Concurrency, match: {upstreams: ${HOSTS}}, max: 0}`;
+const RESTRICTED = `  restrictedTools: ${HOSTS}\n`;
+const APPROVAL = `  requireApproval: [{tools: ${HOSTS}}]\n`;
+const KEY = { authorization: 'Bearer key' };
+const UPGRADE = {
+  connection: 'Upgrade',
+  upgrade: 'websocket',
+  'sec-websocket-version': '13',
+  'sec-websocket-key': btoa('0123456789abcdef'),
+};
+
+const TRAFFIC: Readonly<Record<string, RequestOptions>> = {
+  'a tunnel': { method: 'CONNECT', path: 'other.test:443' },
+  'a model call through the proxy': {
+    method: 'POST',
+    path: 'https://dashscope.aliyuncs.com/compatible-mode/v1/chat/completions',
+  },
+  'a model call at a base URL': { method: 'POST', path: `${BASE}/chat/completions` },
+  "a model's WebSocket": { path: `${BASE}/responses`, headers: UPGRADE },
+};
+
+let internet: Awaited<ReturnType<typeof startInternet>>;
+beforeAll(async () => {
+  internet = await startInternet();
+});
+afterAll(() => internet.close());
+
+async function start(options: GovernedOptions) {
+  for (const name of PROXY_VARIABLES) vi.stubEnv(name, /^no/i.test(name) ? '127.0.0.1' : internet.proxyUrl);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const settings = { forwardProxy: true, upstreamCa: internet.caFile, grace: 0 };
+  const governed = await startGoverned({ ...options, settings });
+  onTestFinished(governed.close);
+  internet.seen.length = 0;
+  return governed;
+}
+
+/** Resolves to the reason of the denial, or to `allowed`. */
+async function decide(url: string, traffic: RequestOptions): Promise<unknown> {
+  const sent = request(url, { ...traffic, headers: { ...KEY, ...traffic.headers }, agent: false });
+  sent.end(traffic.method === 'POST' ? JSON.stringify(chatBody({})) : undefined);
+  const { headers, socket } = await new Promise<IncomingMessage>((resolve, reject) =>
+    sent.on('response', resolve).on('connect', resolve).on('upgrade', resolve).on('error', reject),
+  );
+  socket.destroy();
+  return headers['flyball-reason'] ?? 'allowed';
+}
+
+it.each(
+  Object.entries(TRAFFIC),
+)('%s to a forbidden host is denied without contact, approval or charge', async (_, traffic) => {
+  const { url, change } = await start({ policies: policyOf([ONCE, NEVER]) });
+  expect(await decide(url, traffic)).toBe('LIMIT_IS_ZERO');
+  for (const rules of [RESTRICTED, RESTRICTED + APPROVAL, '  allowedTools: [read]\n']) {
+    change(policyOf([ONCE], rules));
+    expect(await decide(url, traffic), rules).toBe('TOOL_RESTRICTED');
+  }
+  expect(internet.seen).toEqual([]);
+
+  change(policyOf([ONCE]));
+  expect([await decide(url, traffic), await decide(url, traffic)]).toEqual([
+    'allowed',
+    'REQUEST_RATE_EXCEEDED',
+  ]);
+});
+
+it.each(
+  Object.entries(TRAFFIC),
+)('%s that awaits approval is denied as soon as its host is forbidden', async (_, traffic) => {
+  const asked = Promise.withResolvers<void>();
+  const { url, change } = await start({
+    policies: policyOf([ONCE], APPROVAL),
+    onEvent: ({ kind }) => kind === 'approval-asked' && asked.resolve(),
+  });
+  const decided = decide(url, traffic);
+  await asked.promise;
+  change(policyOf([ONCE, NEVER], APPROVAL));
+  expect(await decided).toBe('LIMIT_IS_ZERO');
+});
+
+it('a WebSocket counts as one tunnel, and its calls are denied once its host is forbidden', async () => {
+  const { url, change } = await start({ policies: policyOf([ONCE]) });
+  internet.sockets.serve = (far) =>
+    far.on('message', () => far.send('{"type":"response.completed","response":{}}'));
+  const socket = new WebSocket(`${url}${BASE}/responses`, { headers: KEY });
+  onTestFinished(() => socket.terminate());
+  await once(socket, 'open');
+  const call = async (): Promise<string> => {
+    socket.send('{"type":"response.create","model":"gpt-5","input":"hi"}');
+    return String(await once(socket, 'message'));
+  };
+  expect(await call()).toContain('response.completed');
+  change(policyOf([ONCE, NEVER]));
+  expect(await call()).toContain('LIMIT_IS_ZERO');
+});
