@@ -136,13 +136,21 @@ export function providerAtHost(host: string): HostApi | undefined {
   return api?.catalog?.isShared || api?.catalog?.isMixed ? undefined : api;
 }
 
-let listedHosts: ReadonlySet<string> | undefined;
+let listedHosts: readonly string[] | undefined;
 
 /**
  * Whether only a pattern matches this provider's host, as for an Azure resource. A customer owns such a host, and may
  * have restricted it to a private network.
  */
 export function isCustomerHost(host: string): boolean {
-  listedHosts ??= new Set(new GovernedHosts({}).names);
-  return !listedHosts.has(host) && !listedHosts.has(host.slice(host.indexOf('.') + 1));
+  listedHosts ??= new GovernedHosts({}).names;
+  return !isProviderOperated(listedHosts, host);
+}
+
+/**
+ * Whether the provider itself operates the host. That is true for one of `names` and its subdomains, such as
+ * `eu.api.openai.com`. It is false if only a wildcard matches, because any customer may own such a host.
+ */
+export function isProviderOperated(names: readonly string[], host: string): boolean {
+  return names.includes(host) || names.includes(host.slice(host.indexOf('.') + 1));
 }

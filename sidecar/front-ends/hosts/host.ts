@@ -5,13 +5,14 @@
 
 import type { Socket } from 'node:net';
 import type { Denial } from '../../../core/denial/denial.ts';
-import { type BuiltInSite, OLLAMA_APIS } from '../../../core/providers/built-in.ts';
+import { OLLAMA_APIS } from '../../../core/providers/built-in.ts';
 import type { CatalogProvider } from '../../../core/providers/catalog.ts';
 import {
   closestApi,
   coversHost,
   type GovernedHosts,
   type HostApi,
+  isProviderOperated,
   type ModelHost,
   toModelHost,
 } from '../../../core/providers/hosts.ts';
@@ -200,7 +201,7 @@ function openApis(host: Host, served: ModelHost | undefined, isListed: boolean, 
   const proxiedHost = host.isProxied ? whole.name : undefined;
   const { providers, options, heldKeys } = sources;
   const { site, apis = [] } = served ?? {};
-  const isOwn = site !== undefined && isOwnHost(site, url.hostname);
+  const isOwn = site !== undefined && isProviderOperated(site.hosts, url.hostname);
   const withKeys = (upstream: Upstream): Upstream => heldKeys?.attach(upstream) ?? upstream;
   const open = (name: string, path: string, provider: Provider): Upstream => {
     const upstream = createUpstream(name, new URL(origin + path), provider, { ...options, dispatcher });
@@ -247,15 +248,6 @@ function findCall(upstreams: readonly Upstream[], method: string, path: string):
     routes.find(({ upstream }) => isBelow(path, upstream.paths.base)) ??
     routes.find((route) => kindAt(route) !== 'free')
   );
-}
-
-/**
- * Whether the provider itself operates the host. That is true for a listed host and its subdomains, such as
- * `eu.api.openai.com`. It is false if only a wildcard matches, such as Azure's, because any customer may own such a
- * host.
- */
-function isOwnHost({ hosts }: BuiltInSite, host: string): boolean {
-  return hosts.includes(host) || hosts.includes(host.slice(host.indexOf('.') + 1));
 }
 
 /**
