@@ -1,6 +1,6 @@
 // Warns a joined run about its server's plan ceiling. The server's own warnings go only to its log.
 
-import { describeWindow, isNearCeiling } from '../../../core/subscriptions/plan-ceiling.ts';
+import { CeilingWarnings, describeGap } from '../../../core/subscriptions/plan-warnings.ts';
 import type { Terminal } from '../../command/command.ts';
 import type { RunUsage } from '../../local-sidecar/output/summary.ts';
 
@@ -15,25 +15,20 @@ export function watchJoinedPlans(
   terminal: Pick<Terminal, 'err' | 'alert'>,
 ): () => void {
   const warnedUpstreams = new Set<string>();
-  const warnedUntilMs = new Map<string, number>();
+  const warnings = new CeilingWarnings();
   let isStopped = false;
   const warn = (sentence: string): void => (terminal.alert ?? terminal.err)(`flyball: ${sentence}\n`, 'warn');
   const warnOfGaps = (used: RunUsage): void => {
     for (const { upstream, callsWithoutPlanReading } of used.usage) {
       if (!callsWithoutPlanReading || warnedUpstreams.has(upstream)) continue;
       warnedUpstreams.add(upstream);
-      warn(
-        `the plan ceiling cannot be enforced at ${upstream}: a response had no usable plan reading; see the log of flyball serve`,
-      );
+      warn(describeGap(upstream, 'joined'));
     }
   };
   const warnOfWindows = (used: RunUsage): void => {
     for (const row of used.plans) {
-      const key = `${row.account} ${row.window}`;
-      const rule = { percent: row.ceilingPercent ?? Number.POSITIVE_INFINITY };
-      if (!isNearCeiling(row, rule) || row.readAtMs < (warnedUntilMs.get(key) ?? 0)) continue;
-      warnedUntilMs.set(key, row.resetsAtMs);
-      warn(`${row.upstream} plan: ${describeWindow(row, rule)}`);
+      const sentence = warnings.next(row, row, row.ceilingPercent ?? Number.POSITIVE_INFINITY, row.readAtMs);
+      if (sentence !== undefined) warn(sentence);
     }
   };
   const report = (used: RunUsage | undefined): void => {

@@ -2,13 +2,9 @@
 
 import type { Call } from '../../../core/call/call.ts';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
-import {
-  describeWindow,
-  isNearCeiling,
-  lowestCeiling,
-  windowsOfModels,
-} from '../../../core/subscriptions/plan-ceiling.ts';
+import { lowestCeiling, windowsOfModels } from '../../../core/subscriptions/plan-ceiling.ts';
 import type { AccountPlan, PlanView } from '../../../core/subscriptions/plan-view.ts';
+import { CeilingWarnings, describeGap, type ReadingGap } from '../../../core/subscriptions/plan-warnings.ts';
 import {
   isPlausible,
   mergeReading,
@@ -34,9 +30,6 @@ const REPORT_EVERY_MS = 3_600_000;
 /** A call, and the credential that it is sent with. */
 export type PlanCaller = Pick<CallRequest, 'call' | 'sender'>;
 
-/** Why a call told Flyball nothing, or not everything, about its plan. */
-type ReadingGap = 'missing' | 'unreadable';
-
 type PlanWatchParts = {
   readonly saved: SavedPlans;
   readonly active: ActiveRules;
@@ -50,8 +43,7 @@ export class PlanWatch {
   readonly #parts: PlanWatchParts;
   readonly #runs = new BoundedMap<PlanView>(MAX_ENTRIES);
   readonly #counters = new BoundedMap<{ readings: number }>(MAX_ENTRIES);
-  /** The reset time of each window that has had its warning. */
-  readonly #warnedUntilMs = new BoundedMap<number>(MAX_ENTRIES);
+  readonly #warnings = new CeilingWarnings();
   readonly #gapReportedMs = new BoundedMap<number>(MAX_ENTRIES);
 
   constructor(parts: PlanWatchParts) {
@@ -110,7 +102,8 @@ export class PlanWatch {
     return () => {
       const plan = this.#parts.saved.get(key);
       const isUncovered = plan !== undefined && windowsOfModels(plan.windows, [call.model]).length === 0;
-      if (counter.readings === before || isUncovered) this.#reportGap(call, 'missing');
+      if (counter.readings === before || isUncovered)
+        this.#reportGap(call, call.isSubscription ? 'missing' : 'no-subscription');
     };
   }
 
@@ -124,7 +117,7 @@ export class PlanWatch {
     const { active, clock, onEvent } = this.#parts;
     if (active.policies.ceilings.length === 0) return;
     if (lowestCeiling(active.policies.ceilings, 'Enforce') !== undefined) this.onGap?.(call);
-    const sentence = describeGap(call, gap);
+    const sentence = describeGap(call.upstream, gap);
     const wallMs = clock.wallMs();
     const reportedMs = this.#gapReportedMs.get(sentence);
     if (reportedMs !== undefined && Math.abs(wallMs - reportedMs) < REPORT_EVERY_MS) return;
@@ -145,15 +138,13 @@ export class PlanWatch {
     this.#runs.setNewest(key, { ...plan, ...owner, windows: sortWindows(windows.values()) });
   }
 
-  #warn({ model }: Call, { upstream, account, windows }: AccountPlan): void {
+  #warn({ model }: Call, plan: AccountPlan): void {
     const { active, clock, onEvent } = this.#parts;
     const rule = lowestCeiling(active.policies.ceilings, 'Enforce');
     if (rule === undefined) return;
-    for (const window of windowsOfModels(windows, [model])) {
-      const key = `${account} ${rule.percent} ${windowName(window)}`;
-      if (!isNearCeiling(window, rule) || clock.wallMs() < (this.#warnedUntilMs.get(key) ?? 0)) continue;
-      this.#warnedUntilMs.set(key, window.resetsAtMs);
-      onEvent({ kind: 'plan-warning', sentence: `${upstream} plan: ${describeWindow(window, rule)}` });
+    for (const window of windowsOfModels(plan.windows, [model])) {
+      const sentence = this.#warnings.next(plan, window, rule.percent, clock.wallMs());
+      if (sentence !== undefined) onEvent({ kind: 'plan-warning', sentence });
     }
   }
 }
@@ -165,14 +156,4 @@ function keyOf({ call, sender }: PlanCaller): string {
 
 function verifiedUserOf({ user, userVerified }: Call): string | undefined {
   return userVerified ? user : undefined;
-}
-
-function describeGap({ upstream, isSubscription }: Call, gap: ReadingGap): string {
-  const problem = `the plan ceiling cannot be enforced at ${upstream}`;
-  if (gap === 'unreadable')
-    return `${problem}: a response had an invalid plan reading; check this machine's clock, or upgrade Flyball`;
-  const fix = isSubscription
-    ? 'upgrade Flyball, or set a budget'
-    : 'sign in with a subscription, or set a budget';
-  return `${problem}: a response had no plan reading; ${fix}`;
 }
