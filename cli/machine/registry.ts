@@ -5,20 +5,19 @@
 // treat that entire file as the name.
 
 import { execFileSync } from 'node:child_process';
-import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { attempt } from '../../core/common/attempt.ts';
-import { BoundedMap } from '../../core/common/bounded-map.ts';
 import { hashString } from '../../core/common/hash-string.ts';
 import { parseJsonText } from '../../core/common/json-text.ts';
 import { listOf, mapOf } from '../../core/common/plain-value.ts';
 import { makeFolderSync } from '../../lib/runtime/make-folder.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
-import type { ProjectOf } from '../../sidecar/observe/records/call-history.ts';
 import { DETACHED } from '../command/detached.ts';
 import { openOwnFolder, ownFolders } from '../command/own-temp-folder.ts';
 import { readProcStat } from '../command/proc-stat.ts';
 import { userStateFolder } from '../command/state-folder.ts';
+import { writeEntry } from './write-entry.ts';
 
 /** Where a process stores budgets and history: in the user's state folder, in private storage, or in a control plane. */
 export type StorageKind = 'shared' | 'own' | 'control';
@@ -48,7 +47,6 @@ export type LocalSidecar = Registration & {
 
 const FILE_NAME = /^(?<pid>[1-9]\d{0,9})-(?<port>[1-9]\d{0,4})$/;
 const MAX_NAME = 128;
-const MAX_CACHED_RUNS = 1_000;
 const FOLDER = 'running';
 
 /**
@@ -117,46 +115,6 @@ export function findRunAddress(pid = process.ppid, temp?: string): string | unde
     const file = paths.find(existsSync);
     if (file !== undefined) return readFileSync(file, 'utf8');
     return parent > 0 ? findRunAddress(parent, temp) : undefined;
-  });
-}
-
-/**
- * Registers the project of a joined run, and returns a function that removes it. A file is used instead of a request,
- * because even a loopback port may be a tunnel to another machine.
- */
-export function publishProject(run: string, project: string): (() => void) | undefined {
-  return writeEntry(() => join(openOwnFolder(), toProjectFile(run)), { '': project });
-}
-
-/** Creates a reader for `publishProject`, which looks up each run once. */
-export function createProjectLookup(): ProjectOf {
-  const known = new BoundedMap<string>(MAX_CACHED_RUNS);
-  const read = (run: string): string | undefined => {
-    const file = ownFolders()
-      .map((folder) => join(folder, toProjectFile(run)))
-      .find(existsSync);
-    return file && toPrintable(readFileSync(file, 'utf8'), MAX_NAME);
-  };
-  return ({ run }) => {
-    if (run === undefined) return undefined;
-    if (!known.has(run)) known.setNewest(run, attempt(() => read(run)) ?? '');
-    return known.get(run);
-  };
-}
-
-/** A caller chooses the run id, so it is escaped. */
-function toProjectFile(run: string): string {
-  return `project-${encodeURIComponent(run)}`;
-}
-
-/** Writes one file for each suffix. Returns a function that removes them, or undefined on failure. */
-function writeEntry(makePath: () => string, files: Record<string, string>): (() => void) | undefined {
-  return attempt(() => {
-    const path = makePath();
-    for (const [suffix, text] of Object.entries(files)) writeFileSync(path + suffix, text, { mode: 0o600 });
-    return () => {
-      for (const suffix of Object.keys(files).reverse()) rmSync(path + suffix, { force: true });
-    };
   });
 }
 

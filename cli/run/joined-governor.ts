@@ -11,7 +11,7 @@ import type { JoinedAddress } from '../../sidecar/front-ends/join/joined-routes.
 import type { AboutView } from '../../sidecar/observe/views/own-views.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { logOf } from '../local-sidecar/in-process-sidecar.ts';
-import { publishProject } from '../machine/registry.ts';
+import { publishProject } from '../machine/run-projects.ts';
 import type { CommandGovernor, GovernorOptions } from './governor-types.ts';
 import { isHere, join } from './join.ts';
 import { mergeUsage } from './joined-usage.ts';

@@ -29,7 +29,7 @@ import {
   sharedBudgetFolder,
   sharedStateProblem,
 } from '../local-sidecar/shared-state.ts';
-import { createProjectLookup } from '../machine/registry.ts';
+import { createProjectLookup } from '../machine/run-projects.ts';
 import { applySystemSettings } from '../macos/system-settings.ts';
 
 const TABLE = {
