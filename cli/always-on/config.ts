@@ -4,6 +4,7 @@ import { existsSync, lstatSync, realpathSync } from 'node:fs';
 import { basename, delimiter, dirname, isAbsolute, join, resolve } from 'node:path';
 import { attempt } from '../../core/common/attempt.ts';
 import { boolean } from '../../lib/runtime/setting-parsers.ts';
+import { isPolicyFileName } from '../policy/policy-file-name.ts';
 
 export const ALWAYS_ON = {
   env: 'FLYBALL_ALWAYS_ON',
@@ -33,8 +34,7 @@ export function findAlwaysOnPolicies(env: NodeJS.ProcessEnv): string | undefined
 export function withoutFolder(paths: readonly string[], folder: string | undefined): readonly string[] {
   if (folder === undefined) return paths;
   const real = (path: string): string => attempt(() => realpathSync(path)) ?? resolve(path);
-  const isPolicyFile = (path: string): boolean =>
-    /^[^.].*\.(?:ya?ml|json)$/.test(basename(path)) && existsSync(path);
+  const isPolicyFile = (path: string): boolean => isPolicyFileName(basename(path)) && existsSync(path);
   return paths.filter((path) => real(isPolicyFile(path) ? dirname(path) : path) !== real(folder));
 }
 

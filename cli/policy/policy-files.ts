@@ -2,15 +2,14 @@
 
 import type { Dirent } from 'node:fs';
 import { readdir, stat } from 'node:fs/promises';
-import { extname, join, resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { abbreviateList } from '../../core/common/abbreviate-list.ts';
 import { fileProblem, type SourceProblem } from '../../core/policy/policy-source.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import { decodeText } from '../../lib/runtime/text-file.ts';
 import { FileTexts, MAX_FILE_BYTES } from './file-texts.ts';
+import { isPolicyFileName } from './policy-file-name.ts';
 import type { PolicyFile } from './policy-yaml.ts';
-
-const EXTENSIONS = new Set(['.yaml', '.yml', '.json']);
 
 /** Matches near-miss extensions, such as `a.YAML`, or `a.yaml.txt` from Notepad. */
 const NEAR_EXTENSION = /\.(?:ya?ml|json)(?:\.txt|\s+)?$/i;
@@ -92,7 +91,7 @@ async function list(path: string): Promise<Listing> {
   for (const entry of await readdir(path, { withFileTypes: true })) {
     const { name } = entry;
     if (name.startsWith('.')) continue;
-    if (!entry.isDirectory() && EXTENSIONS.has(extname(name))) names.push(name);
+    if (!entry.isDirectory() && isPolicyFileName(name)) names.push(name);
     else if (await isFolder(path, entry)) folders.push(`${name}/`);
     else if (NEAR_EXTENSION.test(name)) misnamed.push(name);
   }

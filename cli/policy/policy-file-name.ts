@@ -1,0 +1,6 @@
+// The rule for which files in a folder are policies.
+
+/** Whether a file with this name is read when its folder is given as a policy path. */
+export function isPolicyFileName(name: string): boolean {
+  return /^[^.].*\.(?:ya?ml|json)$/s.test(name);
+}
