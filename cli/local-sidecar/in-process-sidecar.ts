@@ -3,12 +3,13 @@
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import type { Call } from '../../core/call/call.ts';
+import { formatRunName } from '../../core/call/pod-name.ts';
 import { namesAgent } from '../../core/policy/named-agent.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import { createClock } from '../../lib/runtime/clock.ts';
-import { createLog, type LogLevel } from '../../lib/runtime/log.ts';
+import { createLog } from '../../lib/runtime/log.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
-import type { LimitedCall, OnEvent, SidecarEvent } from '../../sidecar/call/host-program.ts';
+import type { LimitedCall, OnEvent } from '../../sidecar/call/host-program.ts';
 import type { Confirmation } from '../../sidecar/identity/confirmation.ts';
 import type { Workload } from '../../sidecar/identity/identity.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
@@ -16,21 +17,18 @@ import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import { type Sidecar, startSidecar } from '../../sidecar/start/sidecar.ts';
 import type { SidecarParts } from '../../sidecar/start/sidecar-parts.ts';
 import type { BudgetFolder } from '../../sidecar/state/persistent-usage.ts';
-import { describeVerdict, describeWaiting } from '../approvals/approval-lines.ts';
-import { describeChange } from '../budgets/budget-words.ts';
 import type { Terminal } from '../command/command.ts';
 import { NO_STATE, userStateFolder } from '../command/state-folder.ts';
 import { type ConfirmationSetting, chooseConfirmation, describeCode } from '../confirm/shown-code.ts';
-import { describeLeftOpen } from '../history/open-jobs.ts';
 import { markOverlap, registerPagePort, registerThisProcess, type StorageKind } from '../machine/registry.ts';
 import type { PolicyFile } from '../policy/policy-yaml.ts';
-import { describeStop, describeTarget } from '../stops/stop-words.ts';
 import { writerOf } from '../terminal/terminal-writer.ts';
 import { createTextLog } from '../terminal/text-log.ts';
 import { allUpstreams } from './environment.ts';
 import { describeOuter, findOuterSidecars, receives } from './outer-sidecars.ts';
 import { announcePolicies } from './output/policy-notes.ts';
-import { type TopUpAdviser, warnOfUsage } from './output/usage-warning.ts';
+import { reportEvent } from './output/sidecar-events.ts';
+import type { TopUpAdviser } from './output/usage-warning.ts';
 import type { PolicyMatches } from './policy-matches.ts';
 import { openPolicySource } from './policy-source.ts';
 import { probeStateFolder } from './state-probe.ts';
@@ -96,7 +94,7 @@ export type StandaloneStart =
 
 /** Returns the pod name for this process. The default name is stable across restarts only if the port is fixed. */
 export function podName({ pod, port }: Pick<SidecarSettings, 'pod' | 'port'>): string {
-  return pod ?? `${hostname()}:${port === 0 ? `pid-${process.pid}` : port}`;
+  return pod ?? (port === 0 ? formatRunName(hostname(), process.pid) : `${hostname()}:${port}`);
 }
 
 /** Starts the sidecar. Messages about its policies go to the terminal, now and after each change. */
@@ -149,7 +147,7 @@ async function startOnFreePorts(
   const confirmation = confirmationOf(standalone);
   const onEvent: OnEvent = (event) => {
     if (event.kind !== 'policies-changed') {
-      report(event, standalone, confirmation);
+      reportEvent(event, standalone, confirmation);
       return;
     }
     const { load, revision, agent } = event;
@@ -264,60 +262,6 @@ function toParts(standalone: StandaloneOptions, routes: Routes, onEvent: OnEvent
     capture,
     heldKeys,
   };
-}
-
-/** Reports a sidecar event on the terminal. */
-function report(
-  event: Exclude<SidecarEvent, { kind: 'policies-changed' }>,
-  { terminal, settings, callLimited, topUps }: StandaloneOptions,
-  confirmation: Confirmation | undefined,
-): void {
-  const say = (text: string, level?: LogLevel): void => terminal.err(`flyball: ${text}\n`, level);
-  switch (event.kind) {
-    case 'call-limited':
-      callLimited?.(event.call);
-      return;
-    case 'limit-warning':
-      warnOfUsage(event.warning.status, event.call, {
-        terminal,
-        topUps,
-        isInPod: settings.podState !== undefined,
-      });
-      return;
-    case 'plan-warning':
-      (terminal.alert ?? terminal.err)(`flyball: ${event.sentence}\n`, 'warn');
-      return;
-    case 'stop-changed': {
-      const { stop, isLifted } = event;
-      say(isLifted ? `lifted the stop on ${describeTarget(stop.target)}` : describeStop(stop), 'warn');
-      return;
-    }
-    case 'approval-asked':
-      (terminal.alert ?? terminal.err)(
-        `flyball: ${describeWaiting(event.asked, settings, confirmation)}\n`,
-        'warn',
-      );
-      return;
-    case 'approval-answered':
-      // This replaces the banner that announced the request.
-      (terminal.alert ?? terminal.err)(`flyball: ${describeVerdict(event.approval)}\n`);
-      return;
-    case 'budget-changed': {
-      const { act, done } = event;
-      (terminal.flash ?? terminal.err)(
-        `flyball: ${topUps?.changed(act, done) ?? describeChange(act, done)}\n`,
-      );
-      return;
-    }
-    case 'jobs-left-open':
-      say(describeLeftOpen(event.jobs));
-      return;
-    case 'saving-changed':
-      say(event.sentence, event.level);
-      return;
-    case 'runaway':
-      say(event.sentences, 'warn');
-  }
 }
 
 /** Creates a sidecar log that writes to this terminal. */

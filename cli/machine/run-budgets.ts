@@ -5,27 +5,17 @@ import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { valuesOf } from '../../core/budgets/budget-search.ts';
+import { formatRunName, parseRunName, type RunName } from '../../core/call/pod-name.ts';
 import { attempt } from '../../core/common/attempt.ts';
 import type { BucketName, UsageRecord } from '../../core/key/durable-usage.ts';
 import { deleteSavedUsage } from '../../sidecar/state/usage-list.ts';
 
-/** Matches the pod name that is generated when --pod is not set. See `podName` and `createUniquePodName`. */
-const RUN_NAME = /^(.*):pid-([1-9]\d{0,9})(-[0-9a-f]{8})?$/;
-
 /** How long to retain the budget of a killed run. */
 const RETENTION_MS = 31 * 86_400_000;
 
-type RunName = {
-  readonly pod: string;
-  readonly host: string;
-  readonly pid: number;
-  /** Whether the name is unique. False if a later process can reuse it, for example in a restarted container. */
-  readonly isUnique: boolean;
-};
-
 /** Generates a pod name that is unique even among runs with the same host name and pid. */
 export function createUniquePodName(): string {
-  return `${hostname()}:pid-${process.pid}-${randomBytes(4).toString('hex')}`;
+  return formatRunName(hostname(), process.pid, randomBytes(4).toString('hex'));
 }
 
 /** Whether this budget ends with its run. */
@@ -66,6 +56,5 @@ function runOfBudget(record: UsageRecord): RunName | undefined {
 
 /** The run that alone spends from this bucket, if there is one. */
 export function runOf({ ruleId, key }: BucketName): RunName | undefined {
-  const [pod, host = '', pid, random] = RUN_NAME.exec(valuesOf(partsOfRule(ruleId).per, key).pod ?? '') ?? [];
-  return pod === undefined ? undefined : { pod, host, pid: Number(pid), isUnique: random !== undefined };
+  return parseRunName(valuesOf(partsOfRule(ruleId).per, key).pod ?? '');
 }

@@ -9,13 +9,11 @@ import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import { ALWAYS_ON, findAlwaysOnPolicies, hasWrappers, withoutWrappers } from '../always-on/config.ts';
 import { captureCommand } from '../capture/capture-command.ts';
-import { BASE_URLS, CAPTURE, type CaptureMode, goClientCheck } from '../capture/capture-setting.ts';
+import { BASE_URLS, CAPTURE, goClientCheck } from '../capture/capture-setting.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
 import { CONFIRMATION } from '../confirm/shown-code.ts';
-import { describeUnclearProviders } from '../local-sidecar/environment.ts';
 import { logOf } from '../local-sidecar/in-process-sidecar.ts';
 import { OPEN, openPage, pageProblem } from '../local-sidecar/local-page.ts';
-import { describeEscapes } from '../local-sidecar/outer-sidecars.ts';
 import { RUN_SUMMARY, toSummaryForm } from '../local-sidecar/output/summary.ts';
 import { settingsProblem } from '../local-sidecar/settings-problem.ts';
 import { applySystemSettings } from '../macos/system-settings.ts';
@@ -26,7 +24,7 @@ import { type ChildEnd, runChild } from './child.ts';
 import { findDisabledFeature, findServerProblem } from './clients/background-servers.ts';
 import { clientLimitsProblem } from './clients/claude-code.ts';
 import { findGovernorOf } from './command-governor.ts';
-import { type CommandSetup, type Remarks, setUpCommand } from './command-setup.ts';
+import { type CommandSetup, setUpCommand } from './command-setup.ts';
 import { givenLimitFlags, LIMIT_FLAGS, limitFlagsProblem, PRINT_POLICY } from './flag-limits/flags.ts';
 import type { CommandGovernor } from './governor-types.ts';
 import type { KeyHolding } from './hold-keys.ts';
@@ -34,10 +32,10 @@ import { isJobStep, runInJobStep, STEP_GRACE_MS } from './job-step/job-step.ts';
 import { joinUrl } from './join-url.ts';
 import { ContactedHosts } from './observe/contacted-hosts.ts';
 import { findLeftoverProcesses } from './observe/leftover-processes.ts';
-import { describeIdleToolRules } from './output/idle-tool-rules.ts';
 import { announceLimits } from './output/limits-line.ts';
 import { reportEnd } from './output/run-end.ts';
 import { trackMatches } from './output/run-matches.ts';
+import { describeStart } from './output/run-start.ts';
 
 const OPTIONAL_NAMES = PROVIDERS.filter(
   ({ usedIfSet, baseUrlVariables }) => usedIfSet && baseUrlVariables.length > 0,
@@ -388,28 +386,4 @@ function usageProblem({ settings, given, rest, terminal }: RunInvocation): strin
   if (foreign.length === 0) return undefined;
   const names = foreign.map(([, origin]) => origin).join(', ');
   return `${names}: cannot be combined with --join; configure this on the joined flyball serve instead`;
-}
-
-function describeStart(
-  { settings, terminal: { env }, alwaysOn }: RunInvocation,
-  governor: Extract<CommandGovernor, { kind: 'found' }>,
-  capture: CaptureMode,
-  remarks: readonly Remarks[],
-): string {
-  return (
-    (settings.summary === 'text' ? remarks.flatMap(({ notes }) => notes) : [])
-      .map((note) => `flyball: ${note}\n`)
-      .join('') +
-    describeIdleToolRules(governor.policies, settings, governor.providers, env) +
-    describeUnclearProviders(env, settings.upstreams, settings.join === undefined ? capture : 'joined') +
-    governor.warnings +
-    remarks
-      .flatMap(({ warnings }) => warnings)
-      .concat(alwaysOn?.warning ?? [])
-      .concat(
-        describeEscapes(env, settings.join ? [settings.join] : [...(settings.upstreams?.values() ?? [])]),
-      )
-      .map((warning) => `flyball: warning: ${warning}\n`)
-      .join('')
-  );
 }

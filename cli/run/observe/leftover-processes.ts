@@ -20,7 +20,6 @@ const SCANS: Partial<Record<NodeJS.Platform, ProcessScan>> = { linux: scanProc, 
 const GRACE = { rounds: 5, intervalMs: 60 } as const;
 
 const MAX_NAME_LENGTH = 32;
-const MAX_SHOWN = 5;
 
 /**
  * Returns the processes that still have a URL from `commandEnv` that is not in `ownEnv`, ordered by pid. Call it after
@@ -39,18 +38,6 @@ export async function findLeftoverProcesses(
   for (let round = 0; round < GRACE.rounds && found.length > 0; round++)
     found = await delay(GRACE.intervalMs).then(scan);
   return found.map(({ pid, name }) => ({ pid, name: toProgramName(name) })).toSorted((a, b) => a.pid - b.pid);
-}
-
-/** The lines of the text summary; '' if there is no such process. */
-export function describeLeftoverProcesses(processes: readonly LeftoverProcess[]): string {
-  if (processes.length === 0) return '';
-  const more = processes.length - MAX_SHOWN;
-  return [
-    "flyball: warning: still running with this run's proxy or base URLs:",
-    ...processes.slice(0, MAX_SHOWN).map(({ pid, name }) => `  ${name} (pid ${pid})`),
-    ...(more > 0 ? [`  and ${more} more: --summary json lists all`] : []),
-    `  Network calls may fail until you stop or restart ${processes.length === 1 ? 'it' : 'them'}.\n`,
-  ].join('\n');
 }
 
 /** A process can put arguments into its name, as npm does. Node names its process after a thread. */

@@ -33,12 +33,16 @@ export function countGovernedCalls(usage: readonly UsageRow[]): number {
   return admitted + refused;
 }
 
-/** The lines below the usage table; '' if everything was governed. They omit the agent's `ownHosts`. */
-export function describeCoverage(coverage: Coverage, ownHosts: readonly string[] = []): string {
-  const { bypasses, hostsTruncated } = coverage;
+/** Removes the agent's `ownHosts`, which only the JSON summary lists. */
+export function withoutOwnHosts(coverage: Coverage, ownHosts: readonly string[] = []): Coverage {
+  return { ...coverage, otherHosts: coverage.otherHosts.filter(({ host }) => !ownHosts.includes(host)) };
+}
+
+/** The lines below the usage table; '' if everything was governed. */
+export function describeCoverage(coverage: Coverage): string {
+  const { bypasses, otherHosts, hostsTruncated } = coverage;
   // It is normal that a tool of --deny-tools is never called, and a pattern that matches no tool has its own warning.
   const unmatchedPolicies = (coverage.unmatchedPolicies ?? []).filter((policy) => !isFlagPolicy(policy));
-  const otherHosts = coverage.otherHosts.filter(({ host }) => !ownHosts.includes(host));
   const example = otherHosts.find(({ port, program }) => port === 443 && !program) ?? otherHosts[0];
   const policies = unmatchedPolicies.length === 1 ? 'policy' : 'policies';
   return [

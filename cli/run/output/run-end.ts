@@ -13,8 +13,15 @@ import { renderSummary, type SummaryForm, toSummaryForm } from '../../local-side
 import type { PolicyMatches } from '../../local-sidecar/policy-matches.ts';
 import { type ChildEnd, exitCodeOf } from '../child.ts';
 import type { ContactedHosts } from '../observe/contacted-hosts.ts';
-import { describeLeftoverProcesses, type LeftoverProcess } from '../observe/leftover-processes.ts';
-import { type Coverage, countGovernedCalls, describeCoverage, findCoverageFailure } from './coverage.ts';
+import type { LeftoverProcess } from '../observe/leftover-processes.ts';
+import {
+  type Coverage,
+  countGovernedCalls,
+  describeCoverage,
+  findCoverageFailure,
+  withoutOwnHosts,
+} from './coverage.ts';
+import { describeLeftoverProcesses } from './leftover-warning.ts';
 import { describeUngoverned } from './ungoverned.ts';
 
 type RunRequest = {
@@ -68,7 +75,9 @@ export async function reportEnd(request: RunRequest, run: EndedRun): Promise<num
   const wrap = (messages: string): string => wrapMessages(messages, style.columns);
   const summary =
     usage === undefined ? wrap(SIDECAR_GONE) : renderSummary(form, { usage, plans }, ending, style);
-  const remarks = describeGaps(request, run, coverage) + describeLeftoverProcesses(leftoverProcesses);
+  const remarks =
+    describeGaps(request, run, withoutOwnHosts(coverage, run.agent?.ownHosts)) +
+    describeLeftoverProcesses(leftoverProcesses);
   const verdict = failure === undefined ? '' : `flyball run: --require-governed: ${failure}\n`;
   terminal.err(form === 'text' ? summary + wrap(remarks) : summary);
   if (form !== 'json') terminal.err(wrap(verdict));
@@ -90,13 +99,10 @@ function describeGaps(
   const command = { words: rest, env: terminal.env, upstreams, isJoined: join !== undefined, capture };
   // A bypass has its own, more specific hint.
   // A known agent that contacted only its own hosts was simply not used.
-  const isUnused =
-    capture === 'all' &&
-    settings.baseUrls !== 'override' &&
-    coverage.otherHosts.every(({ host }) => agent?.ownHosts?.includes(host));
+  const isUnused = capture === 'all' && settings.baseUrls !== 'override' && coverage.otherHosts.length === 0;
   const needsHint = usage !== undefined && coverage.bypasses.length === 0 && !(agent && isUnused);
   const hint = needsHint ? describeUngoverned(command, usage) : '';
-  return hint + describeCoverage(coverage, agent?.ownHosts) + (matches?.toolPatterns.describe() ?? '');
+  return hint + describeCoverage(coverage) + (matches?.toolPatterns.describe() ?? '');
 }
 
 function findRequireFailure(coverage: Coverage, usage: EndedRun['usage']): string | undefined {

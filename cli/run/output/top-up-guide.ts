@@ -5,6 +5,7 @@ import { partsOfRule } from '../../../core/budgets/budget-name.ts';
 import { type BudgetSearch, toKeyFlags } from '../../../core/budgets/budget-search.ts';
 import { findShortBudget } from '../../../core/budgets/short-budget.ts';
 import type { Call } from '../../../core/call/call.ts';
+import { parseRunName } from '../../../core/call/pod-name.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import { MAX_DETAIL_LENGTH } from '../../../core/denial/fit-denial.ts';
 import { describeAmount } from '../../../core/page/amount-words.ts';
@@ -102,9 +103,10 @@ export class TopUpGuide {
   #toCommand(budget: BudgetSearch): string {
     const { pod = '', ...others } = budget.key;
     // A generated pod name contains the pid, which is shorter and means more on a laptop.
-    const flags = pod.includes(`:pid-${process.pid}`)
-      ? `${toKeyFlags(others)} --pid ${process.pid}`
-      : toKeyFlags(budget.key) + this.#route.flags;
+    const flags =
+      parseRunName(pod)?.pid === process.pid
+        ? `${toKeyFlags(others)} --pid ${process.pid}`
+        : toKeyFlags(budget.key) + this.#route.flags;
     return toPrintable(`flyball budget add ${budget.limit} AMOUNT${flags}`, MAX_LINE);
   }
 }

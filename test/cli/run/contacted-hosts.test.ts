@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { ContactedHosts } from '../../../cli/run/observe/contacted-hosts.ts';
-import { describeCoverage } from '../../../cli/run/output/coverage.ts';
+import { describeCoverage, withoutOwnHosts } from '../../../cli/run/output/coverage.ts';
 import { CATALOG } from '../../../core/providers/catalog.ts';
 import { CLAUDE_CODE } from '../../../lib/agent-env/clients.ts';
 import { folderOf } from '../../temporary-folder.ts';
@@ -115,8 +115,7 @@ it("the text summary gives no advice about an agent's own hosts, and still lists
     const hosts = new ContactedHosts();
     for (const host of names) hosts.seen({ host, port: 443 });
     return describeCoverage(
-      { ...hosts.lists(), governedCalls: 1, unmatchedPolicies: [] },
-      CLAUDE_CODE.ownHosts,
+      withoutOwnHosts({ ...hosts.lists(), governedCalls: 1, unmatchedPolicies: [] }, CLAUDE_CODE.ownHosts),
     );
   };
   expect(describe('downloads.claude.ai')).toBe('');

@@ -3,10 +3,8 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { chmodSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import {
-  describeLeftoverProcesses,
-  findLeftoverProcesses,
-} from '../../../cli/run/observe/leftover-processes.ts';
+import { findLeftoverProcesses } from '../../../cli/run/observe/leftover-processes.ts';
+import { describeLeftoverProcesses } from '../../../cli/run/output/leftover-warning.ts';
 import { folderOf } from '../../temporary-folder.ts';
 
 /** A URL that no other process has. */

@@ -1,0 +1,73 @@
+// Terminal messages about a sidecar's events.
+
+import type { LogLevel } from '../../../lib/runtime/log.ts';
+import type { LimitedCall, SidecarEvent } from '../../../sidecar/call/host-program.ts';
+import type { Confirmation } from '../../../sidecar/identity/confirmation.ts';
+import type { SidecarSettings } from '../../../sidecar/settings/settings.ts';
+import { describeVerdict, describeWaiting } from '../../approvals/approval-lines.ts';
+import { describeChange } from '../../budgets/budget-words.ts';
+import type { Terminal } from '../../command/command.ts';
+import { describeLeftOpen } from '../../history/open-jobs.ts';
+import { describeStop, describeTarget } from '../../stops/stop-words.ts';
+import { type TopUpAdviser, warnOfUsage } from './usage-warning.ts';
+
+type EventOptions = {
+  readonly settings: SidecarSettings;
+  readonly terminal: Terminal;
+  readonly topUps?: TopUpAdviser | undefined;
+  callLimited?(call: LimitedCall): void;
+};
+
+/** Reports a sidecar event on the terminal. */
+export function reportEvent(
+  event: Exclude<SidecarEvent, { kind: 'policies-changed' }>,
+  { terminal, settings, callLimited, topUps }: EventOptions,
+  confirmation: Confirmation | undefined,
+): void {
+  const say = (text: string, level?: LogLevel): void => terminal.err(`flyball: ${text}\n`, level);
+  switch (event.kind) {
+    case 'call-limited':
+      callLimited?.(event.call);
+      return;
+    case 'limit-warning':
+      warnOfUsage(event.warning.status, event.call, {
+        terminal,
+        topUps,
+        isInPod: settings.podState !== undefined,
+      });
+      return;
+    case 'plan-warning':
+      (terminal.alert ?? terminal.err)(`flyball: ${event.sentence}\n`, 'warn');
+      return;
+    case 'stop-changed': {
+      const { stop, isLifted } = event;
+      say(isLifted ? `lifted the stop on ${describeTarget(stop.target)}` : describeStop(stop), 'warn');
+      return;
+    }
+    case 'approval-asked':
+      (terminal.alert ?? terminal.err)(
+        `flyball: ${describeWaiting(event.asked, settings, confirmation)}\n`,
+        'warn',
+      );
+      return;
+    case 'approval-answered':
+      // This replaces the banner that announced the request.
+      (terminal.alert ?? terminal.err)(`flyball: ${describeVerdict(event.approval)}\n`);
+      return;
+    case 'budget-changed': {
+      const { act, done } = event;
+      (terminal.flash ?? terminal.err)(
+        `flyball: ${topUps?.changed(act, done) ?? describeChange(act, done)}\n`,
+      );
+      return;
+    }
+    case 'jobs-left-open':
+      say(describeLeftOpen(event.jobs));
+      return;
+    case 'saving-changed':
+      say(event.sentence, event.level);
+      return;
+    case 'runaway':
+      say(event.sentences, 'warn');
+  }
+}

@@ -1,0 +1,46 @@
+// The notes and warnings that a run prints before it starts its command.
+
+import type { SidecarSettings } from '../../../sidecar/settings/settings.ts';
+import type { CaptureMode } from '../../capture/capture-setting.ts';
+import type { Terminal } from '../../command/command.ts';
+import { describeUnclearProviders } from '../../local-sidecar/environment.ts';
+import { describeEscapes } from '../../local-sidecar/outer-sidecars.ts';
+import type { SummaryForm } from '../../local-sidecar/output/summary.ts';
+import type { AlwaysOnRun } from '../always-on.ts';
+import type { Remarks } from '../command-setup.ts';
+import type { CommandGovernor } from '../governor-types.ts';
+import { describeIdleToolRules } from './idle-tool-rules.ts';
+
+type StartingRun = {
+  readonly settings: SidecarSettings & {
+    readonly summary: SummaryForm | 'github';
+    readonly join: URL | undefined;
+  };
+  readonly terminal: Pick<Terminal, 'env'>;
+  readonly alwaysOn?: AlwaysOnRun;
+};
+
+/** Returns the lines to print. Notes are included only if the summary is text. */
+export function describeStart(
+  { settings, terminal: { env }, alwaysOn }: StartingRun,
+  governor: Extract<CommandGovernor, { kind: 'found' }>,
+  capture: CaptureMode,
+  remarks: readonly Remarks[],
+): string {
+  return (
+    (settings.summary === 'text' ? remarks.flatMap(({ notes }) => notes) : [])
+      .map((note) => `flyball: ${note}\n`)
+      .join('') +
+    describeIdleToolRules(governor.policies, settings, governor.providers, env) +
+    describeUnclearProviders(env, settings.upstreams, settings.join === undefined ? capture : 'joined') +
+    governor.warnings +
+    remarks
+      .flatMap(({ warnings }) => warnings)
+      .concat(alwaysOn?.warning ?? [])
+      .concat(
+        describeEscapes(env, settings.join ? [settings.join] : [...(settings.upstreams?.values() ?? [])]),
+      )
+      .map((warning) => `flyball: warning: ${warning}\n`)
+      .join('')
+  );
+}
