@@ -1,7 +1,9 @@
 // Finds the offset of each value in a configuration file, so that a value can be replaced without changing the rest of
-// the file. Supports TOML and JSON with comments. The two formats differ in their tokens, and TOML also has table
-// headers.
+// the file. Supports TOML and JSON with comments.
 
+import { parse, type ValueNode } from '@humanwhocodes/momoa';
+import { type AST, getStaticTOMLValue, parseTOML } from 'toml-eslint-parser';
+import { mapOf } from '../../core/common/plain-value.ts';
 import { oddCharacterHint } from '../../lib/runtime/odd-character.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { toPlainLines } from '../../lib/runtime/text-file.ts';
@@ -21,26 +23,7 @@ export type ConfigValue = {
   readonly text: string | undefined;
 };
 
-const QUOTED = /"[^"\\\n]*(?:\\.[^"\\\n]*)*"/y;
-
-const TOKENS = {
-  json: {
-    space: /(?:\s+|\/\/[^\r\n]*|\/\*.*?\*\/)*/sy,
-    key: QUOTED,
-    assign: ':',
-    string: QUOTED,
-    other: /true|false|null|-?\d[\d.eE+-]*/y,
-  },
-  toml: {
-    space: /(?:\s+|#[^\r\n]*)*/y,
-    key: new RegExp(`${QUOTED.source}|'[^'\\n]*'|[\\w-]+`, 'y'),
-    assign: '=',
-    string: new RegExp(`"""(?:[^\\\\]|\\\\.)*?"{3,5}|'''.*?'{3,5}|${QUOTED.source}|'[^'\\n]*'`, 'sy'),
-    other: /[\w:.+-]+(?: \d\d:[\w:.+-]+)?/y,
-  },
-} as const;
-
-const MAX_DEPTH = 64;
+type ValuePlace = Pick<ConfigValue, 'path' | 'keyStart' | 'isInline'>;
 
 /**
  * Parses all values, innermost first.
@@ -49,118 +32,65 @@ const MAX_DEPTH = 64;
  * contain API keys.
  */
 export function readConfigValues(text: string, format: ConfigFormat): readonly ConfigValue[] {
-  return new ValueReader(text, format).read();
-}
-
-class ValueReader {
-  readonly #text: string;
-  readonly #format: ConfigFormat;
-  readonly #values: ConfigValue[] = [];
-  #at = 0;
-
-  constructor(text: string, format: ConfigFormat) {
-    this.#text = text;
-    this.#format = format;
-  }
-
-  read(): readonly ConfigValue[] {
-    if (this.#format === 'json') this.#value([], this.#next(), true);
-    else this.#tables();
-    return this.#next() < this.#text.length ? this.#fail('the end of the file') : this.#values;
-  }
-
-  #tables(): void {
-    let table: readonly string[] = [];
-    while (this.#next() < this.#text.length) {
-      if (this.#accept('[')) {
-        const isList = this.#accept('[');
-        table = isList ? [...this.#key(), String(this.#at)] : this.#key();
-        this.#expect(isList ? ']]' : ']');
-      } else this.#member(table, false);
-    }
-  }
-
-  #member(parent: readonly string[], isInline: boolean): void {
-    const keyStart = this.#next();
-    const path = [...parent, ...this.#key()];
-    this.#expect(TOKENS[this.#format].assign);
-    this.#value(path, keyStart, isInline);
-  }
-
-  #key(): string[] {
-    const parts: string[] = [];
-    do parts.push(unquote(this.#token('key') ?? this.#fail('a key')));
-    while (this.#format === 'toml' && this.#accept('.'));
-    return parts;
-  }
-
-  #value(path: readonly string[], keyStart: number, isInline: boolean): void {
-    if (path.length > MAX_DEPTH) this.#fail(`at most ${MAX_DEPTH} levels`);
-    const start = this.#next();
-    const literal = this.#token('string');
-    if (literal === undefined) {
-      if (this.#accept('{')) this.#elements('}', () => this.#member(path, true));
-      else if (this.#accept('['))
-        this.#elements(']', (index) => this.#value([...path, String(index)], this.#next(), true));
-      else if (this.#token('other') === undefined) this.#fail('a value');
-    }
-    this.#values.push({ path, keyStart, start, end: this.#at, isInline, text: literal && unquote(literal) });
-  }
-
-  #elements(closer: string, read: (index: number) => void): void {
-    for (let index = 0; !this.#accept(closer); index++) {
-      read(index);
-      if (this.#accept(closer)) return;
-      this.#expect(',');
-    }
-  }
-
-  /** Skips white space and comments, and returns the offset after them. */
-  #next(): number {
-    this.#match(TOKENS[this.#format].space);
-    return this.#at;
-  }
-
-  #token(kind: 'key' | 'string' | 'other'): string | undefined {
-    this.#next();
-    return this.#match(TOKENS[this.#format][kind]);
-  }
-
-  #match(pattern: RegExp): string | undefined {
-    pattern.lastIndex = this.#at;
-    const found = pattern.exec(this.#text)?.[0];
-    this.#at += found?.length ?? 0;
-    return found;
-  }
-
-  #accept(mark: string): boolean {
-    const isNext = this.#text.startsWith(mark, this.#next());
-    if (isNext) this.#at += mark.length;
-    return isNext;
-  }
-
-  #expect(mark: string): void {
-    if (!this.#accept(mark)) this.#fail(`"${mark}"`);
-  }
-
-  #fail(expected: string): never {
-    const line = this.#text.slice(0, this.#at).split(/\r\n?|\n/).length;
+  // The parsers reject byte order marks, other Unicode spaces and bare CRs. These replacements keep every offset.
+  const plain = text.replace(/\r(?!\n)/g, '\n').replace(/[^\S \t\r\n]/g, ' ');
+  try {
+    return format === 'json'
+      ? jsonValues(parse(plain, { mode: 'jsonc', allowTrailingCommas: true }).body, [])
+      : parseTOML(plain).body[0].body.flatMap((entry) => tomlEntryValues(entry, []));
+  } catch (error) {
+    if (error instanceof RangeError)
+      throw new Problem('INVALID', 'the file has a value that is too large or nested too deeply');
+    const { lineNumber = 1, line = lineNumber, message } = mapOf(error);
+    // Only the JSON parser's messages quote the input.
+    const cause =
+      format === 'json'
+        ? 'check for a missing comma, quote or bracket on or before that line'
+        : String(message).toLowerCase();
     throw new Problem(
       'INVALID',
-      `line ${line} is not valid ${this.#format.toUpperCase()}: expected ${expected}${oddCharacterHint(toPlainLines(this.#text))}`,
+      `line ${line} is not valid ${format.toUpperCase()}: ${cause}${oddCharacterHint(toPlainLines(text))}`,
     );
   }
 }
 
-/**
- * Decodes a string literal. TOML-only escapes are not decoded. That is sufficient, because the result is only used for
- * comparisons, and edits copy the original literal.
- */
-function unquote(literal: string): string {
-  try {
-    if (literal.startsWith('"')) return String(JSON.parse(literal));
-  } catch {
-    // Not valid JSON: the literal is a multi-line string or has a TOML-only escape.
-  }
-  return literal.replace(/^("""|'''|"|')(.*)\1$/s, '$2');
+function jsonValues(
+  node: ValueNode,
+  path: readonly string[],
+  keyStart = node.loc.start.offset,
+): ConfigValue[] {
+  const members = node.type === 'Object' ? node.members : [];
+  const elements = node.type === 'Array' ? node.elements : [];
+  const text = node.type === 'String' ? node.value : undefined;
+  return [
+    ...members.flatMap(({ name, value, loc }) =>
+      jsonValues(value, [...path, name.type === 'String' ? name.value : name.name], loc.start.offset),
+    ),
+    ...elements.flatMap(({ value }, at) => jsonValues(value, [...path, String(at)])),
+    { path, keyStart, start: node.loc.start.offset, end: node.loc.end.offset, isInline: true, text },
+  ];
+}
+
+function tomlEntryValues(entry: AST.TOMLKeyValue | AST.TOMLTable, table: readonly string[]): ConfigValue[] {
+  if (entry.type === 'TOMLTable')
+    return entry.body.flatMap((each) => tomlEntryValues(each, entry.resolvedKey.map(String)));
+  const path = [...table, ...getStaticTOMLValue(entry.key)];
+  return tomlValues(entry.value, {
+    path,
+    keyStart: entry.range[0],
+    isInline: entry.parent.type === 'TOMLInlineTable',
+  });
+}
+
+function tomlValues(node: AST.TOMLContentNode, place: ValuePlace): ConfigValue[] {
+  const entries = node.type === 'TOMLInlineTable' ? node.body : [];
+  const elements = node.type === 'TOMLArray' ? node.elements : [];
+  const text = node.type === 'TOMLValue' && node.kind === 'string' ? node.value : undefined;
+  return [
+    ...entries.flatMap((entry) => tomlEntryValues(entry, place.path)),
+    ...elements.flatMap((each, at) =>
+      tomlValues(each, { path: [...place.path, String(at)], keyStart: each.range[0], isInline: true }),
+    ),
+    { ...place, start: node.range[0], end: node.range[1], text },
+  ];
 }

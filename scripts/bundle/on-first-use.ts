@@ -6,7 +6,9 @@ import type { Plugin } from 'rolldown';
 /** The packages and the files that load lazily, by the name of their entry in the bundle. */
 export const LATE_MODULES = {
   cel: '@marcbachmann/cel-js',
+  momoa: '@humanwhocodes/momoa',
   pino: 'pino',
+  toml: 'toml-eslint-parser',
   'published-prices': 'core/prices/list/published-data.ts',
   'overlay-prices': 'core/prices/list/overlay-data.ts',
   'catalog-prices': 'core/prices/list/catalog-data.ts',

@@ -1,8 +1,6 @@
 // Finds local settings that would make an agent bypass the sidecar. Does not execute any program.
 
-import { join } from 'node:path';
-import { readText } from '../../command/local-files.ts';
-import { codexHome } from '../../run/clients/codex.ts';
+import { codexConfigFile, findCodexSettings } from '../../run/clients/codex-config.ts';
 import { readEnvFiles } from '../../run/env-files.ts';
 import { findOwnAddresses } from '../../run/own-addresses.ts';
 import type { CheckFinding } from '../check.ts';
@@ -29,10 +27,11 @@ export const CLIENT_CHECKS: readonly LaptopCheck[] = [
 ];
 
 function checkCodex(env: NodeJS.ProcessEnv): CheckFinding[] {
-  const where = join(codexHome(env), 'config.toml');
-  const [top = ''] = readText(where).split(/^\s*\[/m);
+  const where = codexConfigFile(env);
   const problem = 'Codex uses the base_url of the custom model_provider';
-  return /^\s*model_provider\s*=\s*["'](?!openai["'])/m.test(top)
+  return findCodexSettings(env, 'model_provider')?.some(
+    ({ value, isTopLevel }) => isTopLevel && value !== 'openai',
+  )
     ? [{ where, problem, fix: 'remove model_provider, and set openai_base_url to its URL' }]
     : [];
 }

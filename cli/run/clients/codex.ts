@@ -2,7 +2,6 @@
 // user files are changed, and the calls still go to the same upstream. The shim also turns off its background server.
 
 import { spawnSync } from 'node:child_process';
-import { homedir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { addressOf, baseUrls } from '../../../lib/agent-env/base-urls.ts';
@@ -13,6 +12,7 @@ import { programAt, withOptions } from '../../capture/started-program.ts';
 import { findExecutable, readText } from '../../command/local-files.ts';
 import { ownUpstreams } from '../../local-sidecar/environment.ts';
 import type { ClientSetup, StartedCommand } from './client-setup.ts';
+import { codexHome, findCodexSettings } from './codex-config.ts';
 
 /** The folder that contains the `codex` shim, which adds arguments whenever Codex is started by name. */
 // The path is relative to the bundle, dist/bundle/.
@@ -60,8 +60,8 @@ export const codex: ClientSetup = ({ words, terminal, upstreams, isJoined }) => 
 /** Turns off the feature with which Codex on macOS prefers System Settings to HTTPS_PROXY, and so bypasses capture. */
 export const codexProxy: ClientSetup = ({ terminal }) => ({
   apply: (command, { capture }) => {
-    const config = capture === 'all' ? readText(join(codexHome(terminal.env), 'config.toml')) : '';
-    if (!/^[^#\n]*\brespect_system_proxy["']?\s*=\s*true/m.test(config)) return command;
+    const settings = capture === 'all' ? findCodexSettings(terminal.env, 'respect_system_proxy') : [];
+    if (settings?.every(({ value }) => value !== 'true')) return command;
     const override = 'features.respect_system_proxy=false';
     const at = codexWordOf(command.words);
     return {
@@ -120,16 +120,12 @@ function isChatGptSignIn(auth: string): boolean {
 
 /** The base URL in the user's Codex configuration, or the default; undefined if it is not valid. */
 function codexUrl(env: NodeJS.ProcessEnv): URL | undefined {
-  const [top = ''] = readText(join(codexHome(env), 'config.toml')).split(/^\s*\[/m);
-  const text = /^\s*openai_base_url\s*=\s*(["'])(.*?)\1/m.exec(top)?.[2];
+  const settings = findCodexSettings(env, 'openai_base_url');
+  if (settings === undefined) return undefined;
+  const text = settings.find(({ isTopLevel }) => isTopLevel)?.value;
   if (text === undefined) return defaultUrl();
   const parsed = parseUpstreamUrl(text);
   return parsed.kind === 'valid' ? parsed.url : undefined;
-}
-
-/** The folder of the user's Codex configuration. */
-export function codexHome(env: NodeJS.ProcessEnv): string {
-  return env.CODEX_HOME || join(env.HOME || homedir(), '.codex');
 }
 
 function usualUrl(env: NodeJS.ProcessEnv): URL | undefined {

@@ -26,3 +26,11 @@ it.each([
 ])('wraps %j', (server) => {
   expect(wrap(server)).toEqual({ isChanged: true, outcome: 'wrapped' });
 });
+
+it.each([
+  ['toml', 'a = 1\rkey = secret', /^line 2 is not valid TOML: unexpected character$/],
+  ['toml', 'a = 1\na = 2', /^line 2 is not valid TOML: defining a key multiple times is invalid$/],
+  ['json', '['.repeat(100_000), /nested too deeply$/],
+] as const)('rejects invalid %s without quoting it (%#)', (format, text, message) => {
+  expect(() => wrapConfig(text, format, { command: '/bin/flyball', flags: [] })).toThrow(message);
+});

@@ -107,7 +107,7 @@ describe('flyball mcp wrap', () => {
   it('reports the line of a syntax error without printing or changing the file', async () => {
     const text = '{"mcpServers":{"a":{"command":"a"}},\n"key": secret}';
     const file = folderOf({ 'a.json': text }).pathOf('a.json');
-    const err = `flyball mcp: ${file} was not changed: line 2 is not valid JSON: expected a value\n`;
+    const err = `flyball mcp: ${file} was not changed: line 2 is not valid JSON: check for a missing comma, quote or bracket on or before that line\n`;
     expect(await flyball(['mcp', 'wrap', file])).toEqual({ code: 1, out: '', err });
     expect(read(file)).toBe(text);
   });
