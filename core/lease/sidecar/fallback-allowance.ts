@@ -1,5 +1,5 @@
 // A sidecar's fallback allowance: the fraction of a rate that it may use while the owner is unavailable. This file
-// tracks the owner's last reply, when it expires and when to renew it. `Share` spends the allowance.
+// tracks the owner's last reply, when it expires and when to renew it. `ShareFallback` spends the allowance.
 // Invariant: only a newer reply of the current session is applied. A reply that expires ends its session.
 
 import { MAX_VALIDITY_MS } from '../protocol/safety.ts';

@@ -89,7 +89,7 @@ export class GrantTally {
     if (this.#state !== 'granted') return;
     for (const entry of this.#entries) {
       const share = entry.findShare(nowMs);
-      entry.share = share !== undefined && share.periodEndMs <= entry.periodEndMs ? share : undefined;
+      entry.share = share !== undefined && share.bucket.periodEndMs <= entry.periodEndMs ? share : undefined;
     }
   }
 

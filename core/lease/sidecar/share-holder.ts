@@ -22,7 +22,8 @@ import { isLeasable } from '../protocol/shared-limit.ts';
 import { EqualAllowance, type SavedEqualAllowance } from './equal-allowance.ts';
 import { GrantTally } from './grant-tally.ts';
 import { callFor, type SavedShare, type SidecarFields } from './saved-share.ts';
-import { Share, type ShareContext } from './share.ts';
+import { Share } from './share.ts';
+import type { ShareContext } from './share-context.ts';
 import { SlotHolder } from './slot-holder.ts';
 import type { SlotShare } from './slot-share.ts';
 import type { SidecarTuning } from './tuning.ts';
@@ -236,7 +237,7 @@ export class ShareHolder {
     this.#savedMs = nowMs;
     const maySave =
       this.equalAllowances.some((equal) => equal.maySave) ||
-      [...this.#shares.values()].some((share) => share.maySave(nowMs));
+      [...this.#shares.values()].some((share) => share.saver.maySave(nowMs));
     if (maySave || this.#mustSave(nowMs)) this.#write(nowMs);
   }
 
@@ -427,14 +428,14 @@ export class ShareHolder {
 
   #mustSave(nowMs: number): boolean {
     if (this.#isStale || this.equalAllowances.some((equal) => equal.mustSave)) return true;
-    return [...this.#shares.values()].some((share) => share.mustSave(nowMs));
+    return [...this.#shares.values()].some((share) => share.saver.mustSave(nowMs));
   }
 
   #write(nowMs: number): void {
     this.#isStale = false;
     this.#save?.({
       equalAllowances: this.equalAllowances.flatMap((equal) => equal.save() ?? []),
-      shares: [...this.#shares.values()].flatMap((share) => share.save(nowMs) ?? []),
+      shares: [...this.#shares.values()].flatMap((share) => share.saver.save(nowMs) ?? []),
     });
   }
 }

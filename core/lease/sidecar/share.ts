@@ -14,75 +14,25 @@
 //   30 s   20 s at 2.5 a second, and calls use 60       level 20
 //   30 s   an owner replies                             level 20   leasedTotal 100   refilled 50
 //
-// Further invariants, apart from what `failureMode` allows (`#owe`, `takeOver`):
+// Further invariants, apart from what `failureMode` allows (see share-fallback.ts):
 // - While connected, at most one call or UNREPORTED_FRACTION of a budget's share is spent without an acknowledgement.
-// - The saved state is lowered before a call spends any units recorded in it.
 // - When the bucket's limit is lowered by d, d units of the share are frozen until the owner replies to a later report.
 //   The sum of all shares therefore falls by at least d, or to 0, whether or not their sidecars are connected.
 
-import type { BucketIndex } from '../../bucket/bucket-shape.ts';
-import type { BucketTable } from '../../bucket/bucket-table.ts';
-import { endShare, expectUnits, setShare } from '../../bucket/lease-rows.ts';
-import type { LimitTables } from '../../decide/shared-buckets.ts';
-import type { KeyTable } from '../../key/key-table.ts';
-import type { LimitRule } from '../../policy/plan.ts';
-import type { LimitStatusReader } from '../../view/limit-status.ts';
 import { SLACK, UNREPORTED_FRACTION } from '../protocol/safety.ts';
-import type { BucketOfCall, ShareReply, ShareReport } from '../protocol/share-messages.ts';
-import { toFullCall } from '../protocol/shared-call.ts';
-import { maxAllowanceUnits, type SharedLimit, toSharedLimit } from '../protocol/shared-limit.ts';
+import type { ShareReply, ShareReport } from '../protocol/share-messages.ts';
+import { maxAllowanceUnits } from '../protocol/shared-limit.ts';
 import type { EqualAllowance } from './equal-allowance.ts';
-import { type AllowanceContext, FallbackAllowance } from './fallback-allowance.ts';
-import {
-  aheadOf,
-  bucketOf,
-  isTooLittle,
-  isTooMuch,
-  type SavedShare,
-  type ShareState,
-} from './saved-share.ts';
+import { FallbackAllowance } from './fallback-allowance.ts';
+import type { ShareState } from './saved-share.ts';
+import { ShareBucket } from './share-bucket.ts';
+import type { ShareContext, ShareName } from './share-context.ts';
+import { ShareFallback } from './share-fallback.ts';
+import { ShareSaver } from './share-saver.ts';
 import { ShareTotals } from './share-totals.ts';
 import { SidecarRound } from './sidecar-round.ts';
 
 const NEVER = Number.POSITIVE_INFINITY;
-
-/** State shared by all of a sidecar's shares in one shard. */
-export type ShareContext = AllowanceContext & {
-  readonly buckets: BucketTable;
-  readonly statuses: LimitStatusReader;
-  readonly keys: Pick<KeyTable, 'ruleOf' | 'ruleAt'>;
-  readonly reservedOf: LimitTables['reservedOf'];
-  /** True while the owner may have changed. */
-  isInDoubt(): boolean;
-  /** Whether state is saved for the next start. */
-  persists(): boolean;
-  /** Makes a report due immediately. */
-  hurry(): void;
-  /** Saves the state for the next start, synchronously. */
-  saveNow(nowMs: number): void;
-};
-
-/** Identifies a share: its bucket, and the sidecar's number for it. */
-export type ShareName = {
-  readonly number: number;
-  readonly row: BucketIndex;
-  readonly of: BucketOfCall;
-  /** True if the share is extra, meaning that there was no room for it in reports or in the saved state. */
-  readonly isExtra: boolean;
-};
-
-/**
- * The state of a fallback period, during which the owner is unavailable. It records the start time, the bucket's
- * allowance and capacity, and how much calls have reserved since the start.
- */
-type Fallback = {
-  readonly sinceMs: number;
-  readonly allowance: number;
-  burst: number;
-  spent: number;
-  /** The bucket's level when the fallback began. */
-  readonly level: number;
-};
 
 export class Share {
   readonly name: ShareName;
@@ -91,26 +41,18 @@ export class Share {
   readonly byUsage: FallbackAllowance;
   readonly totals = new ShareTotals();
   calledAtMs: number;
-  /** True if the share has used the one extra call that `failureMode: Share` allows. Reset by the next reply. */
-  hasOwed = false;
+  readonly bucket: ShareBucket;
+  readonly fallback: ShareFallback;
+  readonly saver: ShareSaver;
   readonly #context: ShareContext;
-  /** The rule variant for this bucket, and its derived parameters. */
-  #rule: LimitRule;
-  #limit: SharedLimit;
-  /** The units that may not be spent because the limit was lowered. */
-  #frozen = 0;
   /** The number of the last report before the limit was lowered. */
   #frozenSeq = 0;
-  /** True once the local bucket holds this share. Before that it only mirrors the owner's bucket. */
-  #hasBucket = false;
-  #reply: ShareReply | undefined;
+  /** The units that the sidecar should hold, as of the last reply. */
+  #target = 0;
   #repliedMs = Number.NEGATIVE_INFINITY;
-  #fallback: Fallback | undefined;
-  #periodEndMs = 0;
   /** When the sidecar learned that the previous period had ended. */
   #periodSinceMs = Number.NEGATIVE_INFINITY;
   #typical = 0;
-  #largest = 0;
   /**
    * The total cost of calls that did not fit into the share. Up to this many units are returned with those calls'
    * reserve requests, so that the owner has enough to grant them.
@@ -119,28 +61,16 @@ export class Share {
   /** Until `untilMs`, calls of at least `units` are denied locally. */
   #denied = { units: 0, untilMs: 0 };
   readonly #round = new SidecarRound();
-  #saved: ShareState | undefined;
-  /** Units of the call that is about to be charged. */
-  #charging = 0;
 
   constructor(context: ShareContext, equal: EqualAllowance, name: ShareName, nowMs: number) {
     this.#context = context;
     this.byUsage = new FallbackAllowance(context);
     this.equal = equal;
     this.name = name;
-    this.#rule = context.keys.ruleAt(equal.rule, name.row);
-    this.#limit = toSharedLimit(this.#rule);
+    this.bucket = new ShareBucket(context, equal.rule, name.row);
+    this.fallback = new ShareFallback(this, context.tuning);
+    this.saver = new ShareSaver(this, context);
     this.calledAtMs = nowMs;
-  }
-
-  /** True while the share is using its fallback allowance. It becomes false when an owner replies. */
-  get isInFallback(): boolean {
-    return this.#fallback !== undefined;
-  }
-
-  /** The end of a budget's period as of the last reply; 0 before the first. */
-  get periodEndMs(): number {
-    return this.#periodEndMs;
   }
 
   /** Records a new call and its size. */
@@ -149,24 +79,22 @@ export class Share {
     this.calledAtMs = nowMs;
     if (this.equal.called(nowMs) || wasIdle) this.#hurry();
     // Ignore calls larger than the burst, which can never fit.
-    if (units > this.#limit.burst) return;
+    if (units > this.bucket.limit.burst) return;
     this.#typical = this.#typical === 0 ? units : 0.9 * this.#typical + 0.1 * units;
-    if (units <= this.#largest) return;
-    this.#largest = units;
-    if (this.#fallback !== undefined) this.#sizeFallback(this.#fallback, nowMs);
+    this.fallback.fit(units, nowMs);
   }
 
   /** Whether a call of this size is decided locally rather than reserved at the owner. */
   isLocal(units: number, nowMs: number): boolean {
-    if (nowMs >= this.byUsage.validUntilMs) this.#fallBackIfExpired(nowMs);
-    if (this.#fallback !== undefined) this.#owe(units, nowMs);
-    const level = this.levelAt(nowMs);
-    if (this.#usableOf(level) < units) return this.#isShortLocally(units, nowMs);
+    if (nowMs >= this.byUsage.validUntilMs) this.fallback.startIfExpired(nowMs);
+    if (this.fallback.isActive) this.fallback.owe(units, nowMs);
+    const level = this.bucket.levelAt(nowMs);
+    if (this.bucket.usableOf(level) < units) return this.#isShortLocally(units, nowMs);
     if (!this.#maySpend(units, level)) {
       this.#hurry();
       return false;
     }
-    if (this.#saved !== undefined || this.#fallback !== undefined) this.#writeAhead(units, level, nowMs);
+    this.saver.writeAhead(units, level, nowMs);
     return true;
   }
 
@@ -175,20 +103,13 @@ export class Share {
    * call should not wait for a local decision.
    */
   localAtMs(units: number, nowMs: number): number {
-    this.#fallBackIfExpired(nowMs);
-    this.#owe(units, nowMs);
-    const level = this.levelAt(nowMs);
-    if (this.#usableOf(level) >= units)
+    this.fallback.startIfExpired(nowMs);
+    this.fallback.owe(units, nowMs);
+    const level = this.bucket.levelAt(nowMs);
+    if (this.bucket.usableOf(level) >= units)
       return this.#maySpend(units, level) ? nowMs : this.byUsage.validUntilMs;
-    const fillsAtMs = this.#fillsAtMs(units, nowMs);
-    return fillsAtMs === NEVER && this.#fallback !== undefined && !this.#limit.isBudget ? nowMs : fillsAtMs;
-  }
-
-  /** Units that may be spent. Negative if the share is in debt. */
-  levelAt(nowMs: number): number {
-    if (!this.#hasBucket) return 0;
-    this.#context.buckets.refill(this.name.row, nowMs);
-    return this.#context.buckets.levelOf(this.name.row);
+    const fillsAtMs = this.fallback.fillsAtMs(units, nowMs);
+    return fillsAtMs === NEVER && this.fallback.isActive && !this.bucket.limit.isBudget ? nowMs : fillsAtMs;
   }
 
   /**
@@ -197,10 +118,10 @@ export class Share {
    * instead, as if the call had reserved less.
    */
   refund(units: number, sinceMs: number): void {
-    if (this.#fallback !== undefined || sinceMs > Math.max(this.byUsage.reportedMs, this.#repliedMs)) return;
+    if (this.fallback.isActive || sinceMs > Math.max(this.byUsage.reportedMs, this.#repliedMs)) return;
     // Keep the units if the owner may have changed, because a new owner would write them off.
-    if (this.#limit.isBudget && this.#context.isInDoubt() && sinceMs >= this.#periodSinceMs) return;
-    this.#add(-units);
+    if (this.bucket.limit.isBudget && this.#context.isInDoubt() && sinceMs >= this.#periodSinceMs) return;
+    this.bucket.add(-units);
     this.passRefund(units, sinceMs);
     this.#context.statuses.addElsewhere(this.name.row, units);
   }
@@ -225,14 +146,14 @@ export class Share {
 
   /** See `FallbackAllowance.isDue`. */
   isDue(isSending: boolean, nowMs: number): boolean {
-    this.#fallBackIfExpired(nowMs);
+    this.fallback.startIfExpired(nowMs);
     if (this.byUsage.isDue(isSending, nowMs)) return true;
     // Always include budget shares in the first report, because a new owner writes off any that are missing from it.
-    if (isSending && this.#limit.isBudget && this.byUsage.acked === 0) return true;
+    if (isSending && this.bucket.limit.isBudget && this.byUsage.acked === 0) return true;
     const sinceMs = nowMs - this.byUsage.reportedMs;
     if (sinceMs < this.#context.tuning.topUpMs) return false;
-    const level = this.levelAt(nowMs);
-    const isLow = 2 * level < (this.#reply?.share ?? 0);
+    const level = this.bucket.levelAt(nowMs);
+    const isLow = 2 * level < this.#target;
     const mayGet = nowMs >= this.#denied.untilMs && !this.#round.isAhead(nowMs);
     return this.totals.hasChanged(level) && (sinceMs >= this.#context.tuning.reportMs || (isLow && mayGet));
   }
@@ -244,7 +165,7 @@ export class Share {
   report(mayReturn: boolean, nowMs: number): ShareReport {
     // A lease may have arrived in the meantime. Returning all of it would leave the next calls without units again.
     if (this.#short > 0 && mayReturn && this.byUsage.acked > 0)
-      this.#giveBack(Math.max(0, this.levelAt(nowMs) - this.#short), nowMs);
+      this.#giveBack(Math.max(0, this.bucket.levelAt(nowMs) - this.#short), nowMs);
     this.#short = 0;
     this.#round.consume(this.#context.tuning.roundReplyMs, nowMs);
     const report = this.#toReport(nowMs);
@@ -255,26 +176,28 @@ export class Share {
 
   /** Applies the owner's reply, unless it is stale. Returns units above the target share to the owner. */
   applyReply(reply: ShareReply, nowMs: number): void {
-    this.#fallBackIfExpired(nowMs);
+    this.fallback.startIfExpired(nowMs);
     if (!this.byUsage.applyReply(reply, nowMs)) return;
     this.reconnect(nowMs);
-    if (!this.#hasBucket) this.#setBucket(0, this.#limit.burst, nowMs);
-    this.#add(reply.leasedTotal - this.totals.leasedTotal);
-    this.#reply = reply;
+    if (!this.bucket.isOpen) this.bucket.setRefill(0, this.bucket.limit.burst, nowMs);
+    this.bucket.add(reply.leasedTotal - this.totals.leasedTotal);
+    this.#target = reply.share;
     this.totals.leasedTotal = reply.leasedTotal;
-    if (this.#periodEndMs > 0 && reply.periodEndMs > this.#periodEndMs) this.#periodSinceMs = nowMs;
-    this.#periodEndMs = reply.periodEndMs;
-    this.hasOwed = false;
-    if (reply.asOf > this.#frozenSeq) this.#frozen = 0;
+    if (this.bucket.periodEndMs > 0 && reply.periodEndMs > this.bucket.periodEndMs)
+      this.#periodSinceMs = nowMs;
+    this.bucket.periodEndMs = reply.periodEndMs;
+    this.fallback.applyReply(reply);
+    if (reply.asOf > this.#frozenSeq) this.bucket.frozen = 0;
     this.totals.acknowledge(reply.asOf);
     if (reply.deniedUnits > 0) this.#denied = { units: reply.deniedUnits, untilMs: nowMs + reply.denyMs };
     this.#round.apply(reply, nowMs);
-    const returned = this.levelAt(nowMs) > SLACK * reply.share ? this.#giveBack(reply.share, nowMs) : 0;
+    const returned =
+      this.bucket.levelAt(nowMs) > SLACK * reply.share ? this.#giveBack(reply.share, nowMs) : 0;
     // Report the returned units immediately. Either a call is waiting for them, or the limit is slow and they would be
     // unavailable for a long time if the owner died.
-    if (returned > 0 && (reply.share === 0 || this.#limit.isSlow)) this.#hurry();
+    if (returned > 0 && (reply.share === 0 || this.bucket.limit.isSlow)) this.#hurry();
     this.#context.statuses.setElsewhere(this.name.row, reply.elsewhere + this.totals.backUnknown);
-    this.#expect();
+    this.bucket.expectRefill(this.fallback.allowance);
   }
 
   /**
@@ -282,41 +205,32 @@ export class Share {
    * allowance. Call it after each reply.
    */
   returnExcess(nowMs: number): void {
-    if (this.#limit.isBudget || this.#fallback !== undefined) return;
-    const most = maxAllowanceUnits(this.#limit, this.#allowance, 0);
-    if (this.levelAt(nowMs) > most) this.#giveBack(most, nowMs);
+    if (this.bucket.limit.isBudget || this.fallback.isActive) return;
+    const most = maxAllowanceUnits(this.bucket.limit, this.fallback.allowance, 0);
+    if (this.bucket.levelAt(nowMs) > most) this.#giveBack(most, nowMs);
   }
 
   /** Ends the fallback, because an owner has replied. The bucket stops refilling by itself. */
   reconnect(nowMs: number): void {
     this.#repliedMs = nowMs;
-    if (this.#fallback === undefined) return;
-    const { sinceMs, allowance, burst, level } = this.#fallback;
-    this.#fallback = undefined;
+    if (!this.fallback.isActive) return;
+    this.fallback.end(nowMs);
     this.#hurry();
-    if (this.#limit.isBudget) return;
-    const refilled = Math.floor(Math.min(burst, allowance * this.#limit.perMs * (nowMs - sinceMs)));
-    this.totals.refilled += refilled;
-    // Under `failureMode: Open` the bucket had the whole limit. Discard the excess, or the limit would be exceeded
-    // after the outage too.
-    if (this.#limit.failureMode === 'Open') this.#add(Math.min(0, level + refilled - this.levelAt(nowMs)));
-    this.#setBucket(0, this.#limit.burst, nowMs);
   }
 
   /** Applies an edit of the rule. */
   reshape(nowMs: number): void {
-    const before = this.#limit;
-    this.#rule = this.#context.keys.ruleAt(this.equal.rule, this.name.row);
-    this.#limit = toSharedLimit(this.#rule);
-    const { burst, perMs, isBudget } = this.#limit;
+    const before = this.bucket.limit;
+    this.bucket.setRule(this.equal.rule);
+    const { burst, perMs, isBudget } = this.bucket.limit;
     if (burst === before.burst && perMs === before.perMs) return;
-    this.#frozen = Math.max(0, this.#frozen + before.burst - burst);
+    this.bucket.frozen = Math.max(0, this.bucket.frozen + before.burst - burst);
     this.#frozenSeq = this.totals.seq;
     this.#hurry();
     // Budget units are only returned on request: if the owner has changed, the units would be lost for the period.
-    if (this.#fallback === undefined && !isBudget) this.#giveBack(burst, nowMs);
-    if (this.#fallback !== undefined && !isBudget) this.#sizeFallback(this.#fallback, nowMs);
-    else if (this.#hasBucket) this.#setBucket(0, burst + this.#frozen, nowMs);
+    if (!this.fallback.isActive && !isBudget) this.#giveBack(burst, nowMs);
+    if (this.fallback.isActive && !isBudget) this.fallback.resize(nowMs);
+    else if (this.bucket.isOpen) this.bucket.setRefill(0, burst + this.bucket.frozen, nowMs);
     this.#denied.untilMs = 0;
     this.#round.end();
   }
@@ -333,8 +247,8 @@ export class Share {
     this.reconnect(nowMs);
     // Undo the unused refill. If the owner never knew this share, it would charge all refilled units and take none of
     // them back.
-    const unused = Math.max(0, Math.min(this.levelAt(nowMs), this.totals.refilledUnreported));
-    this.#add(-unused);
+    const unused = Math.max(0, Math.min(this.bucket.levelAt(nowMs), this.totals.refilledUnreported));
+    this.bucket.add(-unused);
     this.totals.refilled -= unused;
     this.#giveBack(0, nowMs);
   }
@@ -345,117 +259,34 @@ export class Share {
    */
   isAsNew(nowMs: number): boolean {
     return (
-      nowMs - this.calledAtMs >= this.#limit.fillMs && this.levelAt(nowMs) >= (this.#fallback?.burst ?? 0)
+      nowMs - this.calledAtMs >= this.bucket.limit.fillMs && this.bucket.levelAt(nowMs) >= this.fallback.burst
     );
   }
 
   /** Closes the share and returns its last report. `isLeaving` is true if the sidecar is shutting down. */
   close(nowMs: number, isLeaving: boolean): ShareReport {
-    const released = isLeaving && this.#limit.isBudget && { released: Math.max(0, this.levelAt(nowMs)) };
+    const released = isLeaving &&
+      this.bucket.limit.isBudget && { released: Math.max(0, this.bucket.levelAt(nowMs)) };
     this.drain(nowMs);
     const report = { ...this.#toReport(nowMs), of: this.name.of, isOver: true, ...released };
-    endShare(this.#context.buckets, this.name.row, this.#rule.shape);
-    this.#context.statuses.setElsewhere(this.name.row, undefined);
+    this.bucket.close();
     return report;
   }
 
   /** Restores the state that an earlier process saved. */
   resume(saved: ShareState, nowMs: number): void {
-    const { isBudget, burst } = this.#limit;
+    const { isBudget, burst } = this.bucket.limit;
     // The owner never reclaims a saved budget share, so it can be spent immediately.
     this.byUsage.resume(isBudget ? { ...saved, validityMs: 0 } : saved, nowMs);
-    this.#saved = saved;
-    this.#periodEndMs = saved.periodEndMs;
+    this.saver.resume(saved);
+    this.bucket.periodEndMs = saved.periodEndMs;
     this.totals.excluded = isBudget ? saved.spent : 0;
     this.totals.leasedTotal = saved.level + this.totals.excluded;
     this.totals.refilled = isBudget ? 0 : saved.spent;
-    this.#frozen = Math.max(0, (saved.burst ?? burst) - burst);
-    this.#setBucket(0, burst + this.#frozen, nowMs);
-    this.#add(Math.min(saved.level, burst + this.#frozen));
-    this.#expect();
-  }
-
-  /**
-   * Under `failureMode: Open`, enforces the entire limit locally while the owner is unavailable. A bucket without a
-   * share does this already.
-   */
-  takeOver(nowMs: number): void {
-    if (this.#fallback !== undefined || !this.#hasBucket) return;
-    const level = this.levelAt(nowMs);
-    this.#fallback = { sinceMs: nowMs, allowance: this.#allowance, burst: 0, spent: 0, level };
-    this.#add(this.#reply?.elsewhere ?? this.#limit.burst);
-    this.#sizeFallback(this.#fallback, nowMs);
-  }
-
-  /** Whether restarting from the saved state would restore more than this sidecar has. */
-  mustSave(nowMs: number): boolean {
-    return isTooMuch(this.#saved, this.#stateAt(nowMs));
-  }
-
-  /** Whether restarting from the saved state would restore much less than this sidecar has. */
-  maySave(nowMs: number): boolean {
-    const { tuning } = this.#context;
-    return isTooLittle(this.#saved, aheadOf(this.#stateAt(nowMs), this.#limit, tuning), tuning);
-  }
-
-  /** Returns the state to save now, and remembers it; undefined if there is nothing to save. */
-  save(nowMs: number): SavedShare | undefined {
-    const ahead = aheadOf(this.#stateAt(nowMs), this.#limit, this.#context.tuning);
-    this.#saved = ahead.allowance + ahead.level + ahead.spent > 0 ? ahead : undefined;
-    return this.#saved && { ...ahead, bucket: bucketOf(this.#rule, toFullCall(this.name.of.call)) };
-  }
-
-  get #allowance(): number {
-    return this.byUsage.allowance + this.equal.fallback.allowance;
-  }
-
-  get #fallbackAtMs(): number {
-    return Math.max(this.byUsage.validUntilMs, this.equal.fallback.validUntilMs);
-  }
-
-  get #isLightlyUsed(): boolean {
-    return (this.byUsage.validUntilMs === Number.NEGATIVE_INFINITY ? this.equal.fallback : this.byUsage)
-      .isLightlyUsed;
-  }
-
-  #stateAt(nowMs: number): ShareState {
-    const { allowance, validityMs } = this.byUsage;
-    const level = this.levelAt(nowMs) - this.#charging;
-    return {
-      allowance,
-      validityMs,
-      isLightlyUsed: this.#isLightlyUsed,
-      level,
-      spent: this.#spentInFallback(level),
-      periodEndMs: this.#periodEndMs,
-      burst: this.#limit.burst + this.#frozen,
-    };
-  }
-
-  /** For a slow limit, returns the unacknowledged units that were spent or refilled while disconnected. */
-  #spentInFallback(level: number): number {
-    const { isBudget, isSlow } = this.#limit;
-    if (isBudget) return this.#fallback === undefined ? 0 : this.totals.spentUnknown(level);
-    const { spent = 0, burst = 0, level: before = level } = this.#fallback ?? {};
-    // Refilled units that are saved count as spent, because the next process will spend them.
-    const savedRefill = this.name.isExtra ? 0 : Math.max(0, level - before);
-    return isSlow ? this.totals.refilledUnknown + Math.min(spent + savedRefill, burst) : 0;
-  }
-
-  /** Saves the state before the call is charged, if a restart could otherwise spend the same units twice. */
-  #writeAhead(units: number, level: number, nowMs: number): void {
-    if (this.#fallback !== undefined) this.#fallback.spent += units;
-    else if (level - units >= (this.#saved?.level ?? 0)) return;
-    if (!this.#context.persists()) return;
-    this.#charging = units;
-    if (this.name.isExtra) this.equal.spentInFallback(this.#spentInFallback(level), this.#limit);
-    if (this.name.isExtra ? this.equal.mustSave : this.mustSave(nowMs)) this.#context.saveNow(nowMs);
-    this.#charging = 0;
-  }
-
-  /** The level without its frozen units. */
-  #usableOf(level: number): number {
-    return this.#frozen === 0 || level <= 0 ? level : Math.max(0, level - this.#frozen);
+    this.bucket.frozen = Math.max(0, (saved.burst ?? burst) - burst);
+    this.bucket.setRefill(0, burst + this.bucket.frozen, nowMs);
+    this.bucket.add(Math.min(saved.level, burst + this.bucket.frozen));
+    this.bucket.expectRefill(this.fallback.allowance);
   }
 
   /**
@@ -464,7 +295,8 @@ export class Share {
    */
   #isShortLocally(units: number, nowMs: number): boolean {
     // A budget may have units left elsewhere, so never report it as exhausted locally.
-    if (this.#fallback !== undefined) return !this.#limit.isBudget && this.#fillsAtMs(units, nowMs) === NEVER;
+    if (this.fallback.isActive)
+      return !this.bucket.limit.isBudget && this.fallback.fillsAtMs(units, nowMs) === NEVER;
     if (nowMs < this.#denied.untilMs && units >= this.#denied.units) return true;
     if (this.#round.isAhead(nowMs)) return !this.#round.reservesAhead(units);
     this.#round.consume(this.#context.tuning.roundReplyMs, nowMs);
@@ -478,7 +310,7 @@ export class Share {
    * leases the rest to other sidecars if this one dies.
    */
   #maySpend(units: number, level: number): boolean {
-    if (!this.#limit.isBudget || this.#fallback !== undefined || units === 0) return true;
+    if (!this.bucket.limit.isBudget || this.fallback.isActive || units === 0) return true;
     const largest = this.totals.largestKnown;
     return (
       largest !== undefined &&
@@ -486,92 +318,10 @@ export class Share {
     );
   }
 
-  /**
-   * For a lightly used limit, returns the time at which the fallback allowance will have refilled `units`. Returns
-   * NEVER unless that time is soon after the fallback starts.
-   */
-  #fillsAtMs(units: number, nowMs: number): number {
-    const perMs = this.#allowance * this.#limit.perMs;
-    const atMs = Math.max(nowMs, this.#fallbackAtMs) + (units - this.#usableOf(this.levelAt(nowMs))) / perMs;
-    const isWorthIt = this.#isLightlyUsed && units <= this.#largest && this.#limit.failureMode !== 'Open';
-    return isWorthIt && atMs <= this.#fallbackAtMs + this.#context.tuning.fillingWaitMs ? atMs : NEVER;
-  }
-
-  /**
-   * While the owner is unavailable, lets the share go into debt for a single call, provided that the limit was lightly
-   * used.
-   */
-  #owe(units: number, nowMs: number): void {
-    const limit = this.#limit;
-    const mayOwe =
-      limit.failureMode === 'Share' && this.equal.hasOwnerReplied && this.#isLightlyUsed && !this.hasOwed;
-    const level = this.levelAt(nowMs);
-    if (!mayOwe || level >= units || level < 0 || units > this.#largest) return;
-    if (!this.#hasBucket) this.#setBucket(0, limit.burst, nowMs);
-    this.hasOwed = true;
-    this.totals.refilled += units - level;
-    this.#add(units - level);
-  }
-
-  /**
-   * Starts using the fallback allowance once the owner's replies have expired for both the equal and the usage-based
-   * allowance. By then the owner has set the allowance aside.
-   */
-  #fallBackIfExpired(nowMs: number): void {
-    this.byUsage.expire(nowMs);
-    const sinceMs = this.#fallbackAtMs;
-    if (this.#fallback !== undefined || nowMs < sinceMs || sinceMs === Number.NEGATIVE_INFINITY) return;
-    const { isBudget, failureMode } = this.#limit;
-    const allowance = this.#allowance;
-    if (failureMode === 'Open') this.takeOver(nowMs);
-    if (failureMode === 'Open' || (allowance === 0 && !isBudget)) return;
-    this.#fallback = { sinceMs, allowance, burst: 0, spent: 0, level: this.levelAt(sinceMs) };
-    this.#sizeFallback(this.#fallback, sinceMs);
-  }
-
-  /**
-   * Sizes the bucket for fallback. The capacity is the allowance's fraction of the burst. It is raised to fit the
-   * largest call, which could otherwise never be allowed. The owner sets aside only the fraction, so that one call can
-   * exceed the limit.
-   */
-  #sizeFallback(fallback: Fallback, fromMs: number): void {
-    const { burst, isBudget, failureMode } = this.#limit;
-    if (isBudget) return;
-    // Unfreeze the share, because no reply will arrive to do so and the allowance must be usable.
-    const level = this.levelAt(fromMs);
-    this.#add(this.#usableOf(level) - level);
-    this.#frozen = 0;
-    fallback.burst = Math.min(burst, Math.max(Math.floor(fallback.allowance * burst), this.#largest));
-    if (failureMode === 'Open') this.#setBucket(1, burst, fromMs);
-    else this.#setBucket(fallback.allowance, fallback.burst, fromMs);
-    this.#expect();
-  }
-
-  /** Makes the local bucket refill at `fraction` of the rate, up to `burst`. */
-  #setBucket(fraction: number, burst: number, fromMs: number): void {
-    const { buckets, statuses } = this.#context;
-    this.#hasBucket = true;
-    setShare(buckets, this.name.row, { milliPerS: 1e6 * fraction * this.#limit.perMs, burst }, fromMs);
-    statuses.setElsewhere(this.name.row, 'unknown');
-  }
-
-  /**
-   * Sets the refill rate used to estimate waits. It is the allowance's part of the rate, or the entire rate if there is
-   * no allowance yet.
-   */
-  #expect(): void {
-    const milliPerS = 1e6 * (this.#allowance || 1) * this.#limit.perMs;
-    expectUnits(this.#context.buckets, this.name.row, { milliPerS, periodEndMs: this.#periodEndMs });
-  }
-
-  #add(units: number): void {
-    this.#context.buckets.chargeMore(this.name.row, -units);
-  }
-
   /** Gives all but `keeps` units back to the owner, and returns the number given back. */
   #giveBack(keeps: number, nowMs: number): number {
-    const units = Math.max(0, this.levelAt(nowMs) - keeps);
-    this.#add(-units);
+    const units = Math.max(0, this.bucket.levelAt(nowMs) - keeps);
+    this.bucket.add(-units);
     this.totals.returned += units;
     this.#context.statuses.addElsewhere(this.name.row, units);
     return units;
@@ -584,7 +334,7 @@ export class Share {
 
   #toReport(nowMs: number): ShareReport {
     const { session, acked, allowance } = this.byUsage;
-    const level = this.levelAt(nowMs);
+    const level = this.bucket.levelAt(nowMs);
     return {
       bucket: this.name.number,
       of: acked === 0 ? this.name.of : undefined,
@@ -592,13 +342,13 @@ export class Share {
       acked,
       allowance,
       typical: this.#typical,
-      largest: this.#largest,
-      periodEndMs: this.#periodEndMs,
+      largest: this.fallback.largest,
+      periodEndMs: this.bucket.periodEndMs,
       isIdle: nowMs - this.calledAtMs >= this.#context.tuning.idleMs,
       persists: this.#context.persists(),
       isOver: false,
       ...this.totals.toReport(level, nowMs),
-      ...(this.#limit.isBudget &&
+      ...(this.bucket.limit.isBudget &&
         this.totals.toBooks(level, this.#context.reservedOf(this.name.row, this.#periodSinceMs))),
     };
   }

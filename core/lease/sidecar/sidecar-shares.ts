@@ -56,25 +56,25 @@ export class SidecarShares implements SharedBuckets {
     const units = unitsOf(rule, cost);
     if (isNew) share.count(units, nowMs);
     // Only the owner sees the margins of all sidecars. If it is unavailable, the next attempt uses the share.
-    if (isNew && !share.isInFallback && this.#tables.buckets.margins.isNeededFor(row, rule, cost))
+    if (isNew && !share.fallback.isActive && this.#tables.buckets.margins.isNeededFor(row, rule, cost))
       return false;
     return share.isLocal(units, nowMs);
   }
 
   takeOver(row: BucketIndex, nowMs: number): void {
-    this.#tables.shares[row]?.takeOver(nowMs);
+    this.#tables.shares[row]?.fallback.takeOver(nowMs);
     this.#tables.slotShares.get(row)?.close();
   }
 
   beforeSettling(rows: Int32Array, nowMs: number): void {
     for (let at = 0; at < rows.length; at++)
-      this.#levels[at] = this.#tables.shares[rows[at] as BucketIndex]?.levelAt(nowMs) ?? 0;
+      this.#levels[at] = this.#tables.shares[rows[at] as BucketIndex]?.bucket.levelAt(nowMs) ?? 0;
   }
 
   afterSettling(rows: Int32Array, sinceMs: number, nowMs: number): void {
     for (let at = 0; at < rows.length; at++) {
       const share = this.#tables.shares[rows[at] as BucketIndex];
-      const unused = (share?.levelAt(nowMs) ?? 0) - (this.#levels[at] as number);
+      const unused = (share?.bucket.levelAt(nowMs) ?? 0) - (this.#levels[at] as number);
       if (unused > 0) share?.refund(unused, sinceMs);
       this.#tables.slotShares.get(rows[at] as BucketIndex)?.returnExcess();
     }

@@ -15,7 +15,7 @@ import type { BucketIndex } from '../../bucket/bucket-shape.ts';
 import { endShare, setSlotShare } from '../../bucket/lease-rows.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import type { BucketOfCall, SlotReply, SlotReport } from '../protocol/share-messages.ts';
-import type { ShareContext } from './share.ts';
+import type { ShareContext } from './share-context.ts';
 
 export type SlotContext = Pick<ShareContext, 'buckets' | 'statuses' | 'keys' | 'tuning' | 'hurry'> & {
   /** The open shares of all shards, by bucket. */

@@ -1,6 +1,6 @@
 // What happens to calls under a shared limit while its owner is unavailable.
 //
-// `ShardClient` detects the outage, and `ReservingCall` stops waiting for the owner. core/lease/sidecar/share.ts then
+// `ShardClient` detects the outage, and `ReservingCall` stops waiting for the owner. `ShareFallback` then
 // refills the sidecar's bucket from its fallback allowance; `Closed` and `Share` differ only there. The rule of a budget
 // always has `failureMode: Closed` (core/policy/plan.ts).
 

@@ -172,7 +172,7 @@ export class Auditor {
     const { leasedTotal, refilled, returned, refunded, inherited } = share.totals;
     const level = sidecar.levelOf(share);
     const charged = seen.meter.charged.get(sidecar) ?? 0;
-    const isConnected = !share.isInFallback && !this.#isEdited && level !== undefined;
+    const isConnected = !share.fallback.isActive && !this.#isEdited && level !== undefined;
     const balance = isConnected ? leasedTotal + refilled - returned - refunded - charged - level : undefined;
     if (balance !== undefined && seen.balance !== undefined) {
       const equation = 'share.ts: level = leasedTotal + refilled - returned - refunded - charged';
@@ -191,10 +191,10 @@ export class Auditor {
   }
 
   #noteExceptions(sidecar: SimulatedSidecar, share: Share): void {
-    if (this.#rule.failureMode === 'Open' && share.isInFallback) this.except('failureMode is Open');
-    if (share.hasOwed) this.except('failureMode allows one extra call');
+    if (this.#rule.failureMode === 'Open' && share.fallback.isActive) this.except('failureMode is Open');
+    if (share.fallback.hasOwed) this.except('failureMode allows one extra call');
     if (
-      share.isInFallback &&
+      share.fallback.isActive &&
       sidecar.capacityOf(share) > allowanceOf(share) * this.#rule.shape.capacity &&
       !this.#rule.shape.calendar
     )
@@ -213,7 +213,7 @@ export class Auditor {
       share.equal.fallback.allowance,
       bucket.limitShares.allowances.allowanceOf(instance),
     );
-    if (share.isInFallback) {
+    if (share.fallback.isActive) {
       const inUse = (table: BucketShares['allowances']): number => table.inUseOf(instance)?.allowance ?? 0;
       const setAside = inUse(bucket.allowances) + inUse(bucket.limitShares.allowances);
       assertAtMost(

@@ -59,7 +59,7 @@ describe('a sidecar that shuts down', () => {
     const { world, rest } = startBusy();
     world.stopOwner();
     world.run(11_000);
-    const level = world.sidecars[0]?.shares.all[0]?.levelAt(world.nowMs) ?? 0;
+    const level = world.sidecars[0]?.shares.all[0]?.bucket.levelAt(world.nowMs) ?? 0;
     world.call(0, { units: CENT, used: level + 100 * CENT });
     world.replace(0);
     world.run(1_500);

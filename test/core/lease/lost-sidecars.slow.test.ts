@@ -168,7 +168,7 @@ describe('a write-off', () => {
   it('covers only the part of a share that the restarted sidecar does not resume', () => {
     const world = useBudget();
     world.run(40_000);
-    const held = world.sidecars[0]?.shares.all[0]?.levelAt(world.nowMs) ?? 0;
+    const held = world.sidecars[0]?.shares.all[0]?.bucket.levelAt(world.nowMs) ?? 0;
     world.restart(0);
     const resumed = world.sidecars[0]?.kept?.shares[0]?.level ?? 0;
     world.run(15_000);
