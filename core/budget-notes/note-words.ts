@@ -1,8 +1,8 @@
 // The notes for the model. They name no policy, because they are sent to the provider.
 
 import { toDollars } from '../call/dollars.ts';
+import { UNIT_TABLE } from '../call/unit.ts';
 import { toWords } from '../denial/amount.ts';
-import { UNIT_LABELS } from '../denial/unit-label.ts';
 import type { CeilingRule, LimitRule } from '../policy/plan.ts';
 import { type PlanWindow, toPercentText, windowName } from '../subscriptions/plan-window.ts';
 
@@ -12,7 +12,7 @@ export const RESUME_NOTE = 'The earlier note about the budget no longer applies.
 /** Builds the note that warns the model that only `left` units remain. */
 export function toEndNote({ unit }: Pick<LimitRule, 'unit'>, left: number): string {
   const amount =
-    unit === 'USD' ? toDollars(Math.max(0, left)) : `${toWords(unit, left)} ${UNIT_LABELS[unit].words}`;
+    unit === 'USD' ? toDollars(Math.max(0, left)) : `${toWords(unit, left)} ${UNIT_TABLE[unit].label.words}`;
   return toNote(`${amount} left, including this response`);
 }
 

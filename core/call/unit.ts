@@ -1,76 +1,157 @@
 // The units that a limit can count. Every amount in core is an integer of its unit's smallest step.
-//
-// To add a unit, change these places. `tsc -b` reports those marked *. It misses the others.
-// 1. Here: add it to VECTOR_UNITS. In UNIT_INDEX*, give it the position VECTOR_LENGTH, then raise VECTOR_LENGTH by one.
-// 2. Name it: UNIT_LABELS* (core/denial/unit-label.ts) and UNITS* (web/browser/words/amounts.ts).
-// 3. Give it a reason in RATE_REASONS* (core/decide/deny.ts). A new reason also goes into REASONS*
-//    (core/denial/denial.ts), REASON_RULES* (core/denial/deny-class.ts) and BLOCKING (core/page/causes.ts).
-// 4. Charge it, or it always costs 0. The estimate: core/call/cost.ts. The actual usage: `actualOf`
-//    (core/decide/settlement.ts). If gRPC callers state it: proto/flyball/v1/call.proto, and
-//    call-request.ts and reported-usage.ts in sidecar/front-ends/grpc/.
-// 5. If it is counted in fractions (USD is, in millionths): STEPS_PER_NUMBER (core/policy/value/amount.ts) and
-//    `toWords` (core/denial/amount.ts).
-// 6. Add it to the sets that fit. Only model calls cost it: METERED_UNITS here, and check `countsOutput`
-//    (core/chain/chain.ts). Only tools cost it: `checkToolUnit` (core/policy/rules/effect-rules.ts) and
-//    core/policy/agent-tools.ts. Every call costs exactly one: COUNTED in effect-rules.ts,
-//    core/call/cost.ts, core/policy/strict.ts and sidecar/steps/joint-calls.ts.
-// 7. Describe it: `unit` in core/policy/description.ts, proto/flyball/v1/limit_standing.proto and the list of units in
-//    docs/reference/errors.md. Then run `make generate`.
-//
-// `flyball simulate` and `flyball suggest` read usage from the decision log. To support the unit there, log it
-// (sidecar/observe/records/) and read it in cli/simulate/, cli/suggest/ and core/suggest/. The wire format has room for
-// 32 positions (COST_BLOCK in lib/wire/report-message.ts).
+// To add a unit, follow "Add a limit unit" in CONTRIBUTING.md.
+
+/** Micro-dollars per dollar. */
+export const MICROS_PER_USD = 1_000_000;
 
 /**
- * The units that have a position in a cost vector. Amounts are integers:
- * calls, tokens, milliseconds of compute, slots, sessions, and micro-dollars (1 USD = 1,000,000).
+ * What determines a call's cost in a unit.
+ * - count: the call costs exactly one.
+ * - occupancy: the call or its session occupies one, until it ends.
+ * - input: the input of a model call.
+ * - output: the output of a model call, and possibly its input too.
+ * - time: the call's duration.
+ * - argument: an argument of a tool call.
  */
-export const VECTOR_UNITS = [
-  'Requests',
-  'ToolCalls',
-  'InputTokens',
-  'OutputTokens',
-  'TotalTokens',
-  'ComputeSeconds',
-  'Concurrency',
-  'Sessions',
-  'USD',
-] as const;
+type Measure = 'count' | 'occupancy' | 'input' | 'output' | 'time' | 'argument';
 
-/**
- * All units. ArgumentSum is counted in millionths. It has no position in a cost vector, because each ArgumentSum limit
- * has a separate amount (see argument-sum.ts).
- */
-export const UNITS = [...VECTOR_UNITS, 'ArgumentSum'] as const;
+type UnitRow<Reason = string> = {
+  /** The position in a cost vector. Undefined if each limit has a separate amount (see argument-sum.ts). */
+  readonly index: number | undefined;
+  readonly label: {
+    /** The name in the Backpressure object and over gRPC. It includes the denomination. */
+    readonly wire: string;
+    /** The plural name in sentences. */
+    readonly words: string;
+    /** The singular name in the web UI, or '' to show only the number. */
+    readonly noun: string;
+    /** The quota unit that draft-ietf-httpapi-ratelimit-headers registers, if any. */
+    readonly registered?: string;
+  };
+  /** The number of steps in an amount of 1 in a policy. */
+  readonly scale: number;
+  /** The reason of a denial by a limit that is not a budget. */
+  readonly reason: Reason;
+  readonly measure: Measure;
+  /** Set if a limit in this unit is meant for tools, even if it names none. */
+  readonly targetsTools?: true;
+};
 
-export type VectorUnit = (typeof VECTOR_UNITS)[number];
-export type Unit = (typeof UNITS)[number];
+const ROWS = {
+  Requests: {
+    index: 0,
+    label: { wire: 'requests', words: 'requests', noun: 'call', registered: 'requests' },
+    scale: 1,
+    reason: 'REQUEST_RATE_EXCEEDED',
+    measure: 'count',
+  },
+  ToolCalls: {
+    index: 1,
+    label: { wire: 'tool_calls', words: 'tool calls', noun: 'tool call' },
+    scale: 1,
+    reason: 'TOOL_RATE_EXCEEDED',
+    measure: 'count',
+    targetsTools: true,
+  },
+  InputTokens: {
+    index: 2,
+    label: { wire: 'input_tokens', words: 'input tokens', noun: 'input token' },
+    scale: 1,
+    reason: 'TOKEN_RATE_EXCEEDED',
+    measure: 'input',
+  },
+  OutputTokens: {
+    index: 3,
+    label: { wire: 'output_tokens', words: 'output tokens', noun: 'output token' },
+    scale: 1,
+    reason: 'TOKEN_RATE_EXCEEDED',
+    measure: 'output',
+  },
+  TotalTokens: {
+    index: 4,
+    label: { wire: 'total_tokens', words: 'total tokens', noun: 'token' },
+    scale: 1,
+    reason: 'TOKEN_RATE_EXCEEDED',
+    measure: 'output',
+  },
+  ComputeSeconds: {
+    index: 5,
+    label: { wire: 'compute_ms', words: 'compute seconds', noun: 'second' },
+    scale: 1_000,
+    reason: 'COMPUTE_RATE_EXCEEDED',
+    measure: 'time',
+    targetsTools: true,
+  },
+  Concurrency: {
+    index: 6,
+    label: {
+      wire: 'concurrency',
+      words: 'concurrent calls',
+      noun: 'call',
+      registered: 'concurrent-requests',
+    },
+    scale: 1,
+    reason: 'CONCURRENCY_EXCEEDED',
+    measure: 'occupancy',
+  },
+  Sessions: {
+    index: 7,
+    label: { wire: 'sessions', words: 'active sessions', noun: 'session' },
+    scale: 1,
+    reason: 'SESSIONS_EXCEEDED',
+    measure: 'occupancy',
+  },
+  USD: {
+    index: 8,
+    label: { wire: 'cost_micros', words: 'dollars', noun: 'dollar' },
+    scale: MICROS_PER_USD,
+    reason: 'SPEND_RATE_EXCEEDED',
+    measure: 'output',
+  },
+  ArgumentSum: {
+    index: undefined,
+    label: { wire: 'argument_micros', words: 'sum of an argument', noun: '' },
+    scale: 1_000_000,
+    reason: 'SUM_RATE_EXCEEDED',
+    measure: 'argument',
+  },
+} as const satisfies Record<string, UnitRow>;
 
-/** The units that only model calls consume. Their amounts are parsed from the request and the response. */
-export const METERED_UNITS: ReadonlySet<Unit> = new Set([
-  'InputTokens',
-  'OutputTokens',
-  'TotalTokens',
-  'USD',
-]);
+type Rows = typeof ROWS;
+export type Unit = keyof Rows;
+export type VectorUnit = { [Name in Unit]: Rows[Name]['index'] extends number ? Name : never }[Unit];
+
+/** The names, scale, denial reason and traits of each unit. */
+export const UNIT_TABLE: Readonly<Record<Unit, UnitRow<Rows[Unit]['reason']>>> = ROWS;
+
+/** All units, in the order of the table. */
+export const UNITS = Object.keys(ROWS) as readonly Unit[];
+
+/** The units that have a position in a cost vector. */
+export const VECTOR_UNITS = UNITS.filter((unit): unit is VectorUnit => ROWS[unit].index !== undefined);
 
 /** Position of a unit in a cost vector. */
-export const UNIT_INDEX: Readonly<Record<VectorUnit, number>> = {
-  Requests: 0,
-  ToolCalls: 1,
-  InputTokens: 2,
-  OutputTokens: 3,
-  TotalTokens: 4,
-  ComputeSeconds: 5,
-  Concurrency: 6,
-  Sessions: 7,
-  USD: 8,
-};
+export const UNIT_INDEX = Object.fromEntries(
+  VECTOR_UNITS.map((unit) => [unit, ROWS[unit].index]),
+) as Readonly<Record<VectorUnit, number>>;
+
+/** The units that only model calls consume. Their amounts are parsed from the request and the response. */
+export const METERED_UNITS = measuredBy('input', 'output');
+
+/** The units for which a call first reserves an estimate. The actual usage is charged when the call ends. */
+export const ESTIMATED_UNITS = measuredBy('input', 'output', 'time');
+
+function measuredBy(...measures: readonly Measure[]): ReadonlySet<Unit> {
+  return new Set(UNITS.filter((unit) => measures.includes(ROWS[unit].measure)));
+}
 
 /** The cost vector positions for token counts that include cache reads. */
 export const WITH_CACHE_READS = { InputTokens: 9, TotalTokens: 10 } as const;
 
-/** Sidecars send amounts to owners by position, so a new position must go at the end. */
+/**
+ * Sidecars send amounts to owners by position, so a new position must go at the end. The wire format has room for 32
+ * (COST_BLOCK in lib/wire/report-message.ts).
+ */
 export const VECTOR_LENGTH = 11;
 
 /**
@@ -85,6 +166,3 @@ const ZEROS: readonly number[] = new Array(VECTOR_LENGTH).fill(0);
 export function createCostVector(): CostVector {
   return [...ZEROS];
 }
-
-/** Micro-dollars per dollar. */
-export const MICROS_PER_USD = 1_000_000;

@@ -1,7 +1,7 @@
 // A chain: the buckets of all limits that one call must pass.
 
 import { FIRST_SUM, KNOWN_LEARNED, KNOWN_STRICT, LEARNED, STRICT } from '../call/cost.ts';
-import { METERED_UNITS } from '../call/unit.ts';
+import { METERED_UNITS, UNIT_TABLE } from '../call/unit.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import type { Restriction } from '../policy/restriction.ts';
 
@@ -140,7 +140,7 @@ function knownBlockOf({ reserve, strict, unit }: LimitRule): number {
 }
 
 function countsOutput({ unit }: LimitRule): boolean {
-  return unit !== 'InputTokens' && METERED_UNITS.has(unit);
+  return UNIT_TABLE[unit].measure === 'output';
 }
 
 function isFreedByEnds({ shape, shadow }: LimitRule): boolean {

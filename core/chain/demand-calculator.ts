@@ -9,6 +9,7 @@ import { waitMsFor } from '../bucket/bucket-waits.ts';
 import { BudgetPace } from '../bucket/budget-pace.ts';
 import { isOfPeriod } from '../bucket/budget-rows.ts';
 import { type CallCost, KNOWN_LEARNED, PROMPT, TYPICAL, toAmount } from '../call/cost.ts';
+import { UNIT_TABLE } from '../call/unit.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import type { Chain } from './chain.ts';
 import { NOT_CHARGED, type ReservationTable } from './reservation-table.ts';
@@ -258,7 +259,7 @@ export class DemandCalculator {
       return this.#fitsTypicalCall(chain, cost, at, nowMs) ? Number.POSITIVE_INFINITY : 0;
     // Request counts are not refunded once a call is made. Skip the sum: an owner may have thousands of open calls.
     const { unit } = chain.rules[at] as LimitRule;
-    if ((unit === 'Requests' || unit === 'ToolCalls') && !this.#buckets.isBudget(bucketRow)) return 0;
+    if (UNIT_TABLE[unit].measure === 'count' && !this.#buckets.isBudget(bucketRow)) return 0;
     const returnable = this.returnableOf(bucketRow);
     const mayFit = this.#buckets.isBudget(bucketRow) && this.#missing(chain, cost, at, nowMs) <= returnable;
     return mayFit ? Number.POSITIVE_INFINITY : returnable;

@@ -4,7 +4,7 @@ import { windowSecondsOf } from '../bucket/bucket-shape.ts';
 import { type Call, UNREADABLE_ARGS } from '../call/call.ts';
 import { MAX_COMBINATIONS } from '../call/claim-list.ts';
 import type { CallCost } from '../call/cost.ts';
-import { METERED_UNITS, type Unit } from '../call/unit.ts';
+import { METERED_UNITS, UNIT_TABLE, type Unit } from '../call/unit.ts';
 import type { Chain } from '../chain/chain.ts';
 import type { DecideRequest } from '../chain/decide-request.ts';
 import type { Demand } from '../chain/demand-calculator.ts';
@@ -18,19 +18,6 @@ import type { Restriction } from '../policy/restriction.ts';
 
 /** Maximum length of a model name quoted in a message. */
 const MAX_MODEL = 80;
-
-const RATE_REASONS: Readonly<Record<Unit, Reason>> = {
-  Requests: 'REQUEST_RATE_EXCEEDED',
-  ToolCalls: 'TOOL_RATE_EXCEEDED',
-  InputTokens: 'TOKEN_RATE_EXCEEDED',
-  OutputTokens: 'TOKEN_RATE_EXCEEDED',
-  TotalTokens: 'TOKEN_RATE_EXCEEDED',
-  ComputeSeconds: 'COMPUTE_RATE_EXCEEDED',
-  Concurrency: 'CONCURRENCY_EXCEEDED',
-  Sessions: 'SESSIONS_EXCEEDED',
-  USD: 'SPEND_RATE_EXCEEDED',
-  ArgumentSum: 'SUM_RATE_EXCEEDED',
-};
 
 /** The `detail` text for denials caused by an overflow bucket. */
 export const OVERFLOW_DETAIL =
@@ -51,7 +38,7 @@ export function denyUntil(
   const isPermanent = waitMs === Number.POSITIVE_INFINITY;
   return {
     class: isPermanent ? 'EXHAUSTED' : classOfWait(waitMs),
-    reason: budgetReasonOf(chain, shortages[0]) ?? RATE_REASONS[violations[0]?.unit ?? 'Requests'],
+    reason: budgetReasonOf(chain, shortages[0]) ?? UNIT_TABLE[violations[0]?.unit ?? 'Requests'].reason,
     waitMs: isPermanent ? 0 : waitMs,
     violations,
     detail: isOverflow ? OVERFLOW_DETAIL : '',

@@ -3,6 +3,7 @@
 
 import type { Call } from '../call/call.ts';
 import type { Payer } from '../call/delegation.ts';
+import { UNIT_TABLE } from '../call/unit.ts';
 import { type Denial, policyLabel } from '../denial/denial.ts';
 import { keyOf, keyText } from '../key/key.ts';
 import { memberIdOf, memberRulesOf } from '../key/member-rules.ts';
@@ -51,5 +52,5 @@ export function isOfPayer(detail: string): boolean {
  * session, and requiring another slot could deadlock the called agent with its caller.
  */
 function isPassedOn({ unit, per }: LimitRule): boolean {
-  return unit !== 'Concurrency' && unit !== 'Sessions' && !per.includes('pod');
+  return UNIT_TABLE[unit].measure !== 'occupancy' && !per.includes('pod');
 }

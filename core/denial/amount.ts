@@ -1,6 +1,6 @@
 // Formats amounts, either as integers that are safe in every wire encoding or as text for display.
 
-import type { Unit } from '../call/unit.ts';
+import { UNIT_TABLE, type Unit } from '../call/unit.ts';
 import { toUsd } from '../call/usd.ts';
 
 /** RFC 9651 integers have at most 15 digits. */
@@ -18,10 +18,7 @@ export function toBoundedInteger(amount: number): number {
 /** Formats an amount for display, converting micro-dollars to dollars and compute milliseconds to seconds. */
 export function toWords(unit: Unit, amount: number): string {
   const whole = toBoundedInteger(amount);
-  if (unit === 'USD') return toUsd(whole);
-  if (unit === 'ComputeSeconds') return String(whole / 1000);
-  if (unit === 'ArgumentSum') return String(whole / 1_000_000);
-  return String(whole);
+  return unit === 'USD' ? toUsd(whole) : String(whole / UNIT_TABLE[unit].scale);
 }
 
 /** Milliseconds as seconds with at most one decimal, rounded up: 3141 is `3.2`, 3000 is `3`. */

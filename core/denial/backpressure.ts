@@ -2,12 +2,12 @@
 // envelope. It contains only fixed words and names from policies, and never text from the caller.
 
 import type { FixedPart, KeyPart } from '../call/call.ts';
+import { UNIT_TABLE } from '../call/unit.ts';
 import { toBoundedInteger } from './amount.ts';
 import type { Denial, DenyClass, Reason, Violation } from './denial.ts';
 import { type AdvisedAction, DENY_CLASS_RULES, executedOf } from './deny-class.ts';
 import { fitDenial } from './fit-denial.ts';
 import { announcedWait } from './retry-after.ts';
-import { UNIT_LABELS } from './unit-label.ts';
 import { countedViolations, maxPerCallOf } from './violation.ts';
 
 /** The scope of the limit that denied the call. It is `policy` if all calls selected by the policy share one bucket. */
@@ -144,7 +144,7 @@ function toPolicyReference(violation: Violation): PolicyReference {
 
 function toLimitReading(violation: Violation): LimitReading {
   return {
-    unit: UNIT_LABELS[violation.unit].wire,
+    unit: UNIT_TABLE[violation.unit].label.wire,
     quota: toBoundedInteger(violation.quota),
     windowSeconds: toBoundedInteger(violation.windowSeconds),
     remaining: toBoundedInteger(violation.remaining),

@@ -7,23 +7,14 @@
 // docs/reference/compatibility.md lists the parts that never change.
 
 import { toDollars } from '../call/dollars.ts';
-import type { Unit } from '../call/unit.ts';
+import { ESTIMATED_UNITS, UNIT_TABLE, type Unit } from '../call/unit.ts';
 import { periodWords } from '../common/calendar.ts';
 import { toBoundedInteger, toTenths, toWords } from './amount.ts';
 import type { Denial, DenyClass, Reason, Violation, WaitCauses } from './denial.ts';
 import { executedOf, REASON_RULES } from './deny-class.ts';
 import { fitDenial } from './fit-denial.ts';
 import { announcedWait } from './retry-after.ts';
-import { UNIT_LABELS } from './unit-label.ts';
-import {
-  burstOf,
-  countedViolations,
-  ESTIMATED_UNITS,
-  limitName,
-  maxPerCallOf,
-  PAUSED,
-  SHRUNK,
-} from './violation.ts';
+import { burstOf, countedViolations, limitName, maxPerCallOf, PAUSED, SHRUNK } from './violation.ts';
 
 const NOT_EXECUTED = 'The call was not executed.';
 const MAY_BE_EXECUTED = 'The upstream may have executed the call.';
@@ -195,7 +186,7 @@ function toLimitCause(denyClass: DenyClass, violation: Violation): string {
  */
 function toRateWords({ unit, windowSeconds, period }: Violation): string {
   const seconds = toBoundedInteger(windowSeconds);
-  const { words } = UNIT_LABELS[unit];
+  const { words } = UNIT_TABLE[unit].label;
   if (period !== undefined) return `${words} ${periodWords(period)}`;
   return seconds === 0 ? words : `${words} per ${seconds} s`;
 }
@@ -245,7 +236,7 @@ function toReduceAdvice(binding: Violation | undefined): string {
   if (unit === 'ArgumentSum')
     return `Waiting does not help: the argument must be at most ${toWords(unit, most)}.`;
   const hint = REDUCE_HINTS[unit]?.(String(most)) ?? '';
-  return `Waiting does not help: reduce the call to at most ${toWords(unit, most)} ${UNIT_LABELS[unit].words}${hint}.`;
+  return `Waiting does not help: reduce the call to at most ${toWords(unit, most)} ${UNIT_TABLE[unit].label.words}${hint}.`;
 }
 
 /** Hints for making a call smaller, by unit. Units that the caller cannot reduce have no entry. */

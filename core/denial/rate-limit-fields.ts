@@ -2,9 +2,8 @@
 // Flyball's `flyball-warning`. Each is a list of strings with parameters (RFC 9651). Every response carries them, so
 // the constant part for each limit is formatted only once, and the rest is concatenated.
 
-import type { Unit } from '../call/unit.ts';
+import { UNIT_TABLE, type Unit } from '../call/unit.ts';
 import { toBoundedInteger } from './amount.ts';
-import { UNIT_LABELS } from './unit-label.ts';
 
 /** The properties of a limit that appear in the RateLimit header fields. */
 export type LimitDescription = {
@@ -49,7 +48,7 @@ export function toLimitText(limit: LimitDescription): LimitText {
   const window = windowSeconds === 0 ? '' : `;w=${windowSeconds}`;
   return {
     name,
-    policy: `${name};q=${toBoundedInteger(limit.quota)};qu="${UNIT_LABELS[limit.unit].quotaUnit}"${window}`,
+    policy: `${name};q=${toBoundedInteger(limit.quota)};qu="${quotaUnitOf(limit.unit)}"${window}`,
   };
 }
 
@@ -77,4 +76,10 @@ export function toRateLimitFields(states: readonly RateLimitState[]): RateLimitF
 /** Formats an RFC 9651 string (section 4.1.6): quoted printable ASCII, with `"` and `\` escaped. */
 function toStructuredString(text: string): string {
   return `"${text.replace(/[^\x20-\x7e]/g, '?').replace(/["\\]/g, '\\$&')}"`;
+}
+
+/** Unregistered units get a vendor prefix, so that no client mistakes tokens for requests. */
+function quotaUnitOf(unit: Unit): string {
+  const { registered, wire } = UNIT_TABLE[unit].label;
+  return registered ?? `flyball:${wire}`;
 }

@@ -1,10 +1,9 @@
 // Helpers shared by all code that renders a violated limit.
 
-import type { Unit } from '../call/unit.ts';
+import { UNIT_TABLE } from '../call/unit.ts';
 import { toBoundedInteger } from './amount.ts';
 import type { Denial, Violation, WaitCauses } from './denial.ts';
 import { REASON_RULES } from './deny-class.ts';
-import { UNIT_LABELS } from './unit-label.ts';
 
 /**
  * Name suffixes for the limits that `adaptive` generates. They cannot collide with configured names, which may not
@@ -12,15 +11,6 @@ import { UNIT_LABELS } from './unit-label.ts';
  */
 export const SHRUNK = ':shrunk';
 export const PAUSED = ':paused';
-
-/** The units for which a call first reserves an estimate. The actual usage is charged when the call ends. */
-export const ESTIMATED_UNITS: ReadonlySet<Unit> = new Set<Unit>([
-  'InputTokens',
-  'OutputTokens',
-  'TotalTokens',
-  'ComputeSeconds',
-  'USD',
-]);
 
 /** Returns the wait causes that apply, as integers. */
 export function waitCausesOf({ ahead = 0, debt = 0, reserved = 0 }: WaitCauses): WaitCauses {
@@ -59,6 +49,6 @@ export function maxPerCallOf(violation: Violation): number {
  * left in 60 s, 900 asked for`.
  */
 export function toReadingWords({ unit, quota, remaining, requested, windowSeconds }: Violation): string {
-  const { wire } = UNIT_LABELS[unit];
+  const { wire } = UNIT_TABLE[unit].label;
   return `${toBoundedInteger(remaining)} of ${toBoundedInteger(quota)} ${wire} left in ${toBoundedInteger(windowSeconds)} s, ${toBoundedInteger(Math.ceil(requested))} asked for`;
 }

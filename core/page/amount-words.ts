@@ -1,13 +1,12 @@
 // Words an amount or a limit for people, such as `$25.00` or `2M tokens per hour`.
 
 import { toDollars } from '../call/dollars.ts';
-import type { Unit } from '../call/unit.ts';
+import { UNIT_TABLE, type Unit } from '../call/unit.ts';
 import { toUsd } from '../call/usd.ts';
 import type { PeriodName } from '../common/calendar.ts';
 import { withCommas } from '../common/with-commas.ts';
 import { toWords } from '../denial/amount.ts';
 import type { Violation } from '../denial/denial.ts';
-import { UNIT_LABELS } from '../denial/unit-label.ts';
 
 /** The parts of a limit that sentences mention. */
 export type Allowance = Pick<Violation, 'unit' | 'quota' | 'windowSeconds'> & {
@@ -33,7 +32,7 @@ export function describeAmount(unit: Unit, steps: number): string {
   const amount = toWords(unit, steps);
   if (unit === 'ArgumentSum') return withCommas(amount);
   const short = /^\d+000000$/.test(amount) ? `${amount.slice(0, -6)}M` : withCommas(amount);
-  const words = unit === 'TotalTokens' ? 'tokens' : UNIT_LABELS[unit].words;
+  const words = unit === 'TotalTokens' ? 'tokens' : UNIT_TABLE[unit].label.words;
   return `${short} ${amount === '1' ? words.slice(0, -1) : words}`;
 }
 

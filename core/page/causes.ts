@@ -3,6 +3,7 @@
 import type { Approval } from '../approvals/approval.ts';
 import { partsOfRule } from '../budgets/budget-name.ts';
 import { valuesOf } from '../budgets/budget-search.ts';
+import { UNIT_TABLE, UNITS } from '../call/unit.ts';
 import type { Reason } from '../denial/denial.ts';
 import { type Stop, type StopTarget, TARGET_PARTS } from '../policy/stop-rule.ts';
 import { hasWildcard, matchesGlob } from '../policy/value/glob.ts';
@@ -47,8 +48,7 @@ export type CauseInputs = Pick<PageState, 'agents' | 'stops' | 'approvals' | 'om
  * format.
  */
 const BLOCKING: ReadonlySet<Reason | undefined> = new Set<Reason>([
-  ...['REQUEST_RATE_EXCEEDED', 'TOOL_RATE_EXCEEDED', 'TOKEN_RATE_EXCEEDED', 'SPEND_RATE_EXCEEDED'],
-  ...['COMPUTE_RATE_EXCEEDED', 'CONCURRENCY_EXCEEDED', 'SESSIONS_EXCEEDED', 'SUM_RATE_EXCEEDED'],
+  ...UNITS.map((unit) => UNIT_TABLE[unit].reason),
   ...['BUDGET_EXHAUSTED', 'PACE_EXCEEDED', 'LIMIT_IS_ZERO', 'PROVIDER_REFUSES', 'LOOPING'],
   ...['OWNER_MISSING', 'POLICIES_MISSING', 'STATE_NOT_SAVED', 'APPROVAL_UNAVAILABLE', 'PLAN_CEILING_REACHED'],
 ] as Reason[]); // The cast is needed because the spread lists are inferred as plain strings.

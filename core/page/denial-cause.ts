@@ -1,10 +1,10 @@
 // The cause of a denial or of an upstream failure, in the words that the terminal, `explain` and the web UI all show.
 // What the caller itself reads is in core/denial/message.ts.
 
+import { UNIT_TABLE } from '../call/unit.ts';
 import { limitLabel, policyLabel, type Reason, type Violation } from '../denial/denial.ts';
 import { REASON_RULES } from '../denial/deny-class.ts';
 import { toSentence } from '../denial/message.ts';
-import { UNIT_LABELS } from '../denial/unit-label.ts';
 import { PAUSED } from '../denial/violation.ts';
 import { describeAllowance } from './amount-words.ts';
 
@@ -52,7 +52,7 @@ function describeFailure({ reason, detail }: CauseFacts, host: string): string {
 /** Returns undefined if the limit's name adds nothing to the usual sentence for the reason. */
 function describeLimitCause({ reason, subject, route, detail }: CauseFacts, violation: Violation) {
   const name = nameOf(violation);
-  const counts = `The limit ${name} counts ${UNIT_LABELS[violation.unit].words}`;
+  const counts = `The limit ${name} counts ${UNIT_TABLE[violation.unit].label.words}`;
   // A detail has the more specific fix. The log lines of 0.4 have none.
   if (reason === 'MODEL_WITHOUT_PRICE' && !detail)
     return `${counts}, but no price is known for the model${subject ? ` ${subject}` : ''}: add one with --prices.`;

@@ -3,6 +3,7 @@
 // (docs/adr/0024-withheld-tool-calls.md).
 
 import type { Call } from '../call/call.ts';
+import { UNIT_TABLE } from '../call/unit.ts';
 import type { AgentTools, Limit } from './policy.ts';
 import { matchesGlob } from './value/glob.ts';
 
@@ -36,7 +37,7 @@ type Counting = Pick<Limit, 'unit' | 'per' | 'match'>;
 
 /** Whether the limit targets tools, rather than calls of every kind. */
 export function targetsTools({ unit, per, match: { tools, kinds } }: Counting): boolean {
-  const isToolUnit = unit === 'ToolCalls' || unit === 'ComputeSeconds';
+  const isToolUnit = UNIT_TABLE[unit].targetsTools === true;
   return isToolUnit || tools !== undefined || kinds?.includes('Tool') === true || per.includes('tool');
 }
 
@@ -52,9 +53,6 @@ export function matchesAgentTools(limit: Counting, agentTools: AgentTools): bool
  * only calls and arguments.
  */
 export function countsAgentTools(limit: Counting, agentTools: AgentTools): boolean {
-  const { unit } = limit;
-  return (
-    (unit === 'ToolCalls' || unit === 'Requests' || unit === 'ArgumentSum') &&
-    matchesAgentTools(limit, agentTools)
-  );
+  const { measure } = UNIT_TABLE[limit.unit];
+  return (measure === 'count' || measure === 'argument') && matchesAgentTools(limit, agentTools);
 }

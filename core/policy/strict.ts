@@ -1,10 +1,7 @@
 // Implements strict rates, which allow at most their limit in any sliding window. Small limits log each call. Larger
 // limits use a token bucket of size c that refills limit - c per window, so no window allows more than c + (limit - c).
 
-import type { Unit } from '../call/unit.ts';
-
-/** Units in which every call costs exactly one. */
-const COUNTED: ReadonlySet<Unit> = new Set(['Requests', 'ToolCalls']);
+import { UNIT_TABLE, type Unit } from '../call/unit.ts';
 
 /** The largest limit that is enforced with a sliding window log. */
 export const MOST_LOGGED = 100;
@@ -14,7 +11,7 @@ const PARTS = 5;
 
 /** Whether a strict limit of this size is enforced with a sliding window log rather than a token bucket. */
 export function isLogged(unit: Unit, limit: number): boolean {
-  return COUNTED.has(unit) && limit <= MOST_LOGGED;
+  return UNIT_TABLE[unit].measure === 'count' && limit <= MOST_LOGGED;
 }
 
 /** The minimum bucket size for a strict rate that uses a token bucket, rounded up. */

@@ -4,7 +4,14 @@
 // missed.
 
 import { CALL_KINDS, type CallKind, UNREADABLE_MODEL } from '../call/call.ts';
-import { type CostVector, createCostVector, UNIT_INDEX, type Unit, VECTOR_UNITS } from '../call/unit.ts';
+import {
+  type CostVector,
+  createCostVector,
+  UNIT_INDEX,
+  type Unit,
+  VECTOR_LENGTH,
+  VECTOR_UNITS,
+} from '../call/unit.ts';
 import { QuantileSketch, type SketchShape } from '../estimate/quantile-sketch.ts';
 import type { JoinedCall } from './call-join.ts';
 import {
@@ -116,7 +123,7 @@ export class UsageProfile {
     if (!this.#agents.has(group)) this.#agents.set(group, new Map());
     this.#countCall(call, use);
     const cost = toCost(use);
-    for (let unit = 0; unit < VECTOR_UNITS.length; unit++)
+    for (let unit = 0; unit < VECTOR_LENGTH; unit++)
       this.#largest[unit] = Math.max(this.#largest[unit] ?? 0, cost[unit] ?? 0);
     this.#kinds.forEach(({ kind, windows }, at) => {
       if (!hasKey(kind, call)) return;

@@ -4,9 +4,9 @@ import type { BucketIndex } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
 import { isSpending } from '../bucket/bucket-usage.ts';
 import { periodLeftMs, waitMsFor } from '../bucket/bucket-waits.ts';
+import { ESTIMATED_UNITS, UNIT_TABLE } from '../call/unit.ts';
 import type { Chain } from '../chain/chain.ts';
 import type { WaitCauses } from '../denial/denial.ts';
-import { ESTIMATED_UNITS } from '../denial/violation.ts';
 import type { KeyEntry } from '../key/key-pool.ts';
 import type { LimitRule } from '../policy/plan.ts';
 
@@ -193,7 +193,8 @@ export class LimitStatusReader {
    * session limits. It is also empty for argument sums, because arguments are private. `margin` is reported as reserved.
    */
   debtAndReserved({ unit }: LimitRule, row: BucketIndex, margin = 0): WaitCauses {
-    if (unit === 'Concurrency' || unit === 'Sessions' || unit === 'ArgumentSum') return {};
+    const { measure } = UNIT_TABLE[unit];
+    if (measure === 'occupancy' || measure === 'argument') return {};
     const reserved = ESTIMATED_UNITS.has(unit) ? this.#returnableOf(row) : 0;
     // Usage allowed by an expired override or an earlier, higher limit is not deducted from the next period.
     const lowered = this.#buckets.isBudget(row) ? this.#buckets.budgetOf(row).lowered : 0;

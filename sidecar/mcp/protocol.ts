@@ -4,6 +4,7 @@
 
 import { UNKNOWN } from '../../core/call/call.ts';
 import { namesOfTool } from '../../core/call/tool-name.ts';
+import { UNIT_TABLE } from '../../core/call/unit.ts';
 import type { HoldPolicy } from '../../core/chain/hold-policy.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { Steps } from '../../lib/runtime/slices.ts';
@@ -252,7 +253,7 @@ function mustListenLater(head: ToolHead): boolean {
 }
 
 function countsRunning({ unit, shadow }: LimitRule): boolean {
-  return !shadow && (unit === 'Concurrency' || unit === 'ComputeSeconds');
+  return !shadow && (unit === 'Concurrency' || UNIT_TABLE[unit].measure === 'time');
 }
 
 function factsOf({ upstream, plain }: ToolHead, tool: string, args?: McpMessage['args']): CallFacts {

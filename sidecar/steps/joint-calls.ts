@@ -4,7 +4,7 @@
 import { isAdded } from '../../core/adaptive/added-rules.ts';
 import type { Call } from '../../core/call/call.ts';
 import { STRENGTHS } from '../../core/call/cost.ts';
-import { METERED_UNITS, type Unit } from '../../core/call/unit.ts';
+import { ESTIMATED_UNITS, METERED_UNITS, UNIT_TABLE } from '../../core/call/unit.ts';
 import { chargeAtOf } from '../../core/chain/chain.ts';
 import { NO_HOLD } from '../../core/chain/hold-policy.ts';
 import { sumsOf } from '../../core/decide/argument-sum.ts';
@@ -31,9 +31,6 @@ type JointDemand = {
   readonly units: number;
   readonly httpFallbackReason: string | undefined;
 };
-
-/** Units whose cost is known before the call. */
-const COUNTED: ReadonlySet<Unit> = new Set(['Requests', 'ToolCalls', 'Concurrency', 'ArgumentSum']);
 
 const ONE_AT_A_TIME = 'The request makes several calls at once: send them one at a time.';
 
@@ -88,7 +85,8 @@ function neverFits({ rule, call, units }: JointDemand): boolean {
   if (units <= rule.shape.capacity || isAdded(rule.limit)) return false;
   // A single call's estimate is clamped to the capacity. Several calls fit only if the later ones can be held.
   const isOfSeveral = units > (call.request.cost[chargeAtOf(rule)] ?? 0);
-  return COUNTED.has(rule.unit) || (rule.unit === 'ComputeSeconds' && isOfSeveral && rule.maxWaitMs === 0);
+  const isCostKnown = !ESTIMATED_UNITS.has(rule.unit) && rule.unit !== 'Sessions';
+  return isCostKnown || (UNIT_TABLE[rule.unit].measure === 'time' && isOfSeveral && rule.maxWaitMs === 0);
 }
 
 /** Extends the denial's retry delay, if necessary, to also cover the calls after the denied one. */

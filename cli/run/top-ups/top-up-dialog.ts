@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { isDone } from '../../../core/budgets/budget-action.ts';
 import { partsOfRule } from '../../../core/budgets/budget-name.ts';
 import type { BudgetSearch, FoundBudgets } from '../../../core/budgets/budget-search.ts';
-import { UNIT_LABELS } from '../../../core/denial/unit-label.ts';
+import { UNIT_TABLE } from '../../../core/call/unit.ts';
 import type { BucketName } from '../../../core/key/durable-usage.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
 import { createCode, isConfirmed } from '../../../sidecar/identity/confirmation.ts';
@@ -56,7 +56,7 @@ export async function askForTopUp(request: TopUpRequest, { say, ask }: Prompt): 
 
 function describeInput({ ruleId }: BucketName, code: string | undefined): string {
   const { unit = 'Requests' } = partsOfRule(ruleId);
-  const what = `Type the ${UNIT_LABELS[unit].words} to add`;
+  const what = `Type the ${UNIT_TABLE[unit].label.words} to add`;
   const example = unit === 'USD' ? '2' : unit.endsWith('Tokens') ? '100k' : '100';
   return code ? `${what} and the code ${code}, such as: ${example} ${code}` : `${what}, such as: ${example}`;
 }

@@ -3,15 +3,12 @@
 // tool name. Tool and HTTP calls may have a tool name, but have no model, tokens or price.
 
 import type { CallKind } from '../../call/call.ts';
-import { METERED_UNITS, type Unit, WITH_CACHE_READS } from '../../call/unit.ts';
+import { METERED_UNITS, UNIT_TABLE, type Unit, WITH_CACHE_READS } from '../../call/unit.ts';
 import { isMap, listOf, mapOf } from '../../common/plain-value.ts';
 import { type Finding, invalid, type Path } from '../finding.ts';
 import { parseAmount } from '../value/amount.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
-
-/** Units in which every call costs exactly one, so `reserve` has no effect. */
-const COUNTED: ReadonlySet<Unit> = new Set(['Requests', 'ToolCalls', 'Concurrency']);
 
 /** Findings for the fields of a raw limit that can have no effect. `unit` is undefined if it is invalid. */
 export function checkEffects(limit: Fields, unit: Unit | undefined, path: Path): Finding[] {
@@ -58,7 +55,7 @@ function hasOnly(kinds: unknown, these: readonly CallKind[]): boolean {
 }
 
 function checkToolUnit(match: Fields, unit: Unit | undefined, path: Path): Finding[] {
-  if (unit !== 'ToolCalls') return [];
+  if (unit === undefined || UNIT_TABLE[unit].measure !== 'count' || !UNIT_TABLE[unit].targetsTools) return [];
   if (hasOnly(match.kinds, ['LLM'])) {
     const message = `matches no calls that consume ${unit}, because only tool calls do: add Tool, or use unit Requests`;
     return [invalid([...path, 'kinds'], message)];
@@ -84,7 +81,8 @@ function checkReserve({ reserve, rates }: Fields, unit: Unit | undefined, path: 
       'may not be Learned with a strict rate, which reserves the maximum cost of a call: remove it, or set it to Strict';
     return [invalid(path, message)];
   }
-  if (reserve === undefined || unit === undefined || !COUNTED.has(unit)) return [];
+  if (reserve === undefined || unit === undefined) return [];
+  if (UNIT_TABLE[unit].measure !== 'count' && unit !== 'Concurrency') return [];
   return [
     invalid(path, `has no effect with unit ${unit}, because every call counts as exactly 1: remove it`),
   ];

@@ -1,6 +1,6 @@
 // Validates one limit: which bound is valid for which unit, and the ranges of amounts and durations.
 
-import { METERED_UNITS, UNITS, type Unit } from '../../call/unit.ts';
+import { METERED_UNITS, UNIT_TABLE, UNITS, type Unit } from '../../call/unit.ts';
 import { attempt } from '../../common/attempt.ts';
 import { isTimeZone } from '../../common/calendar.ts';
 import { listOf, mapOf } from '../../common/plain-value.ts';
@@ -17,8 +17,6 @@ type Fields = Readonly<Record<string, unknown>>;
 
 const SECOND_MS = 1_000;
 const HOUR_MS = 3_600_000;
-/** Units whose limits are already exact without `strict`. */
-const NOT_STRICT: ReadonlySet<Unit> = new Set(['Concurrency', 'Sessions']);
 
 const BOUNDS = ['rates', 'budget', 'max'] as const;
 
@@ -97,7 +95,8 @@ function checkRates({ rates, overrides }: Fields, unit: Unit | undefined, path: 
     return [
       ...checkWindow(rate.window, [...at, 'window'], { firstByWindow, position }),
       ...(unit === undefined || unit === 'Concurrency' ? [] : checkRateAmounts(rate, unit, at)),
-      ...(unit === undefined || NOT_STRICT.has(unit)
+      // Limits on occupancy are already exact without `strict`.
+      ...(unit === undefined || UNIT_TABLE[unit].measure === 'occupancy'
         ? []
         : checkStrict(rate, unit, at, overrides !== undefined)),
     ];

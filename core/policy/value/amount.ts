@@ -1,6 +1,6 @@
 // Parses `limit` and `burst` into an integer count of steps, the unit's smallest denomination (such as micro-dollars).
 
-import { MICROS_PER_USD, type Unit } from '../../call/unit.ts';
+import { UNIT_TABLE, type Unit } from '../../call/unit.ts';
 import { parseUsd, toUsd } from '../../call/usd.ts';
 import { readNumbers, toFix } from '../../common/spelling.ts';
 import { parseQuantity, toQuantity } from './quantity.ts';
@@ -11,16 +11,10 @@ import { parseQuantity, toQuantity } from './quantity.ts';
  */
 export const MAX_STEPS = 1e15;
 
-/** `steps` are calls, tokens, milliseconds of compute or micro-dollars: see UNITS in core/call/unit.ts. */
+/** `steps` are calls, tokens, milliseconds of compute or micro-dollars: see `scale` in core/call/unit.ts. */
 export type ParsedAmount =
   | { readonly kind: 'amount'; readonly steps: number }
   | { readonly kind: 'invalid'; readonly message: string };
-
-const STEPS_PER_NUMBER: Partial<Record<Unit, number>> = {
-  ComputeSeconds: 1_000,
-  USD: MICROS_PER_USD,
-  ArgumentSum: 1_000_000,
-};
 
 /**
  * Parses an amount of `unit`. Most units accept a quantity (`50k`) or an integer. USD accepts a decimal string
@@ -38,7 +32,7 @@ export function parseAmount(unit: Unit, raw: unknown): ParsedAmount {
 /** Suggests valid amounts of `unit` for a value, in policy syntax: `10k` for `10K`, `"5.00"` for `$5`. */
 export function spellAmounts(unit: Unit, raw: unknown): string[] {
   return readNumbers(raw).flatMap((number) => {
-    const steps = Number((number * stepsPerNumber(unit)).toPrecision(15));
+    const steps = Number((number * UNIT_TABLE[unit].scale).toPrecision(15));
     if (!Number.isInteger(steps) || steps > MAX_STEPS) return [];
     if (unit === 'USD' || (unit === 'ArgumentSum' && !Number.isInteger(number))) return `"${toUsd(steps)}"`;
     return Number.isInteger(number) ? toQuantity(number) : [];
@@ -47,22 +41,18 @@ export function spellAmounts(unit: Unit, raw: unknown): string[] {
 
 /** Converts steps, which may be negative, to an amount: a decimal string for dollars, a number for other units. */
 export function toAmountOf(unit: Unit, steps: number): number | string {
-  return unit === 'USD' ? toUsd(steps) : steps / stepsPerNumber(unit);
+  return unit === 'USD' ? toUsd(steps) : steps / UNIT_TABLE[unit].scale;
 }
 
 function stepsOfText(unit: Unit, text: string): number | undefined {
   if (unit === 'USD' || (unit === 'ArgumentSum' && text.includes('.'))) return parseUsd(text);
   const quantity = parseQuantity(text);
-  return quantity === undefined ? undefined : quantity * stepsPerNumber(unit);
+  return quantity === undefined ? undefined : quantity * UNIT_TABLE[unit].scale;
 }
 
 function stepsOfNumber(unit: Unit, raw: unknown): number | undefined {
   if (typeof raw !== 'number' || !Number.isInteger(raw) || raw < 0) return undefined;
-  return raw * stepsPerNumber(unit);
-}
-
-function stepsPerNumber(unit: Unit): number {
-  return STEPS_PER_NUMBER[unit] ?? 1;
+  return raw * UNIT_TABLE[unit].scale;
 }
 
 function formOf(unit: Unit): string {
@@ -74,6 +64,6 @@ function formOf(unit: Unit): string {
 }
 
 function tooLarge(unit: Unit): string {
-  const most = MAX_STEPS / stepsPerNumber(unit);
+  const most = MAX_STEPS / UNIT_TABLE[unit].scale;
   return `is too large to count exactly: must be at most ${most}${unit === 'USD' ? ' dollars' : ''}`;
 }

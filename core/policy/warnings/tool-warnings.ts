@@ -1,5 +1,6 @@
 // Warns about tool rules that cover fewer calls than they seem to.
 
+import { UNIT_TABLE } from '../../call/unit.ts';
 import { countsAgentTools, isSpecificGlob, matchesAgentTools, targetsTools } from '../agent-tools.ts';
 import type { Limit, Policy } from '../policy.ts';
 import { readsAttribute } from '../when/when.ts';
@@ -92,7 +93,8 @@ function warnAboutAllTools(policy: Policy): string[] {
 function explainUncountedTools(limit: Limit, { agentTools }: Policy): string | undefined {
   const { unit, match } = limit;
   if (match.upstreams !== undefined) return undefined;
-  if (['ComputeSeconds', 'Concurrency', 'Sessions'].includes(unit))
+  const { measure } = UNIT_TABLE[unit];
+  if (measure === 'time' || measure === 'occupancy')
     return matchesAgentTools(limit, agentTools ?? 'Named')
       ? `unit ${unit} cannot measure them (to limit tool servers, list them in match.upstreams)`
       : undefined;

@@ -4,6 +4,7 @@
 import { create, toBinary } from '@bufbuild/protobuf';
 import { type Any, anyPack } from '@bufbuild/protobuf/wkt';
 import { Metadata, type ServerErrorResponse, status } from '@grpc/grpc-js';
+import { UNIT_TABLE } from '../../../core/call/unit.ts';
 import { toBoundedInteger } from '../../../core/denial/amount.ts';
 import { type BackpressureContext, toBackpressure } from '../../../core/denial/backpressure.ts';
 import type { Denial, Violation } from '../../../core/denial/denial.ts';
@@ -11,7 +12,6 @@ import { DENY_CLASS_RULES } from '../../../core/denial/deny-class.ts';
 import { fitDenial } from '../../../core/denial/fit-denial.ts';
 import { toMessage } from '../../../core/denial/message.ts';
 import { announcedWait } from '../../../core/denial/retry-after.ts';
-import { UNIT_LABELS } from '../../../core/denial/unit-label.ts';
 import { countedViolations, limitName, toReadingWords } from '../../../core/denial/violation.ts';
 import { BackpressureSchema } from '../../../proto/gen/flyball/v1/backpressure_pb.ts';
 import {
@@ -135,7 +135,7 @@ function toQuotaViolation(violation: Violation): {
   quotaValue: bigint;
 } {
   const { unit, policy, limit, quota } = violation;
-  const { wire } = UNIT_LABELS[unit];
+  const { wire } = UNIT_TABLE[unit].label;
   return {
     subject: `${policy.namespace}/${policy.name}`,
     description: toReadingWords(violation),

@@ -1,8 +1,8 @@
 // Converts the status of a limit to its protobuf message.
 
 import { windowSecondsOf } from '../../../core/bucket/bucket-shape.ts';
+import { UNIT_TABLE } from '../../../core/call/unit.ts';
 import { policyLabel } from '../../../core/denial/denial.ts';
-import { UNIT_LABELS } from '../../../core/denial/unit-label.ts';
 import { type LimitRule, policyOf } from '../../../core/policy/plan.ts';
 import { type LimitStatus, toKeyByPart } from '../../../core/view/limit-status.ts';
 import type { LimitStanding } from '../../../proto/gen/flyball/v1/limit_standing_pb.ts';
@@ -47,7 +47,7 @@ function textOf(rule: LimitRule): RuleText {
     text = {
       policy: policyLabel(policyOf(rule)),
       limit: rule.limit,
-      unit: UNIT_LABELS[rule.unit].wire,
+      unit: UNIT_TABLE[rule.unit].label.wire,
       quota: BigInt(rule.quota),
       windowSeconds: BigInt(Math.round(windowSecondsOf(rule.shape))),
       burst: BigInt(rule.shape.capacity),

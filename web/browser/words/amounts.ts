@@ -1,6 +1,6 @@
 // Formats and parses amounts. Amounts are stored in steps, the smallest increment of their unit.
 
-import { MICROS_PER_USD, type Unit } from '../../../core/call/unit.ts';
+import { MICROS_PER_USD, UNIT_TABLE, type Unit } from '../../../core/call/unit.ts';
 
 const CENT = 10_000;
 
@@ -8,20 +8,6 @@ const decimals = (least: number, most: number): Intl.NumberFormat =>
   new Intl.NumberFormat('en-US', { minimumFractionDigits: least, maximumFractionDigits: most });
 const [WHOLE, CENTS, MICROS, ANY] = [decimals(0, 0), decimals(2, 2), decimals(2, 6), decimals(0, 6)];
 const SHORT = new Intl.NumberFormat('en-US', { notation: 'compact', maximumSignificantDigits: 3 });
-
-/** Each unit's singular name and number of steps per unit. */
-const UNITS: Readonly<Record<Unit, readonly [word: string, steps: number]>> = {
-  Requests: ['call', 1],
-  ToolCalls: ['tool call', 1],
-  InputTokens: ['input token', 1],
-  OutputTokens: ['output token', 1],
-  TotalTokens: ['token', 1],
-  ComputeSeconds: ['second', 1_000],
-  Concurrency: ['call', 1],
-  Sessions: ['session', 1],
-  USD: ['dollar', MICROS_PER_USD],
-  ArgumentSum: ['', 1_000_000],
-};
 
 export const formatInteger = (count: number): string => WHOLE.format(count);
 
@@ -53,7 +39,7 @@ export function aboutUsd(micros: number): string {
 /** Formats a rounded amount without the unit name: `$24.87`, `2M`, `41`. */
 export function figure(unit: Unit, steps: number): string {
   if (unit === 'USD') return usd(steps);
-  const amount = steps / UNITS[unit][1];
+  const amount = steps / UNIT_TABLE[unit].scale;
   return amount >= 100_000 ? SHORT.format(amount).replace('K', 'k') : ANY.format(Number(amount.toFixed(2)));
 }
 
@@ -64,13 +50,13 @@ export function exactAmount(unit: Unit, steps: number): string {
 
 /** Returns the unit name, such as `tokens`. Returns '' for an argument sum, because its unit depends on the tool. */
 export function unitWord(unit: Unit, steps = 0): string {
-  const [word, one] = UNITS[unit];
-  return word === '' || steps === one ? word : `${word}s`;
+  const { label, scale } = UNIT_TABLE[unit];
+  return label.noun === '' || steps === scale ? label.noun : `${label.noun}s`;
 }
 
 /** Formats an amount for an input field. The inverse of `parseField`. */
 export function toField(unit: Unit, steps: number): string {
-  return (unit === 'USD' ? MICROS : ANY).format(steps / UNITS[unit][1]);
+  return (unit === 'USD' ? MICROS : ANY).format(steps / UNIT_TABLE[unit].scale);
 }
 
 /** Parses `5`, `$1,200.50` or `500k` into steps. Undefined for zero, empty input, or ambiguous input such as `5,00`. */
@@ -78,7 +64,9 @@ export function parseField(unit: Unit, text: string): number | undefined {
   const [, digits, suffix] =
     /^\$?((?:[1-9]\d{0,2}(?:,\d{3})+|\d*)(?:\.\d+)?) ?([kM]?)$/.exec(text.trim()) ?? [];
   const times = { k: 1e3, M: 1e6 }[suffix ?? ''] ?? 1;
-  const steps = Number((Number(digits?.replaceAll(',', '')) * times * UNITS[unit][1]).toPrecision(15));
+  const steps = Number(
+    (Number(digits?.replaceAll(',', '')) * times * UNIT_TABLE[unit].scale).toPrecision(15),
+  );
   return Number.isSafeInteger(steps) && steps > 0 ? steps : undefined;
 }
 
