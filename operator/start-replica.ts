@@ -32,8 +32,10 @@ import type { ControlReplicaOptions } from './replica-options.ts';
 import { observeReplica, type ReplicaState, toReadiness } from './replica-state.ts';
 import { STORE_WAIT_MS } from './shards/owned-shards.ts';
 import { ControlServer } from './sidecars/control-server.ts';
+import { openHubEndpoint } from './sidecars/hub-endpoint.ts';
 import type { RegisterMirror } from './sidecars/register-mirror.ts';
 import type { SidecarAccess } from './sidecars/sidecar-access.ts';
+import { openSidecarEndpoint } from './sidecars/sidecar-endpoint.ts';
 import type { Store } from './store/store.ts';
 
 /** The dependencies of a replica. */
@@ -198,7 +200,12 @@ async function serveSidecars(
   listen: HostPort,
   lifecycle: Lifecycle,
 ): Promise<number> {
-  const server = new ControlServer(replica.sidecarServer, access, replica.drawServer);
+  const { sidecarServer, drawServer } = replica;
+  const server = new ControlServer(access, (watchSilence) =>
+    drawServer === undefined
+      ? openSidecarEndpoint(sidecarServer, access, watchSilence())
+      : openHubEndpoint(drawServer, sidecarServer),
+  );
   const port = await server.listen(listen);
   lifecycle.onStop('last reports', () => replica.flush(), 2 * CLOSE_GRACE_MS);
   lifecycle.onStop('control server', () => server.close(), DISCONNECT_GRACE_MS);

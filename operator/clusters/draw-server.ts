@@ -15,14 +15,12 @@ export type DrawServer = {
   shardAt(shard: number): { draw(cluster: string, draw: Draw): Promise<DrawReply | undefined> } | undefined;
 };
 
-/** Handles one `Draw` request. `server` is undefined unless this is a hub. Never rejects. */
+/** Handles one `Draw` request. Never rejects. */
 export async function serveDraw(
-  server: DrawServer | undefined,
+  server: DrawServer,
   ...[call, respond]: Parameters<Handlers<typeof ControlService>['draw']>
 ): Promise<void> {
   try {
-    if (server === undefined)
-      throw new Problem('FORBIDDEN', 'this control plane is not a hub: start it with --clusters');
     const cluster = String(call.getAuthContext().sslPeerCertificate?.subject?.CN ?? '');
     if (!server.clusters.includes(cluster))
       throw new Problem(
