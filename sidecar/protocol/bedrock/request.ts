@@ -8,8 +8,7 @@ import { JsonKeyTable } from '../json/json-keys.ts';
 import type { JsonScan } from '../json/json-scan.ts';
 import { toModelCall } from '../model-call.ts';
 import type { ParsedRequest, RequestFacts } from '../protocol.ts';
-import { InputMeter } from '../read-request/input-meter.ts';
-import { OutputFields } from '../read-request/output-field.ts';
+import { GenerationRequest } from '../read-request/generation-request.ts';
 import { readCount, readText } from '../read-request/request-fields.ts';
 import { parseBody, type RequestReader } from '../read-request/request-reader.ts';
 import { readNovaInput, toCohereImages, toQuote } from './embedded-media.ts';
@@ -63,26 +62,21 @@ export function parseInSteps(scan: JsonScan, called: CalledModel): Steps<ParsedR
   return parseBody(scan, FIELDS, new BedrockRequest(scan, called));
 }
 
-class BedrockRequest implements RequestReader<Field> {
-  readonly #scan: JsonScan;
+class BedrockRequest extends GenerationRequest implements RequestReader<Field> {
   readonly #called: CalledModel;
-  readonly #input: InputMeter;
-  readonly #cap: OutputFields;
   readonly #isEmpty: boolean;
   #hasProviderTool = false;
   #embedded: Sold | undefined;
   readonly #tier: TierFields = {};
 
   constructor(scan: JsonScan, called: CalledModel) {
-    this.#scan = scan;
+    super(scan);
     this.#called = called;
-    this.#input = new InputMeter(scan);
-    this.#cap = new OutputFields(scan);
     this.#isEmpty = scan.peek() === OPEN_OBJECT && scan.isEmpty();
   }
 
   read(field: Field): Steps<unknown> | undefined {
-    const [scan, input] = [this.#scan, this.#input];
+    const { scan, input } = this;
     switch (field) {
       case 'messages':
       case 'inputs':
@@ -105,7 +99,7 @@ class BedrockRequest implements RequestReader<Field> {
       case 'max_tokens':
       case 'max_completion_tokens':
       case 'max_gen_len':
-        this.#cap.read();
+        this.cap.read();
         return undefined;
       case 'inferenceConfig':
       case 'textGenerationConfig':
@@ -124,9 +118,9 @@ class BedrockRequest implements RequestReader<Field> {
 
   facts(closingBrace: number): RequestFacts {
     const { model, stream, form, hidesCalls = false } = this.#called;
-    const features = this.#input.features();
-    const otherModels = this.#input.otherModels.models;
-    const cap = this.#cap;
+    const features = this.input.features();
+    const otherModels = this.input.otherModels.models;
+    const cap = this.cap;
     const before = `${this.#isEmpty ? '' : ','}"inferenceConfig":{"maxTokens":`;
     cap.added ??= { at: closingBrace, before, after: '}' };
     const sold = form === 'embedding' ? (this.#embedded ?? toCohereImages(model, features.media)) : undefined;
@@ -142,45 +136,41 @@ class BedrockRequest implements RequestReader<Field> {
       hasUnreadTools: hidesCalls && features.tools > 0,
       features,
     });
-    return {
-      calls: [call],
-      stream,
-      background: false,
-      body: this.#scan.bytes,
-      itemBounds: this.#input.itemBounds,
-      output: form === 'converse' || cap.tokens !== undefined ? cap : undefined,
-    };
+    const facts = this.factsOf(call);
+    facts.stream = stream;
+    if (form !== 'converse' && cap.tokens === undefined) facts.output = undefined;
+    return facts;
   }
 
   *#readNovaInput(): Steps {
-    this.#embedded = yield* readNovaInput(this.#scan, this.#input);
+    this.#embedded = yield* readNovaInput(this.scan, this.input);
   }
 
   *#readTools(): Steps {
-    const scan = this.#scan;
+    const scan = this.scan;
     const start = scan.pos;
-    yield* this.#input.readTools();
+    yield* this.input.readTools();
     this.#hasProviderTool = scan.bytes.subarray(start, scan.pos).includes('"systemTool"');
-    if (this.#hasProviderTool) this.#input.noteReference();
+    if (this.#hasProviderTool) this.input.noteReference();
   }
 
   #readConfig(): Steps {
-    const scan = this.#scan;
+    const scan = this.scan;
     if (scan.peek() === OPEN_OBJECT)
-      this.#cap.added = { at: scan.pos + 1, before: '"maxTokens":', after: scan.isEmpty() ? '' : ',' };
-    return readObjectInSteps(scan, CONFIG_CAPS, () => this.#cap.read());
+      this.cap.added = { at: scan.pos + 1, before: '"maxTokens":', after: scan.isEmpty() ? '' : ',' };
+    return readObjectInSteps(scan, CONFIG_CAPS, () => this.cap.read());
   }
 
   /** Bedrock passes these fields on to the model's own API. */
   #readModelField(name: (typeof MODEL_FIELDS.names)[number]): Steps<unknown> {
-    if (name === 'fallbacks') return this.#input.otherModels.readField(this.#scan, name);
-    return name === 'tools' ? this.#input.readTools() : this.#readThinking();
+    if (name === 'fallbacks') return this.input.otherModels.readField(this.scan, name);
+    return name === 'tools' ? this.input.readTools() : this.#readThinking();
   }
 
   /** Claude requires a cap above its thinking budget. */
   #readThinking(): Steps {
-    return readObjectInSteps(this.#scan, BUDGET, () => {
-      this.#cap.least = (readCount(this.#scan) ?? 0) + 1;
+    return readObjectInSteps(this.scan, BUDGET, () => {
+      this.cap.least = (readCount(this.scan) ?? 0) + 1;
     });
   }
 }

@@ -6,9 +6,8 @@ import { JsonKeyTable } from '../../json/json-keys.ts';
 import { JsonScan } from '../../json/json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
 import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
-import { InputMeter } from '../../read-request/input-meter.ts';
+import { GenerationRequest } from '../../read-request/generation-request.ts';
 import { OTHER_MODEL_FIELDS } from '../../read-request/other-models.ts';
-import { OutputFields } from '../../read-request/output-field.ts';
 import {
   readCount,
   readFlag,
@@ -61,24 +60,13 @@ export function parseInSteps(scan: JsonScan): Steps<ParsedRequest> {
   return parseBody(scan, FIELDS, new MessagesRequest(scan));
 }
 
-class MessagesRequest implements RequestReader<Field> {
-  private readonly scan: JsonScan;
-  private readonly input: InputMeter;
-  private model = '';
-  private stream = false;
-  private readonly cap: OutputFields;
+class MessagesRequest extends GenerationRequest implements RequestReader<Field> {
   private isUnbounded = false;
   /** Whether the request lists fallback models. Models without fallback support reject such a request. */
   private listsFallbacks = false;
   private previousResponseId: string | undefined = undefined;
   private speed: string | undefined = undefined;
   private userId: UserId = { user: undefined, session: undefined };
-
-  constructor(scan: JsonScan) {
-    this.scan = scan;
-    this.input = new InputMeter(scan);
-    this.cap = new OutputFields(scan);
-  }
 
   read(field: Field): Steps<unknown> | undefined {
     const { scan, input } = this;
@@ -148,15 +136,9 @@ class MessagesRequest implements RequestReader<Field> {
       previousResponseId: this.previousResponseId,
       features: this.input.features(),
     });
-    const facts = {
-      calls: [call],
-      stream: this.stream,
-      background: false,
-      body: this.scan.bytes,
-      itemBounds: this.input.itemBounds,
-      output: this.cap,
-    };
-    return this.listsFallbacks ? { ...facts, isTiedToModel: true } : facts;
+    const facts = this.factsOf(call);
+    if (this.listsFallbacks) facts.isTiedToModel = true;
+    return facts;
   }
 
   /**

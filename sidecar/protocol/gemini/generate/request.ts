@@ -8,9 +8,8 @@ import { JsonKeyTable } from '../../json/json-keys.ts';
 import type { JsonScan } from '../../json/json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
 import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
-import { InputMeter } from '../../read-request/input-meter.ts';
+import { GenerationRequest } from '../../read-request/generation-request.ts';
 import { modelPath } from '../../read-request/other-models.ts';
-import { OutputFields } from '../../read-request/output-field.ts';
 import { readCount, readId, readText } from '../../read-request/request-fields.ts';
 import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
 
@@ -66,22 +65,15 @@ export function parseInSteps(scan: JsonScan, model: string, stream: boolean): St
   return parseBody(scan, FIELDS, new GenerateRequest(scan, model, stream));
 }
 
-class GenerateRequest implements RequestReader<Field> {
-  private readonly scan: JsonScan;
-  private readonly input: InputMeter;
-  private readonly model: string;
-  private readonly stream: boolean;
-  /** The cap for one candidate. It includes the thinking budget. */
-  private readonly cap: OutputFields;
+class GenerateRequest extends GenerationRequest implements RequestReader<Field> {
   private candidates = 1;
   private hasCachedContent = false;
   private toolsRunByProvider = 0;
   private tier: string | undefined = undefined;
 
   constructor(scan: JsonScan, model: string, stream: boolean) {
-    this.scan = scan;
-    this.input = new InputMeter(scan);
-    this.cap = new OutputFields(scan);
+    super(scan);
+    // The cap is for one candidate, and includes the thinking budget.
     this.cap.name = 'maxOutputTokens';
     this.model = model;
     this.stream = stream;
@@ -129,15 +121,9 @@ class GenerateRequest implements RequestReader<Field> {
       session: undefined,
       features: this.input.features(),
     });
-    const facts = {
-      calls: [call],
-      stream: this.stream,
-      background: false,
-      body: this.scan.bytes,
-      itemBounds: this.input.itemBounds,
-      output: cap,
-    };
-    return this.hasCachedContent ? { ...facts, isTiedToModel: true } : facts;
+    const facts = this.factsOf(call);
+    if (this.hasCachedContent) facts.isTiedToModel = true;
+    return facts;
   }
 
   private *readTools(): Steps {

@@ -7,8 +7,7 @@ import { JsonKeyTable } from '../../json/json-keys.ts';
 import type { JsonScan } from '../../json/json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
 import type { OutputField, ParsedRequest, RequestFacts } from '../../protocol.ts';
-import { InputMeter } from '../../read-request/input-meter.ts';
-import { OutputFields } from '../../read-request/output-field.ts';
+import { GenerationRequest } from '../../read-request/generation-request.ts';
 import { consumeNull, readFlag, readModel } from '../../read-request/request-fields.ts';
 import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
 
@@ -39,21 +38,15 @@ export function parseInSteps(scan: JsonScan, hasOutput: boolean): Steps<ParsedRe
   return parseBody(scan, FIELDS, new NativeRequest(scan, hasOutput));
 }
 
-class NativeRequest implements RequestReader<Field> {
-  private readonly scan: JsonScan;
+class NativeRequest extends GenerationRequest implements RequestReader<Field> {
   private readonly hasOutput: boolean;
-  private readonly input: InputMeter;
-  private readonly cap: OutputFields;
-  private model = '';
-  private stream = true;
   /** The position of `options`, if it is not an object. */
   private otherOptions: Omit<Splice, 'inserted'> | undefined = undefined;
 
   constructor(scan: JsonScan, hasOutput: boolean) {
-    this.scan = scan;
+    super(scan);
+    this.stream = true;
     this.hasOutput = hasOutput;
-    this.input = new InputMeter(scan);
-    this.cap = new OutputFields(scan);
     this.cap.name = CAP;
   }
 
@@ -99,14 +92,10 @@ class NativeRequest implements RequestReader<Field> {
       session: undefined,
       features: this.input.features(),
     });
-    return {
-      calls: [call],
-      stream: hasOutput && this.stream,
-      background: false,
-      body: this.scan.bytes,
-      itemBounds: this.input.itemBounds,
-      output: hasOutput ? this.toOutput(closingBrace) : undefined,
-    };
+    const facts = this.factsOf(call);
+    facts.stream &&= hasOutput;
+    facts.output = hasOutput ? this.toOutput(closingBrace) : undefined;
+    return facts;
   }
 
   private readOptions(): void {

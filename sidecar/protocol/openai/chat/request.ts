@@ -8,9 +8,8 @@ import { JsonKeyTable } from '../../json/json-keys.ts';
 import type { JsonScan } from '../../json/json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
 import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
-import { InputMeter } from '../../read-request/input-meter.ts';
+import { GenerationRequest } from '../../read-request/generation-request.ts';
 import { OTHER_MODEL_FIELDS } from '../../read-request/other-models.ts';
-import { OutputFields } from '../../read-request/output-field.ts';
 import { consumeNull, readCount, readFlag, readModel, readText } from '../../read-request/request-fields.ts';
 import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
 import { CALLER_FIELDS, CallerFields } from '../caller-fields.ts';
@@ -70,15 +69,10 @@ export function parseInSteps(scan: JsonScan): Steps<ParsedRequest> {
   return parseBody(scan, FIELDS, new ChatRequest(scan));
 }
 
-class ChatRequest implements RequestReader<Field> {
-  private readonly scan: JsonScan;
-  private readonly input: InputMeter;
+class ChatRequest extends GenerationRequest implements RequestReader<Field> {
   private readonly caller: CallerFields;
-  private model = '';
-  private stream = false;
   private options: Splice | undefined = undefined;
   private hasOptions = false;
-  private readonly cap: OutputFields;
   private choices = 1;
   private prompts = 1;
   private tier: string | undefined = undefined;
@@ -87,10 +81,8 @@ class ChatRequest implements RequestReader<Field> {
   private searches = false;
 
   constructor(scan: JsonScan) {
-    this.scan = scan;
-    this.input = new InputMeter(scan);
+    super(scan);
     this.caller = new CallerFields(scan);
-    this.cap = new OutputFields(scan);
     this.cap.secondName = 'max_tokens';
   }
 
@@ -180,16 +172,10 @@ class ChatRequest implements RequestReader<Field> {
       session: this.caller.session,
       features: this.input.features(),
     });
-    return {
-      calls: [call],
-      stream: this.stream,
-      background: false,
-      body: this.scan.bytes,
-      itemBounds: this.input.itemBounds,
-      usageSplice: this.stream ? this.usageSplice(closingBrace) : undefined,
-      output: cap,
-      answers,
-    };
+    const facts = this.factsOf(call);
+    facts.usageSplice = this.stream ? this.usageSplice(closingBrace) : undefined;
+    facts.answers = answers;
+    return facts;
   }
 
   private *readOptions(): Steps {

@@ -8,9 +8,8 @@ import { JsonKeyTable } from '../../json/json-keys.ts';
 import type { JsonScan } from '../../json/json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
 import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
-import { InputMeter } from '../../read-request/input-meter.ts';
+import { GenerationRequest } from '../../read-request/generation-request.ts';
 import { OTHER_MODEL_FIELDS } from '../../read-request/other-models.ts';
-import { OutputFields } from '../../read-request/output-field.ts';
 import { readCount, readFlag, readId, readModel, readText } from '../../read-request/request-fields.ts';
 import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
 import { CALLER_FIELDS, CallerFields } from '../caller-fields.ts';
@@ -59,14 +58,8 @@ export function parseInSteps(scan: JsonScan): Steps<ParsedRequest> {
   return parseBody(scan, FIELDS, new ResponsesRequest(scan));
 }
 
-class ResponsesRequest implements RequestReader<Field> {
-  private readonly scan: JsonScan;
-  private readonly input: InputMeter;
+class ResponsesRequest extends GenerationRequest implements RequestReader<Field> {
   private readonly caller: CallerFields;
-  private model = '';
-  private stream = false;
-  private background = false;
-  private readonly cap: OutputFields;
   private conversation: string | undefined = undefined;
   private previousResponseId: string | undefined = undefined;
   private tier: string | undefined = undefined;
@@ -74,10 +67,8 @@ class ResponsesRequest implements RequestReader<Field> {
   private runsTools = false;
 
   constructor(scan: JsonScan) {
-    this.scan = scan;
-    this.input = new InputMeter(scan);
+    super(scan);
     this.caller = new CallerFields(scan);
-    this.cap = new OutputFields(scan);
     this.cap.name = 'max_output_tokens';
     this.cap.least = MIN_CAP;
   }
@@ -155,14 +146,7 @@ class ResponsesRequest implements RequestReader<Field> {
       previousResponseId: this.previousResponseId,
       features: this.input.features(),
     });
-    return {
-      calls: [call],
-      stream: this.stream,
-      background: this.background,
-      body: this.scan.bytes,
-      itemBounds: this.input.itemBounds,
-      output: this.cap,
-    };
+    return this.factsOf(call);
   }
 
   private *readConversation(): Steps {

@@ -7,9 +7,9 @@ import { JsonKeyTable } from '../../json/json-keys.ts';
 import type { JsonScan } from '../../json/json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
 import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
+import { GenerationRequest } from '../../read-request/generation-request.ts';
 import { InputMeter } from '../../read-request/input-meter.ts';
 import { modelPath } from '../../read-request/other-models.ts';
-import { OutputFields } from '../../read-request/output-field.ts';
 import { readId, readText } from '../../read-request/request-fields.ts';
 import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
 import { toMarker } from '../../tool-calls/tool-dialect.ts';
@@ -35,77 +35,64 @@ export function parseRequest(scan: JsonScan, model: string, stream: boolean): St
   return parseBody(scan, FIELDS, new LanguageModelRequest(scan, model, stream));
 }
 
-class LanguageModelRequest implements RequestReader<Field> {
-  readonly #scan: JsonScan;
-  readonly #model: string;
-  readonly #stream: boolean;
-  readonly #input: InputMeter;
-  readonly #cap: OutputFields;
+class LanguageModelRequest extends GenerationRequest implements RequestReader<Field> {
   #hasProviderTools = false;
   #user: string | undefined;
   #tier: string | undefined;
 
   constructor(scan: JsonScan, model: string, stream: boolean) {
-    this.#scan = scan;
-    this.#model = model;
-    this.#stream = stream;
-    this.#input = new InputMeter(scan, FILE_DEPTHS);
-    this.#cap = new OutputFields(scan);
-    this.#cap.name = 'maxOutputTokens';
+    super(scan, new InputMeter(scan, FILE_DEPTHS));
+    this.model = model;
+    this.stream = stream;
+    this.cap.name = 'maxOutputTokens';
   }
 
   read(field: Field): Steps<unknown> | undefined {
-    if (field === 'prompt') return this.#input.readMessages();
+    if (field === 'prompt') return this.input.readMessages();
     if (field === 'tools') return this.#readTools();
     if (field === 'providerOptions') return this.#readOptions();
-    if (field === 'maxOutputTokens') this.#cap.read();
-    else this.#input.readCode();
+    if (field === 'maxOutputTokens') this.cap.read();
+    else this.input.readCode();
     return undefined;
   }
 
   facts(closingBrace: number): RequestFacts {
-    this.#cap.closingBrace = closingBrace;
+    this.cap.closingBrace = closingBrace;
     const call = toModelCall({
-      model: this.#model,
-      otherModels: this.#input.otherModels.models,
-      maxOutputTokens: this.#cap.tokens,
+      model: this.model,
+      otherModels: this.input.otherModels.models,
+      maxOutputTokens: this.cap.tokens,
       isUnbounded: this.#hasProviderTools,
       tier: this.#tier,
       user: this.#user,
       session: undefined,
-      features: this.#input.features(),
+      features: this.input.features(),
     });
-    return {
-      calls: [call],
-      stream: this.#stream,
-      background: false,
-      body: this.#scan.bytes,
-      itemBounds: this.#input.itemBounds,
-      output: this.#cap,
-      // The model cannot be switched, because it is in a header and the sidecar does not rewrite headers.
-      isTiedToModel: true,
-    };
+    const facts = this.factsOf(call);
+    // The model cannot be switched, because it is in a header and the sidecar does not rewrite headers.
+    facts.isTiedToModel = true;
+    return facts;
   }
 
   /** Reads the tools. Every provider-defined tool may add to the cost, because its type does not say who runs it. */
   *#readTools(): Steps {
-    const scan = this.#scan;
+    const scan = this.scan;
     const start = scan.pos;
-    this.#hasProviderTools = (yield* this.#input.readTools((type) => type === 'function')) > 0;
+    this.#hasProviderTools = (yield* this.input.readTools((type) => type === 'function')) > 0;
     if (this.#hasProviderTools && ADVISOR.test(scan.bytes.toString('latin1', start, scan.pos)))
-      this.#input.otherModels.add(UNREADABLE_MODEL, 'unreported-helper');
+      this.input.otherModels.add(UNREADABLE_MODEL, 'unreported-helper');
   }
 
   *#readOptions(): Steps {
-    const start = this.#scan.pos;
-    yield* this.#input.otherModels.readPath(this.#scan, FALLBACKS, 'fallback');
-    const scan = this.#scan.again(start, this.#scan.pos);
+    const start = this.scan.pos;
+    yield* this.input.otherModels.readPath(this.scan, FALLBACKS, 'fallback');
+    const scan = this.scan.again(start, this.scan.pos);
     yield* readObjectInSteps(scan, GATEWAY, () =>
       readObjectInSteps(scan, GATEWAY_FIELDS, (field) => {
         if (field === 'user') this.#user = readId(scan);
         else this.#tier = readText(scan);
       }),
     );
-    if (scan.problem !== undefined) this.#scan.fail(scan.problem);
+    if (scan.problem !== undefined) this.scan.fail(scan.problem);
   }
 }
