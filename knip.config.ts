@@ -21,7 +21,6 @@ export default {
         'bench/churn/generator.ts',
         'bench/proof/main.ts',
         'bench/soak/main.ts',
-        'bench/apis/sample-upstream.ts',
         'bench/turn/provider.ts',
         'scripts/*.ts',
         'test/**/*.test.ts',

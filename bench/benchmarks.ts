@@ -1,35 +1,11 @@
 // The benchmarks by name, in the order of bench/results.md.
 
 /** The cost of a call through the sidecar, compared with other proxies. */
-const HTTP = ['proxy', 'tls', 'streams', 'large-prompts', 'start'];
+const HTTP = ['proxy', 'streams', 'start'];
 
 /** The benchmarks that `make bench` runs. */
-export const SIDECAR = [
-  'turn',
-  ...HTTP,
-  'apis',
-  'capture',
-  'decision',
-  'holds',
-  'when',
-  'keys',
-  'mcp',
-  'tracing',
-  'grpc',
-  'page',
-  'page-agents',
-];
-const CONTROL = [
-  'asks',
-  'shared-calls',
-  'policy-change',
-  'growth',
-  'stop',
-  'sidecars',
-  'churn',
-  'tasks',
-  'history',
-];
+export const SIDECAR = ['turn', ...HTTP, 'when'];
+const CONTROL = ['shared-calls', 'policy-change', 'stop', 'sidecars', 'churn'];
 const CLUSTER = ['cluster', 'pod-start', 'crowd'];
 
 export const ALL = [...SIDECAR, ...CONTROL, ...CLUSTER, 'runaways'];

@@ -1,17 +1,13 @@
 // Generates load by repeating one request on several connections for a fixed time.
 
-import { Http2Client } from './http2-client.ts';
 import type { Peer } from './peers/peer.ts';
 import { percentile } from './percentile.ts';
 import { type PinnedProcess, pinLoad } from './pinned-process.ts';
 import { RawClient, type Request } from './raw-client.ts';
 import { alternate, type Slices } from './slices.ts';
-import { SocketClient } from './socket-client.ts';
 
 /** Short, so that background activity on the machine affects all peers of a round equally. */
 export const SLICE_SECONDS = 0.2;
-
-const CLIENTS = { socket: SocketClient, http2: Http2Client, tunnel: RawClient };
 
 /** The result of one slice of load. Any status other than 200 ends the benchmark. */
 export type LoadResult = {
@@ -30,15 +26,13 @@ export async function load(
   subject?: PinnedProcess,
 ): Promise<LoadResult> {
   pinLoad();
-  const Client = request.transport === undefined ? RawClient : CLIENTS[request.transport];
-  const clients = Array.from({ length: connections }, () => new Client(request));
-  await Promise.all(clients.map((client) => client.open()));
+  const clients = Array.from({ length: connections }, () => new RawClient(request));
   await Promise.all(clients.map((client) => client.call()));
   const readCpuMicros = (): number => subject?.cpuMicros() ?? Number.NaN;
   const micros: number[] = [];
   const beforeMicros = readCpuMicros();
   const startedMs = performance.now();
-  const repeat = async (client: InstanceType<typeof Client>): Promise<void> => {
+  const repeat = async (client: RawClient): Promise<void> => {
     for (let nowMs = performance.now(); nowMs < startedMs + seconds * 1_000; ) {
       await client.call();
       const thenMs = performance.now();

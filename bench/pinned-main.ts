@@ -3,10 +3,10 @@
 import type { AddressInfo, Server } from 'node:net';
 
 /** Listens on a free loopback port, prints its URL as the first line, and exits with its parent or on SIGTERM. */
-export function serveUntilStdinEnds(server: Server, scheme: 'http' | 'https' = 'http'): void {
+export function serveUntilStdinEnds(server: Server): void {
   server.listen(0, '127.0.0.1', () => {
     // A TCP server's address is always an AddressInfo.
-    console.log(`${scheme}://127.0.0.1:${(server.address() as AddressInfo).port}`);
+    console.log(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
   });
   process.on('SIGTERM', () => process.exit(0));
   process.stdin.resume().on('end', () => process.exit(0));

@@ -38,7 +38,7 @@ function weigh(peers: readonly Peer[]): (name: string) => number {
 }
 
 const names = installedPeers(['direct', 'nginx', 'envoy', 'undici', 'flyball', 'flyball+runaways']);
-const starts = await FreshStarts.measure(5, () => withPeers(names, {}, measure));
+const starts = await FreshStarts.measure(5, () => withPeers(names, measure));
 
 starts.printTable(`1 KB chat completion, ${MANY} at once`, names, {
   'CPU us/call': ({ many }, name) => many.median(name, 'cpuMicros'),

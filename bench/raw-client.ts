@@ -1,26 +1,19 @@
 // A raw-socket HTTP client that sends one request at a time and reads fixed-length or chunked responses. It is cheap
 // enough to barely disturb the upstream on the same core, and sees each chunk as soon as it arrives.
 
-import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 
 /** The request that is repeated. */
 export type Request = {
   readonly url: URL;
   readonly body: string;
-  /** The forward proxy that gets the request. */
-  readonly proxy?: URL;
-  /** The transport. Defaults to plain HTTP/1.1. A tunnel goes through `proxy`. */
-  readonly transport?: 'socket' | 'http2' | 'tunnel';
-  /** Headers that extend or override the defaults. */
-  readonly headers?: Readonly<Record<string, string>>;
 };
 
 const HEAD_END = '\r\n\r\n';
 const LAST_CHUNK = '0\r\n\r\n';
 
 /** Headers as an SDK sends them. */
-export const REQUEST_HEADERS: Readonly<Record<string, string>> = {
+const REQUEST_HEADERS: Readonly<Record<string, string>> = {
   accept: 'application/json',
   authorization: 'Bearer sk-bench',
   'content-type': 'application/json',
@@ -32,23 +25,18 @@ export const REQUEST_HEADERS: Readonly<Record<string, string>> = {
 export class RawClient {
   readonly #socket: Socket;
   readonly #message: Buffer;
-  readonly #connect: string | undefined;
   #onPiece: ((text: string) => void) | undefined;
   #onBroken: (() => void) | undefined;
 
-  constructor({ url, body, proxy, transport, headers: own }: Request) {
-    const headers = Object.entries({ host: url.host, ...REQUEST_HEADERS, ...own }).map(
+  constructor({ url, body }: Request) {
+    const headers = Object.entries({ host: url.host, ...REQUEST_HEADERS }).map(
       ([name, value]) => `${name}: ${value}\r\n`,
     );
-    if (transport === 'tunnel')
-      this.#connect = `CONNECT ${url.host} HTTP/1.1\r\nhost: ${url.host}${HEAD_END}`;
-    // The sidecar parses tunnel data that looks like HTTP. A lower-case method passes through unparsed, like TLS.
-    const start = transport === 'tunnel' ? 'post ' : `POST ${proxy ? url.origin : ''}`;
     this.#message = Buffer.from(
-      `${start}${url.pathname}${url.search} HTTP/1.1\r\n${headers.join('')}` +
+      `POST ${url.pathname}${url.search} HTTP/1.1\r\n${headers.join('')}` +
         `content-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`,
     );
-    const { hostname, port } = proxy ?? url;
+    const { hostname, port } = url;
     this.#socket = connect({ host: hostname, port: Number(port), noDelay: true });
     this.#socket.on('data', (piece: Buffer) => this.#onPiece?.(piece.toString('latin1')));
     this.#socket.on('error', () => this.#socket.destroy());
@@ -75,14 +63,6 @@ export class RawClient {
       };
       this.#socket.write(this.#message);
     });
-  }
-
-  /** Resolves when the client can make calls. */
-  async open(): Promise<void> {
-    if (this.#connect === undefined) return;
-    this.#socket.write(this.#connect);
-    const [answer] = await once(this.#socket, 'data');
-    if (!String(answer).startsWith('HTTP/1.1 200 ')) throw new Error(`no tunnel: ${answer}`);
   }
 
   close(): void {

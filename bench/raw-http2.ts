@@ -15,7 +15,6 @@ export const HEADERS = 1;
 export const RST_STREAM = 3;
 const SETTINGS = 4;
 export const PING = 6;
-export const GOAWAY = 7;
 const WINDOW_UPDATE = 8;
 export const END_STREAM = 1;
 const END_HEADERS = 4;

@@ -10,8 +10,7 @@ import { startFlyball, startSharingFlyball } from './peers/flyball.ts';
 import { chatUrl, compiled, withoutProxies } from './peers/peer.ts';
 import { LOAD_CORE, type PinnedProcess, startPinned } from './pinned-process.ts';
 import { chatRequest } from './prompt.ts';
-import { printCalls } from './repeated-calls.ts';
-import { printRatio } from './report.ts';
+import { printRatio, printTable } from './report.ts';
 import { alternate } from './slices.ts';
 
 const ROUNDS = 9;
@@ -65,11 +64,16 @@ try {
   const many = await alternate(peers, ROUNDS, ({ url, process }) =>
     load({ url, body: BODY }, MANY, SECONDS, process),
   );
-  printCalls(
+  printTable(
     ['limit', 'c=1 p50 us', 'p99 us', `c=${MANY} calls/s`, 'p99 ms', 'CPU us/call'],
-    peers,
-    one,
-    many,
+    peers.map(({ name }) => [
+      name,
+      one.median(name, 'p50Micros').toFixed(0),
+      one.median(name, 'p99Micros').toFixed(0),
+      many.median(name, 'perSecond').toFixed(0),
+      (many.median(name, 'p99Micros') / 1_000).toFixed(2),
+      many.median(name, 'cpuMicros').toFixed(1),
+    ]),
   );
   printRatio('shared_call_cpu_vs_own', many.ratio('shared', 'own', 'cpuMicros'));
   printRatio('shared_call_p50_c1_vs_own', one.ratio('shared', 'own', 'p50Micros'));

@@ -14,7 +14,7 @@ const BODY = chatRequest(1_024, false);
 
 async function timeStart(name: PeerName, origin: string) {
   const startedMs = performance.now();
-  const { url, process } = await startPeer(name, { origin });
+  const { url, process } = await startPeer(name, origin);
   const client = new RawClient({ url, body: BODY });
   await client.call();
   const sample = { ms: performance.now() - startedMs, cpuMs: (process?.cpuMicros() ?? Number.NaN) / 1_000 };

@@ -76,7 +76,7 @@ async function measure(peers: readonly Peer[]) {
 }
 
 const names = installedPeers(['direct', 'nginx', 'envoy', 'undici', 'flyball']);
-const starts = await FreshStarts.measure(3, () => withPeers(names, {}, measure));
+const starts = await FreshStarts.measure(3, () => withPeers(names, measure));
 const added =
   (figure: keyof Travel) =>
   ({ paced }: Awaited<ReturnType<typeof measure>>, name: string): number =>

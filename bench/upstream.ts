@@ -3,11 +3,9 @@
 // A path with `?pace=N` returns 50 server-sent events and a usage event, N milliseconds apart. Every other path returns
 // a chat completion. Paced events carry their send time, so that a client can measure their latency. Exits when its
 // standard input is closed.
-// Run: node bench/upstream.ts [CERTIFICATE_FILE KEY_FILE]; the two files enable TLS
+// Run: node bench/upstream.ts
 
-import { readFileSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
-import { createServer as createTlsServer } from 'node:tls';
 import { serveUntilStdinEnds } from './pinned-main.ts';
 import { LAST_CHUNK, serveRaw, toChunk } from './raw-server.ts';
 
@@ -77,7 +75,4 @@ function answer(socket: Socket, head: string): void {
   socket.once('close', stop);
 }
 
-const serve = (socket: Socket): void => serveRaw(socket, answer);
-const [cert, key] = process.argv.slice(2).map((file) => readFileSync(file));
-if (cert === undefined) serveUntilStdinEnds(createServer(serve));
-else serveUntilStdinEnds(createTlsServer({ cert, key }, serve), 'https');
+serveUntilStdinEnds(createServer((socket) => serveRaw(socket, answer)));

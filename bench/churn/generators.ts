@@ -2,9 +2,8 @@
 
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { ROOT, temporaryFolder } from '../checkout.ts';
+import { ROOT } from '../checkout.ts';
 import type { FleetCounts } from '../churning-fleet.ts';
 import { cpuMicros } from '../pinned-process.ts';
 import type { Command } from './generator.ts';
@@ -20,9 +19,9 @@ export class Generators {
   readonly #count: number;
   readonly #children: readonly ChildProcess[];
 
-  /** The sidecars run the code of the checkout in `root`, and connect to the replicas at `addresses`. */
-  constructor(root: string, addresses: readonly string[], count: number) {
-    const program = join(root === ROOT ? ROOT : withSourcesOf(root), 'bench/churn/generator.ts');
+  /** The sidecars connect to the replicas at `addresses`. */
+  constructor(addresses: readonly string[], count: number) {
+    const program = join(ROOT, 'bench/churn/generator.ts');
     this.#count = count;
     const length = Math.ceil(count / MAX_SIDECARS);
     this.#children = Array.from({ length }, (_, at) =>
@@ -78,14 +77,4 @@ export class Generators {
       for (const name of Object.keys(sum) as (keyof FleetCounts)[]) sum[name] += counts[name];
     return sum;
   }
-}
-
-/** Returns a folder with the benchmarks of this checkout and the product code of another. */
-function withSourcesOf(root: string): string {
-  const folder = temporaryFolder();
-  cpSync(join(ROOT, 'bench'), join(folder, 'bench'), { recursive: true });
-  cpSync(join(ROOT, 'package.json'), join(folder, 'package.json'));
-  for (const name of ['core', 'lib', 'sidecar', 'node_modules'])
-    symlinkSync(join(root, name), join(folder, name));
-  return folder;
 }

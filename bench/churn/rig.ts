@@ -18,10 +18,6 @@ export type RigOptions = {
   readonly sidecars: number;
   /** The monthly budget of the whole fleet, in dollars. */
   readonly budget: number;
-  /** The monthly budget of each agent, in dollars. By default there is none. */
-  readonly agentBudget?: number;
-  /** The built checkout whose replicas and sidecars run. Defaults to this one. */
-  readonly root?: string;
 };
 
 /** The counters and gauges of the rig at one moment. */
@@ -53,7 +49,6 @@ const FLEET_LIMIT = 'fleet';
 
 export class Rig {
   readonly fleet: Generators;
-  readonly #root: string;
   readonly #start: (name: string, address: string) => Promise<Replica>;
   readonly #etcd: Etcd;
   readonly #replicas: Replica[];
@@ -62,15 +57,15 @@ export class Rig {
   #earlierPeakBytes = 0;
 
   /** Starts the control plane. Call `fleet.start` next. */
-  static async start({ sidecars, budget, agentBudget, root = ROOT }: RigOptions): Promise<Rig> {
+  static async start({ sidecars, budget }: RigOptions): Promise<Rig> {
     const folder = temporaryFolder();
     const policies = join(folder, 'policies.yaml');
-    writeFileSync(policies, toPolicy(budget, agentBudget));
+    writeFileSync(policies, toPolicy(budget));
     const etcd = await startEtcd(join(folder, 'etcd'));
     const start = async (name: string, listen: string): Promise<Replica> => {
       const words = ['--name', name, '--policies', policies, '--etcd', etcd.url, '--listen', listen];
       const member = await startMember(
-        join(root, 'bin/flyball'),
+        join(ROOT, 'bin/flyball'),
         ['control', ...words, '--health', '127.0.0.1:0'],
         /sidecars on (\S+), metrics on (\S+)/,
       );
@@ -80,19 +75,17 @@ export class Rig {
     const replicas = [await start('replica-0', '127.0.0.1:0'), await start('replica-1', '127.0.0.1:0')];
     await pause(BALANCE_MS);
     const addresses = replicas.map(({ address }) => address);
-    return new Rig({ root, start, etcd, replicas }, new Generators(root, addresses, sidecars));
+    return new Rig({ start, etcd, replicas }, new Generators(addresses, sidecars));
   }
 
   private constructor(
     control: {
-      readonly root: string;
       readonly start: (name: string, address: string) => Promise<Replica>;
       readonly etcd: Etcd;
       readonly replicas: Replica[];
     },
     fleet: Generators,
   ) {
-    this.#root = control.root;
     this.#start = control.start;
     this.#etcd = control.etcd;
     this.#replicas = control.replicas;
@@ -169,7 +162,7 @@ export class Rig {
 
   async #flyball(...words: string[]): Promise<string> {
     const all = [...words, '--json', '--control', this.#replicas[0]?.url ?? ''];
-    return (await promisify(execFile)(join(this.#root, 'bin/flyball'), all, { maxBuffer: 2 ** 28 })).stdout;
+    return (await promisify(execFile)(join(ROOT, 'bin/flyball'), all, { maxBuffer: 2 ** 28 })).stdout;
   }
 }
 
@@ -182,13 +175,12 @@ export function rateOf(
   return (((counter(after) ?? 0) - (counter(before) ?? 0)) * 1_000) / (after.atMs - before.atMs);
 }
 
-function toPolicy(budget: number, agentBudget: number | undefined): string {
-  const each = `  - {name: each, per: [agent], unit: USD, budget: {limit: "${agentBudget}", period: Month}}\n`;
+function toPolicy(budget: number): string {
   return `apiVersion: flyball.dev/v1alpha1
 kind: RateLimitPolicy
 metadata: {name: money}
 spec:
   limits:
   - {name: ${FLEET_LIMIT}, unit: USD, budget: {limit: "${budget}", period: Month}}
-${agentBudget === undefined ? '' : each}`;
+`;
 }

@@ -68,7 +68,7 @@ function configuration({ port, upstream }: Site): string {
       connection: { bufferLimit: '50Mi' },
     }),
     toResource(`${ENVOY_GATEWAY}/v1alpha1`, 'Backend', {
-      endpoints: [{ ip: { address: '127.0.0.1', port: Number(new URL(upstream.origin).port) } }],
+      endpoints: [{ ip: { address: '127.0.0.1', port: Number(new URL(upstream).port) } }],
     }),
     ...Object.entries(SCHEMAS).map(([provider, name]) =>
       toResource(

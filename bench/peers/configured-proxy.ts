@@ -15,11 +15,8 @@ const START_MS = 120_000;
 /** The readiness polling interval. It is short, because it adds to the measured startup time. */
 const POLL_MS = 2;
 
-/** The upstream of the proxy. With TLS it has a self-signed certificate for 127.0.0.1 and localhost. */
-export type Upstream = { readonly origin: string; readonly certificateFile?: string };
-
-/** The values that a configuration file needs. */
-export type Site = { readonly directory: string; readonly port: number; readonly upstream: Upstream };
+/** The values that a configuration file needs. `upstream` is an origin. */
+export type Site = { readonly directory: string; readonly port: number; readonly upstream: string };
 
 export type ConfiguredProxy = {
   /** Candidate paths of the program. The first that runs is used. */
@@ -63,7 +60,7 @@ export function isInstalled(name: string, proxy: ConfiguredProxy): boolean {
  */
 export async function startConfigured(
   proxy: ConfiguredProxy,
-  upstream: Upstream,
+  upstream: string,
   env: NodeJS.ProcessEnv,
 ): Promise<PinnedProcess> {
   const program = findInstallation(proxy)?.program;

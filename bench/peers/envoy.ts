@@ -56,15 +56,6 @@ function configuration({ port, upstream }: Site): string {
         cluster_name: provider
         endpoints:
           - lb_endpoints:
-              - endpoint: {address: {socket_address: {address: 127.0.0.1, port_value: ${new URL(upstream.origin).port}}}}
-${upstream.certificateFile === undefined ? '' : trusting(upstream.certificateFile)}`;
-}
-
-function trusting(certificateFile: string): string {
-  return `      transport_socket:
-        name: envoy.transport_sockets.tls
-        typed_config:
-          "@type": ${TYPES}.transport_sockets.tls.v3.UpstreamTlsContext
-          common_tls_context: {validation_context: {trusted_ca: {filename: ${JSON.stringify(certificateFile)}}}}
+              - endpoint: {address: {socket_address: {address: 127.0.0.1, port_value: ${new URL(upstream).port}}}}
 `;
 }

@@ -38,47 +38,10 @@ export const FLYBALL = fileURLToPath(new URL('../../bin/flyball', import.meta.ur
  * Starts flyball in front of an upstream, given as an SDK's base URL, with these policies (YAML documents). `firstLine` is FLYBALL_URL
  * of the command.
  */
-export function startFlyball(
+export async function startFlyball(
   upstream: string,
   env: NodeJS.ProcessEnv,
   policies = POLICIES,
-): Promise<PinnedProcess> {
-  return startWithPolicies(policies, { ...env, OPENAI_BASE_URL: upstream }, [], 'FLYBALL_URL');
-}
-
-/** Like `startFlyball`, but gets its policies from the control plane at HOST:PORT. */
-export function startSharingFlyball(
-  upstream: string,
-  env: NodeJS.ProcessEnv,
-  control: string,
-): Promise<PinnedProcess> {
-  return start({ ...env, OPENAI_BASE_URL: upstream }, ['--control', `http://${control}`], 'FLYBALL_URL');
-}
-
-/** Starts flyball in front of a tool server, the upstream `tools`. `firstLine` is FLYBALL_URL of the command. */
-export function startToolFlyball(
-  server: string,
-  env: NodeJS.ProcessEnv,
-  policies: string,
-): Promise<PinnedProcess> {
-  return startWithPolicies(policies, env, ['--upstream', `tools=${server}`], 'FLYBALL_URL');
-}
-
-/** Starts flyball with these flags, which name its upstreams. `firstLine` is FLYBALL_URL of the command. */
-export function startFlyballWith(flags: readonly string[], env: NodeJS.ProcessEnv): Promise<PinnedProcess> {
-  return startWithPolicies(POLICIES, env, flags, 'FLYBALL_URL');
-}
-
-/** Starts flyball with its gRPC API. `firstLine` is FLYBALL_GRPC of the command. */
-export function startGrpcFlyball(env: NodeJS.ProcessEnv): Promise<PinnedProcess> {
-  return startWithPolicies(POLICIES, env, ['--grpc-port', '0'], 'FLYBALL_GRPC');
-}
-
-async function startWithPolicies(
-  policies: string,
-  env: NodeJS.ProcessEnv,
-  settings: readonly string[],
-  variable: string,
 ): Promise<PinnedProcess> {
   const directory = mkdtempSync(join(tmpdir(), 'flyball-bench-'));
   const folder = join(directory, 'policies');
@@ -88,18 +51,23 @@ async function startWithPolicies(
   const state = { XDG_STATE_HOME: join(directory, 'state') };
   return removingAtStop(
     directory,
-    await start({ ...env, ...state }, ['--policies', folder, ...settings], variable),
+    await start({ ...env, ...state, OPENAI_BASE_URL: upstream }, ['--policies', folder]),
   );
 }
 
-function start(
+/** Like `startFlyball`, but gets its policies from the control plane at HOST:PORT. */
+export function startSharingFlyball(
+  upstream: string,
   env: NodeJS.ProcessEnv,
-  settings: readonly string[],
-  variable: string,
+  control: string,
 ): Promise<PinnedProcess> {
+  return start({ ...env, OPENAI_BASE_URL: upstream }, ['--control', `http://${control}`]);
+}
+
+function start(env: NodeJS.ProcessEnv, settings: readonly string[]): Promise<PinnedProcess> {
   const usual = ['--port', '0', '--summary', 'none'];
   // `cat` runs until its standard input, a pipe from this process, is closed.
-  const command = ['--', 'sh', '-c', `echo "$${variable}"; exec cat`];
+  const command = ['--', 'sh', '-c', 'echo "$FLYBALL_URL"; exec cat'];
   return startPinned(SUBJECT_CORE, [FLYBALL, 'run', ...usual, ...settings, ...command], {
     FLYBALL_HEALTH_PORT: '0',
     ...env,

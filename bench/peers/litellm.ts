@@ -23,7 +23,7 @@ export function liteLlm(hasMetrics: boolean): ConfiguredProxy {
   };
 }
 
-function configuration({ upstream: { origin } }: Site, hasMetrics: boolean): string {
+function configuration({ upstream: origin }: Site, hasMetrics: boolean): string {
   const models = TURN_APIS.map(({ provider, model }) => ({
     model_name: model,
     litellm_params: {

@@ -18,11 +18,7 @@ export const NGINX: ConfiguredProxy = {
 };
 
 function configuration({ directory, port, upstream }: Site): string {
-  const { protocol, host } = new URL(upstream.origin);
-  const trust =
-    upstream.certificateFile === undefined
-      ? ''
-      : `proxy_ssl_verify on; proxy_ssl_name localhost; proxy_ssl_trusted_certificate ${upstream.certificateFile};`;
+  const { host } = new URL(upstream);
   const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
     .map((name) => `  ${name}_temp_path ${directory}/${name};`)
     .join('\n');
@@ -45,8 +41,7 @@ ${temporary}
     client_body_buffer_size 2m;
     location / {
       limit_req zone=callers burst=100000 nodelay;
-      proxy_pass ${protocol}//provider;
-      ${trust}
+      proxy_pass http://provider;
       proxy_http_version 1.1;
       proxy_set_header Connection "";
       proxy_buffering off;

@@ -2,7 +2,7 @@
 
 import { fileURLToPath } from 'node:url';
 import { LOAD_CORE, type PinnedProcess, SUBJECT_CORE, startPinned } from '../pinned-process.ts';
-import { isInstalled, startConfigured, type Upstream } from './configured-proxy.ts';
+import { isInstalled, startConfigured } from './configured-proxy.ts';
 import { ENVOY } from './envoy.ts';
 import { RUNAWAY_POLICIES, startFlyball } from './flyball.ts';
 import { NGINX } from './nginx.ts';
@@ -16,14 +16,6 @@ export type Peer = {
   readonly url: URL;
   /** The process of the proxy; absent for `direct`. */
   readonly process?: PinnedProcess;
-};
-
-/** Options that a benchmark can override. */
-export type Setting = {
-  /** Added to the environment of the peers that run on Node. */
-  readonly variables?: Readonly<Record<string, string>>;
-  /** Puts the upstream on TLS. */
-  readonly tls?: { readonly certificateFile: string; readonly keyFile: string };
 };
 
 const CONFIGURED = { nginx: NGINX, envoy: ENVOY };
@@ -51,15 +43,12 @@ export function isBase(name: PeerName): boolean {
 /** Starts the upstream and these peers, runs `work`, and then stops them all. */
 export async function withPeers<Result>(
   names: readonly PeerName[],
-  { variables, tls }: Setting,
   work: (peers: readonly Peer[]) => Promise<Result>,
 ): Promise<Result> {
-  const files = tls === undefined ? [] : [tls.certificateFile, tls.keyFile];
-  const server = await startPinned(LOAD_CORE, [process.execPath, compiled('upstream.js'), ...files]);
-  const upstream = { origin: server.firstLine, ...(tls && { certificateFile: tls.certificateFile }) };
+  const server = await startPinned(LOAD_CORE, [process.execPath, compiled('upstream.js')]);
   const peers: Peer[] = [];
   try {
-    for (const name of names) peers.push(await startPeer(name, upstream, variables));
+    for (const name of names) peers.push(await startPeer(name, server.firstLine));
     return await work(peers);
   } finally {
     await Promise.all([server.stop(), ...peers.map((peer) => peer.process?.stop())]);
@@ -70,13 +59,8 @@ export async function withPeers<Result>(
  * Starts a peer, and resolves when it accepts calls. The baseline proxy U runs with Node's default flags, and flyball
  * with its own flags.
  */
-export async function startPeer(
-  name: PeerName,
-  upstream: Upstream,
-  variables: Setting['variables'] = {},
-): Promise<Peer> {
-  const { origin, certificateFile } = upstream;
-  const env = { ...withoutProxies(process.env), NODE_EXTRA_CA_CERTS: certificateFile, ...variables };
+export async function startPeer(name: PeerName, origin: string): Promise<Peer> {
+  const env = withoutProxies(process.env);
   const toPeer = (started: PinnedProcess, path = '/v1'): Peer => ({
     name,
     url: chatUrl(started.firstLine + path),
@@ -94,7 +78,7 @@ export async function startPeer(
     case 'flyball+runaways':
       return toPeer(await startFlyball(`${origin}/v1`, env, RUNAWAY_POLICIES), '/openai/v1');
     default:
-      return toPeer(await startConfigured(CONFIGURED[name], upstream, env));
+      return toPeer(await startConfigured(CONFIGURED[name], origin, env));
   }
 }
 

@@ -35,7 +35,7 @@ export async function startGateway(name: GatewayName, origin: string): Promise<T
 
 async function startAgentRouter(origin: string): Promise<Omit<TurnProxy, 'name'>> {
   const adminPort = await findFreePort();
-  const started = await startConfigured(agentRouter(adminPort), { origin }, withoutProxies(process.env));
+  const started = await startConfigured(agentRouter(adminPort), origin, withoutProxies(process.env));
   return {
     process: started,
     baseOf: ({ provider }) => started.firstLine + (provider === 'anthropic' ? '/anthropic' : ''),
@@ -48,7 +48,7 @@ async function startAgentRouter(origin: string): Promise<Omit<TurnProxy, 'name'>
 }
 
 async function startLiteLlm(origin: string, hasMetrics: boolean): Promise<Omit<TurnProxy, 'name'>> {
-  const started = await startConfigured(liteLlm(hasMetrics), { origin }, withoutProxies(process.env));
+  const started = await startConfigured(liteLlm(hasMetrics), origin, withoutProxies(process.env));
   const countedTokens = () =>
     readSum(`${started.firstLine}/metrics/`, /^litellm_output_tokens_metric_total\{.* (\S+)$/gm);
   return { process: started, baseOf: () => started.firstLine, ...(hasMetrics && { countedTokens }) };

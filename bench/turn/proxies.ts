@@ -43,7 +43,7 @@ export async function withProxies<Result>(
   const proxies: TurnProxy[] = [];
   try {
     for (const name of peers) {
-      const { url, process } = await startPeer(name, { origin });
+      const { url, process } = await startPeer(name, origin);
       if (process !== undefined) proxies.push({ name, process, baseOf: () => url.origin });
     }
     for (const name of gateways) proxies.push(await startGateway(name, origin));
@@ -69,7 +69,7 @@ async function startSidecar(name: string, policy: string, origin: string): Promi
     configuration: () => policy,
   };
   const env = { ...withoutProxies(process.env), ANTHROPIC_BASE_URL: origin, OPENAI_BASE_URL: `${origin}/v1` };
-  const sidecar = await startConfigured(serve, { origin }, env);
+  const sidecar = await startConfigured(serve, origin, env);
   return {
     name,
     process: sidecar,

@@ -37,10 +37,6 @@ bench-churn: build etcd ## check the books, etcd and memory while sidecars come 
 bench-pod-bytes: build etcd ## compare the bytes that a pod's life writes to etcd in two fleets; SIDECARS='1000 10000'
 	$(NODE) bench/pod-bytes.ts $(SIDECARS)
 
-.PHONY: bench-owner-cpu
-bench-owner-cpu: build etcd ## compare the owner's CPU per busy sidecar with that of BASE=COMMIT; SIDECARS=2000
-	$(NODE) bench/owner-cpu.ts '$(BASE)' $(SIDECARS)
-
 .PHONY: bench-runaways
 bench-runaways: build-bench ## measure the calls and dollars that each kind of runaway wastes, and the overhead of detection
 	$(NODE) bench/main.ts runaways
