@@ -31,16 +31,21 @@ export type OpenedLate = {
 /** How often a process looks for corrections that other processes have queued. */
 const CORRECTIONS_MS = 5_000;
 
-/**
- * `place` is the control plane's store or the state folder. If it is undefined, open jobs are lost when this process
- * exits.
- */
-export function openLate(place: LateStore | string | undefined, context: LateContext): OpenedLate {
-  const store = typeof place === 'object' ? place : openOwnStore(place, context);
+/** Keeps open jobs in the control plane's `store`. */
+export function openSharedLate(store: LateStore, context: LateContext): OpenedLate {
+  return { late: startSettlements(store, context), openJobs: () => [] };
+}
+
+/** Keeps open jobs in the state folder. Without one, they are lost when this process exits. */
+export function openLocalLate(folder: string | undefined, context: LateContext): OpenedLate {
+  const store = openOwnStore(folder, context);
+  return { late: startSettlements(store, context), openJobs: () => toOpenJobs(store.list()) };
+}
+
+function startSettlements(store: LateStore, context: LateContext): LateSettlements {
   const late = new LateSettlements({ ...context, store });
   context.lifecycle.onStop('late settlements', () => late.close(CLOSE_GRACE_MS / 2), CLOSE_GRACE_MS);
-  const openJobs = (): OpenJob[] => (store instanceof SqliteLateStore ? toOpenJobs(store.list()) : []);
-  return { late, openJobs };
+  return late;
 }
 
 function openOwnStore(

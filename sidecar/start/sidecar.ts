@@ -21,7 +21,7 @@ import { HttpProxy } from '../front-ends/http/http-proxy.ts';
 import type { NextSidecar } from '../front-ends/http/next-sidecar.ts';
 import type { OpenSockets } from '../front-ends/http/socket-front-end.ts';
 import { AgentRoster } from '../identity/agent-roster.ts';
-import { openLate } from '../late/open-late.ts';
+import { openLocalLate, openSharedLate } from '../late/open-late.ts';
 import { openBypassWatch } from '../observe/bypass/open-bypass-watch.ts';
 import { openOtlp } from '../observe/otlp/open-otlp.ts';
 import type { CallObservation, OtlpContext } from '../observe/otlp/otlp-context.ts';
@@ -138,11 +138,11 @@ async function start(
     telemetry,
     records,
   });
-  const { late, openJobs } = openLate(control?.late ?? stateFolder(settings, parts), {
-    ...parts,
-    ...shared,
-    ...context,
-  });
+  const lateContext = { ...parts, ...shared, ...context };
+  const { late, openJobs } =
+    control === undefined
+      ? openLocalLate(stateFolder(settings, parts), lateContext)
+      : openSharedLate(control.late, lateContext);
   const usage = () => withSellers(records.usage(), upstreams);
   const plans = () => governorParts.plans.views();
   const own = createOwnViews({

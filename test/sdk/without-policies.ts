@@ -14,7 +14,7 @@ import { HttpProxy } from '../../sidecar/front-ends/http/http-proxy.ts';
 import type { ToolProtocol } from '../../sidecar/front-ends/http/tool-protocol.ts';
 import { AgentRoster } from '../../sidecar/identity/agent-roster.ts';
 import { openUserTokens } from '../../sidecar/identity/open-user-tokens.ts';
-import { openLate } from '../../sidecar/late/open-late.ts';
+import { openLocalLate } from '../../sidecar/late/open-late.ts';
 import { createModelMeter } from '../../sidecar/protocol/meter/model-meter.ts';
 import { ToolMeter } from '../../sidecar/protocol/meter/tool-meter.ts';
 import { OTHER_SERVICE, PROVIDERS } from '../../sidecar/protocol/providers.ts';
@@ -45,7 +45,7 @@ export async function startProxy(dialect: string, url: URL, toolProtocols: reado
   const proxy = new HttpProxy({
     withheld: new RecordStore(undefined, clock, SILENT),
     ...openTasks(defaultSettings(), undefined, { egress: DIRECT, clock, lifecycle, metrics, log: SILENT }),
-    ...openLate(undefined, {
+    ...openLocalLate(undefined, {
       governor,
       observer: { settled: () => undefined },
       onEvent: () => undefined,
