@@ -1,8 +1,8 @@
-// The compiler and the linter keep core/ pure and the clients free of dependencies. Each rule is violated once in a
-// copy of those folders.
+// The compiler and the linter keep core/ pure, the clients free of dependencies, and time injected. Each rule is
+// violated once in a copy of those folders.
 
 import { spawnSync } from 'node:child_process';
-import { cpSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -23,6 +23,7 @@ let copy: string;
 beforeAll(() => {
   copy = mkdtempSync(join(tmpdir(), 'flyball-walls-'));
   for (const path of COPIED) cpSync(join(ROOT, path), join(copy, path), { recursive: true });
+  for (const folder of ['sidecar', 'operator']) mkdirSync(join(copy, folder));
   symlinkSync(join(ROOT, 'node_modules'), join(copy, 'node_modules'));
 });
 afterAll(() => rmSync(copy, { recursive: true, force: true }));
@@ -49,6 +50,15 @@ const LINT_BREACHES: readonly Breach[] = [
     'noRestrictedImports',
   ],
   ['core', 'the date', 'export const now = Date.now();\n', 'core has no clock'],
+  ['sidecar', 'a timer', 'setTimeout(() => undefined, 1).unref();\n', 'use the injected Clock'],
+  ['sidecar', 'the date', 'export const now = Date.now();\n', 'use the injected Clock'],
+  ['operator', 'its own clock', 'export const clock = createClock();\n', 'use the injected Clock'],
+  [
+    'operator',
+    'a pause',
+    "import { setTimeout as pause } from 'node:timers/promises';\n\nawait pause(1);\n",
+    'use the injected Clock',
+  ],
   ['core', 'chance', 'export const chance = Math.random();\n', 'core has no clock'],
   ['core', 'packed fields', 'export const packed = { ...{ a: 1 } };\n', 'write the fields out'],
   ['core', 'any', 'export const anything: any = 1;\n', 'noExplicitAny'],

@@ -138,6 +138,7 @@ export class HubLink {
     const { path, requestSerialize, responseDeserialize } = DRAW;
     try {
       const client = await opening;
+      // biome-ignore lint/plugin: the gRPC library compares a deadline with the real clock.
       const terms = { deadline: Date.now() + DEADLINE_MS };
       return await new Promise((resolve, reject) => {
         client.makeUnaryRequest(

@@ -134,6 +134,7 @@ export class Admission implements OpenAdmission {
 
   submit(submission: SubmittedCalls): void {
     this.#submission = submission;
+    // biome-ignore lint/plugin: this measures how long the code runs.
     this.#startedMs = performance.now() - this.#carried.heldMs;
     this.calls = submission.requests.map((request, at) =>
       toPending(this.#context, request, at === 0 ? this.#carried : NO_WAIT),
@@ -340,6 +341,7 @@ export class Admission implements OpenAdmission {
 
   #decidingMs(): number {
     const heldMs = this.calls.reduce((sum, { waited }) => sum + waited.heldMs, 0);
+    // biome-ignore lint/plugin: this measures how long the code runs.
     return Math.max(0, performance.now() - this.#startedMs - heldMs);
   }
 }

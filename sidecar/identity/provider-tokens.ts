@@ -131,6 +131,7 @@ export class ProviderTokens implements UserTokens {
 }
 
 async function read(egress: Egress, url: URL, closed: AbortSignal): Promise<string> {
+  // biome-ignore lint/plugin: this is the timeout of a socket.
   const signal = AbortSignal.any([AbortSignal.timeout(TIMEOUT_MS), closed]);
   const response = await sendRequest(egress, url, { signal });
   if (response.statusCode === 200) return decodeText(await collect(response, MAX_BYTES));

@@ -226,6 +226,7 @@ export function listCorrections(folder: string): Correction[] {
 }
 
 function readFolder<Result>(folder: string, read: (store: SqliteLateStore) => Result): Result {
+  // biome-ignore lint/plugin: only commands read a folder in this way, outside any sidecar.
   const store = new SqliteLateStore(folder, createClock());
   try {
     return read(store);

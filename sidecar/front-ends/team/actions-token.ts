@@ -40,7 +40,7 @@ export async function keepRenewed(
     if (typeof token === 'string') latest = token;
     else if (!isFailing) say(`warning: failed to renew the GitHub Actions token: ${token.message}; retrying`);
     isFailing = typeof token !== 'string';
-    clock.after(lifetimeMsOf(latest) / (isFailing ? RETRIES : RENEWALS), renew).unref();
+    clock.after(lifetimeMsOf(latest) / (isFailing ? RETRIES : RENEWALS), () => void renew()).unref();
   };
   await renew();
   return {

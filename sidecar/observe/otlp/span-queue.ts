@@ -45,7 +45,9 @@ export class SpanQueue<Span> {
   #plan(): void {
     if (this.#sending !== undefined || this.#spans.length === 0) return;
     this.#timer?.cancel();
-    this.#timer = this.#clock.after(this.#spans.length < BATCH ? DELAY_MS : 0, () => this.#start()).unref();
+    this.#timer = this.#clock
+      .after(this.#spans.length < BATCH ? DELAY_MS : 0, () => void this.#start())
+      .unref();
   }
 
   #start(): Promise<void> {
