@@ -60,6 +60,8 @@ describe.concurrent.each(sdks)('$name', (sdk) => {
     const played = await play(sdk, driverOf(sdk), SITUATIONS[situation], mode);
     cells.set(`${situation}/${sdk.name}/${mode}`, played.cell);
     expect(played.cell).toEqual(expectedCell(sdk, situation));
+    // Otherwise a late retry could hide in a second sleep, or in one that the driver does not see.
+    expect(played.outcome.sleepsMs).toHaveLength(played.exchanges.length - 1);
     expectShown(sdk, played);
     for (const { answer } of played.exchanges) if (answer?.status !== 200) expectOurs(answer);
     if (played.outcome.outcome === 'ok' && mode === 'stream')

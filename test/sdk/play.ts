@@ -4,14 +4,14 @@ import type { Driver } from './driver.ts';
 import type { SdkCall, SdkOutcome } from './drivers/contract.ts';
 import type { Dialect, Family, Sdk } from './sdks.ts';
 import { BASE_PATHS, type Situation } from './situations.ts';
-import { type Exchange, startWireTap } from './wire-tap.ts';
+import { type Exchange, startWireTap, type WireAnswer } from './wire-tap.ts';
 import { SDK_KEY, type World } from './world.ts';
 
 /**
  * How long an SDK waited before it retried: as the previous response announced, by its own backoff if no wait was
  * announced, by its own backoff despite a longer announced wait, or in another wrong way.
  */
-export type Wait = 'as announced' | 'own pace' | 'own pace, too early' | 'too early';
+export type Wait = 'as announced' | 'own pace' | 'own pace, too early' | 'too early' | 'too late';
 
 /** The response statuses in order, and the waits between them. */
 export type Course = readonly (number | Wait)[];
@@ -31,13 +31,21 @@ export type Played = {
   readonly exchanges: readonly Exchange[];
 };
 
-/** A timer may fire this much early: it counts whole milliseconds. */
-const EARLY_MS = 1;
+type Bounds = { readonly least: number; readonly most: number };
 
-/** The shortest first and second backoff of an SDK, if the response announces no wait. */
-const OWN_PACE_MS: Readonly<Record<Family, readonly number[]>> = {
-  official: [375, 750],
-  vercel: [2_000, 4_000],
+/** Timers count whole milliseconds. */
+const ROUNDING_MS = 1;
+
+/** The first and second backoff of an SDK with its jitter, if the response announces no wait. */
+const OWN_PACE_MS: Readonly<Record<Family, readonly Bounds[]>> = {
+  official: [
+    { least: 375, most: 500 },
+    { least: 750, most: 1_000 },
+  ],
+  vercel: [
+    { least: 2_000, most: 2_000 },
+    { least: 4_000, most: 4_000 },
+  ],
   google: [],
 };
 
@@ -81,7 +89,7 @@ export async function play(
       world.meanwhile?.(tap),
     ]);
     const cell = {
-      course: courseOf(sdk.family, tap.exchanges),
+      course: courseOf(sdk.family, tap.exchanges, outcome.sleepsMs),
       ends: outcome.outcome === 'ok' ? 'served' : outcome.errorClass,
       reached: world.reached(),
     };
@@ -93,22 +101,28 @@ export async function play(
 }
 
 /** The backoff before a third retry, which no SDK makes by default. */
-const NEVER_MS = Number.POSITIVE_INFINITY;
+const NEVER_MS: Bounds = { least: Number.POSITIVE_INFINITY, most: Number.POSITIVE_INFINITY };
 
-function courseOf(family: Family, exchanges: readonly Exchange[]): Course {
+function courseOf(family: Family, exchanges: readonly Exchange[], sleepsMs: readonly number[]): Course {
   return exchanges.flatMap(({ sentAtMs, answer }, at) => {
     const before = exchanges[at - 1]?.answer;
     const status = answer?.status ?? 0;
     if (before === undefined) return [status];
-    return [waitOf(before, sentAtMs - before.atMs, OWN_PACE_MS[family][at - 1] ?? NEVER_MS), status];
+    const ownPaceMs = OWN_PACE_MS[family][at - 1] ?? NEVER_MS;
+    return [waitOf(before, sentAtMs - before.atMs, sleepsMs[at - 1] ?? 0, ownPaceMs), status];
   });
 }
 
-function waitOf({ headers }: NonNullable<Exchange['answer']>, waitedMs: number, ownPaceMs: number): Wait {
+/**
+ * A busy machine lengthens `waitedMs`, the pause on the wire, so that can only show an early retry. A late one shows in
+ * `sleepMs`, the pause that the SDK requested.
+ */
+function waitOf({ headers }: WireAnswer, waitedMs: number, sleepMs: number, ownPaceMs: Bounds): Wait {
   const announcedMs = announcedMsOf(headers);
-  const dueMs = announcedMs ?? ownPaceMs;
-  if (waitedMs >= dueMs - EARLY_MS) return announcedMs === undefined ? 'own pace' : 'as announced';
-  return waitedMs >= ownPaceMs - EARLY_MS ? 'own pace, too early' : 'too early';
+  const dueMs = announcedMs === undefined ? ownPaceMs : { least: announcedMs, most: announcedMs };
+  if (sleepMs > dueMs.most + ROUNDING_MS) return 'too late';
+  if (waitedMs >= dueMs.least - ROUNDING_MS) return announcedMs === undefined ? 'own pace' : 'as announced';
+  return waitedMs >= ownPaceMs.least - ROUNDING_MS ? 'own pace, too early' : 'too early';
 }
 
 /** The wait that a response announces, in milliseconds, or undefined if there is none. */

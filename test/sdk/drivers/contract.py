@@ -7,10 +7,13 @@ import time
 from typing import Any, Callable
 
 _output = threading.Lock()
+_current_call = threading.local()
+_sleep = time.sleep
 
 
 def serve_calls(version: str, call: Callable[[dict[str, Any]], dict[str, Any]]) -> None:
     """Serves calls until the standard input ends. `call` makes one, and raises the SDK's error."""
+    time.sleep = _record_sleep
     _write({"ready": True, "version": version})
     for line in sys.stdin:
         threading.Thread(target=_serve, args=(json.loads(line), call), daemon=True).start()
@@ -26,8 +29,14 @@ def repeat_header(name: str) -> Callable[[Any], None]:
     return repeat
 
 
+def _record_sleep(seconds: float) -> None:
+    getattr(_current_call, "sleeps_ms", []).append(seconds * 1000)
+    _sleep(seconds)
+
+
 def _serve(request: dict[str, Any], call: Callable[[dict[str, Any]], dict[str, Any]]) -> None:
     started = time.monotonic()
+    _current_call.sleeps_ms = []
     try:
         outcome = {"outcome": "ok", **call(request)}
     except Exception as error:  # whatever the SDK raises is what we want to know
@@ -38,7 +47,8 @@ def _serve(request: dict[str, Any], call: Callable[[dict[str, Any]], dict[str, A
             "status": getattr(error, "status_code", None),
             "requestId": getattr(error, "request_id", None),
         }
-    _write({**outcome, "id": request["id"], "elapsedMs": (time.monotonic() - started) * 1000})
+    elapsed_ms = (time.monotonic() - started) * 1000
+    _write({**outcome, "id": request["id"], "elapsedMs": elapsed_ms, "sleepsMs": _current_call.sleeps_ms})
 
 
 def _write(line: dict[str, Any]) -> None:

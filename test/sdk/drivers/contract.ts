@@ -3,6 +3,7 @@
 // readiness. contract.py is the Python equivalent.
 
 import { createInterface } from 'node:readline';
+import { recordSleeps } from './sleeps.ts';
 
 /** One call. Anything not set here uses the SDK's defaults. */
 export type SdkCall = {
@@ -27,6 +28,8 @@ export type SdkOutcome = {
   readonly id: number;
   /** The call's total duration, including retries and waits. */
   readonly elapsedMs: number;
+  /** The duration that the SDK requested for each of its sleeps, in order. */
+  readonly sleepsMs: readonly number[];
 } & (SdkSuccess | SdkFailure);
 
 type SdkSuccess = {
@@ -55,9 +58,10 @@ export function serveCalls(version: string, call: (request: SdkCall) => Promise<
   createInterface({ input: process.stdin }).on('line', (line) => {
     const request: SdkCall = JSON.parse(line);
     const startedMs = performance.now();
+    const sleepsMs: number[] = [];
     const end = (outcome: SdkSuccess | SdkFailure): void =>
-      write({ ...outcome, id: request.id, elapsedMs: performance.now() - startedMs });
-    call(request).then(
+      write({ ...outcome, id: request.id, elapsedMs: performance.now() - startedMs, sleepsMs });
+    recordSleeps(sleepsMs, () => call(request)).then(
       (text) => end({ outcome: 'ok', ...text }),
       (error: unknown) => end(toFailure(error)),
     );
