@@ -2,7 +2,7 @@
 
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, onTestFinished, test } from 'vitest';
 import { createProvider, type Provider } from '../../examples/provider/provider.ts';
 
 type Belief = {
@@ -20,20 +20,33 @@ let provider: Provider;
 
 afterEach(() => provider.close());
 
-async function run(agent: string, env: Readonly<Record<string, string>>): Promise<Belief> {
+/** Loaded into each agent: a deadline of `AGENT_SECONDS` expires when standard input ends, and never by itself. */
+const MANUAL_DEADLINE = `AbortSignal.timeout = (ms) => {
+  const deadline = new AbortController();
+  if (ms === process.env.AGENT_SECONDS * 1000) process.stdin.on('end', () => deadline.abort()).resume().unref();
+  return deadline.signal;
+};`;
+
+/** The agent's deadline expires when `deadline` resolves. */
+async function run(
+  agent: string,
+  env: Readonly<Record<string, string>>,
+  deadline?: Promise<unknown>,
+): Promise<Belief> {
   const file = new URL(`../../examples/agents/${agent}.ts`, import.meta.url).pathname;
-  const { stdout } = await promisify(execFile)(process.execPath, [file], {
-    timeout: 50_000,
+  const preload = `data:text/javascript,${encodeURIComponent(MANUAL_DEADLINE)}`;
+  const running = promisify(execFile)(process.execPath, ['--import', preload, file], {
     env: {
       PATH: process.env.PATH,
       OPENAI_BASE_URL: provider.openaiBaseUrl,
       ANTHROPIC_BASE_URL: provider.anthropicBaseUrl,
       OPENAI_API_KEY: agent,
       ANTHROPIC_API_KEY: agent,
-      AGENT_SECONDS: '50',
       ...env,
     },
   });
+  onTestFinished(() => void running.child.kill());
+  const [{ stdout }] = await Promise.all([running, deadline?.then(() => running.child.stdin?.end())]);
   const lines = stdout.trim().split('\n');
   expect(lines.slice(0, -1).every((line) => line.startsWith(`${agent}: `))).toBe(true);
   return JSON.parse(lines.at(-1) ?? '');
@@ -74,8 +87,14 @@ test.each(
 });
 
 test('the runaway agent makes concurrent calls and aborts held calls at its deadline', async () => {
-  provider = await createProvider({ behaviour: { thinkMs: 600_000 } });
-  const belief = await run('runaway', { AGENT_SECONDS: '5', AGENT_LOOPS: '3' });
+  const allArrived = Promise.withResolvers<void>();
+  provider = await createProvider({
+    behaviour: ({ arrival }) => {
+      if (arrival.number === 3) allArrived.resolve();
+      return { thinkMs: 600_000 };
+    },
+  });
+  const belief = await run('runaway', { AGENT_SECONDS: '7', AGENT_LOOPS: '3' }, allArrived.promise);
   await provider.meter.idle();
   expect(belief).toMatchObject({ ok: 0, refused: 0, failed: 0 });
   expect(provider.meter.report()).toMatchObject({ peakOpenCalls: 3, total: { calls: 3, cut: 3 } });

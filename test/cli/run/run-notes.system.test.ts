@@ -1,10 +1,10 @@
 // The messages of `flyball run` about limits: while its command runs, at its end, and afterwards.
 
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { createProvider, type Provider } from '../../../examples/provider/provider.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 import { policyOf } from '../../sidecar/governed.ts';
-import { type Finished, flyball, nodeCommand, runWords, startOnTerminal } from '../flyball.ts';
+import { type Finished, flyball, nodeCommand, runWords, startFlyball, startOnTerminal } from '../flyball.ts';
 
 const ONE_AN_HOUR = '{name: calls, unit: Requests, rates: [{limit: 1, window: 1h}], onLimit: {action: Deny}}';
 
@@ -16,9 +16,9 @@ beforeAll(async () => {
   folder = createFolder({
     'policy.yaml': policyOf([ONE_AN_HOUR]),
     'held.yaml': policyOf([
-      '{name: spend, unit: USD, budget: {limit: "0.000038", period: Total}}',
-      // Long enough that a slow second call still waits.
-      '{name: calls, unit: Requests, rates: [{limit: 1, window: 5s}], onLimit: {action: Hold, maxWait: 10s}}',
+      // The second call uses up both limits, and the first of them then counts as the most utilized.
+      '{name: total, unit: Requests, budget: {limit: 2, period: Total}}',
+      '{name: calls, unit: Concurrency, max: 1, onLimit: {action: Hold, maxWait: 60s}}',
     ]),
     'cheaper.yaml': policyOf([
       '{name: lasting, unit: USD, budget: {limit: "0.001", period: Total}, cheaperModels: [{fromSpentPercent: 1, replace: "*", with: gpt-5-nano}]}',
@@ -113,9 +113,20 @@ describe('a command whose call is denied', () => {
 });
 
 it('the message for a held call names the limit that delayed the call, not the most utilized limit', async () => {
-  const words = runWords(folder.pathOf('held.yaml'), ['--agent', 'coder'], nodeCommand(call(2)));
-  const { err } = await flyball(words, { env });
-  expect(err).toMatch(/^flyball: coder waited \d s for test\/calls; flyball explain/m);
+  const release = Promise.withResolvers<void>();
+  const slow = await createProvider({ behaviour: { heldUntil: release.promise } });
+  onTestFinished(() => slow.close());
+  // One call keeps the slot until the other has been held for over a second, because shorter holds get no message.
+  const script = `const call = async () => { ${call(1)} }; call(); call();
+    while (!(await (await fetch(new URL('/v1/top', process.env.FLYBALL_URL))).json()).agents[0]?.heldNow);
+    setTimeout(() => console.log('held'), 1100);`;
+  const words = runWords(folder.pathOf('held.yaml'), ['--agent', 'coder'], nodeCommand(script));
+  const running = startFlyball(words, { env: { ...env, OPENAI_BASE_URL: slow.openaiBaseUrl } });
+  await running.printed('held');
+  release.resolve();
+  expect((await running.finished).err).toMatch(
+    /^flyball: coder waited \d+ s for test\/calls; flyball explain/m,
+  );
 });
 
 it('Shadow denials appear in a summary column but print no message', async () => {

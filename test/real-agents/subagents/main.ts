@@ -3,18 +3,18 @@
 
 import { readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { findFreePort } from '../../../examples/processes/free-port.ts';
 import { call, type Script, say } from '../../../examples/provider/script/script.ts';
 import { startInternet } from '../../cli/capture/internet.ts';
 import { FLYBALL } from '../../cli/flyball.ts';
 import { createFolder } from '../../folder.ts';
+import { readGauges } from '../../sidecar/front-ends/http/books.ts';
+import { until } from '../../sidecar/until.ts';
 import { CLAUDE_TOOLS } from '../packages.ts';
 import { runInHome } from '../run-client.ts';
 import { CI_FOLDER, TERMINAL_AGENTS } from '../terminal/agents.ts';
 
 const TASK = 'Count the valves in room';
-
-/** Long enough for the calls of all subagents to overlap. */
-const SUBAGENT_MS = 3_000;
 
 const [budget = ''] = process.argv.slice(2);
 const program = join(CI_FOLDER, TERMINAL_AGENTS.find(({ name }) => name === 'Claude Code')?.program ?? '');
@@ -31,17 +31,27 @@ const script: Script = ({ tools, entries }) => {
     }),
   );
 };
+const healthPort = await findFreePort();
+const metrics = async (): Promise<string> => (await fetch(`http://127.0.0.1:${healthPort}/metrics`)).text();
+
+/** Resolves when the calls of all subagents overlap: each has reached the provider, or is held by Flyball. */
+async function untilOverlapping(): Promise<void> {
+  await until(
+    () => readGauges({ metrics }),
+    ([, held = 0]) => subagentCalls + held >= 3,
+  );
+}
+
 const internet = await startInternet({
   isInNamespace: true,
   script,
-  behaviour: ({ body }) => ({
-    thinkMs: body.includes(TASK) && !body.includes('"tool_use_id"') ? SUBAGENT_MS : 0,
-  }),
+  behaviour: ({ body }) =>
+    body.includes(TASK) && !body.includes('"tool_use_id"') ? { heldUntil: untilOverlapping() } : {},
 });
 const home = createFolder();
 try {
   const log = home.pathOf('decisions.jsonl');
-  const flags = ['--port', '0', '--health-port', '0', '--budget', budget, '--decision-log', log];
+  const flags = ['--port', '0', '--health-port', `${healthPort}`, '--budget', budget, '--decision-log', log];
   const words = [FLYBALL, 'run', ...flags, '--', ...CLAUDE_TOOLS.with(0, basename(program))];
   const { exitCode } = await runInHome(words, home, { ...internet, path: dirname(program) });
   const lines = readFileSync(log, 'utf8').trim().split('\n');
