@@ -12,6 +12,7 @@ import type { Duplex } from 'node:stream';
 import { json } from 'node:stream/consumers';
 import { setTimeout as pause } from 'node:timers/promises';
 import { mapOf } from '../../core/common/plain-value.ts';
+import { createClock } from '../../lib/runtime/clock.ts';
 import { listen } from '../../lib/runtime/listen.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
@@ -48,7 +49,7 @@ export async function prepareMember(flags: MemberFlags, log: Log): Promise<Clust
     const urls = clients
       .filter((url) => url !== flags.get('advertise-client-urls'))
       .map((url) => new URL(url));
-    const client = new EtcdClient({ urls, readTls: () => ({ ca: tls.ca, own: tls }) });
+    const client = new EtcdClient({ urls, readTls: () => ({ ca: tls.ca, own: tls }) }, createClock());
     await untilDone(() => replace(client, self, log), log, NO_MAJORITY).finally(() => client.close());
     return 'existing';
   } finally {

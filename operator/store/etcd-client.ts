@@ -1,10 +1,11 @@
 // Calls etcd within a deadline, and fails over between its members. The store has one client for each kind of call.
 
-import { setTimeout as pause } from 'node:timers/promises';
 import { type CallOptions, InterceptingCall, status } from '@grpc/grpc-js';
+import type { Clock } from '../../lib/runtime/clock.ts';
 import { toConnectionError } from '../../lib/runtime/grpc-connection-error.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import { Problem, type ProblemCode } from '../../lib/runtime/problem.ts';
+import { sleep } from '../../lib/runtime/wait.ts';
 import { type EtcdAccess, EtcdConnection } from './etcd-connection.ts';
 
 /** The members of etcd, and the credentials for it. */
@@ -27,13 +28,15 @@ const RETRY_PAUSE_MS = 100;
 
 /** An etcd client that sends calls to one member until it fails, and then fails over to the next. */
 export class EtcdClient {
+  readonly clock: Clock;
   readonly #address: EtcdAddress;
   readonly #calls = new Set<InterceptingCall>();
   #etcd: EtcdConnection | undefined;
   #member = 0;
   #isClosed = false;
 
-  constructor(address: EtcdAddress) {
+  constructor(address: EtcdAddress, clock: Clock) {
+    this.clock = clock;
     this.#address = address;
   }
 
@@ -46,9 +49,9 @@ export class EtcdClient {
     terms: CallTerms,
     make: (etcd: EtcdConnection, options: CallOptions) => Promise<T>,
   ): Promise<T> {
-    const endMs = performance.now() + terms.deadlineMs;
+    const endMs = this.clock.nowMs() + terms.deadlineMs;
     for (;;) {
-      const leftMs = endMs - performance.now();
+      const leftMs = endMs - this.clock.nowMs();
       // Limit each attempt, so that an unresponsive member leaves time to try another one.
       const attemptMs = terms.isRepeatable ? Math.min(leftMs, terms.deadlineMs / 2) : leftMs;
       const etcd = this.#connect();
@@ -67,13 +70,13 @@ export class EtcdClient {
   /** Resolves when the call may be retried. Rejects with `problem` if it may not. */
   async #waitToRetry(problem: Problem, terms: CallTerms, endMs: number): Promise<void> {
     if (!this.#mayRepeat(problem, terms, endMs)) throw problem;
-    await pause(RETRY_PAUSE_MS);
+    await sleep(this.clock, RETRY_PAUSE_MS);
     // The process may have stalled. An attempt without time would fail, and close the connection of all other calls.
     if (!this.#mayRepeat(problem, terms, endMs)) throw problem;
   }
 
   #mayRepeat({ code, cause }: Problem, { isRepeatable }: CallTerms, endMs: number): boolean {
-    const isTimeLeft = endMs - performance.now() > RETRY_PAUSE_MS;
+    const isTimeLeft = endMs - this.clock.nowMs() > RETRY_PAUSE_MS;
     return code === 'UNAVAILABLE' && !this.#isClosed && isTimeLeft && (isRepeatable || wasNeverSent(cause));
   }
 

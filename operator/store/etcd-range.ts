@@ -29,7 +29,7 @@ export function rangeOf(prefix: string): { readonly key: Buffer; readonly range_
 
 /** Reads all keys below a prefix at one revision. It sees every write that finished before the call. */
 export async function readRange(
-  client: Pick<EtcdClient, 'call'>,
+  client: Pick<EtcdClient, 'call' | 'clock'>,
   terms: CallTerms,
   prefix: string,
 ): Promise<Reading> {
@@ -40,7 +40,7 @@ export async function readRange(
   let limit = PAGE_ENTRIES;
   for (;;) {
     const request = { key, range_end, limit, revision };
-    const startMs = performance.now();
+    const startMs = client.clock.nowMs();
     const page = await client.call(terms, (etcd, options) => etcd.kv.range(request, options));
     entries.push(...page.kvs.map(toEntry));
     // Request later pages at the first page's revision.
@@ -49,7 +49,7 @@ export async function readRange(
     if (!page.more || last === undefined) return { revision, entries };
     key = Buffer.concat([last.key, Buffer.alloc(1)]);
     const areSmall = page.kvs.every(({ value }) => value.length <= SMALL_BYTES);
-    const next = performance.now() - startMs < FAST_MS ? 2 * limit : Math.floor(limit / 2);
+    const next = client.clock.nowMs() - startMs < FAST_MS ? 2 * limit : Math.floor(limit / 2);
     limit = areSmall ? Math.max(PAGE_ENTRIES, Math.min(next, MAX_PAGE_ENTRIES)) : PAGE_ENTRIES;
   }
 }

@@ -43,10 +43,10 @@ export function createEtcdStore({ address, clock, historyMs = HISTORY_MS }: Etcd
   const { prefix: root = KEY_PREFIX } = address;
   // Separate connections, so that a failure of one kind of call does not affect the others.
   const clients = {
-    reads: new EtcdClient(address),
-    writes: new EtcdClient(address),
-    watches: new EtcdClient(address),
-    leases: new EtcdClient(address),
+    reads: new EtcdClient(address, clock),
+    writes: new EtcdClient(address, clock),
+    watches: new EtcdClient(address, clock),
+    leases: new EtcdClient(address, clock),
   };
   const upkeep = new EtcdUpkeep({ client: clients.reads, terms: READ, clock, historyMs, root });
   const watches = new EtcdWatches({ ...clients, readTerms: READ });

@@ -27,7 +27,7 @@ const LASTED_MS = 30_000;
 
 /** The dependencies of a watcher. */
 export type EtcdWatcherOptions = {
-  readonly reads: Pick<EtcdClient, 'call'>;
+  readonly reads: Pick<EtcdClient, 'call' | 'clock'>;
   readonly watches: Pick<EtcdClient, 'call' | 'leave'>;
   readonly readTerms: CallTerms;
   readonly pace?: EtcdWatcherPace;

@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { readFileSync, rmSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { findFreePorts } from '../../examples/processes/free-port.ts';
+import { createClock } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { readMemberFlags, toConfigFile } from '../../operator/etcd-member/member-flags.ts';
 import { prepareMember } from '../../operator/etcd-member/prepare-member.ts';
@@ -64,7 +65,7 @@ describe('a member of a three-node etcd cluster', { timeout: 240_000 }, () => {
   async function ask<T>(member: number, call: (etcd: EtcdConnection) => Promise<T>): Promise<T> {
     const [cert, key] = [readFileSync(folder.pathOf('tls.pem')), readFileSync(folder.pathOf('tls-key.pem'))];
     const urls = [new URL(`https://[::1]:${portOf(member, 2379)}`)];
-    const client = new EtcdClient({ urls, readTls: () => ({ ca: cert, own: { cert, key } }) });
+    const client = new EtcdClient({ urls, readTls: () => ({ ca: cert, own: { cert, key } }) }, createClock());
     return client.call({ deadlineMs: 60_000, isRepeatable: true }, call).finally(() => client.close());
   }
 

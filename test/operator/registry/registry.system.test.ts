@@ -14,12 +14,12 @@ import {
   readEntry,
 } from '../../../operator/registry/registry-layout.ts';
 import type { Store, StoreChange } from '../../../operator/store/store.ts';
-import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
-import { until } from '../../sidecar/until.ts';
+import { VirtualClock } from '../../time/virtual-clock.ts';
 import { createEtcdWorld, createMemoryWorld, type StoreWorld } from '../store/store-worlds.ts';
+import { WatchLog } from '../store/watch-log.ts';
 import { documentOf } from './sample-documents.ts';
 
-const clock = createFakeClock();
+const clock = new VirtualClock();
 
 const by = (documents: readonly string[], name = 'alice'): ChangeSet => ({
   documents: readDocuments(documents),
@@ -48,9 +48,9 @@ describe.each([
 
   const open = (on: Store = store): Registry => new Registry(on, clock, () => `lineage-${++lineages}`);
 
-  const followed = (registry: Registry): RegistryState[] => {
-    const states: RegistryState[] = [];
-    onTestFinished(registry.watch((state) => states.push(state)));
+  const followed = (registry: Registry): WatchLog<RegistryState> => {
+    const states = new WatchLog<RegistryState>();
+    onTestFinished(registry.watch(states.record));
     return states;
   };
   const policiesOf = (state: RegistryState | undefined) =>
@@ -69,28 +69,19 @@ describe.each([
 
   it('activates a set of policies, with revision and digest, and notifies every watcher', async () => {
     const [registry, states] = [open(), followed(open())];
-    await until(
-      () => states.at(-1)?.kind,
-      (kind) => kind === 'empty',
-    );
+    await states.reached((state) => state.kind === 'empty');
     const [a, b] = [documentOf('a'), documentOf('b')];
     expect(await registry.publish(by([b, a]))).toEqual({ kind: 'published', revision: 1 });
-    await until(
-      () => states.at(-1)?.kind,
-      (kind) => kind === 'current',
-    );
-    expect(policiesOf(states.at(-1))).toEqual({
+    await states.reached((state) => state.kind === 'current');
+    expect(policiesOf(states.all.at(-1))).toEqual({
       lineage: `lineage-${lineages}`,
       revision: 1,
       digest: createHash('sha256').update(`${a}\n${b}\n`).digest('hex'),
       documents: [a, b],
     });
     expect(await registry.publish(by([]))).toEqual({ kind: 'published', revision: 2 });
-    await until(
-      () => policiesOf(states.at(-1))?.revision,
-      (revision) => revision === 2,
-    );
-    expect(policiesOf(states.at(-1))?.documents).toEqual([]);
+    await states.reached((state) => policiesOf(state)?.revision === 2);
+    expect(policiesOf(states.all.at(-1))?.documents).toEqual([]);
   });
 
   it('records who changed what, and writes nothing when nothing changes', async () => {
@@ -150,12 +141,9 @@ describe.each([
     const large = Array.from({ length: 300 }, (_, i) => documentOf(`policy-${i}`, i + 1));
     expect(await registry.publish(by([documentOf('a')]))).toEqual({ kind: 'published', revision: 1 });
     expect(await registry.publish(by(large))).toEqual({ kind: 'published', revision: 2 });
-    await until(
-      () => policiesOf(states.at(-1))?.revision,
-      (revision) => revision === 2,
-    );
-    expect(policiesOf(states.at(-1))?.documents.toSorted()).toEqual(large.toSorted());
-    expect(new Set(states.map((state) => policiesOf(state)?.documents.length))).not.toContain(299);
+    await states.reached((state) => policiesOf(state)?.revision === 2);
+    expect(policiesOf(states.all.at(-1))?.documents.toSorted()).toEqual(large.toSorted());
+    expect(new Set(states.all.map((state) => policiesOf(state)?.documents.length))).not.toContain(299);
   });
 
   it('reads back to check whether an unacknowledged write succeeded', async () => {
@@ -258,26 +246,17 @@ describe.each([
       await registry.publish(by([documentOf('b')]));
       const sound = await snapshot();
       const states = followed(registry);
-      await until(
-        () => policiesOf(states.at(-1))?.revision,
-        (revision) => revision === 2,
-      );
+      await states.reached((state) => policiesOf(state)?.revision === 2);
       await harm();
       await expect(registry.publish(by([]))).rejects.toMatchObject({
         code: 'CONFLICT',
         message: expect.stringContaining(problem),
       });
       await touchHead();
-      await until(
-        () => states.at(-1)?.kind,
-        (kind) => kind === 'doubtful',
-      );
+      await states.reached((state) => state.kind === 'doubtful');
       await restore(sound);
-      await until(
-        () => states.at(-1)?.kind,
-        (kind) => kind === 'current',
-      );
-      expect(states.flatMap((state) => policiesOf(state)?.revision ?? [])).toEqual([2, 2]);
+      await states.reached((state) => state.kind === 'current');
+      expect(states.all.flatMap((state) => policiesOf(state)?.revision ?? [])).toEqual([2, 2]);
     });
 
     /** Any write to the head makes watchers reload. */
@@ -297,11 +276,8 @@ describe.each([
       .map((change) => ({ ...change, value: documentOf('a', 1_000_000) }));
     await store.write([], edited);
     const states = followed(open());
-    await until(
-      () => states.at(-1),
-      (state) => state !== undefined,
-    );
-    expect(states).toEqual([
+    await states.received(1);
+    expect(states.all).toEqual([
       {
         kind: 'doubtful',
         problem: expect.stringContaining('missing or modified document for RateLimitPolicy/default/a'),

@@ -4,7 +4,7 @@ import { copyFileSync } from 'node:fs';
 import { Etcd3, Range } from 'etcd3';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { findFreePort } from '../../../examples/processes/free-port.ts';
-import { createClock } from '../../../lib/runtime/clock.ts';
+import { type Clock, createClock } from '../../../lib/runtime/clock.ts';
 import { Secret } from '../../../lib/runtime/secret.ts';
 import { writeHostPort } from '../../../lib/runtime/setting-parsers.ts';
 import type { EtcdAddress } from '../../../operator/store/etcd-client.ts';
@@ -15,6 +15,7 @@ import { type Certificate, createCertificate } from '../../certificate.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 import { until } from '../../sidecar/until.ts';
 import { type Etcd, startEtcd } from './etcd.ts';
+import { WatchLog } from './watch-log.ts';
 
 function open(address: EtcdAddress): Store {
   const store = createEtcdStore({ address, clock: createClock() });
@@ -115,29 +116,22 @@ describe('an etcd that requires a password', () => {
     const { url } = await startWithUsers();
     const user = { name: 'flyball', password: new Secret('right') };
     const clock = createClock();
-    let readings = 0;
-    const nowMs = (): number => {
-      readings++;
-      return clock.nowMs();
+    const kinds = new WatchLog<string>();
+    // The store sets a timer after each check of etcd, and compacts in each check after the first.
+    const after: Clock['after'] = (delayMs, action) => {
+      kinds.record(store.health.kind);
+      return clock.after(delayMs, action);
     };
     const store = createEtcdStore({
       address: { urls: [url], user },
-      clock: { ...clock, nowMs },
+      clock: { ...clock, after },
       historyMs: 0,
     });
     onTestFinished(() => store.close());
-    const kinds = new Set<string>();
-    await until(
-      () => store.health.kind,
-      (kind) => kind === 'well',
-    );
-    // The store reads the clock on each etcd poll, and compacts on each poll after the first.
-    const first = readings;
-    await until(
-      () => kinds.add(store.health.kind),
-      () => readings >= first + 2,
-    );
-    expect([...kinds]).toEqual(['well']);
+    await kinds.reached((kind) => kind === 'well');
+    const first = kinds.all.length;
+    await kinds.received(first + 2);
+    expect([...new Set(kinds.all.slice(first))]).toEqual(['well']);
   });
 
   it('accepts the correct password, including for streams and leases', async () => {
@@ -149,17 +143,14 @@ describe('an etcd that requires a password', () => {
     await expect(stranger.read(KEY_PREFIX)).rejects.toMatchObject(unknown);
     const store = open({ urls, user: { name: 'flyball', password: new Secret('right') } });
     await expect(store.read('/registry/')).rejects.toMatchObject({ code: 'FORBIDDEN' });
-    let last = '';
+    const seen = new WatchLog<string>();
     onTestFinished(
-      store.watch(KEY_PREFIX, ({ entries }) => (last = entries.map(({ value }) => value).join())),
+      store.watch(KEY_PREFIX, ({ entries }) => seen.record(entries.map(({ value }) => value).join())),
     );
     const lease = await store.lease(5_000, () => undefined);
     const grantedMs = lease.safeUntilMs;
     await store.write([], [{ kind: 'put', key: `${KEY_PREFIX}a`, value: '1', lease }]);
-    await until(
-      () => last,
-      (values) => values === '1',
-    );
+    await seen.reached((values) => values === '1');
     await until(
       () => lease.safeUntilMs,
       (safeUntilMs) => safeUntilMs > grantedMs,

@@ -1,6 +1,8 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { EtcdClient } from '../../../operator/store/etcd-client.ts';
-import { freezeClock } from '../../frozen-clock.ts';
+import { useVirtualTime } from '../../time/virtual-time.ts';
+
+const clock = useVirtualTime();
 
 it.each([
   { stalledMs: 1_000, attempts: 2 },
@@ -10,15 +12,14 @@ it.each([
   stalledMs,
   attempts,
 }) => {
-  const setElapsed = freezeClock();
   // A connection opens at its first request, and this test sends none.
-  const client = new EtcdClient({ urls: [new URL('http://127.0.0.1:1')] });
+  const client = new EtcdClient({ urls: [new URL('http://127.0.0.1:1')] }, clock);
   onTestFinished(() => client.close());
   let made = 0;
   const call = client.call({ deadlineMs: 5_000, isRepeatable: true }, () => {
     made += 1;
-    if (made === 1) setTimeout(() => setElapsed(stalledMs));
-    else setElapsed(9_000);
+    if (made === 1) clock.after(1, () => clock.skip(stalledMs));
+    else clock.skip(9_000);
     return Promise.reject(new Error(`failure ${made}`));
   });
   await expect(call).rejects.toMatchObject({

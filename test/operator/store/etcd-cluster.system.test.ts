@@ -6,6 +6,7 @@ import { createEtcdStore } from '../../../operator/store/etcd-store.ts';
 import type { Store } from '../../../operator/store/store.ts';
 import { until } from '../../sidecar/until.ts';
 import { type Etcd, leaderFirst, startEtcdCluster } from './etcd.ts';
+import { WatchLog } from './watch-log.ts';
 
 let members: readonly Etcd[];
 beforeAll(async () => {
@@ -28,18 +29,15 @@ it.each([
 ] as const)('stays available and keeps all leases when its leader is %s', async (fate) => {
   const [leader, ...others] = await leaderFirst(members);
   const store = open([leader, ...others].map(({ url }) => url));
-  let last = '';
+  const seen = new WatchLog<string>();
   let losses = 0;
-  onTestFinished(store.watch('/a', ({ entries }) => (last = entries[0]?.value ?? '')));
+  onTestFinished(store.watch('/a', ({ entries }) => seen.record(entries[0]?.value ?? '')));
   const lease = await store.lease(5_000, () => losses++);
   await until(write(store, `before ${fate}`), (written) => written !== undefined);
   if (fate === 'killed') await leader.kill();
   else leader.pause();
   await until(write(store, fate), (written) => written !== undefined);
-  await until(
-    () => last,
-    (value) => value === fate,
-  );
+  await seen.reached((value) => value === fate);
   const goneMs = lease.safeUntilMs;
   await until(
     () => lease.safeUntilMs,
@@ -53,8 +51,8 @@ it.each([
 it('is unavailable through an isolated member', async () => {
   const [leader, one, other] = await leaderFirst(members);
   const store = open([one.url]);
-  let last = '';
-  onTestFinished(store.watch('/a', ({ entries }) => (last = entries[0]?.value ?? '')));
+  const seen = new WatchLog<string>();
+  onTestFinished(store.watch('/a', ({ entries }) => seen.record(entries[0]?.value ?? '')));
   await until(
     () => store.health.kind,
     (kind) => kind === 'well',
@@ -67,8 +65,5 @@ it('is unavailable through an isolated member', async () => {
   await expect(store.read('/a')).rejects.toMatchObject({ code: 'UNAVAILABLE' });
   await Promise.all([leader.restart(), other.restart()]);
   await until(write(store, 'together'), (written) => written !== undefined);
-  await until(
-    () => last,
-    (value) => value === 'together',
-  );
+  await seen.reached((value) => value === 'together');
 });

@@ -17,6 +17,7 @@ import { toReadings } from '../../../operator/store/to-readings.ts';
 import { startRelay } from '../../sidecar/front-ends/grpc/relay.ts';
 import { until } from '../../sidecar/until.ts';
 import { type Etcd, startEtcd } from './etcd.ts';
+import { WatchLog } from './watch-log.ts';
 
 const clock = createClock();
 const TERMS = { deadlineMs: 3_000, isRepeatable: true };
@@ -28,7 +29,7 @@ function open(url: URL, historyMs = 60_000): Store {
 }
 
 function connect(url: URL): EtcdClient {
-  const client = new EtcdClient({ urls: [url] });
+  const client = new EtcdClient({ urls: [url] }, clock);
   onTestFinished(() => client.close());
   return client;
 }
@@ -54,8 +55,8 @@ describe('the store on a single-node etcd', () => {
 
   it('does not hang callers while etcd stalls, and resumes its watch afterwards', async () => {
     const store = open(etcd.url);
-    const seen: Reading[] = [];
-    onTestFinished(store.watch('/stalled/', (reading) => seen.push(reading)));
+    const seen = new WatchLog<Reading>();
+    onTestFinished(store.watch('/stalled/', seen.record));
     await put(store, '/stalled/a', '1');
     await until(healthOf(store), (kind) => kind === 'well');
     etcd.pause();
@@ -65,10 +66,7 @@ describe('the store on a single-node etcd', () => {
     await until(healthOf(store), (kind) => kind === 'silent');
     etcd.resume();
     await putOnceThere(store, '/stalled/c', '3');
-    await until(
-      () => valuesOf(seen.at(-1)),
-      (values) => values?.endsWith('3') ?? false,
-    );
+    await seen.reached((reading) => valuesOf(reading)?.endsWith('3') ?? false);
     await until(healthOf(store), (kind) => kind === 'well');
   });
 
@@ -118,22 +116,16 @@ describe('the store on a single-node etcd', () => {
   it('keeps all data and leases after etcd is killed and restarted', async () => {
     const store = open(etcd.url);
     let losses = 0;
-    const seen: Reading[] = [];
+    const seen = new WatchLog<Reading>();
     const lease = await store.lease(5_000, () => losses++);
     await store.write([], [{ kind: 'put', key: '/killed/a', value: '1', lease }]);
-    onTestFinished(store.watch('/killed/', (reading) => seen.push(reading)));
-    await until(
-      () => seen.length,
-      (count) => count === 1,
-    );
+    onTestFinished(store.watch('/killed/', seen.record));
+    await seen.received(1);
     await etcd.kill();
     const late = putOnceThere(store, '/killed/b', '2');
     await etcd.restart();
     await late;
-    await until(
-      () => valuesOf(seen.at(-1)),
-      (values) => values === '1,2',
-    );
+    await seen.reached((reading) => valuesOf(reading) === '1,2');
     const beforeMs = lease.safeUntilMs;
     await until(
       () => lease.safeUntilMs,
@@ -147,35 +139,26 @@ describe('the store on a single-node etcd', () => {
     const [store, far] = [open(etcd.url), connect(new URL(`http://${relay.target}`))];
     await put(store, '/cut/a', '1');
     const pace: EtcdWatcherPace = { relistMs: 60_000, probeMs: 50, silenceMs: 500 };
-    const seen: Reading[] = [];
+    const seen = new WatchLog<Reading>();
     const watcher = new EtcdWatcher(
       { reads: connect(etcd.url), watches: far, readTerms: TERMS, pace },
       '/cut/',
-      toReadings((reading) => seen.push(reading)),
+      toReadings(seen.record),
     );
     onTestFinished(() => watcher.stop());
     await put(store, '/cut/a', '2');
-    await until(
-      () => valuesOf(seen.at(-1)),
-      (values) => values === '2',
-    );
+    await seen.reached((reading) => valuesOf(reading) === '2');
     relay.swallow();
     await put(store, '/cut/a', '3');
-    await until(
-      () => valuesOf(seen.at(-1)),
-      (values) => values === '3',
-    );
+    await seen.reached((reading) => valuesOf(reading) === '3');
     await put(store, '/cut/a', '4');
-    await until(
-      () => valuesOf(seen.at(-1)),
-      (values) => values === '4',
-    );
+    await seen.reached((reading) => valuesOf(reading) === '4');
   });
 
   it('keeps an idle watch open and does not replay listed events', async () => {
     const [store, client] = [open(etcd.url), connect(etcd.url)];
     await put(store, '/quiet/a', '1');
-    const seen: Reading[] = [];
+    const seen = new WatchLog<Reading>();
     const counts = { responses: 0, failures: 0 };
     const watches: EtcdWatcherOptions['watches'] = {
       leave: () => counts.failures++,
@@ -189,14 +172,14 @@ describe('the store on a single-node etcd', () => {
     const watcher = new EtcdWatcher(
       { reads: client, watches, readTerms: TERMS, pace },
       '/quiet/',
-      toReadings((reading) => seen.push(reading)),
+      toReadings(seen.record),
     );
     onTestFinished(() => watcher.stop());
     await until(
       () => counts,
       ({ responses, failures }) => responses > 5 || failures > 0,
     );
-    expect([counts.failures, seen.map(valuesOf)]).toEqual([0, ['1']]);
+    expect([counts.failures, seen.all.map(valuesOf)]).toEqual([0, ['1']]);
   });
 
   it('does not send a write twice when the response is lost', async () => {
@@ -212,7 +195,7 @@ describe('the store on a single-node etcd', () => {
 
   it('relists if the watch revision was compacted', async () => {
     const [store, client] = [open(etcd.url), connect(etcd.url)];
-    const seen: Reading[] = [];
+    const seen = new WatchLog<Reading>();
     let watches = 0;
     const watcher = new EtcdWatcher(
       {
@@ -232,37 +215,25 @@ describe('the store on a single-node etcd', () => {
         readTerms: TERMS,
       },
       '/compacted/',
-      toReadings((reading) => seen.push(reading)),
+      toReadings(seen.record),
     );
     onTestFinished(() => watcher.stop());
-    await until(
-      () => valuesOf(seen.at(-1)),
-      (values) => values === '3',
-    );
+    await seen.reached((reading) => valuesOf(reading) === '3');
     await put(store, '/compacted/a', '4');
-    await until(
-      () => valuesOf(seen.at(-1)),
-      (values) => values === '4',
-    );
+    await seen.reached((reading) => valuesOf(reading) === '4');
     expect(watches).toBe(2);
   });
 
   it('reports the lower revision of an etcd that was emptied', async () => {
     const store = open(etcd.url);
-    const seen: Reading[] = [];
+    const seen = new WatchLog<Reading>();
     await put(store, '/emptied/a', '1');
-    onTestFinished(store.watch('/emptied/', (reading) => seen.push(reading)));
-    await until(
-      () => seen.length,
-      (count) => count === 1,
-    );
+    onTestFinished(store.watch('/emptied/', seen.record));
+    await seen.received(1);
     await etcd.kill();
     await etcd.restart({ wiped: true });
-    await until(
-      () => seen.length,
-      (count) => count === 2,
-    );
-    expect(seen.at(-1)).toEqual({ revision: 1, entries: [] });
+    await seen.received(2);
+    expect(seen.all.at(-1)).toEqual({ revision: 1, entries: [] });
   });
 });
 

@@ -2,10 +2,10 @@
 
 import { expect, it, onTestFinished } from 'vitest';
 import { grantLease, type LeaseOptions } from '../../../operator/store/etcd-lease.ts';
-import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
+import { VirtualClock } from '../../time/virtual-clock.ts';
 
 it('a lease is valid for its TTL from the request time, minus a margin and any system sleep', async () => {
-  const clock = createFakeClock();
+  const clock = new VirtualClock();
   const client = {
     call: async () => {
       clock.advance(300);

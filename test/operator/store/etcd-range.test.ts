@@ -1,22 +1,22 @@
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { Problem } from '../../../lib/runtime/problem.ts';
 import type { EtcdClient } from '../../../operator/store/etcd-client.ts';
 import type { EtcdConnection } from '../../../operator/store/etcd-connection.ts';
 import { readRange } from '../../../operator/store/etcd-range.ts';
+import { VirtualClock } from '../../time/virtual-clock.ts';
 
 const KEYS = 20_000;
 const TERMS = { deadlineMs: 2_000, isRepeatable: true };
 
 /** Reads KEYS small entries at this speed, and returns how many arrived in each page. */
 async function readPages(msPerEntry: number): Promise<readonly number[]> {
-  vi.useFakeTimers({ toFake: ['performance'] });
-  onTestFinished(() => void vi.useRealTimers());
+  const clock = new VirtualClock();
   const pages: number[] = [];
   let left = KEYS;
   const range = async ({ limit }: { readonly limit: number }) => {
     const count = Math.min(limit, left);
     if (count * msPerEntry > TERMS.deadlineMs) throw new Problem('UNAVAILABLE', 'deadline exceeded');
-    vi.advanceTimersByTime(count * msPerEntry);
+    clock.advance(count * msPerEntry);
     pages.push(count);
     left -= count;
     const kvs = Array(count).fill({ key: Buffer.from('/a'), value: Buffer.from('1') });
@@ -24,7 +24,7 @@ async function readPages(msPerEntry: number): Promise<readonly number[]> {
   };
   // The cast is safe: `readRange` calls nothing else.
   const etcd = { kv: { range } } as unknown as EtcdConnection;
-  const client: Pick<EtcdClient, 'call'> = { call: (_, make) => make(etcd, {}) };
+  const client: Pick<EtcdClient, 'call' | 'clock'> = { clock, call: (_, make) => make(etcd, {}) };
   expect((await readRange(client, TERMS, '/')).entries).toHaveLength(KEYS);
   return pages;
 }

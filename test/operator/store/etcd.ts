@@ -7,6 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { suspend } from '../../../e2e/suspend.ts';
 import { findFreePorts } from '../../../examples/processes/free-port.ts';
+import { createClock } from '../../../lib/runtime/clock.ts';
 import { EtcdClient } from '../../../operator/store/etcd-client.ts';
 import { createFolder } from '../../folder.ts';
 
@@ -59,7 +60,7 @@ export async function startEtcdCluster(size: number, host = LOOPBACK): Promise<r
 export async function leaderFirst(members: readonly Etcd[]): Promise<readonly [Etcd, Etcd, Etcd]> {
   const ranked = await Promise.all(
     members.map(async (member) => {
-      const client = new EtcdClient({ urls: [member.url] });
+      const client = new EtcdClient({ urls: [member.url] }, createClock());
       const terms = { deadlineMs: 5_000, isRepeatable: true };
       const { header, leader } = await client.call(terms, (etcd, call) => etcd.maintenance.status(call));
       client.close();

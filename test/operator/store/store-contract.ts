@@ -10,6 +10,7 @@ import {
 } from '../../../operator/store/store.ts';
 import { until } from '../../sidecar/until.ts';
 import type { StoreWorld } from './store-worlds.ts';
+import { WatchLog } from './watch-log.ts';
 
 /** Longer than any stall of this process. */
 const TTL_MS = 5_000;
@@ -115,42 +116,30 @@ export function describeStore(name: string, create: () => Promise<StoreWorld>): 
     it('sends watchers the initial state and every change under the prefix', async () => {
       const [store, other, key, elsewhere] = [open(), open(), keys(), keys()];
       await put(store, key('a'), '1');
-      const seen: Reading[] = [];
-      onTestFinished(store.watch(key(''), (reading) => seen.push(reading)));
-      expect(seen).toEqual([]);
-      await until(
-        () => seen.length,
-        (count) => count === 1,
-      );
+      const seen = new WatchLog<Reading>();
+      onTestFinished(store.watch(key(''), seen.record));
+      expect(seen.all).toEqual([]);
+      await seen.received(1);
       await put(other, key('b'), '2');
-      await until(
-        () => seen.length,
-        (count) => count === 2,
-      );
+      await seen.received(2);
       await put(other, elsewhere('c'), '3');
       await other.write([], [{ kind: 'delete', key: key('a') }]);
-      await until(
-        () => seen.length,
-        (count) => count === 3,
-      );
-      expect(seen.map(valuesOf)).toEqual([['1'], ['1', '2'], ['2']]);
-      expect(seen.at(-1)).toEqual(await store.read(key('')));
+      await seen.received(3);
+      expect(seen.all.map(valuesOf)).toEqual([['1'], ['1', '2'], ['2']]);
+      expect(seen.all.at(-1)).toEqual(await store.read(key('')));
     });
 
     it('always delivers the latest state to watchers', async () => {
       const [store, other, key] = [open(), open(), keys()];
-      const seen: Reading[] = [];
-      onTestFinished(store.watch(key(''), (reading) => seen.push(reading)));
+      const seen = new WatchLog<Reading>();
+      onTestFinished(store.watch(key(''), seen.record));
       // These writes may arrive in any order.
       const writes = Array.from({ length: 200 }, (_, i) => put(other, key(`${i % 7}`), String(i)));
       const last = Math.max(...(await Promise.all(writes)));
-      await until(
-        () => seen.at(-1)?.revision ?? 0,
-        (revision) => revision >= last,
-      );
-      expect(seen.at(-1)?.entries).toEqual((await other.read(key(''))).entries);
-      expect(seen.map(({ revision }) => revision)).toEqual(
-        seen.map(({ revision }) => revision).toSorted((a, b) => a - b),
+      await seen.reached((reading) => reading.revision >= last);
+      expect(seen.all.at(-1)?.entries).toEqual((await other.read(key(''))).entries);
+      expect(seen.all.map(({ revision }) => revision)).toEqual(
+        seen.all.map(({ revision }) => revision).toSorted((a, b) => a - b),
       );
     });
 
@@ -158,9 +147,9 @@ export function describeStore(name: string, create: () => Promise<StoreWorld>): 
       const [store, other, key] = [open(), open(), keys()];
       await put(store, key('a'), '1');
       await put(store, key('b'), '2');
-      const seen: StoreUpdate[] = [];
-      onTestFinished(store.watchUpdates(key(''), (update) => seen.push(update)));
-      await until(() => seen.length, Boolean);
+      const seen = new WatchLog<StoreUpdate>();
+      onTestFinished(store.watchUpdates(key(''), seen.record));
+      await seen.received(1);
       await other.write(
         [],
         [
@@ -168,8 +157,8 @@ export function describeStore(name: string, create: () => Promise<StoreWorld>): 
           { kind: 'put', key: key('c'), value: '3' },
         ],
       );
-      await until(() => seen[1], Boolean);
-      expect(seen.map((update) => [update.isComplete, valuesOf(update), update.deleted])).toEqual([
+      await seen.received(2);
+      expect(seen.all.map((update) => [update.isComplete, valuesOf(update), update.deleted])).toEqual([
         [true, ['1', '2'], []],
         [false, ['3'], [key('a')]],
       ]);
@@ -199,18 +188,15 @@ export function describeStore(name: string, create: () => Promise<StoreWorld>): 
 
     it('reports a lost lease', async () => {
       const [store, key] = [open(), keys()];
-      let losses = 0;
-      const lease = await store.lease(TTL_MS, () => losses++);
+      const losses = new WatchLog<void>();
+      const lease = await store.lease(TTL_MS, losses.record);
       await put(store, key('mine'), '1', lease);
       await world.endLease(lease.id);
-      await until(
-        () => losses,
-        (count) => count === 1,
-      );
+      await losses.received(1);
       expect(lease.safeUntilMs).toBe(0);
       expect((await store.read(key(''))).entries).toEqual([]);
       await lease.revoke();
-      expect(losses).toBe(1);
+      expect(losses.all).toHaveLength(1);
     });
 
     it('lets the leases of a closed store expire', async () => {
@@ -218,10 +204,9 @@ export function describeStore(name: string, create: () => Promise<StoreWorld>): 
       await put(store, key('mine'), '1', await store.lease(TTL_MS, () => undefined));
       await store.close();
       expect((await other.read(key(''))).entries).toHaveLength(1);
-      await until(
-        () => other.read(key('')),
-        ({ entries }) => entries.length === 0,
-      );
+      const seen = new WatchLog<Reading>();
+      onTestFinished(other.watch(key(''), seen.record));
+      await seen.reached(({ entries }) => entries.length === 0);
     });
 
     it('performs no operations after it is closed', async () => {

@@ -4,6 +4,7 @@ import { createClock } from '../../../lib/runtime/clock.ts';
 import { EtcdClient } from '../../../operator/store/etcd-client.ts';
 import { createEtcdStore } from '../../../operator/store/etcd-store.ts';
 import type { Store } from '../../../operator/store/store.ts';
+import { testClock } from '../../time/test-clock.ts';
 import { startEtcd } from './etcd.ts';
 import { createMemoryStore, MemoryKeys } from './memory-store.ts';
 
@@ -19,7 +20,7 @@ export type StoreWorld = {
 export async function createMemoryWorld(): Promise<StoreWorld> {
   const keys = new MemoryKeys();
   return {
-    connect: () => createMemoryStore(createClock(), keys),
+    connect: () => createMemoryStore(testClock(), keys),
     endLease: async (id) => keys.endLease(id),
     close: async () => undefined,
   };
@@ -28,7 +29,7 @@ export async function createMemoryWorld(): Promise<StoreWorld> {
 export async function createEtcdWorld(): Promise<StoreWorld> {
   const etcd = await startEtcd();
   const address = { urls: [etcd.url] };
-  const client = new EtcdClient(address);
+  const client = new EtcdClient(address, createClock());
   return {
     connect: () => createEtcdStore({ address, clock: createClock() }),
     endLease: async (id) => {
